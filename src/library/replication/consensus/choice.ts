@@ -1,5 +1,6 @@
-// Which log continues in a new ring, and whether one may. In: what the replicas say of their logs, who is there. Out: a
-// choice, or what is missing for one. Pure, and taken by any replica: the first OPEN in the order counts.
+// Decides which log continues in a new ring, if any may. In: the replicas' status reports and the membership. Out: the
+// chosen log, or the reason for blocking. The function is pure and runs on every replica; the first OPEN in delivery
+// order wins.
 
 import { BASE_LEVEL } from './features.js'
 import type { StatusReport } from './messages.js'
@@ -30,15 +31,15 @@ export interface ReplicaStatus {
 
 export interface ChoiceInput extends PrecedenceRules {
   readonly members: readonly ReplicaAddress[]
-  /** By address. */
+  /** The status reports received so far, by replica address. */
   readonly statuses: ReadonlyMap<string, ReplicaStatus>
-  /** Nodes of the ring. */
+  /** The nodes in the current ring. */
   readonly nodes: readonly number[]
-  /** Nodes of the cluster. */
+  /** All configured nodes of the cluster. */
   readonly configured: readonly number[]
-  /** Those that vote on a new state. */
+  /** The voters that a new state would have. */
   readonly voters: readonly number[]
-  /** Members have had their time to answer. */
+  /** True if the timeout for the members' status reports has expired. */
   readonly isOverdue: boolean
   /** A new or recovered state still waits for the replicas of all voters. */
   readonly waitsForVoters?: boolean
@@ -48,20 +49,25 @@ export interface ChoiceInput extends PrecedenceRules {
   readonly running?: readonly ReplicaAddress[] | undefined
   /** The ring is known to have the cluster's quorum. Relevant only with `followsQuorum`. */
   readonly isQuorate?: boolean
-  /** An administrator wants to continue with what is there. */
+  /** True for a forced recovery or a takeover, which continues with the replicas that are present. */
   readonly isOrdered: boolean
-  /** That would open. */
+  /** The term that would open. */
   readonly term: Term
 }
 
 /**
- * Why there is no choice yet, and the nodes that it waits for. `answers`: of members. `voters`: a majority is not
- * there. `memory`: it is, but too many have restarted, and what they had may be committed. `disk`: too few have written
- * what they must. `nodes`: no replica remembers a state, and one of these nodes may. `states`: there are two that began
- * independently. `witness`: only witnesses know of the last commands, and these nodes may have had them.
- * `damaged`: a directory is damaged, and these nodes may have what it has lost. `replaced`: their directories
- * were damaged, and no replica has the state. `restored`: a backup was restored, and these nodes still have the old
- * cluster's state. `quorum`: the cluster has none.
+ * Why no log can be chosen yet, and the nodes that the choice waits for.
+ * - `answers`: members have not reported yet.
+ * - `voters`: no majority of the voters is present.
+ * - `memory`: a majority is present, but too many have restarted and may have lost committed entries.
+ * - `disk`: too few voters have completed a required disk write.
+ * - `nodes`: no replica here holds a state, and one of these nodes may.
+ * - `states`: two states were created independently.
+ * - `witness`: only witnesses know of the last commands, which these nodes may have.
+ * - `damaged`: a directory is damaged, and these nodes may have the entries that it lost.
+ * - `replaced`: the directories of these nodes were damaged, and no replica has the state.
+ * - `restored`: a backup was restored, and these nodes still have the old cluster's state.
+ * - `quorum`: the cluster is not quorate.
  */
 export interface Obstacle {
   readonly kind:
@@ -85,7 +91,7 @@ export interface ChosenLog {
   readonly kind: 'log'
   readonly best: ReplicaStatus
   readonly holders: readonly ReplicaId[]
-  /** Nobody remembers the state. This is what is left of it, and continues as another one. */
+  /** True if no replica has held the state continuously. This leftover log continues under a new state id. */
   readonly isLeft: boolean
   /** The log comes from disks, and entries that were committed in memory may be missing. */
   readonly mayHaveLost: boolean
@@ -130,7 +136,7 @@ function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], sile
   // rule: ignore-void-terms
   const remembering = withoutVoidTerms(knowing)
   const latest = bestOf(remembering)
-  // What was committed in a term is in every log of that term, so that of a witness may be longer.
+  // Choose only among logs of the latest term. Each has all its committed entries, even if a witness's log is longer.
   const isLatest = ({ report }: ReplicaStatus) =>
     isOrdered || /* rule: log-of-latest-term */ compareTerms(report.point.term, latest!.report.point.term) === 0
   const best = bestOf(remembering.filter(status => keepsState(status.replica) && isLatest(status)))
@@ -153,9 +159,9 @@ function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], sile
       ? durableVerdict(known, answers, input, replacesHomes)
       : memoryVerdict(known, answers, input)
   const obstacle = verdict === 'may have lost' ? undefined : verdict
-  // Disks take a moment, too.
+  // Allow time for disk writes before reporting them as the reason for blocking.
   if (obstacle?.kind === 'disk' && !isOverdue) return none('answers', obstacle.nodes)
-  // An unused state, the copy of a non-voter and an interrupted recovery are not worth the wait for an administrator.
+  // An unused state, a non-voter's copy or an interrupted recovery can be dropped without a forced recovery.
   const isDispensable = knowing.every(
     status =>
       status.report.isUnused || !isVoter(status) || /* rule: repeat-interrupted-recovery */ status.report.isRecovering,
@@ -169,26 +175,26 @@ function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], sile
   return silent.length > 0 ? none('answers', silent) : none('witness', votersWithout(latest.report.voters, knowing))
 }
 
-/** Without witnesses that alone know of the latest term, if too few voters took part in it to commit anything. */
+/** Drops witnesses that alone know of the latest term, if too few voters took part in it to commit anything. */
 function withoutVoidTerms(remembering: readonly ReplicaStatus[]): readonly ReplicaStatus[] {
   const latest = bestOf(remembering)
   if (latest === undefined || latest.report.votersMayChange) return remembering
   const { voters, point } = latest.report
   const earlier = remembering.filter(({ report }) => compareTerms(report.point.term, point.term) < 0)
   const isWitnessed = remembering.every(status => earlier.includes(status) || !keepsState(status.replica))
-  // Also those that are not here, or remember nothing.
+  // Voters that are absent or have lost their state count as possible participants of that term.
   const isVoid = votersWithout(voters, earlier).length < majorityOf(voters)
   return isWitnessed && isVoid ? withoutVoidTerms(earlier) : remembering
 }
 
-/** No replica remembers a state. */
+/** Chooses a leftover log or a new state, for the case that no replica has held a state continuously. */
 function chooseWithoutMemory(
   { nodes, configured, voters, isOverdue, isOrdered, waitsForVoters }: ChoiceInput,
   answers: readonly ReplicaStatus[],
   silent: readonly number[],
 ): Choice {
   if (silent.length > 0) return none('answers', silent)
-  // All of them, not only the first voters: the state may have moved to others since.
+  // Wait for all nodes, not only the initial voters: the state may have moved to other nodes since.
   const missing = configured.filter(node => !nodes.includes(node))
   // rule: new-state-needs-all-nodes
   if (missing.length > 0 && !isOrdered) return none('nodes', missing)
@@ -201,7 +207,7 @@ function chooseWithoutMemory(
   const restoredAt = Math.max(0, ...full.map(({ report }) => restoredAtOf(report)))
   const left = full.filter(({ report }) => report.point.length > 0 && restoredAtOf(report) === restoredAt)
   const longest = bestOf(left)
-  // Replicas that have not seen the beginning cannot tell later that they had nothing.
+  // Wait for the voters: a replica that misses the creation of a state cannot prove later that it never held it.
   const isRestored = longest !== undefined && isBackup(longest.report)
   const needed = longest === undefined || isRestored ? voters : longest.report.voters
   const absent = votersWithout(needed, answers)
@@ -236,13 +242,13 @@ type Verdict = Obstacle | 'may have lost' | undefined
 function memoryVerdict(best: ReplicaStatus, answers: readonly ReplicaStatus[], input: ChoiceInput): Verdict {
   const { stateId, point } = best.report
   const others = answers.filter(({ report }) => report.remembers && !sameFingerprint(report.stateId, stateId))
-  // A state of an earlier era was given up by order.
+  // Ignore logs from before a forced recovery.
   const rivals = others.filter(({ report }) => report.point.term.era === point.term.era)
   if (rivals.length > 0 && !input.followsQuorum) return { kind: 'states', nodes: nodesOf(rivals) }
   return forgetfulMajority(best, answers)
 }
 
-/** Set if an entry that was committed in memory may be missing from the best log. */
+/** Returns a reason for blocking if an entry that was committed in memory may be missing from the best log. */
 function forgetfulMajority(best: ReplicaStatus, answers: readonly ReplicaStatus[]): Obstacle | undefined {
   const { stateId, voters, votersMayChange } = best.report
   const ofState = answers.filter(({ report }) => sameFingerprint(report.stateId, stateId))
@@ -250,12 +256,12 @@ function forgetfulMajority(best: ReplicaStatus, answers: readonly ReplicaStatus[
   const majority = majorityOf(voters)
   const absent = votersWithout(voters, answers)
   if (voters.length - absent.length < majority) return { kind: 'voters', nodes: absent }
-  // These can tell what their nodes had of the state, if only that it was nothing.
+  // These replicas know for certain which entries their nodes have held, even if that is none.
   // rule: restarted-replicas-abstain
   const knowing = ofState.filter(({ report }) => (report.remembers && !report.hasRestarted) || report.sawBeginning)
   const forgetful = votersWithout(voters, knowing)
   const isSure = knowing.some(({ report }) => report.sure)
-  // Of the nodes that have committed something, one must be among them.
+  // Every majority that committed an entry must include one of these replicas.
   const needed = votersMayChange ? majority : blockingOf(voters)
   if (voters.length - forgetful.length < needed && !isSure) return { kind: 'memory', nodes: forgetful }
   return undefined
@@ -294,11 +300,11 @@ function durableVerdict(
   if (isSwitchCommitted && !input.commitsInMemory) return undefined
   const forgetful = forgetfulMajority(best, answers)
   if (forgetful === undefined) return undefined
-  // A replica that is only busy will confirm this log, and the locks then stay with their holders.
+  // Wait for a replica that is only busy: it will confirm this log, and the locks then stay with their holders.
   const silentAmong = (replicas: readonly ReplicaAddress[] = []): readonly number[] =>
     forgetful.nodes.filter(node => replicas.some(each => each.nodeId === node && !input.statuses.has(addressKey(each))))
   const busy = silentAmong(input.running)
-  // In a rolling restart, a slow member may be the only one with memory.
+  // In a rolling restart, a slow member may be the only one that still has the state in memory.
   const slow = input.waitsForVoters ? silentAmong(input.members) : []
   // rule: recovery-waits-for-slow-member
   if (slow.length > 0) return { kind: 'answers', nodes: slow }
@@ -309,8 +315,8 @@ function durableVerdict(
 }
 
 /**
- * Directories count, not processes: those that are in the log, each for its node, even an empty one. They must
- * have promised to take part in no earlier term.
+ * Checks the quorum of a durable state. Votes belong to directories, not processes: each directory recorded in the log
+ * votes for its node, even if it is empty. It must have stored a promise to take part in no earlier term.
  */
 function durableObstacleOf(
   best: ReplicaStatus,
@@ -344,7 +350,7 @@ function hasHome({ home }: StatusReport): boolean {
   return !sameReplica(home, NO_REPLICA)
 }
 
-/** While members that have not answered could be the ones that are missing, nothing else is known to be. */
+/** Reports 'answers' instead of the given reason while members that have not reported could complete a majority. */
 function asHeard(obstacle: Obstacle, silent: readonly number[], voters: readonly number[]): Obstacle {
   const unheard = obstacle.nodes.filter(node => silent.includes(node))
   const known = voters.length - obstacle.nodes.length
@@ -358,7 +364,7 @@ function none(kind: Obstacle['kind'], nodes: readonly number[]): Choice {
   return { kind: 'none', obstacle: { kind, nodes } }
 }
 
-/** Among equals the lowest. */
+/** Returns the status with the best log. The lowest replica wins a tie. */
 function bestOf(statuses: readonly ReplicaStatus[]): ReplicaStatus | undefined {
   let best = statuses[0]
   for (const status of statuses) {
@@ -378,7 +384,7 @@ function votersWithout(voters: readonly number[], statuses: readonly ReplicaStat
   return voters.filter(voter => !nodes.includes(voter))
 }
 
-/** Higher than any term that the replicas know, also when ring numbers count from the beginning again. */
+/** Returns a term above all that the replicas know, even if ring sequence numbers have been reset. */
 export function nextTerm(ring: Term, replicas: readonly Pick<StatusReport, 'seen'>[]): Term {
   let era = 0
   for (const { seen } of replicas) era = Math.max(era, seen.era)

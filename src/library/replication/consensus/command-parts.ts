@@ -1,21 +1,21 @@
-// Commands of any length as entries of a log. A long one travels in parts, each an entry of its own, so that other
-// commands slip in between, and a replica that comes in the middle gets the first parts with the state. In: the entries
-// of each replica, in their order. Out: whole commands. What is unfinished is part of the state.
+// Splits commands into log entries and reassembles them. Each part of a long command is a separate entry, so other
+// commands can be interleaved. Incomplete commands are part of the state, so a replica that joins midway receives the
+// first parts in the snapshot. In: the entries of each replica, in order. Out: whole commands.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { pooledBytes } from '../../codecs/pooled-bytes.js'
 import { type ReplicaId, replicaNumber } from './replica-id.js'
 
-/** Longest part: programs without privileges cannot send much more in one piece to a daemon. */
+/** The maximum size of a part. Unprivileged clients cannot send much larger messages to a daemon. */
 export const PART_BYTES = 128 * 1024
 
 /** First byte of an entry. BOOKKEEPING is a whole command that stores no data; it needs feature level 2. */
 const Part = { WHOLE: 0, FIRST: 1, NEXT: 2, LAST: 3, BOOKKEEPING: 4 } as const
 
-/** Replica, count of parts. */
+/** The minimum encoded size of an incomplete command: the replica and the number of parts. */
 const UNFINISHED_LEAST_BYTES = 12
 
-/** The entries of a command. */
+/** Splits a command into log entries. */
 export function splitCommand(command: Uint8Array, partBytes = PART_BYTES, storesNoData = false): readonly Uint8Array[] {
   if (command.length <= partBytes) return [entryOf(storesNoData ? Part.BOOKKEEPING : Part.WHOLE, command)]
   const entries: Uint8Array[] = []
@@ -30,7 +30,7 @@ export function isBookkeeping(entry: Uint8Array): boolean {
   return entry[0] === Part.BOOKKEEPING
 }
 
-/** The same entry as replicas of the base level read it. */
+/** Converts an entry to the form that replicas at the base feature level can read. */
 export function atBaseLevel(entry: Uint8Array): Uint8Array {
   return isBookkeeping(entry) ? entryOf(Part.WHOLE, entry.subarray(1)) : entry
 }
@@ -46,8 +46,8 @@ export class CommandParts {
   readonly #unfinished = new Map<number, Uint8Array[]>()
 
   /**
-   * The next entry of a replica: the command that it completes, or `more`. `void`: earlier parts are missing, so that
-   * the command counts nowhere.
+   * Consumes a replica's next entry. Returns the command that it completes, `more` if parts are still to come, or
+   * `void` if earlier parts are missing, in which case no replica applies the command.
    */
   take(from: ReplicaId, entry: Uint8Array): Uint8Array | 'more' | 'void' {
     const bytes = entry.subarray(1)
@@ -65,7 +65,7 @@ export class CommandParts {
     return joined([...parts, bytes])
   }
 
-  /** The replica has gone. */
+  /** Discards the incomplete command of a replica that has left. */
   drop(replica: ReplicaId): void {
     this.#unfinished.delete(replicaNumber(replica))
   }

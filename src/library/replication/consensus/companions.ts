@@ -1,13 +1,14 @@
-// The nodes that have been in one ring with this replica, without a break, since it last began to follow a log. While a
-// majority of the voters can never have been on their own, nothing was committed without this replica: it is sure.
+// Tracks the nodes that have shared a ring with this replica without interruption since it last started to follow a
+// log. If the other voters are fewer than a majority, nothing can have been committed without this replica, which is
+// then "sure".
 
 import { countVoters, majorityOf } from './voters.js'
 
 export class Companions {
-  /** Undefined: it does not follow a log, or cannot know since when others do. */
+  /** Undefined if this replica follows no log, or does not know since when the other nodes have followed it. */
   #nodes: Set<number> | undefined
 
-  /** It follows the log from a place in the order that all these nodes have. */
+  /** Starts tracking: this replica follows the log from a message that all these nodes have received. */
   begin(nodes: readonly number[]): void {
     this.#nodes = new Set(nodes)
   }
@@ -16,12 +17,12 @@ export class Companions {
     this.#nodes = undefined
   }
 
-  /** The ring changes, and only these nodes come along. */
+  /** Handles a ring change in which only these nodes move on together with this one. */
   cameAlong(nodes: readonly number[]): void {
     for (const node of this.#nodes ?? []) if (!nodes.includes(node)) this.#nodes?.delete(node)
   }
 
-  /** Fewer than a majority of the voters were ever outside. */
+  /** True if fewer than a majority of the voters have ever been separated from this replica. */
   areSure(voters: readonly number[]): boolean {
     const nodes = this.#nodes
     return nodes !== undefined && voters.length - countVoters(voters, nodes) < majorityOf(voters)

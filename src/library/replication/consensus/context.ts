@@ -1,4 +1,4 @@
-// What the parts of a replica share: its own things, the ring it is on, and the way out.
+// The interfaces that the parts of a replica share: its options and components, the current ring, and its outputs.
 
 import type { ReplicaGroup } from './group.js'
 import type { Journal, ReplicaStorage } from './journal.js'
@@ -9,27 +9,27 @@ import type { PendingCommands } from './pending-commands.js'
 import type { ReplicaAddress, ReplicaId } from './replica-id.js'
 
 export interface ConsensusOutput {
-  /** A new state begins, with that of this replica's program as it is. */
+  /** A new replicated state was created from the current state of this replica's state machine. */
   founded(): void
-  /** In order, each once. */
+  /** Called exactly once for each committed entry, in log order. */
   committed(committed: CommittedEntry): void
-  /** An own command was not applied, and never will be: this replica was declared gone since it was sent. */
+  /** A local command will never be applied, because this replica was removed from the group after sending it. */
   refused(number: number): void
-  /** An own command was committed, and this replica got the state that follows from it instead of the entry. */
+  /** A local command was committed, but its result is lost: this replica received a snapshot instead of the entry. */
   resultLost(number: number): void
-  /** Wants the program's state as it is after all that was committed so far. */
+  /** Requests a snapshot of the state machine that includes all entries committed so far. */
   snapshot(done: (state: Uint8Array) => void): void
   /**
-   * The state, of that many bytes, is too large to be given. Told to the replica that was to give it, and to those that
-   * wait for it. Commits continue without them. It is tried again when a replica comes or the ring changes.
+   * The state is too large to transfer. Called on the donor and on the replicas that wait for the state. Commits
+   * continue without those replicas. The transfer is retried when a replica joins or the ring changes.
    */
   tooLarge(bytes: number): void
   /**
-   * This replica cannot take part: the state of the group is durable and it has no durable storage, or the other way
-   * round. It is silent from here on.
+   * This replica cannot take part, because the group's state is durable and it has no durable storage, or vice versa.
+   * It sends no further messages.
    */
   unfit(isStateDurable: boolean): void
-  /** Replaces the program's state by that after the entry at `index`: a later one, or one of another beginning. */
+  /** Replaces the state machine's state with a snapshot taken at `index`, of a later or an unrelated state. */
   restore(state: Uint8Array, index: number): void
   /** The feature level of the entries that follow. Also called before each `restore`. */
   levelChanged?(level: number): void
@@ -39,7 +39,7 @@ export interface ConsensusOutput {
   droppedBatch?(): void
   /** A member does not support the feature level of the log, and has been refused. */
   refusedOlder?(replica: ReplicaId): void
-  /** This replica must not join the state of the group. It is silent from here on. */
+  /** This replica must not join the group's state. It sends no further messages. */
   halted?(reason: HaltReason): void
 }
 
@@ -71,7 +71,7 @@ export interface ServiceOptions {
   readonly keepsAbsentOwners?: boolean | undefined
   /** Calls fail if nothing is committed for this many seconds, even though the replica seems to have a quorum. */
   readonly stallSeconds?: (() => number) | undefined
-  /** The processes on this ring that run a replica, including those that are left out. */
+  /** Returns the processes on this ring that run a replica, including those excluded from the view. */
   readonly running?: (() => readonly ReplicaAddress[] | undefined) | undefined
   /** A snapshot that replicas without feature levels reject with a clear error. */
   readonly refusal?: Uint8Array | undefined
@@ -79,23 +79,25 @@ export interface ServiceOptions {
 
 export interface ConsensusOptions {
   readonly self: ReplicaId
-  /** Nodes of the cluster. A new state begins only when all of them are there. */
+  /** All configured nodes. A new state is created only when all of them are present. */
   readonly configured: readonly number[]
   /** The voters of a new state. */
   readonly voters: readonly number[]
   /** Nodes that must hold the log for entries to be committed, where that is more than a majority of the voters. */
   readonly quorum?: number
   readonly output: ConsensusOutput
-  /** For what is to outlast the replica. */
+  /** Storage for the data that must survive a restart of the replica. */
   readonly storage?: ReplicaStorage
-  /** Names a synced directory, after the replica that made it. Without `service`, the state must then be durable. */
+  /**
+   * The id of a synced directory: that of the replica that created it. Without `service`, the state must be durable.
+   */
   readonly home?: ReplicaId
   readonly service?: ServiceOptions | undefined
   /** Bytes of state per message. */
   readonly chunkBytes?: number
-  /** Largest state that this replica gives to others. */
+  /** The largest state, in bytes, that this replica sends to others. */
   readonly stateBytes?: number
-  /** Bytes of commands that may wait while the state comes. */
+  /** The most bytes of commands that may be buffered during a state transfer. */
   readonly backlogBytes?: number
 }
 
@@ -105,12 +107,12 @@ export interface ReplicaContext {
   readonly memory: ReplicaMemory
   readonly group: ReplicaGroup
   readonly pending: PendingCommands
-  /** Nodes of the ring. */
+  /** The nodes in the current ring. */
   readonly nodes: readonly number[]
-  /** What is delivered has reached all of them. */
+  /** True while every delivered message is known to have reached all nodes of the ring. */
   readonly isCertain: boolean
   readonly send: (message: AnyGroupMessage) => void
-  /** The state has another durability than this replica. */
+  /** Stops this replica, because only one of it and the group's state is durable. */
   readonly refuse: (isStateDurable: boolean) => void
   readonly halt: (reason: HaltReason) => void
   /** The ring is known to have the cluster's quorum; always true unless the state follows that. */
@@ -119,7 +121,7 @@ export interface ReplicaContext {
   readonly mayCommit: boolean
   /** Up to this index, the log is committed and survives whatever the state is meant to survive. */
   readonly securedLength: number
-  /** How often this replica was declared gone. A command that was sent before the last time is void. */
+  /** How often this replica has been removed from the group. A command sent before the last removal is void. */
   readonly departures: number
   reportStatus(extra?: Partial<Pick<StatusReport, 'answered' | 'asks' | 'orders' | 'isTakeover'>>): void
 }

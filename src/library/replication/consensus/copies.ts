@@ -5,7 +5,7 @@
 import { addressKey, type ReplicaAddress } from './replica-id.js'
 
 export class Copies {
-  /** By address. Undefined if some may be elsewhere. */
+  /** The replicas that may have a copy, by address. Undefined if there may be others. */
   #replicas: Map<string, ReplicaAddress> | undefined
   /** The copies that do not move on to the next ring. The departure of one may still be delivered. */
   readonly #outside = new Set<string>()
@@ -21,12 +21,12 @@ export class Copies {
     this.add(members)
   }
 
-  /** These members may get the state. */
+  /** Adds members that may receive the state. */
   add(members: readonly ReplicaAddress[]): void {
     for (const member of members) this.#replicas?.set(addressKey(member), member)
   }
 
-  /** This replica will never vote or send its state again. */
+  /** Removes a replica that will never vote or send its state again. */
   remove(replica: ReplicaAddress): void {
     this.#replicas?.delete(addressKey(replica))
     this.#outside.delete(addressKey(replica))

@@ -1,16 +1,16 @@
-// A replica that answers when a command is committed, as a pure machine. In: what its process group delivers safely (a
-// message comes when every node of the ring has it), the moment from which that is uncertain, changes of the ring,
-// commands of the program. Out: messages, taken one by one; committed entries; the program's state, asked for or given.
-// Must not know: the program's machine, clocks, how messages travel.
+// The consensus core: a replica, without I/O, that acknowledges a command once it is committed. In: safely delivered
+// messages (every node of the ring has them), the point from which delivery is uncertain, ring changes, and the
+// application's commands. Out: messages to send, committed entries, and snapshot and restore requests. It knows nothing
+// of the application's state machine, clocks or the transport.
 //
-//   ring changes   The log is frozen. Every replica says what it has (STATUS).
-//   a term opens   The replica with the best log sends OPEN, if a log may be chosen. Those that have that log follow it
-//                  from there on: the holders. The lowest gives its state to the others (MARKER, CHUNKs). These then
-//                  say READY, and are holders, too.
-//   commands       What is delivered safely while the holders are on a majority of the voters is committed.
+// - Ring change: the log is frozen, and every replica reports what it has (STATUS).
+// - New term: if a log may be chosen, the replica with the best log sends OPEN. The replicas that have that log, the
+//   holders, follow it from there. The lowest holder sends its state to the others (MARKER, CHUNK), which then send
+//   READY and become holders too.
+// - Commands: a safely delivered command is committed while the holders cover a majority of the voters.
 //
-// A replica that comes later gets the state, and nobody else stops. When all holders have gone and the ring stays,
-// those that are left choose again, in a new round.
+// A replica that joins later receives the state without interrupting the others. If all holders leave while the ring
+// stays, the remaining replicas choose a log again in a new round.
 
 import { FieldReader } from '../../codecs/fields.js'
 import { nextTerm, type Obstacle } from './choice.js'
@@ -58,10 +58,12 @@ import {
 import { isOneStep } from './voters.js'
 
 /**
- * `proposed`: another change may still come first. `not now`: there is no state, or another change is under way, so the
- * same call may succeed later. `not one step`: the list has to differ from the voters by one node. `no replica`: a new
- * voter has to hold the state first, otherwise nodes that do not exist could become a majority. `no majority`: too few
- * of the new voters hold the state, so that nothing could be committed afterwards.
+ * The result of a request to change the voters.
+ * - `proposed`: the change was sent, but another one may still be ordered first.
+ * - `not now`: there is no state, or another change is in progress; the same call may succeed later.
+ * - `not one step`: the list must differ from the current voters by exactly one node.
+ * - `no replica`: a new voter must hold the state first, or nonexistent nodes could become a majority.
+ * - `no majority`: too few of the new voters hold the state, so nothing could be committed afterwards.
  */
 export type VoterChangeAnswer = 'proposed' | 'not now' | 'not one step' | 'no replica' | 'no majority'
 
@@ -80,16 +82,16 @@ export class ConsensusCore implements ReplicaContext {
   nodes: readonly number[] = []
   isCertain = false
   isQuorate = true
-  /** Messages may be missing from here on, up to the next ring. */
+  /** True if messages may be missing from here until the next ring. */
   #isTorn = false
-  /** Its id, and the round of the choice. */
+  /** The id of the current ring, with the round of its election. */
   #ring: Term | undefined
   #election: Election | undefined
   #term: OpenTerm | undefined
   readonly #control: Uint8Array[] = []
   #chunkNext = false
   #haveDisksTimedOut = false
-  /** This replica must not join the group's state, and is silent. */
+  /** True if this replica must not join the group's state. It then sends nothing. */
   #isUnfit = false
   #isDeparting = false
 
@@ -101,8 +103,8 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   /**
-   * To be called first, with what the storage has. The program's state is restored, and what was committed since comes
-   * again. Throws RangeError when the bytes contradict themselves.
+   * Loads the saved log; call it before anything else. It restores the snapshot and replays the entries committed
+   * since. Throws a RangeError if the data is inconsistent.
    */
   resume(saved: SavedReplica): void {
     const { options, memory, journal } = this
@@ -126,9 +128,9 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   /**
-   * The program has a state from the time before there were logs. `origin`: that of the later ring prevails, then that
-   * with more commands. A state that is to be durable counts as one that is left on disk: it continues when all nodes
-   * are there.
+   * Adopts a state from a release without logs. `origin` ranks such states: the later ring wins, then the higher
+   * command count. A state that will be durable is treated like a leftover log on disk, which continues once all nodes
+   * are present.
    */
   inherit(stateId: Fingerprint, origin: Omit<LogPoint, 'length'>): void {
     const { home, voters, service } = this.options
@@ -142,7 +144,7 @@ export class ConsensusCore implements ReplicaContext {
     return this.#term?.follows ?? false
   }
 
-  /** It is getting the state of another replica. */
+  /** True while this replica receives a state transfer. */
   get isReceiving(): boolean {
     return this.#term?.isReceiving ?? false
   }
@@ -158,7 +160,7 @@ export class ConsensusCore implements ReplicaContext {
     return { kind: 'disk', nodes: this.group.withoutStored(voters, homes) }
   }
 
-  /** A term is open, and too few have written that. */
+  /** True if a term is open, but too few voters have stored its first entry. */
   get awaitsDisks(): boolean {
     const { voters, homes, isDurable, openedAt } = this.memory.log
     if (this.options.service?.commitsInMemory) return false
@@ -246,7 +248,7 @@ export class ConsensusCore implements ReplicaContext {
     return !log.voters.includes(member.nodeId) || log.votersMayChange || this.securedLength < log.votersAt
   }
 
-  /** Announces that this replica is closing. It sends nothing else from here on. */
+  /** Announces that this replica is closing. It sends nothing afterwards. */
   depart(): void {
     if (this.#isDeparting) return
     this.#isDeparting = true
@@ -254,7 +256,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#announceDeparture()
   }
 
-  /** All members have received the announcement. */
+  /** True once all members have received this replica's departure announcement. */
   get hasDeparted(): boolean {
     return this.isCertain && this.group.hasDeparted(this.options.self)
   }
@@ -277,28 +279,30 @@ export class ConsensusCore implements ReplicaContext {
     if (isSure && hasAll && this.isCertain) memory.copies.reset(group.staying)
   }
 
-  // What the program wants.
+  // Calls from the application.
 
   /** Returns the command's number. It is sent as soon as this replica follows a log, and again if that log is lost. */
   submit(data: Uint8Array): number {
     return this.pending.add(data)
   }
 
-  /** Returns the number of an entry. When that is committed, the state has everything that was answered before. */
+  /**
+   * Submits a read barrier and returns its number. Once it commits, the state has all earlier acknowledged commands.
+   */
   sync(): number {
     return this.pending.addSync()
   }
 
-  /** The program no longer waits for that command. True when it was never sent, and never will be. */
+  /** Cancels a pending command. Returns true if it was never sent, and so will never be applied. */
   giveUp(number: number): boolean {
     return this.pending.giveUp(number)
   }
 
   /**
-   * An administrator's order: the best log that is there continues, or a new state begins, and the nodes that are there
-   * are the voters. What others have committed is lost when they come back. The order holds on this ring only: on the
-   * next one, other nodes may be there. False when there is no need. `isTakeover`: this replica is known to have all
-   * committed entries, and only the holders become voters.
+   * Forced recovery: continues with the best available log, or creates a new state, with the present nodes as voters.
+   * Entries that absent nodes have committed are lost when those nodes return. The request applies to this ring only,
+   * because the next may have other nodes. Returns false if no recovery is needed. With `isTakeover`, this replica is
+   * known to have all committed entries, and only the holders become voters.
    */
   begin(isTakeover = false): boolean {
     if (this.obstacle === undefined || !this.isCertain) return false
@@ -314,7 +318,7 @@ export class ConsensusCore implements ReplicaContext {
     if (this.securedLength < Math.max(log.openedAt, log.votersAt)) return 'not now'
     if (!isOneStep(log.voters, voters)) return 'not one step'
     if (this.group.withoutHolder(voters).some(node => !log.voters.includes(node))) return 'no replica'
-    // A durable state counts directories: that of a new voter has to count before the voter does.
+    // In a durable state, a new voter's directory must be recorded in the log before the voter is added.
     const added = voters.filter(node => !log.voters.includes(node))
     if (log.isDurable && this.group.withoutStored(added, log.homes).length > 0) return 'not now'
     if (!this.group.isQuorate(voters) || !this.group.hasStateOn(voters)) return 'no majority'
@@ -351,7 +355,7 @@ export class ConsensusCore implements ReplicaContext {
     return { type: GroupMessage.COMMAND, incarnation, term, number, isRecord, data: bytes }
   }
 
-  /** Some time has passed, and this replica does not follow a log, or waits for disks: these may never answer. */
+  /** Called after a timeout while this replica follows no log or waits for disks, since some replies may never come. */
   repliesTimedOut(): void {
     this.#haveDisksTimedOut = this.awaitsDisks
     if (!this.isCertain || this.follows || this.isReceiving) return
@@ -360,41 +364,41 @@ export class ConsensusCore implements ReplicaContext {
     this.#election?.repliesTimedOut()
   }
 
-  // What the storage says.
+  // Callbacks from the storage.
 
-  /** The log with that number (see `ReplicaStorage.startImage`; 0 after `resume`) is stored up to there. */
+  /** Log number `log` (see `ReplicaStorage.startImage`; 0 after `resume`) is stored up to `length`. */
   stored(log: number, length: number): void {
     this.journal.stored(log, length)
   }
 
   promiseStored(term: Term): void {
     this.journal.promiseStored(term)
-    // The others wait for it.
+    // The other replicas wait for this promise.
     if (this.#election !== undefined && this.isCertain) this.reportStatus()
   }
 
-  /** What was written has grown, and is to be replaced by an image. */
+  /** Compacts the stored log by replacing it with an image. */
   renewImage(): void {
     this.journal.renew(this.memory.log)
   }
 
-  /** Others must not count on this replica's disk, until all is written again. */
+  /** The storage has failed. Other replicas must not count this replica's disk until everything is rewritten. */
   storageFailed(): void {
     this.journal.fail()
   }
 
-  /** The storage works again, and needs everything. */
+  /** Rewrites the whole state after the storage has recovered. */
   rewrite(): void {
     this.journal.replace(this.memory.log)
   }
 
-  // What the group delivers.
+  // Events from the process group.
 
-  /** All replicas in the group, after each change. */
+  /** Takes the full list of replicas in the group after each change. */
   membershipChanged(members: readonly ReplicaAddress[]): void {
     const before = this.group.members.length
     const left = this.group.update(members)
-    // Between two rings; the next one begins with all of them.
+    // Between two rings there is nothing to do: the next ring starts with the full member list.
     if (!this.isCertain) return
     for (const member of left) this.memory.copies.remove(member)
     this.memory.copies.add(this.group.staying)
@@ -403,7 +407,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#lookForHolders()
   }
 
-  /** After the members of the group on that ring. */
+  /** Starts a new ring. Call it after `membershipChanged` for that ring. */
   ringChanged(ring: { readonly nodeId: number; readonly seq: number }, nodes: readonly number[]): void {
     this.memory.leaveRing()
     this.nodes = nodes
@@ -416,7 +420,7 @@ export class ConsensusCore implements ReplicaContext {
     if (this.#isDeparting) this.#announceDeparture()
   }
 
-  /** The ring changes. What follows may not have reached all nodes. Only `nodes` come along. */
+  /** The ring is ending, so later messages may not have reached all nodes. Only `nodes` move on to the next ring. */
   uncertain(nodes: readonly number[]): void {
     this.isCertain = false
     this.memory.ringEnds(nodes)
@@ -428,7 +432,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#isTorn = true
   }
 
-  /** The bytes belong to this replica from now on. */
+  /** Handles a message from the group, and takes ownership of the bytes. */
   deliver({ nodeId, pid }: ReplicaAddress, bytes: Uint8Array): void {
     const ring = this.#ring
     if (ring === undefined || this.#isTorn || this.#isUnfit) return
@@ -463,15 +467,15 @@ export class ConsensusCore implements ReplicaContext {
     } else this.#term.append(sender, message)
   }
 
-  /** Another replica of this node speaks for the node, also if this one takes the term for abandoned. */
+  /** Gives up this node's vote to another local replica that holds the log, even if the term seems abandoned here. */
   #hearHolder(sender: ReplicaId): void {
     const { self } = this.options
     if (sender.nodeId === self.nodeId && !sameReplica(sender, self) && !this.follows) this.memory.stayBehind(true)
   }
 
   /**
-   * Replicas that have come since a term opened may be a majority, and open another one before they hear of it. Then
-   * all choose again.
+   * Starts a new round on seeing a competing term. Replicas that joined after a term opened may form a majority, and
+   * open another one before they learn of the first.
    */
   #hearOther(term: Term): void {
     const { round } = this.#ring!
@@ -490,7 +494,7 @@ export class ConsensusCore implements ReplicaContext {
 
   #status(sender: ReplicaId, report: StatusReport): void {
     const { round } = report.term
-    // An order in an open term: all have to say again what they have.
+    // A forced recovery during an open term starts a new round, in which all replicas report again.
     const next = report.orders && report.inTerm ? round + 1 : round
     this.group.reported({ replica: sender, report })
     if (report.remembers && !report.isUnused && report.supportedLevel > 0) this.memory.usedState = report.stateId
@@ -506,7 +510,7 @@ export class ConsensusCore implements ReplicaContext {
     } else if (round === this.#ring!.round && !report.inTerm) this.#election?.hear(sender, report)
   }
 
-  /** A member has come with a log that must replace the one of the open term. */
+  /** True if a joining member has a log that must replace that of the open term. */
   #outranksLog(sender: ReplicaId, report: StatusReport): boolean {
     const { log } = this.memory
     if (!report.remembers) return isBackup(report) && log.isUnused && !report.inTerm
@@ -517,7 +521,7 @@ export class ConsensusCore implements ReplicaContext {
     return isOtherSide && this.group.cameLate(sender) && !report.inTerm && winsMerge(report, own)
   }
 
-  /** If nobody has the state, all have to choose again. */
+  /** Starts a new round if no member has the state. */
   #lookForHolders(): void {
     if (!this.#term?.isAbandoned) return
     // A replica that is about to follow may append to the log until it hears of the new round.
@@ -525,7 +529,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#beginRound({ ...this.#ring!, round: this.#ring!.round + 1 })
   }
 
-  /** The first of a round counts. */
+  /** Handles OPEN. Only the first one of a round takes effect. */
   #open(sender: ReplicaId, message: OpenMessage): void {
     const { round } = message.term
     const current = this.#ring!.round
@@ -539,7 +543,7 @@ export class ConsensusCore implements ReplicaContext {
     const current = this.#ring!.round
     if (round < current) return
     const known = this.#term
-    // A replica that has come since OPEN learns of the term here. It may have heard another OPEN, which did not count.
+    // A replica that joined after OPEN learns of the term here. It may have seen another OPEN that had no effect.
     const isOther = known === undefined || compareTerms(message.term, known.id) !== 0
     const isFree = round > current || /* rule: leave-void-term */ !(this.follows || this.isReceiving)
     if (isOther && !isFree) return
@@ -558,7 +562,7 @@ export class ConsensusCore implements ReplicaContext {
     return this.#term
   }
 
-  // What its parts send.
+  // Outputs for the components of the replica.
 
   readonly send = (message: AnyGroupMessage): void => {
     if (!this.#isUnfit && !this.#isDeparting) this.#control.push(encodeGroupMessage(message))

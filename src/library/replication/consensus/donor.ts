@@ -16,11 +16,11 @@ const NO_BYTES = new Uint8Array()
 export class Donor {
   readonly #context: ReplicaContext
   readonly #term: Term
-  /** From the marker on until the last chunk is sent. */
+  /** True from the marker of a transfer until its last chunk is sent. */
   #isGiving = false
   #outgoing: OutgoingState | undefined
   #transfers = 0
-  /** Each of these has had its one offer of missed entries in this term. */
+  /** The replicas that were already offered their missed entries. Each gets one offer per term. */
   readonly #offered: ReplicaId[] = []
 
   constructor(context: ReplicaContext, term: Term) {
@@ -70,7 +70,8 @@ export class Donor {
     const { log } = memory
     const counter = MarkerFlag.REFUSAL + log.features.level
     const fields = new FieldWriter()
-    // Not this state's id: a replica that has held this state would keep its own, and never read the snapshot.
+    // Send an empty log, not this state's id: a replica that has held this state would keep its copy and skip the
+    // snapshot.
     new ReplicaLog().write(fields)
     // No holders, and nothing stored.
     fields.u32(0)
@@ -81,7 +82,7 @@ export class Donor {
     options.output.refusedOlder?.(replica)
   }
 
-  /** This replica's marker has been delivered. `isForOlder`: a receiver predates feature levels. */
+  /** Starts a snapshot once this replica's MARKER is delivered. `isForOlder`: a receiver predates feature levels. */
   sendSnapshot(counter: number, isForWitnesses: boolean, isForOlder: boolean): void {
     const { group, memory, options, send } = this.#context
     memory.give()
@@ -103,7 +104,7 @@ export class Donor {
     })
   }
 
-  /** This replica's CATCH_UP has been delivered. */
+  /** Starts sending the missed entries once this replica's CATCH_UP is delivered. */
   sendMissed({ counter, base }: CatchUpMarker): void {
     const { group, memory } = this.#context
     // If the entries were dropped meanwhile, the receiver gets none, and asks again.

@@ -1,5 +1,5 @@
-// One round of a ring until its term opens: collects what the replicas say of their logs, and sends OPEN if it is up to
-// this replica. The rules are in choice.ts.
+// One election round of a ring, until its term opens. It collects the replicas' status reports, and sends OPEN if this
+// replica is the chosen one. The rules are in choice.ts.
 
 import { type Choice, chooseLog, nextTerm, type Obstacle, type ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
@@ -21,7 +21,7 @@ export class Election {
   readonly #context: ReplicaContext
   readonly #ring: Term
   readonly #statuses = new Map<string, ReplicaStatus>()
-  /** Members that have answered this replica's question whether a new state may begin. */
+  /** Members that have replied to this replica's request to create a new state. */
   readonly #answered = new Set<string>()
   #hasAsked = false
   #timeouts = 0
@@ -46,7 +46,7 @@ export class Election {
     return (kind === 'nodes' || kind === 'voters') && this.#statuses.size === this.#context.group.members.length
   }
 
-  /** What members have said so far. */
+  /** The status reports received so far. */
   get statuses(): readonly ReplicaStatus[] {
     return [...this.#statuses.values()]
   }
@@ -59,7 +59,7 @@ export class Election {
     this.#choose()
   }
 
-  /** Whoever is new has heard nothing yet. */
+  /** Handles a membership change. The status is repeated for new members, which have not received it. */
   membersChanged(left: readonly ReplicaAddress[], hasJoined: boolean): void {
     for (const member of left) {
       this.#statuses.delete(addressKey(member))
@@ -150,7 +150,7 @@ export class Election {
     const isOrdered = this.#isOrdered
     const mayHaveLost = !isNew && (choice.isLeft || choice.mayHaveLost || (isOrdered && !this.#isTakeover))
     const isOther = isNew || mayHaveLost || isOrdered || choice.replacesHomes
-    // A replica that remembers a state and misses this message must not stand in the way later.
+    // Start a new era, so that a replica that holds the old state and misses this message cannot block the new one.
     const givesUpState = (isNew || choice.isLeft) && this.statuses.some(({ report }) => report.remembers)
     const term = this.#nextTerm
     const words = [nodeId, pid, incarnation, term.seq, term.round]
@@ -160,7 +160,7 @@ export class Election {
     send({
       type: GroupMessage.OPEN,
       incarnation,
-      // What is given up by order has to be of an earlier era wherever it comes back.
+      // A forced recovery starts a new era, so that discarded logs lose against it wherever they reappear.
       // rule: forced-recovery-starts-era
       term: isOrdered || givesUpState ? { ...term, era: term.era + 1 } : term,
       isNew,

@@ -17,7 +17,7 @@ export const FEATURE_LEVEL = 4
 export const TIMED_LEVEL = 3
 
 export class LogFeatures {
-  /** At the end of the log. */
+  /** The feature level at the end of the log. */
   level = BASE_LEVEL
   /** The index from which `level` applies, and the level before it. */
   levelAt = 0
@@ -26,7 +26,7 @@ export class LogFeatures {
   durableAt = 0
   /** The cluster id: the time at which the state was restored from a backup, or 0. */
   restoredAt = 0
-  /** The id with which the state started. It stays when the state continues under another id. */
+  /** The state's original id. It is kept when the state continues under another id. */
   root: Fingerprint = NO_FINGERPRINT
 
   levelOf(index: number): number {

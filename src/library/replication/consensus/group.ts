@@ -1,5 +1,6 @@
-// The replicas of a group, and which of them hold the log of the open term. Equal at all members that were there when
-// the term opened; one that came later learns the holders with the state. Must not know: logs.
+// Tracks the replicas of a group, and which of them hold the log of the open term. It is identical on all members that
+// were present when the term opened; a later member learns the holders from the state transfer. It knows nothing of log
+// contents.
 
 import type { ReplicaStatus } from './choice.js'
 import { BASE_LEVEL } from './features.js'
@@ -13,10 +14,10 @@ import {
 } from './replica-id.js'
 import { countVoters, majorityOf } from './voters.js'
 
-/** What a holder has on disk. */
+/** How much of the log a holder has stored on disk. */
 export interface StoredLog {
   readonly replica: ReplicaId
-  /** The directory. */
+  /** The id of the holder's directory. */
   readonly home: ReplicaId
   readonly length: number
 }
@@ -30,21 +31,21 @@ interface StoredLengthMemo {
 
 export class ReplicaGroup {
   #members: readonly ReplicaAddress[] = []
-  /** Members that have spoken since they came, or since the ring did. */
+  /** Members that have sent a message on this ring since they joined. */
   #known: readonly ReplicaId[] = []
-  /** Members that have come since the ring did. */
+  /** Members that joined after the ring started. */
   readonly #newcomers = new Set<string>()
-  /** Members that have come since the term opened. */
+  /** Members that joined after the term opened. */
   readonly #latecomers = new Set<string>()
-  /** In the order of the group. */
+  /** The holders of the log, in address order. */
   #holders: readonly ReplicaId[] = []
   #holderNodes: ReadonlySet<number> = new Set()
-  /** Of a durable state, one for each holder that has said so. */
+  /** For a durable state: the stored length of each holder that has reported one. */
   #stored: readonly StoredLog[] = []
   #lastStoredLength: StoredLengthMemo | undefined
-  /** Members that have asked for the state since the last transfer to their kind began. */
+  /** Members that have requested the state since the last transfer to their kind (replica or witness) started. */
   readonly #needy = new Map<string, ReplicaStatus>()
-  /** Needy members that have been refused since they last asked. */
+  /** Members whose latest request for the state was refused. */
   readonly #refused = new Set<string>()
   /** The last report of each member. */
   readonly #statuses = new Map<string, ReplicaStatus>()
@@ -64,7 +65,7 @@ export class ReplicaGroup {
     return this.#holders
   }
 
-  /** A new ring: what was known of the old one is void. */
+  /** Resets what was known about the previous ring. */
   ringChanged(): void {
     this.#known = []
     this.#newcomers.clear()
@@ -78,7 +79,7 @@ export class ReplicaGroup {
     this.#latecomers.clear()
   }
 
-  /** Returns the members that are no longer there. */
+  /** Sets the members, and returns those that have left. */
   update(members: readonly ReplicaAddress[]): readonly ReplicaAddress[] {
     const present = new Set(members.map(addressKey))
     const before = new Set(this.#members.map(addressKey))
@@ -88,7 +89,7 @@ export class ReplicaGroup {
       this.#latecomers.add(member)
     }
     const left = this.#members.filter(member => !present.has(addressKey(member)))
-    // The same list as long as nothing has changed: programs are told of changes only.
+    // Keep the same array if nothing has changed, because applications are notified only of changes.
     if (left.length > 0 || members.length !== this.#members.length) {
       this.#members = members.map(({ nodeId, pid }) => ({ nodeId, pid })).sort(compareAddresses)
     }
@@ -100,9 +101,9 @@ export class ReplicaGroup {
     return left
   }
 
-  /** A message of it came. False when it is no member. */
+  /** Records a message from a replica. Returns false if it is not a member. */
   heard(replica: ReplicaId): boolean {
-    // Once per message: no strings here.
+    // This runs for every message, so avoid building string keys.
     for (const known of this.#known) if (sameReplica(known, replica)) return true
     if (!this.#members.some(member => compareAddresses(member, replica) === 0)) return false
     this.#known = [...this.#known.filter(known => compareAddresses(known, replica) !== 0), replica]
@@ -146,14 +147,14 @@ export class ReplicaGroup {
     return this.#members.filter(member => !this.hasDeparted(member))
   }
 
-  /** Those of the list that are still there, and not another one with the same address. */
+  /** Returns the listed replicas that are still members, with the same incarnation. */
   present(replicas: readonly ReplicaId[]): readonly ReplicaId[] {
     return replicas.filter(replica => this.#known.some(known => sameReplica(known, replica)))
   }
 
   /**
-   * The members, with their incarnations. One that has not spoken on this ring yet is the one in `before`, unless it
-   * has just come.
+   * Returns the members with their incarnations. A member that has sent nothing on this ring keeps its incarnation from
+   * `before`, unless it has just joined.
    */
   identify(before: readonly ReplicaId[]): readonly ReplicaId[] {
     const identified: ReplicaId[] = []
@@ -186,24 +187,24 @@ export class ReplicaGroup {
     return this.#holders.some(holder => compareAddresses(holder, member) === 0)
   }
 
-  /** Another replica of this node holds the log. */
+  /** True if another replica on the same node holds the log. */
   hasSibling(replica: ReplicaId): boolean {
     return this.#holders.some(holder => holder.nodeId === replica.nodeId && !sameReplica(holder, replica))
   }
 
-  /** The lowest holder that keeps the state speaks for all of them. */
+  /** True if the replica acts for all holders: it is the lowest holder that is not a witness. */
   speaks(replica: ReplicaId): boolean {
     // rule: donor-holds-state
     const lowest = this.#holders.find(keepsState)
     return lowest !== undefined && sameReplica(lowest, replica)
   }
 
-  /** The holders are on a majority of the voters' nodes, and on as many as the program wants. */
+  /** True if the holders cover a majority of the voters, and at least as many nodes as the `quorum` option requires. */
   isQuorate(voters: readonly number[]): boolean {
     return countVoters(voters, this.#holderNodes) >= majorityOf(voters) && this.#holderNodes.size >= this.#quorum
   }
 
-  // What is on disk.
+  // Stored log lengths.
 
   get stored(): readonly StoredLog[] {
     return this.#stored
@@ -219,7 +220,7 @@ export class ReplicaGroup {
     this.#stored = others
   }
 
-  /** Up to there, the quorum has the log in the directories that count. */
+  /** The log length that a quorum of the voters has stored in their recorded directories. */
   storedLength(voters: readonly number[], homes: readonly ReplicaId[]): number {
     // Called several times for each message. All three lists are replaced, never changed.
     const last = this.#lastStoredLength
@@ -234,7 +235,7 @@ export class ReplicaGroup {
     return length
   }
 
-  /** Those of the voters of which no directory counts. */
+  /** Returns the voters that have stored nothing in a recorded directory. */
   withoutStored(voters: readonly number[], homes: readonly ReplicaId[]): readonly number[] {
     return voters.filter(voter => this.#lengthOf(voter, homes) === 0)
   }
@@ -244,17 +245,17 @@ export class ReplicaGroup {
     return home === undefined ? 0 : (this.#stored.find(stored => sameReplica(stored.home, home))?.length ?? 0)
   }
 
-  /** Those of the nodes on which nobody holds the log. */
+  /** Returns the given nodes that have no holder of the log. */
   withoutHolder(nodes: readonly number[]): readonly number[] {
     return nodes.filter(node => !this.#holderNodes.has(node))
   }
 
-  /** One of the holders is on these nodes and keeps the state. */
+  /** True if one of these nodes has a holder that is not a witness. */
   hasStateOn(nodes: readonly number[]): boolean {
     return this.#holders.some(holder => keepsState(holder) && nodes.includes(holder.nodeId))
   }
 
-  /** It has not heard how the term opened. */
+  /** True if the member joined after the term opened, and so has missed its OPEN. */
   cameLate(member: ReplicaAddress): boolean {
     return this.#latecomers.has(addressKey(member))
   }
@@ -285,7 +286,7 @@ export class ReplicaGroup {
     return served
   }
 
-  /** Replicas come first. */
+  /** The kind of member that gets the next transfer. Full replicas go before witnesses. */
   nextTransfer(level: number): 'replicas' | 'witnesses' | undefined {
     if (this.#needy.size === 0) return undefined
     const needy = this.needy(level)
@@ -293,7 +294,7 @@ export class ReplicaGroup {
     return needy.some(({ replica }) => keepsState(replica)) ? 'replicas' : 'witnesses'
   }
 
-  /** Those that do not need the state are witnesses. */
+  /** True if no member has the state: each one either needs it or is a witness. */
   get isWithoutState(): boolean {
     return this.#members.every(member => {
       const isWitness = (holder: ReplicaId) => !keepsState(holder) && compareAddresses(holder, member) === 0

@@ -1,38 +1,38 @@
-// What of a replica is to outlast it, and how far that has got. In: entries of the log, logs that replace it, promises;
-// from outside, what is stored by now. Out: the same, for the storage. Must not know: files.
+// Tracks what a replica must persist, and how much of it is stored. In: log entries, replacement logs, promises, and
+// completion reports from the storage. Out: write requests for the storage. It knows nothing of files.
 
 import { FieldWriter } from '../../codecs/fields.js'
 import type { ConsensusOutput } from './context.js'
 import type { LogEntry, ReplicaLog } from './log.js'
 import { compareTerms, type LogPoint, NO_TERM, type Term } from './term.js'
 
-/** A log with the program's state as it is after all that is committed in it. */
+/** A log, with a snapshot of the state machine at the log's commit index. */
 export interface ReplicaImage {
-  /** Of the log: what `ReplicaLog.read` reads. */
+  /** The encoded log, as `ReplicaLog.read` reads it. */
   readonly history: Uint8Array
   readonly state: Uint8Array
 }
 
-/** An entry as it is written. */
+/** A log entry as it is stored. */
 export interface StoredEntry {
   readonly entry: LogEntry
-  /** Its place in the log. */
+  /** The entry's log index. */
   readonly index: number
-  /** The log was known to be committed up to there when the entry was written. */
+  /** The known commit index when the entry was written. */
   readonly committed: number
 }
 
 export type LogBound = Pick<LogPoint, 'term' | 'length'>
 
-/** What a replica has left. */
+/** The data that a replica has persisted, as read at a restart. */
 export interface SavedReplica {
-  /** The latest term that it has promised, or NO_TERM. */
+  /** The latest term that the replica has promised, or NO_TERM. */
   readonly promised: Term
-  /** Undefined when it never had a log. */
+  /** The latest image. Undefined if the replica never had a log. */
   readonly image: ReplicaImage | undefined
-  /** That came after the image. */
+  /** The entries written after the image. */
   readonly entries: readonly StoredEntry[]
-  /** The log was known to be committed up to there when the storage was closed; 0 when that is not known. */
+  /** The commit index when the storage was closed; 0 if it is unknown. */
   readonly committed: number
   /** Set if the last batch is torn or damaged: the log may have been stored up to this point, and no further. */
   readonly unreadable?: LogBound | undefined
@@ -41,19 +41,19 @@ export interface SavedReplica {
 }
 
 /**
- * Stores what it is given, in this order, in its own time, and says so with `ConsensusCore.stored` and
- * `ConsensusCore.promiseStored`. Only replicas of a durable state wait for that.
+ * Stores data asynchronously and in order, and reports completion with `ConsensusCore.stored` and
+ * `ConsensusCore.promiseStored`. Only replicas of a durable state wait for these reports.
  */
 export interface ReplicaStorage {
-  /** This replica takes part in no earlier term any more, also after a restart. Does not wait for entries. */
+  /** Stores the promise to take part in no earlier term, even after a restart. It does not queue behind entries. */
   promise(term: Term): void
   append(stored: StoredEntry): void
-  /** The log is committed up to there. To be written at the end, for a replica that starts again and is alone. */
+  /** Notes the commit index. It is written at close, for a replica that restarts alone. */
   committed?(length: number): void
   /**
-   * All that follows comes after an image of the log at this length. The image is given to the function that this
-   * returns. A `log` with another number than the last one replaces all that was written before, but not until the
-   * image is stored. With the same number, what was written before stays good, and the image only makes it shorter.
+   * Starts an image of the log at this length; later entries follow it. Pass the image to the returned function. With a
+   * new `log` number, the image replaces all earlier data, but only once it is stored. With the same number, the
+   * earlier data stays valid and the image only compacts it.
    */
   startImage(log: number, length: number): (image: ReplicaImage) => void
 }
@@ -61,7 +61,7 @@ export interface ReplicaStorage {
 export class Journal {
   readonly #storage: ReplicaStorage | undefined
   readonly #output: ConsensusOutput
-  /** Of the log that is being written. */
+  /** The number of the log that is being written. */
   #log = 0
   #storedLength = 0
   #promised: Term = NO_TERM
@@ -71,7 +71,7 @@ export class Journal {
     this.#storage = storage
   }
 
-  /** Up to there the log is stored. */
+  /** The length up to which the log is stored. */
   get storedLength(): number {
     return this.#storedLength
   }
@@ -81,7 +81,7 @@ export class Journal {
     return this.#promised
   }
 
-  /** All of this has been read from the storage. */
+  /** Starts from a log and a promise that were read from the storage. */
   resume(log: ReplicaLog, promised: Term): void {
     this.#storedLength = log.point.length
     this.#promised = promised
@@ -95,7 +95,7 @@ export class Journal {
     this.#storage?.committed?.(length)
   }
 
-  /** Another log from here on. `state`: the program's after what is committed in it; undefined: as it is now. */
+  /** Replaces the stored log. `state` is the snapshot at its commit index; by default a new snapshot is taken. */
   replace(log: ReplicaLog, state?: Uint8Array): void {
     this.#log++
     // rule: new-log-is-not-stored
@@ -103,13 +103,13 @@ export class Journal {
     this.#save(log, state)
   }
 
-  /** What is stored may be less than was said. */
+  /** Resets the stored length after a failure, because less may be stored than was reported. */
   fail(): void {
     this.#log++
     this.#storedLength = 0
   }
 
-  /** The same log, in a shorter form. */
+  /** Compacts the stored log by writing a new image. */
   renew(log: ReplicaLog): void {
     this.#save(log)
   }
@@ -133,7 +133,7 @@ export class Journal {
     if (compareTerms(term, this.#promised) > 0) this.#promised = term
   }
 
-  /** False when it is of no interest any more. */
+  /** Records a completed write. Returns false if the report is stale. */
   stored(log: number, length: number): boolean {
     if (log !== this.#log || length <= this.#storedLength) return false
     this.#storedLength = length

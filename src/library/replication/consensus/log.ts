@@ -1,7 +1,7 @@
-// The log of a replicated state, as one replica has it: entries that are committed are counted and given away, those
-// that are not yet are kept (the tail, usually empty). What follows from the entries is kept beside them: the voters,
-// and the last command of each submitter, so that nothing counts twice. Equal logs come to equal answers. Must not
-// know: rings, members, how entries get here.
+// One replica's log of a replicated state. Committed entries are counted and handed to the caller; uncommitted ones are
+// kept in the tail, which is usually empty. The log also keeps what it derives from its entries: the voters, and each
+// submitter's last command number for deduplication. Equal logs give equal results. It knows nothing of rings, group
+// membership or the transport.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { Attendance, type AttendanceChange } from './attendance.js'
@@ -33,7 +33,7 @@ import {
 import { TermIndex } from './term-index.js'
 import { isOneStep } from './voters.js'
 
-/** Submitters remembered, the most recent ones. */
+/** Deduplication remembers at most this many submitters, the most recent ones. */
 export const SESSIONS_MAX = 4096
 
 /** The id of every state that replicas without a log have started. */
@@ -56,11 +56,11 @@ export interface LogEntry {
   readonly term: Term
   readonly from: ReplicaId
   /**
-   * COMMAND, SYNC: rises with each of one submitter. OPEN: 1 if committed entries may have been lost before it.
-   * UPGRADE: the index of the list of members that supports it. Others: the index of the list to replace.
+   * COMMAND, SYNC: the submitter's sequence number. OPEN: 1 if committed entries may have been lost before it. UPGRADE:
+   * the index of the member list that supports it. Others: the index of the list to replace.
    */
   readonly number: number
-  /** Of a COMMAND. */
+  /** The payload of a COMMAND. */
   readonly data: Uint8Array
   /** ANNOUNCE: the new list. UPGRADE: the new feature level, as the only element. */
   readonly voters: readonly number[]
@@ -68,29 +68,29 @@ export interface LogEntry {
   readonly members: readonly ReplicaId[]
 }
 
-/** What a log begins with, or continues with as that of another state. */
+/** The parameters of a new state, or of a log that continues under another state id. */
 export interface LogBeginning {
-  /** Tells apart states that began independently. */
+  /** Distinguishes states that were created independently. */
   readonly stateId: Fingerprint
   readonly voters: readonly number[]
   /**
-   * Of a durable state: the directory from which each node votes, named after the replica that made it. Empty when the
-   * state is not durable.
+   * For a durable state: the directory from which each node votes, identified by the replica that created it. Empty if
+   * the state is not durable.
    */
   readonly homes: readonly ReplicaId[]
   /** The feature level, if it is above the base level. */
   readonly level?: number | undefined
 }
 
-/** An entry that is committed, with its place in the log. */
+/** A committed entry with its log index. */
 export interface CommittedEntry {
   readonly entry: LogEntry
   readonly index: number
-  /** Of OPEN and MEMBERS: what is different since the last of them. */
+  /** For OPEN and MEMBERS: the membership change since the previous such entry. */
   readonly attendance: AttendanceChange | undefined
 }
 
-/** Kind, term, submitter, number, and three lengths. */
+/** The minimum encoded size of an entry: kind, term, submitter, number and three lengths. */
 export const ENTRY_LEAST_BYTES = 4 + 20 + 12 + 8 + 12
 const SESSION_LEAST_BYTES = 16
 
@@ -105,23 +105,23 @@ export class ReplicaLog {
   #isDurable = false
   #point: LogPoint = { term: NO_TERM, length: 0, fingerprint: NO_FINGERPRINT }
   #committed = 0
-  /** Place of the last OPEN. */
+  /** The index of the last OPEN. */
   #openedAt = 0
   #tail: LogEntry[] = []
   #voters: readonly number[] = []
-  /** Place of the entry that made this list; 0 for the first list. */
+  /** The index of the entry that set the voters; 0 for the initial list. */
   #votersAt = 0
   #announced: readonly number[] | undefined
   #announcedAt = 0
   #homes: readonly ReplicaId[] = []
-  /** Place of the entry that made this list. */
+  /** The index of the entry that last changed the directories. */
   #homesAt = 0
-  /** Last number in the log, by submitter; in the order of their last command. */
+  /** The last command number of each submitter, least recently active first. */
   #sessions = new Map<number, number>()
-  /** It need not be moved to the end, which is slow. */
+  /** The most recent submitter. It is already last in `#sessions`, which saves a slow move. */
   #lastSession: number | undefined
   #attendance = new Attendance()
-  /** Place of the last list of members. */
+  /** The index of the last member list. */
   #membersAt = 0
 
   get stateId(): Fingerprint {
@@ -140,7 +140,7 @@ export class ReplicaLog {
     return this.#written
   }
 
-  /** No command is committed. */
+  /** True if no command has been committed. */
   get isUnused(): boolean {
     return this.#writtenAt === 0
   }
@@ -179,7 +179,7 @@ export class ReplicaLog {
     return Math.max(0, lastWrite - common)
   }
 
-  /** True if all of this log is committed, and the other log has another checksum at its end. */
+  /** True if this log is fully committed, and the other log has a different checksum at the same index. */
   differsFrom(other: ReplicaLog): boolean {
     if (this.#tail.length > 0) return false
     const { term, length, fingerprint } = this.#point
@@ -193,17 +193,17 @@ export class ReplicaLog {
     return this.#tail
   }
 
-  /** Place of the entry with which the current term began. */
+  /** The index of the current term's first entry. */
   get openedAt(): number {
     return this.#openedAt
   }
 
-  /** The current term is known to have begun everywhere, with all that was in the log before it. */
+  /** True if the current term's OPEN is committed, and with it all earlier entries. */
   get isOpenCommitted(): boolean {
     return this.#committed >= this.#openedAt
   }
 
-  /** They count from their place in the log on, committed or not. */
+  /** The current voters. A change takes effect when it is appended, even before it is committed. */
   get voters(): readonly number[] {
     return this.#voters
   }
@@ -212,7 +212,7 @@ export class ReplicaLog {
     return this.#votersAt
   }
 
-  /** A list that is to replace the voters. */
+  /** The announced list that will replace the voters, if any. */
   get announced(): readonly number[] | undefined {
     return this.#announced
   }
@@ -222,12 +222,12 @@ export class ReplicaLog {
     return this.#announcedAt
   }
 
-  /** Commands are committed when a majority of the voters has them on disk. */
+  /** True if a command is committed only when a majority of the voters has it on disk. */
   get isDurable(): boolean {
     return this.#isDurable
   }
 
-  /** Of each node, the directory that counts. A voter without one does not count. */
+  /** The directory from which each node votes. A voter without one has no vote. */
   get homes(): readonly ReplicaId[] {
     return this.#homes
   }
@@ -253,13 +253,13 @@ export class ReplicaLog {
     return this.#attendance.departuresOf(replica)
   }
 
-  /** The last command of a submitter that counts; 0 when there is none. */
+  /** The number of a submitter's last command in the log; 0 if there is none. */
   lastNumber(submitter: ReplicaId): number {
     // rule: deduplicate-commands
     return this.#sessions.get(replicaNumber(submitter)) ?? 0
   }
 
-  /** An empty log of a new state. */
+  /** Resets this log to the empty log of a new state. */
   begin({ stateId, voters, homes, level = BASE_LEVEL }: LogBeginning): void {
     this.features = new LogFeatures()
     this.features.raise(level, 1)
@@ -284,7 +284,7 @@ export class ReplicaLog {
     this.#membersAt = 0
   }
 
-  /** A log of a state that has a past: `origin` tells it from other pasts, and says how late it is. */
+  /** Starts the log of a state that predates logs. `origin` identifies its history, and ranks it against others. */
   inherit(beginning: LogBeginning, origin: LogPoint): void {
     this.begin(beginning)
     this.#point = origin
@@ -293,7 +293,7 @@ export class ReplicaLog {
     this.#writtenAt = 1
   }
 
-  /** The log continues as that of another state. */
+  /** Continues this log under another state id. */
   rename({ stateId, voters, homes, level = BASE_LEVEL }: LogBeginning): void {
     this.features.raise(level, this.#point.length + 1)
     this.features.durableAt = 0
@@ -307,7 +307,7 @@ export class ReplicaLog {
     this.#announced = undefined
   }
 
-  /** False when the entry is void: the log has the command or the list already, or other voters since. */
+  /** Appends an entry. Returns false if it is void: a duplicate, or a change to a list that was replaced since. */
   append(entry: LogEntry): boolean {
     const { kind, term, from, number } = entry
     if (!this.#take(entry)) return false
@@ -393,12 +393,12 @@ export class ReplicaLog {
     }
   }
 
-  /** The log is committed up to there, or all of it. Returns what was not yet. */
+  /** Commits the log up to `length`, by default all of it. Returns the newly committed entries. */
   commit(length = this.#point.length): readonly CommittedEntry[] {
     return length > this.#committed ? this.#takeCommitted(length) : []
   }
 
-  /** This log is known to be committed up to there already, from another copy of it. */
+  /** Advances the commit index without returning entries, because they were applied from another copy of the log. */
   skipCommitted(length: number): void {
     this.#takeCommitted(length)
   }
@@ -416,12 +416,14 @@ export class ReplicaLog {
     })
   }
 
-  /** For a witness, which has no bytes of commands. */
+  /** Drops the command payloads from the tail. A witness does not keep them. */
   forgetData(): void {
     this.#tail = this.#tail.map(entry => ({ ...entry, data: new Uint8Array() }))
   }
 
-  /** Also in files (docs/internals/replication.md): another layout needs another version there. */
+  /**
+   * Encodes the log. Files use this layout too (docs/internals/replication.md), so a change needs a new file version.
+   */
   write(fields: FieldWriter): void {
     fields.fingerprint(this.#stateId)
     writePoint(fields, this.#point)

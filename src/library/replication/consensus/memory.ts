@@ -1,5 +1,5 @@
-// What a replica keeps from one ring to the next: its log, and what that is worth when a log is chosen. Lost with the
-// process, but for what the journal writes.
+// The state that a replica keeps across rings: its log, and the facts that decide how that log counts in an election.
+// It is lost when the process exits, except for what the journal stores.
 
 import { Companions } from './companions.js'
 import { Copies } from './copies.js'
@@ -8,30 +8,32 @@ import { type CommittedEntry, type LogBeginning, type LogEntry, ReplicaLog } fro
 import { RecentEntries } from './recent-entries.js'
 import { compareTerms, type Fingerprint, type LogPoint, NO_TERM, type Term } from './term.js'
 
-/** Higher than that of any term of a ring. */
+/** A round number above that of any real term. */
 const LAST_ROUND = 0xffffffff
 
 export class ReplicaMemory {
   log = new ReplicaLog()
   readonly recent = new RecentEntries()
   readonly copies = new Copies()
-  /** Its log comes from disk, or another replica has spoken for its node. It may lack entries committed in memory. */
+  /**
+   * True if the log may lack entries committed in memory: it came from disk, or another replica acted for this node.
+   */
   hasRestarted = false
-  /** See `SavedReplica`. Both end when this replica gets a log of the group. */
+  /** See `SavedReplica`. This field and the next are cleared when this replica gets the group's log. */
   unreadable: LogBound | undefined
   isDamaged = false
   /** A state that another replica has reported to be in use. NO_FINGERPRINT if its id is not known. */
   usedState: Fingerprint | undefined
   /** Set by the follower of the cluster's quorum, if there is one. */
   isInSync = false
-  /** The length of the log that came from a durable directory. It may be committed further than it knows. */
+  /** The length of the log read from a durable directory. More of it may be committed than its commit index shows. */
   #resumedLength = 0
   readonly #keepsRecent: boolean
   readonly #journal: Journal
   #remembers = false
   #sawBeginning = false
   readonly #companions = new Companions()
-  /** Its state began here, and has gone to no other replica. */
+  /** True if the state was created here and has not been sent to another replica. */
   #isOnlyCopy = false
   /** The highest term that may have opened on the rings before this one. */
   #seen: Term = NO_TERM
@@ -44,14 +46,14 @@ export class ReplicaMemory {
     this.#journal = journal
   }
 
-  /** It has held a state without interruption, and no other replica has spoken for its node since. */
+  /** True if this replica has held a state without interruption, and no other replica has acted for its node since. */
   get remembers(): boolean {
     return this.#remembers
   }
 
   /**
-   * Nothing can have been committed without this replica since it last began to follow a log. It cannot know while the
-   * voters may be about to change.
+   * True if nothing can have been committed without this replica since it last started to follow a log. Always false
+   * while a change of voters may be in progress.
    */
   get isSure(): boolean {
     if (!this.#remembers || this.log.votersMayChange) return false
@@ -61,7 +63,7 @@ export class ReplicaMemory {
     return /* rule: only-copy-is-sure */ this.#isOnlyCopy || this.#companions.areSure(this.log.voters)
   }
 
-  /** It was there when the state began, and neither it nor its node has held that since. */
+  /** True if this replica saw the state being created, and neither it nor its node has held the state since. */
   get sawBeginning(): boolean {
     return this.#sawBeginning
   }
@@ -76,8 +78,8 @@ export class ReplicaMemory {
   }
 
   /**
-   * Continues with a log that was written. That of a durable state has all that counts. Returns what was committed
-   * since the image.
+   * Resumes from a stored log. Only the log of a durable state counts as complete. Returns the entries committed since
+   * the image.
    */
   resume(
     log: ReplicaLog,
@@ -102,7 +104,7 @@ export class ReplicaMemory {
     return log.commit(committed)
   }
 
-  /** It begins a state of its own. */
+  /** Creates a new state on this replica. */
   found(beginning: LogBeginning): void {
     this.log.begin(beginning)
     this.#resumedLength = 0
@@ -113,7 +115,7 @@ export class ReplicaMemory {
     this.#isOnlyCopy = true
   }
 
-  /** Its log continues as that of another state. */
+  /** Continues this replica's log under another state id. */
   continueAs(beginning: LogBeginning): void {
     this.log.rename(beginning)
     this.recent.clear()
@@ -122,19 +124,19 @@ export class ReplicaMemory {
     this.#sawBeginning = false
   }
 
-  /** Others get its state. */
+  /** Records that the state is being sent to other replicas. */
   give(): void {
     this.#isOnlyCopy = false
   }
 
-  /** It has a state from the time before there were logs. */
+  /** Adopts a state from a release without logs. */
   inherit(beginning: LogBeginning, origin: LogPoint, remembers: boolean): void {
     this.log.inherit(beginning, origin)
     this.#remembers = remembers
     this.see(origin.term)
   }
 
-  /** Another replica begins a state, for nobody remembers one. */
+  /** Records that another replica is creating a new state, because no replica holds one. */
   seeBeginning(beginning: LogBeginning): void {
     if (!this.log.isUnused) this.usedState ??= this.log.stateId
     this.log.begin(beginning)
@@ -145,7 +147,7 @@ export class ReplicaMemory {
     this.#sawBeginning = true
   }
 
-  /** `nodes`: those that have everything up to here. Undefined when that is not known. */
+  /** Starts to follow a term. `nodes` have received all messages up to here; undefined if that is unknown. */
   follow(opening: LogEntry, nodes: readonly number[] | undefined): void {
     this.append(opening)
     this.heldBy(nodes)
@@ -164,14 +166,14 @@ export class ReplicaMemory {
     return true
   }
 
-  /** This replica has the log of an open term. */
+  /** Records that this replica has the log of an open term. */
   caughtUp(): void {
     this.hasRestarted = false
     this.unreadable = undefined
     this.isDamaged = false
   }
 
-  /** The log of others replaces its own. */
+  /** Replaces this replica's log with one received from the group. */
   adopt(log: ReplicaLog): void {
     this.log = log
     this.#resumedLength = 0
@@ -188,14 +190,14 @@ export class ReplicaMemory {
     else this.#companions.begin(nodes)
   }
 
-  /** Others go on with another log. `forNode`: one of them speaks for this node, too. */
+  /** Records that others continue without this replica. `forNode`: one of them runs on this node and takes its vote. */
   stayBehind(forNode: boolean): void {
     this.#companions.end()
     this.copies.end()
     // rule: stale-replica-abstains
     if (!forNode) return
     this.hasRestarted = true
-    // The directory that counts for a node is in the log of a durable state.
+    // In a durable state the vote belongs to the directory recorded in the log, so the log still counts.
     if (this.log.isDurable) return
     this.#remembers = false
     this.#sawBeginning = false

@@ -39,7 +39,7 @@ import {
   writeTerm,
 } from './term.js'
 
-/** Of all messages between these replicas: magic and version. The type follows, in the highest byte. */
+/** The magic number and version that start every message. The type follows in the highest byte. */
 export const MESSAGE_PREFIX = 0x4d52 | (2 << 16)
 const HEADER_BYTES = 28
 const COMMAND_BYTES = HEADER_BYTES + 8
@@ -63,7 +63,7 @@ export const GroupMessage = {
 /** The type of a COMMAND with `isRecord`. */
 const RECORD = 44
 
-/** In the counter of a transfer. A refusal has the log's feature level in the other bits. */
+/** Flags in the counter of a transfer. A refusal has the log's feature level in the other bits. */
 export const MarkerFlag = { IN_USE: 2 ** 30, REFUSAL: 2 ** 31 } as const
 
 const StatusFlag = {
@@ -87,47 +87,47 @@ const LEVEL_SHIFT = 24
 
 interface Header {
   readonly incarnation: number
-  /** For STATUS: of the ring in which it was sent. */
+  /** The term of the message. For STATUS, it identifies the ring and round in which the message was sent. */
   readonly term: Term
 }
 
-/** What a replica has. Its log does not change from here until the term opens. */
+/** A replica's report of its log. The log does not change from this message until the term opens. */
 export interface StatusReport extends Header {
   readonly type: typeof GroupMessage.STATUS
-  /** It has held a state without interruption. */
+  /** True if the sender has held a state without interruption. */
   readonly remembers: boolean
-  /** It saw this state begin, and knows that its node has not held it. */
+  /** True if the sender saw this state being created, and knows that its node has not held it. */
   readonly sawBeginning: boolean
-  /** Nothing can have been committed without it since it last followed a log. */
+  /** True if nothing can have been committed without the sender since it last followed a log. */
   readonly sure: boolean
-  /** Everyone is to answer with a status: the sender wants to begin a new state. */
+  /** Asks all members to reply with their status, because the sender wants to create a new state. */
   readonly asks: boolean
-  /** An administrator wants the group to continue with what is there. */
+  /** Requests a forced recovery, which continues with the replicas that are present. */
   readonly orders: boolean
   /** A term is open already; the sender needs the state. */
   readonly inTerm: boolean
-  /** Incarnation of the replica whose question this answers, or 0. */
+  /** The incarnation of the replica whose request this report answers, or 0. */
   readonly answered: number
   readonly stateId: Fingerprint
   readonly point: LogPoint
   /** The highest term of which the sender knows. */
   readonly seen: Term
   readonly voters: readonly number[]
-  /** Others may have a later list. */
+  /** True if other replicas may have a later list of voters. */
   readonly votersMayChange: boolean
-  /** Its state is durable. */
+  /** True if the sender's state is durable. */
   readonly isDurable: boolean
-  /** As in its log. */
+  /** The voting directories, as recorded in the sender's log. */
   readonly homes: readonly ReplicaId[]
   /** The directory in which the sender makes its log durable; NO_REPLICA when it does not. */
   readonly home: ReplicaId
-  /** It has on disk that it takes part in no earlier term. */
+  /** The sender has stored a promise to take part in no term before this one. */
   readonly promised: Term
   /** The highest feature level that the sender supports; 0 if it predates feature levels. */
   readonly supportedLevel: number
-  /** Its log has no committed command. */
+  /** True if the sender's log has no committed command. */
   readonly isUnused: boolean
-  /** Its log comes from disk, so it may lack entries that were committed in memory. */
+  /** True if the sender's log comes from disk, so it may lack entries that were committed in memory. */
   readonly hasRestarted: boolean
   /** With `orders`: the sender is in sync and has the cluster's quorum, so nothing is lost. */
   readonly isTakeover: boolean
@@ -135,7 +135,7 @@ export interface StatusReport extends Header {
   readonly isBecomingDurable: boolean
   /** See `ReplicaLog.isRecovering`. */
   readonly isRecovering: boolean
-  /** Its directory has replaced a damaged one. */
+  /** True if the sender's directory has replaced a damaged one. */
   readonly isDamaged: boolean
   /** For a state that follows the cluster's quorum: no minority can have taken over without the sender. */
   readonly isInSync: boolean
@@ -155,17 +155,17 @@ export interface StatusDetails {
 }
 
 /**
- * The log with this point continues; or a new state begins. Those that have the log follow it from here on. Where
- * something may be lost, it continues as another state, with its own id, voters and homes.
+ * Opens a term, which continues the log that ends at `point` or creates a new state. Replicas that have the log follow
+ * it from here on. If entries may be lost, the log continues as another state, with its own id, voters and directories.
  */
 export interface OpenMessage extends Header {
   readonly type: typeof GroupMessage.OPEN
   readonly isNew: boolean
   readonly stateId: Fingerprint
   readonly point: LogPoint
-  /** Of a state that begins, or continues as another one. */
+  /** The voters of a state that is new or continues under another id; otherwise empty. */
   readonly voters: readonly number[]
-  /** The same. Empty when that state is not durable. */
+  /** The voting directories of such a state. Empty if it is not durable. */
   readonly homes: readonly ReplicaId[]
   readonly holders: readonly ReplicaId[]
   /** All replicas in the group. */
@@ -184,13 +184,13 @@ export interface SubmittedCommand extends Header {
   readonly data: Uint8Array
 }
 
-/** Counts as a command without effect. Once it is committed here, so is everything that was answered before. */
+/** A read barrier: a no-op command. Once it is committed here, so is every command acknowledged before it. */
 export interface SubmittedSync extends Header {
   readonly type: typeof GroupMessage.SYNC
   readonly number: number
 }
 
-/** An entry that is no command. The fields are those of LogEntry. */
+/** A log entry other than a command. The fields are those of LogEntry. */
 export interface EntryMessage extends Header {
   readonly type: typeof GroupMessage.ENTRY
   readonly kind: Exclude<EntryKindCode, typeof EntryKind.OPEN | typeof EntryKind.COMMAND | typeof EntryKind.SYNC>
@@ -199,10 +199,10 @@ export interface EntryMessage extends Header {
   readonly members: readonly ReplicaId[]
 }
 
-/** The sender's state as of this place in the order follows in chunks; for witnesses, only what the log says. */
+/** Announces a snapshot as of this message, which follows in chunks. Witnesses get only the log's metadata. */
 export interface TransferMarker extends Header {
   readonly type: typeof GroupMessage.MARKER
-  /** Of the sender's transfers. */
+  /** The sequence number of this transfer at the sender. */
   readonly counter: number
   readonly isForWitnesses: boolean
 }
@@ -236,7 +236,7 @@ export interface HolderMessage extends Header {
   readonly type: typeof GroupMessage.READY
 }
 
-/** The sender has the log of the term on disk, up to there. */
+/** Reports that the sender has stored the term's log on disk, up to `length`. */
 export interface StoredMessage extends Header {
   readonly type: typeof GroupMessage.STORED
   readonly home: ReplicaId
@@ -362,7 +362,7 @@ function writeStatus(fields: FieldWriter, status: StatusReport): void {
   fields.u53(unreadable?.length ?? 0)
 }
 
-/** The message, with views of `bytes` where it has data. Undefined for anything that is none. */
+/** Decodes a message, whose data is a view of `bytes`. Returns undefined if the bytes are not a valid message. */
 export function decodeGroupMessage(bytes: Uint8Array): AnyGroupMessage | undefined {
   const fields = new FieldReader(bytes)
   const first = fields.u32()
@@ -387,7 +387,7 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       const open = { type, ...header, isNew, stateId, point, voters, homes, holders, members: readReplicas() }
       return fields.isWhole ? open : { ...open, level: fields.u32(), mayHaveLost: fields.u32() !== 0 }
     }
-    // Most messages: no spread here, which would cost as much as the rest.
+    // This is the hot path. Avoid an object spread, which would double its cost.
     case RECORD:
     case GroupMessage.COMMAND: {
       const { incarnation, term } = header
@@ -423,7 +423,7 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
   }
 }
 
-/** Of an ENTRY message. */
+/** True for the entry kinds that an ENTRY message may carry. */
 function isEntry(kind: number): kind is EntryMessage['kind'] {
   const { ANNOUNCE, VOTERS, MEMBERS, HOME, UPGRADE } = EntryKind
   return kind === ANNOUNCE || kind === VOTERS || kind === MEMBERS || kind === HOME || kind === UPGRADE

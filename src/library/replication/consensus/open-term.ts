@@ -1,5 +1,5 @@
-// An open term at one replica: appends to the log if it has it, and commits; gets the state if it lacks it (donor.ts
-// sends it). In: the term's messages in their order. Out: messages, committed entries.
+// An open term on one replica. If the replica has the log, it appends and commits entries; otherwise it receives the
+// state (donor.ts sends it). In: the term's messages in order. Out: messages, committed entries.
 
 import type { ReplicaStatus } from './choice.js'
 import type { HaltReason, ReplicaContext } from './context.js'
@@ -27,7 +27,7 @@ import { IncomingState } from './transfer.js'
 import { decodeMissed, decodeTransferHistory, type Holders } from './transfer-history.js'
 import { commonLevel, durableHomes } from './upgrade.js'
 
-/** What most entries do not have. */
+/** Defaults for the fields that most entries do not use. */
 const NOTHING = { number: 0, data: new Uint8Array(), voters: [], members: [] } as const
 const ENTRIES = {
   [GroupMessage.COMMAND]: { kind: EntryKind.COMMAND, voters: NOTHING.voters, members: NOTHING.members },
@@ -37,7 +37,7 @@ const ENTRIES = {
 export class OpenTerm {
   readonly id: Term
   readonly #context: ReplicaContext
-  /** The log that continues, as it was before the term. */
+  /** The end of the continued log before this term opened. */
   #continued: LogPoint | undefined
   /** This replica has the log of the term, and appends to it. */
   #follows = false
@@ -48,15 +48,15 @@ export class OpenTerm {
   readonly #giving: Donor
   /** This replica has noted the members that may have the term's committed entries. */
   #hasNotedCopies = false
-  /** The list of members for which it has proposed an upgrade, by its index. */
+  /** The index of the member list for which this replica has proposed an upgrade. */
   #upgraded = -1
-  /** The list of members that this replica has sent and that has not come back. */
+  /** The member list that this replica has sent and that is still in flight. */
   #recorded: readonly ReplicaId[] | undefined
-  /** The list of voters that this replica has replaced, by its place in the log. */
+  /** The index of the voter list whose replacement this replica has proposed. */
   #replaced = -1
-  /** The list of homes to which it has proposed a change, by its place in the log. */
+  /** The index of the directory list to which this replica has proposed a change. */
   #rehomed = -1
-  /** What it has said of its disk. */
+  /** The stored log length that this replica last reported. */
   #reportedLength = 0
 
   constructor(context: ReplicaContext, id: Term) {
@@ -73,28 +73,28 @@ export class OpenTerm {
     return this.#incoming !== undefined
   }
 
-  /** Nobody in the group has the state, and this replica cannot get on. */
+  /** True if no member has the state, so that this replica cannot make progress in this term. */
   get isAbandoned(): boolean {
     const { group, isCertain, options } = this.#context
     const isWaiting = !this.#follows || /* rule: witness-leaves-abandoned-term */ !keepsState(options.self)
     return isCertain && isWaiting && !this.isReceiving && group.isWithoutState
   }
 
-  /** It has to get the state. One that has the log that continues follows it by itself, if it was there. */
+  /** True if the replica needs a state transfer. One that has the continued log and saw OPEN follows it without one. */
   lacksLog(replica: ReplicaId, { inTerm, remembers, point }: StatusReport): boolean {
     const { group } = this.#context
     const hasLog = remembers && this.#continued !== undefined && sameLog(point, this.#continued)
     return inTerm || !((hasLog && !group.cameLate(replica)) || group.isHolder(replica))
   }
 
-  /** `statuses`: what members have said before, and will not say again. */
+  /** Handles OPEN. `statuses` are the reports from the election, which members will not repeat. */
   open(sender: ReplicaId, message: OpenMessage, statuses: readonly ReplicaStatus[]): void {
     const { group, journal, memory, options, isCertain, nodes, send } = this.#context
     const { self } = options
     const { isNew, stateId, homes, voters } = message
     const holders = isNew ? [sender] : group.present(message.holders)
     group.setHolders(holders)
-    // Another state begins with those that are named only.
+    // If the state gets a new id, only the named holders start with it.
     if (voters.length === 0) this.#continued = message.point
     for (const status of statuses) {
       const { replica, report } = status
@@ -104,10 +104,10 @@ export class OpenTerm {
     const isBeginning = isNew || !sameFingerprint(stateId, memory.log.stateId)
     const hasLog = isNew || ((memory.remembers || isBeginning) && sameLog(memory.log.point, message.point))
     if (isHolder && isBeginning && !this.#fits(homes.length > 0)) return
-    // If nobody else knew of the beginning of a state, its only holder would stand in the way of the next one.
+    // Create a state only if the others are certain to learn of it. Otherwise its only holder would block the next one.
     const isNamed = isHolder && hasLog && /* rule: new-state-must-be-known */ (isCertain || !isBeginning)
-    // It has the log as well, and answered too late to be named. For one that has just come, this may not be the first
-    // OPEN of the round.
+    // This replica has the log too, but reported too late to be named as a holder. It must have been a member: for one
+    // that has just joined, this may not be the first OPEN of the round.
     // rule: late-follower-was-member
     const wasThere = message.members.some(member => sameReplica(member, self))
     const isLate = !isHolder && hasLog && isCertain && wasThere && this.#continued !== undefined
@@ -136,7 +136,9 @@ export class OpenTerm {
     this.review()
   }
 
-  /** The log is durable or restored, and this replica has joined too late to prevent a new state. */
+  /**
+   * True if the log is durable or restored, and must survive a new state that this replica joined too late to prevent.
+   */
   get #mustKeepLog(): boolean {
     const { memory, options } = this.#context
     return options.service !== undefined && (memory.log.isDurable || memory.log.features.restoredAt > 0)
@@ -153,9 +155,9 @@ export class OpenTerm {
     this.review()
   }
 
-  // The log.
+  // Appending and committing.
 
-  /** Sends an entry that is no command. */
+  /** Proposes a log entry other than a command. */
   propose(entry: Pick<EntryMessage, 'kind'> & Partial<EntryMessage>): void {
     const { options, send } = this.#context
     const { number, voters, members } = NOTHING
@@ -169,7 +171,7 @@ export class OpenTerm {
       this.#postpone(() => this.append(from, message), data.length)
       return
     }
-    // No spread here: it would cost five times as much as all the rest of a command.
+    // Avoid an object spread: it would cost five times as much as the rest of a command's handling.
     const { number } = message
     const { kind, voters, members } = message.type === GroupMessage.ENTRY ? message : ENTRIES[message.type]
     const { memory } = this.#context
@@ -178,13 +180,13 @@ export class OpenTerm {
     if (!this.#waitsForDisks) this.commit()
     if (kind === EntryKind.VOTERS || kind === EntryKind.UPGRADE) this.#upgrade()
     if (kind !== EntryKind.MEMBERS) return
-    // It may be that of another replica that spoke for the holders before, and not up to date.
+    // The list may be stale, sent by a replica that acted for the holders earlier, so check it again.
     this.#recorded = undefined
     this.review()
   }
 
   /**
-   * Everything in the log has reached all nodes of the ring. It counts if its holders are enough; of a durable state,
+   * Commits the entries that have reached all nodes of the ring, if the holders form a quorum. A durable state commits
    * only what a majority has on disk.
    */
   commit(): void {
@@ -223,7 +225,7 @@ export class OpenTerm {
       if (committed.index === log.features.levelAt) output.levelChanged?.(log.features.level)
       // One more entry records on the disks that the switch is committed.
       if (committed.index === log.features.durableAt) pending.addSync()
-      // The log of a backup ends at index 1. Its start is no news to the administrator who has restored it.
+      // The log of a backup ends at index 1. Do not report its start as a loss: the administrator has just restored it.
       const isRestore = committed.index === 2 && log.features.restoredAt > 0
       if (kind === EntryKind.OPEN && number === 1 && !log.isUnused && !isRestore) output.lost?.({ kind: 'recovered' })
       if (keepsState(self)) output.committed(committed)
@@ -248,7 +250,9 @@ export class OpenTerm {
     this.propose({ kind: EntryKind.UPGRADE, number: membersAt, voters: [level], members: homes })
   }
 
-  /** The announced list is committed: everyone who can open a term knows of it. The lowest holder puts it in force. */
+  /**
+   * Once an announced voter list is committed, any later term includes it, and the lowest holder puts it into effect.
+   */
   #replaceVoters(): void {
     const { group, memory, options, securedLength } = this.#context
     const { votersAt, announcedAt } = memory.log
@@ -257,7 +261,7 @@ export class OpenTerm {
     this.propose({ kind: EntryKind.VOTERS, number: votersAt })
   }
 
-  /** The lowest holder writes down who has come and gone. */
+  /** Records membership changes in the log. Only the lowest holder calls this. */
   #recordMembers(): void {
     const { group, memory } = this.#context
     const { members, membersAt } = memory.log
@@ -269,7 +273,7 @@ export class OpenTerm {
     this.propose({ kind: EntryKind.MEMBERS, number: membersAt, members: present })
   }
 
-  // What is on disk.
+  // Reports of stored log lengths.
 
   takeStored(): StoredMessage | undefined {
     const { journal, memory, options } = this.#context
@@ -291,8 +295,8 @@ export class OpenTerm {
   }
 
   /**
-   * A node has another directory than the one that counts for it, or none counts for it yet. One change at a time. Also
-   * for nodes that do not vote: they may later.
+   * Records a node's new or replaced directory in the log, one change at a time. This includes non-voters, which may
+   * become voters later.
    */
   #moveHomes(): void {
     const { group, memory, options, securedLength } = this.#context
@@ -303,7 +307,7 @@ export class OpenTerm {
     const { stored } = group
     const homeOf = (nodeId: number) => homes.find(home => home.nodeId === nodeId)
     const isLost = (home: ReplicaId) => !stored.some(other => sameReplica(other.home, home))
-    // One that counts from now on may be needed for all that follows.
+    // Add missing directories first, because the changes that follow may need their votes.
     const first = stored.find(({ replica }) => homeOf(replica.nodeId) === undefined)
     const newcomer = first ?? stored.find(({ replica }) => isLost(homeOf(replica.nodeId)!))
     if (newcomer === undefined) return
@@ -311,7 +315,7 @@ export class OpenTerm {
     this.propose({ kind: EntryKind.HOME, number: homesAt, members: [newcomer.home] })
   }
 
-  // Holders, and those that need the state.
+  // Holders and state transfers.
 
   ready(sender: ReplicaId): void {
     const { group, memory, options, isCertain, nodes } = this.#context
@@ -323,7 +327,7 @@ export class OpenTerm {
     this.review()
   }
 
-  /** To be called when members may need the state, or the lowest holder may be another one. */
+  /** Call this when members may need the state, or the lowest holder may have changed. */
   review(): void {
     const { group, memory, options } = this.#context
     if (this.#follows && group.speaks(options.self)) {
@@ -422,19 +426,19 @@ export class OpenTerm {
     if (isWitness) log.forgetData()
     memory.adopt(log)
     journal.replace(log, state)
-    // What is committed is the same in all logs: the program's state never goes back.
+    // Committed entries are the same in all logs, so the state machine is never rolled back.
     // rule: state-never-goes-back
     const isAhead = own.committed > 0 && own.committed >= log.committed
     if (isAhead && isSameState) log.skipCommitted(own.committed)
     else if (!isWitness) {
       options.output.levelChanged?.(log.features.levelOf(log.committed))
-      // The program may keep or change what it gets.
+      // Pass a copy, because the application may keep or modify it.
       options.output.restore(state.slice(), log.committed)
     }
     return given
   }
 
-  /** Why this replica must not replace its log with that one. */
+  /** Returns the reason why this replica must not replace its log with the given one, if there is any. */
   #haltReason(log: ReplicaLog): HaltReason | undefined {
     const { memory, options } = this.#context
     const own = memory.log
@@ -477,7 +481,7 @@ export class OpenTerm {
     for (const number of lost) output.resultLost(number)
   }
 
-  /** A service may be durable or not, whatever this replica has. */
+  /** Refuses a state whose durability differs from this replica's. A coordination service accepts both. */
   #fits(isStateDurable: boolean): boolean {
     const { options, refuse } = this.#context
     if (options.service !== undefined || isStateDurable === (options.home !== undefined)) return true
@@ -485,7 +489,7 @@ export class OpenTerm {
     return false
   }
 
-  /** More than may wait: the state has to come again. */
+  /** Buffers an action during a state transfer. If the buffer overflows, the state is requested again. */
   #postpone(catchUp: () => void, bytes: number): void {
     if (this.#incoming === undefined || this.#incoming.postpone(catchUp, bytes)) return
     this.#incoming = undefined
@@ -497,7 +501,7 @@ function isSubmitted(kind: EntryKindCode): boolean {
   return kind === EntryKind.COMMAND || kind === EntryKind.SYNC
 }
 
-/** Undefined for malformed bytes. */
+/** Splits a completed transfer into its parts. Returns undefined if it is malformed. */
 function partsOf(incoming: IncomingState<unknown>): ReturnType<IncomingState<unknown>['open']> | undefined {
   try {
     return incoming.open()

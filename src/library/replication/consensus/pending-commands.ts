@@ -1,28 +1,28 @@
-// What one replica's own program waits for, commands and syncs, from submission until it is committed. They are sent in
-// the order of their numbers, and again, in the same order, when a term opens whose log lacks them. One that was sent
-// before this replica was declared gone is void: what it wants may be long out of date, such as a lock.
+// The local application's commands and syncs, from submission until they are committed. They are sent in number order,
+// and resent in that order when a term opens whose log lacks them. A command sent before this replica was removed from
+// the group is void, because its request, such as for a lock, may be long out of date.
 
 import { SequenceMap } from '../../../base/sequence-map.js'
 
 export interface PendingCommand {
   readonly number: number
-  /** Undefined for a sync. */
+  /** The command's bytes; undefined for a sync. */
   readonly data: Uint8Array | undefined
 }
 
 interface Pending {
   readonly data: Uint8Array | undefined
   isSent: boolean
-  /** How often this replica had been declared gone when the command was first sent. */
+  /** How often this replica had been removed from the group when the command was first sent. */
   departures: number | undefined
 }
 
 export class PendingCommands {
   #last = 0
-  /** All of these and none above are in the log, or on their way into it. */
+  /** The commands up to this number are in the log or in flight; later ones are not. */
   #sent = 0
   readonly #commands = new SequenceMap<Pending>()
-  /** Void as soon as the log of the term is known to be committed. */
+  /** Commands that become void once the term's log is known to be committed. */
   #void: readonly number[] = []
   #lastSync = 0
 
@@ -30,7 +30,7 @@ export class PendingCommands {
     return this.#commands.size
   }
 
-  /** Of the command that was sent last. */
+  /** The number of the command that was sent last. */
   get lastSent(): number {
     return this.#sent
   }
@@ -40,7 +40,7 @@ export class PendingCommands {
     return this.#last
   }
 
-  /** One that is still to be sent serves everyone. */
+  /** Adds a sync and returns its number. Callers share a sync that has not been sent yet. */
   addSync(): number {
     if (this.#lastSync <= this.#sent || !this.#commands.has(this.#lastSync)) {
       this.#lastSync = ++this.#last
@@ -49,22 +49,23 @@ export class PendingCommands {
     return this.#lastSync
   }
 
-  /** True when the command was never sent, and never will be. One that was sent may be committed all the same. */
+  /** Cancels a command. Returns true if it was never sent; one that was sent may still be committed. */
   giveUp(number: number): boolean {
     const command = this.#commands.get(number)
-    // Others may wait for the same sync.
+    // A sync is never cancelled, because other callers may share it.
     if (command === undefined || command.data === undefined) return false
     this.#commands.delete(number)
     return !command.isSent
   }
 
   next(departures: number): PendingCommand | undefined {
-    // The log keeps the last number only. A later one there would mean that those were committed, too.
+    // Wait for void commands to be refused. The log keeps only the last number, so a later one would mark them
+    // committed.
     if (this.#void.length > 0) return undefined
     while (this.#sent < this.#last) {
       const number = ++this.#sent
       const command = this.#commands.get(number)
-      // Others may be missing in the log of a new state, and were committed in another one.
+      // Skip finished commands: the log of a new state may lack some that were committed in an earlier state.
       if (command === undefined) continue
       command.isSent = true
       // A sync is never out of date.
@@ -79,8 +80,8 @@ export class PendingCommands {
   }
 
   /**
-   * A term opens with a log that has the commands up to `last`, of which those in `tail` are not committed yet. Returns
-   * those whose result went to other replicas only.
+   * Handles a new term whose log has the commands up to `last`, of which those in `tail` are not committed yet. Returns
+   * the commands that were committed without this replica, whose results are lost.
    */
   termOpened(last: number, tail: ReadonlySet<number>, departures: number): readonly number[] {
     this.#sent = last
@@ -97,7 +98,7 @@ export class PendingCommands {
     return lost
   }
 
-  /** The log of the term is committed: what it refuses will never be in another one. */
+  /** Removes and returns the void commands. Call it once the term's log is committed, so no other log can have them. */
   takeVoid(): readonly number[] {
     const taken = this.#void
     if (taken.length === 0) return taken

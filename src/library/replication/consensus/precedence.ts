@@ -1,5 +1,5 @@
-// Which of two states with different ids continues, where their terms must not decide. In: status reports of replicas.
-// Out: the same reports, in which the replicas of the losing state no longer remember.
+// Decides which of two states with different ids continues, in the cases where their terms must not decide. In: the
+// replicas' status reports. Out: the same reports, with `remembers` cleared for replicas of the losing state.
 
 import type { ReplicaStatus } from './choice.js'
 import { BASE_LEVEL } from './features.js'
@@ -19,7 +19,7 @@ export function restoredAtOf({ details }: Pick<StatusReport, 'details'>): number
   return details?.restoredAt ?? 0
 }
 
-/** A log from disk may be committed further than it knows, so uncommitted and unreadable entries count too. */
+/** True if a log may contain writes. Uncommitted and unreadable entries count: a stored commit index may be stale. */
 export function mayHaveWrites({ isUnused, details }: Pick<StatusReport, 'isUnused' | 'details'>): boolean {
   return !isUnused || details?.unreadable !== undefined || compareTerms(details?.written ?? NO_TERM, NO_TERM) !== 0
 }
@@ -29,8 +29,8 @@ export function isVoter({ replica, report }: ReplicaStatus): boolean {
 }
 
 /**
- * Clients without a directory may start a memory-only state before the servers are up. It must not replace the durable
- * one, unless it comes from a forced recovery, which starts a later era.
+ * True if `a` is a durable state that wins over the memory-only state `b`. Clients without a directory may create such
+ * a state before the servers are up. It wins only if it comes from a forced recovery, which starts a later era.
  */
 export function outlasts(a: Reported, b: Reported): boolean {
   const isDurableService = a.isDurable && (a.details?.level ?? BASE_LEVEL) > BASE_LEVEL
@@ -41,8 +41,8 @@ export function outlasts(a: Reported, b: Reported): boolean {
 }
 
 /**
- * The first log has continued as another state in a later era, as after a forced recovery. An election that its replica
- * takes part in opens a term of at least that era, so the second log comes from one that it has missed.
+ * True if log `a` has continued as another state in a later era, as after a forced recovery. Any election that includes
+ * its replica opens a term of at least that era, so `b` comes from an election that the replica has missed.
  */
 export function isOfLaterEra(a: Reported, b: Reported): boolean {
   // rule: later-era-restarts-election
@@ -50,8 +50,8 @@ export function isOfLaterEra(a: Reported, b: Reported): boolean {
 }
 
 /**
- * Of two branches of one state, that with the later write wins, so a side that was idle or stopped never does. Of two
- * states that started independently, the longer one wins, so a node that has started empty does not.
+ * True if `a` wins a merge. Between branches of one state, the later write wins, so an idle or stopped side never does.
+ * Between independently created states, the longer log wins, so a node that started empty does not.
  */
 export function winsMerge(a: Reported, b: Reported): boolean {
   if (a.details === undefined || b.details === undefined) return false
@@ -65,7 +65,7 @@ export function isBackup(report: StatusReport): boolean {
   return restoredAtOf(report) > 0 && report.voters.length === 0
 }
 
-/** All voters of this replica's state are here, and none of them has it. */
+/** True if all voters of this replica's state are present, and none of them holds that state. */
 function isOrphaned({ report }: ReplicaStatus, answers: readonly ReplicaStatus[]): boolean {
   const hasState = (other: StatusReport) => other.remembers && sameFingerprint(other.stateId, report.stateId)
   return report.voters.every(voter => {
@@ -89,7 +89,7 @@ function supersedes(
   if (outlasts(second, first)) return false
   if (followsQuorum) return winsMerge(first, second)
   if (!isService || !isVoter(a) || isVoter(b)) return false
-  // The voters may have started again without their ring numbers, so the non-voter's terms may be the later ones.
+  // The voters may have restarted and lost their ring numbers, so the non-voter's terms may appear later.
   // rule: state-of-voters-wins
   if (!second.isDurable) return first.point.term.era >= second.point.term.era || isOrphaned(b, answers)
   const areUnrelated =

@@ -4,7 +4,7 @@
 import type { LogEntry } from './log.js'
 import type { Fingerprint } from './term.js'
 
-/** A replica that has missed more gets a snapshot. It is half of what may wait for a state machine or a disk. */
+/** A replica that has missed more bytes gets a snapshot. This is half the backlog limit of a state machine or disk. */
 export const RECENT_BYTES_MAX = 32 << 20
 /** The memory of an entry in addition to its command. */
 const ENTRY_BYTES = 256

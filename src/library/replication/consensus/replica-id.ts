@@ -1,5 +1,5 @@
-// Who is who among replicas. A process group knows its members by node and process; a process that was killed and comes
-// back may have both numbers again, so each replica also has a random incarnation.
+// The identity of a replica. A process group identifies its members by node id and process id. A restarted process may
+// get both again, so each replica also has a random incarnation.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 
@@ -15,8 +15,8 @@ export interface ReplicaId extends ReplicaAddress {
 export const REPLICA_ID_BYTES = 12
 
 /**
- * Incarnations from here on are those of witnesses: they follow the log and vote, and have neither the state nor the
- * bytes of commands.
+ * Incarnations from this number up belong to witnesses, which follow the log and vote, but keep neither the state nor
+ * command payloads.
  */
 export const FIRST_WITNESS = 2 ** 31
 
@@ -24,10 +24,10 @@ export function keepsState({ incarnation }: Pick<ReplicaId, 'incarnation'>): boo
   return incarnation < FIRST_WITNESS
 }
 
-/** Names nobody. */
+/** A placeholder id that matches no replica. */
 export const NO_REPLICA: ReplicaId = { nodeId: 0, pid: 0, incarnation: 0 }
 
-/** In the order of the group. */
+/** Orders replicas by node id, then by process id. */
 export function compareAddresses(a: ReplicaAddress, b: ReplicaAddress): number {
   return a.nodeId - b.nodeId || a.pid - b.pid
 }

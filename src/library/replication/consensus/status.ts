@@ -80,6 +80,6 @@ export function statusReports(
     ...extra,
   }
   if (report.details?.level !== BASE_LEVEL) return [report]
-  // Without a directory, the replica does not count for a majority.
+  // The report without details names no directory, so that it does not count toward a majority.
   return [{ ...report, home: NO_REPLICA, details: undefined }, report]
 }

@@ -4,7 +4,7 @@
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { compareTerms, type Fingerprint, readTerm, type Term, writeTerm } from './term.js'
 
-/** A replica that has missed more terms than this is not compared. */
+/** The number of terms that are remembered. A replica that has missed more is not checked for divergence. */
 export const TERMS_MAX = 1024
 const START_BYTES = 36
 
@@ -28,7 +28,7 @@ export class TermIndex {
     return this.#starts.some(start => compareTerms(start.term, term) === 0)
   }
 
-  /** Undefined if the index is older than the known terms. */
+  /** The term of the entry at `index`; undefined if it is older than the known terms. */
   termAt(index: number): Term | undefined {
     return this.#starts.findLast(({ at }) => at <= index)?.term
   }

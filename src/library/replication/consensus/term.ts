@@ -1,14 +1,14 @@
-// Terms and points of a replicated log. A term is the ring in which a log was opened; later rings have higher terms. A
-// point says how far a log has got. Both are compared in one place, here.
+// Terms and positions of a replicated log, and their comparison. A term identifies the ring in which the log was
+// opened; later rings have higher terms. A point identifies the end of a log.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 
 export interface Term {
-  /** 0, unless ring numbers were lost and count from the beginning again. */
+  /** Starts at 0, and increases when ring sequence numbers are reset or a recovery is forced. */
   readonly era: number
   readonly seq: number
   readonly nodeId: number
-  /** Rises when all replicas that followed the log have gone and the same ring needs another choice. */
+  /** Increases when the same ring needs another election, for example after all holders of the log have left. */
   readonly round: number
 }
 
@@ -33,7 +33,7 @@ export function readTerm(fields: FieldReader): Term {
   return { era, nodeId, seq, round: fields.u32() }
 }
 
-/** Equal fingerprints mean equal logs. */
+/** A running checksum of a log. Equal fingerprints mean equal logs. */
 export type Fingerprint = readonly [number, number]
 
 export const NO_FINGERPRINT: Fingerprint = [0, 0]
@@ -56,7 +56,7 @@ export function addToFingerprint([a, b]: Fingerprint, words: readonly number[]):
   return [first, second]
 }
 
-/** Detects accidental differences; it is no protection against forgery. */
+/** A checksum that detects accidental differences. It does not protect against forgery. */
 export function checksumOfBytes(bytes: Uint8Array): number {
   const { length } = bytes
   let hash = length
@@ -69,13 +69,13 @@ export function checksumOfBytes(bytes: Uint8Array): number {
 }
 
 export interface LogPoint {
-  /** Of the last entry. */
+  /** The term of the last entry. */
   readonly term: Term
   readonly length: number
   readonly fingerprint: Fingerprint
 }
 
-/** Above 0 when `a` is the better log: that of the later term, then the longer one. Never that with more holders. */
+/** Positive if `a` is the better log: the later term wins, then the longer log. The number of holders is irrelevant. */
 export function compareLogs(a: Omit<LogPoint, 'fingerprint'>, b: Omit<LogPoint, 'fingerprint'>): number {
   return /* rule: later-term-wins */ compareTerms(a.term, b.term) || a.length - b.length
 }

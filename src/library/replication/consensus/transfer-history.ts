@@ -15,7 +15,7 @@ export interface Holders {
 
 export interface MissedEntries extends Holders {
   readonly entries: readonly LogEntry[]
-  /** The donor's log, which the entries complete. */
+  /** The length of the donor's log, which the receiver reaches by appending the entries. */
   readonly length: number
   readonly committed: number
 }
@@ -37,7 +37,7 @@ function readHolders(fields: FieldReader): Holders {
   return { holders, stored }
 }
 
-/** `isForOlder`: without the extension, which a replica that predates feature levels cannot read. */
+/** Encodes a log and its holders. `isForOlder` omits the extension, for replicas that predate feature levels. */
 export function encodeTransferHistory(log: ReplicaLog, group: ReplicaGroup, isForOlder: boolean): Uint8Array {
   const fields = new FieldWriter()
   log.write(fields)
@@ -46,7 +46,7 @@ export function encodeTransferHistory(log: ReplicaLog, group: ReplicaGroup, isFo
   return fields.finish()
 }
 
-/** Undefined for malformed bytes. */
+/** Decodes a log and its holders. Returns undefined if the bytes are malformed. */
 export function decodeTransferHistory(bytes: Uint8Array): (Holders & { readonly log: ReplicaLog }) | undefined {
   const fields = new FieldReader(bytes)
   const log = ReplicaLog.read(fields)
@@ -64,7 +64,7 @@ export function encodeMissed(log: ReplicaLog, group: ReplicaGroup, entries: read
   return fields.finish()
 }
 
-/** Undefined for malformed bytes. */
+/** Decodes missed entries. Returns undefined if the bytes are malformed. */
 export function decodeMissed(bytes: Uint8Array): MissedEntries | undefined {
   const fields = new FieldReader(bytes)
   const missed = {

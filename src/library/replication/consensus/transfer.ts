@@ -1,11 +1,11 @@
-// The state of a replica on its way to others: [length of the history][history][state], in chunks. In on one side: the
-// state; on the other: chunks, and what comes meanwhile. Must not know: who gives it to whom.
+// A state transfer between replicas: [history length][history][state], sent in chunks. The sending side splits the
+// state; the receiving side reassembles it and buffers what arrives meanwhile. It does not know who sends to whom.
 
-/** What may queue, in bytes, while the state is being restored; beyond, the transfer begins again. */
+/** The most bytes that may be buffered during a state transfer. Beyond that, the transfer restarts. */
 export const MAX_BACKLOG_BYTES = 64 << 20
-/** Largest state that is given, with its history: both sides hold it in memory as one piece. */
+/** The largest transfer, including the history. Both sides hold it in memory in one piece. */
 export const MAX_SNAPSHOT_BYTES = 2 ** 30
-/** Bytes of state per message: small enough that commands slip in between. */
+/** The bytes of state per message. Chunks are small enough for commands to be interleaved. */
 export const DEFAULT_CHUNK_BYTES = 128 * 1024
 
 const HISTORY_LENGTH_BYTES = 4
@@ -16,14 +16,14 @@ export interface StateChunk {
   readonly data: Uint8Array
 }
 
-/** One transfer of one replica. */
+/** Identifies a transfer by its sender's incarnation and counter. */
 export interface TransferId {
   readonly incarnation: number
   readonly counter: number
 }
 
 export class OutgoingState {
-  /** Of the marker after which the state was taken. */
+  /** The counter of the marker at which the snapshot was taken. */
   readonly counter: number
   readonly #bytes: Uint8Array
   #sentBytes = 0
@@ -44,7 +44,7 @@ export class OutgoingState {
     return this.#sentBytes === this.#bytes.length
   }
 
-  /** The next piece, of at most so many bytes. */
+  /** Returns the next chunk, of at most `chunkBytes` bytes. */
   take(chunkBytes: number): StateChunk {
     const offset = this.#sentBytes
     const data = this.#bytes.subarray(offset, offset + chunkBytes)
@@ -53,9 +53,9 @@ export class OutgoingState {
   }
 }
 
-/** `Postponed`: what waits until the state is there. */
+/** The receiving side of a transfer. `Postponed` is the type of the items buffered until it completes. */
 export class IncomingState<Postponed> {
-  /** What came after the marker, in order. */
+  /** The items that arrived after the marker, in order. */
   readonly backlog: Postponed[] = []
   #backlogBytes = 0
   readonly #id: TransferId
@@ -68,7 +68,7 @@ export class IncomingState<Postponed> {
     this.#maxBacklogBytes = maxBacklogBytes
   }
 
-  /** The state is too large: its size comes without data. */
+  /** True if the chunk reports that the state is too large: it has the size but no data. */
   static isRefusal({ data }: StateChunk): boolean {
     return data.length === 0
   }
@@ -85,14 +85,14 @@ export class IncomingState<Postponed> {
     return this.#receivedBytes >= total
   }
 
-  /** False when more waits than may. */
+  /** Buffers an item. Returns false if the backlog exceeds its limit. */
   postpone(item: Postponed, bytes: number): boolean {
     this.backlog.push(item)
     this.#backlogBytes += bytes
     return this.#backlogBytes <= this.#maxBacklogBytes
   }
 
-  /** Views. Throws RangeError when the bytes contradict themselves. */
+  /** Joins the chunks and returns views of both parts. Throws a RangeError if the transfer is malformed. */
   open(): { readonly history: Uint8Array; readonly state: Uint8Array } {
     const bytes = new Uint8Array(this.#receivedBytes)
     let at = 0

@@ -1,11 +1,11 @@
-// Arithmetic of voters: nodes, of which a majority decides.
+// Quorum arithmetic for voters, the nodes of which a majority must agree.
 
-/** How many of these nodes are more than half. */
+/** The size of a majority of the voters. */
 export function majorityOf(voters: readonly number[]): number {
   return Math.floor(voters.length / 2) + 1
 }
 
-/** How many of these nodes are so many that every majority has one of them. */
+/** The smallest number of voters that intersects every majority. */
 export function blockingOf(voters: readonly number[]): number {
   return voters.length - majorityOf(voters) + 1
 }
@@ -16,7 +16,7 @@ export function countVoters(voters: readonly number[], nodes: ReadonlySet<number
   return count
 }
 
-/** The lists differ by one node, so that a majority of one and a majority of the other share a node. */
+/** True if the lists differ by exactly one node, so that their majorities always overlap. */
 export function isOneStep(from: readonly number[], to: readonly number[]): boolean {
   if (to.length === 0 || new Set(to).size !== to.length) return false
   const added = to.filter(node => !from.includes(node)).length

@@ -1,22 +1,27 @@
-// Why replicas with a quorum commit nothing, in words for a person who has to do something about it.
+// Explains to an operator why majority replicas cannot commit, and what to do about it.
 
 import { nodesInWords } from '../../core/members.js'
 import type { Obstacle } from '../consensus/choice.js'
 
 export interface ReplicaObstacle {
   /**
-   * `voters`: too few of them are there and hold the state. `memory`: they are there, but have restarted without the
-   * state. `disk`: they have not written it to disk. `nodes`: no replica has a state, and a node that is missing may
-   * have one. `states`: there are two that began independently. `witness`: only a witness knows of the last commands.
-   * `answers`: replicas have not answered. `damaged`: a directory is damaged, and no replica here is known to have what
-   * it has lost. `replaced`: their directories were damaged, and no replica has the state.
-   * `restored`: a backup was restored, and these nodes have the old cluster's state. `quorum`: the state
-   * follows the cluster's quorum, and there is none.
+   * The reason for blocking.
+   * - `voters`: too few voters are present and hold the state.
+   * - `memory`: the voters are present, but have restarted without the state.
+   * - `disk`: the voters have not written the state to disk.
+   * - `nodes`: no replica has a state, and a missing node may have one.
+   * - `states`: two states were created independently.
+   * - `witness`: only a witness knows of the last commands.
+   * - `answers`: replicas have not replied.
+   * - `damaged`: a directory is damaged, and no replica here is known to have the entries that it lost.
+   * - `replaced`: the directories of these nodes were damaged, and no replica has the state.
+   * - `restored`: a backup was restored, and these nodes have the old cluster's state.
+   * - `quorum`: the state follows the cluster's quorum, and the cluster is not quorate.
    */
   readonly kind: Obstacle['kind']
-  /** The nodes that this is about. */
+  /** The nodes to which the reason refers. */
   readonly nodes: readonly number[]
-  /** The reason, and what to do if that does not follow from it. */
+  /** The reason as text, with the remedy if that is not obvious. */
   readonly text: string
 }
 
@@ -29,7 +34,7 @@ interface ObstacleAdvice {
   readonly replicas: readonly number[]
   /** The nodes of replicas that the others have excluded, because they did not answer. */
   readonly excluded: readonly number[]
-  /** The state has not begun, and the configuration says who may keep it. */
+  /** True if the state has not been created yet, and the configuration decides which nodes hold a replica. */
   readonly isConfigurable?: boolean
   /** The state follows the cluster's quorum, and an absent voter may have continued alone. */
   readonly isOutOfSync?: boolean
@@ -101,7 +106,7 @@ function unresponsive(nodes: readonly number[]): string {
   return `${subject} not answer: check whether ${isOne ? 'it is' : 'they are'} busy, blocked or stopped`
 }
 
-/** A node that is in the ring lacks only the process that holds its replica. */
+/** Advice for absent replicas. If the node is in the ring, only the replica's process is missing. */
 function startAdvice(absent: readonly number[], { ring }: ObstacleAdvice): string {
   const down = absent.filter(node => !ring.includes(node))
   const up = absent.filter(node => ring.includes(node))

@@ -18,12 +18,12 @@ export class MachineCalls {
     return this.#isBusy
   }
 
-  /** Results are dropped from now on. */
+  /** True after `close`, when results are dropped. */
   get isClosed(): boolean {
     return this.#isClosed
   }
 
-  /** Errors of `done` go to `failed`, too. */
+  /** Runs `work` and passes its result to `done`. An error from either goes to `failed`. */
   call<Value>(
     work: () => Value | PromiseLike<Value>,
     done: (value: Value) => void,

@@ -1,17 +1,17 @@
-// What a replica knows of how its state came about: how many commands, and a fingerprint of which, in which order.
-// Equal histories mean equal states. Of the recent past it keeps points and commands, so that after a partition it can
-// say where two histories parted and which commands the losing side had. Also who submitted what last, so that nothing
-// is applied twice. Pure bookkeeping; part of what a snapshot carries.
+// The history of an optimistic replica's state: the number of commands, and a fingerprint of their sequence. Equal
+// histories mean equal states. It keeps recent points and commands, to find where two histories diverged in a partition
+// and which commands the losing side had. It also keeps each submitter's last command number for deduplication. It does
+// no I/O, and is part of every snapshot.
 
 import type { Member } from '../../core/events.js'
 
-/** Points kept: of the last commands, and of the moments when members were lost. */
+/** How many history points are kept: for the latest commands, and for the moments when members were lost. */
 const RECENT_POINTS = 512
 const SPLIT_POINTS = 64
-/** Commands kept (up to twice as many), for the report of what was discarded. */
+/** How many commands are kept for the report of discarded ones. Up to twice as many are held between trims. */
 const KEPT_COMMANDS = 1024
 const KEPT_COMMAND_BYTES = 1 << 20
-/** Submitters remembered, the most recent ones. */
+/** Deduplication remembers at most this many submitters, the most recent ones. */
 const MAX_SESSIONS = 4096
 
 export interface Point {
@@ -40,14 +40,14 @@ export class History {
   #splits: Point[] = []
   #commands: AppliedCommand[] = []
   #commandBytes = 0
-  /** Last number applied, by submitter; in the order of their last command. */
+  /** The last applied command number of each submitter, least recently active first. */
   #sessions = new Map<string, number>()
 
   get point(): Point {
     return { count: this.#count, hash: [this.#hash0, this.#hash1] }
   }
 
-  /** A new history. The words make it differ from every other. */
+  /** Starts a new history. `words` seed its fingerprint, to make it unique. */
   begin(words: readonly number[]): void {
     this.#count = 0
     this.#hash0 = 1
@@ -60,7 +60,7 @@ export class History {
     this.#sessions = new Map()
   }
 
-  /** Counts a command. False when it is in the history already. */
+  /** Records a command. Returns false if it is a duplicate. */
   append(from: Member, incarnation: number, seq: number, data: Uint8Array): boolean {
     const session = `${from.nodeId}:${from.pid}:${incarnation}`
     const last = this.#sessions.get(session)
@@ -84,15 +84,13 @@ export class History {
     return true
   }
 
-  /** Members were lost: if they live on elsewhere, the histories part here. */
+  /** Records the point at which members were lost. If they are only partitioned, the histories diverge here. */
   markSplit(): void {
     this.#splits.push(this.point)
     if (this.#splits.length > SPLIT_POINTS) this.#splits.shift()
   }
 
-  /**
-   * The commands that a history with these points does not have, as far as can be told: at least those that it lacks.
-   */
+  /** Returns the commands that a history with these points lacks. The count may be too high, but never too low. */
   missingFrom(points: readonly Point[]): { readonly count: number; readonly commands: readonly AppliedCommand[] } {
     let common = 0
     for (const own of [...this.#recent, ...this.#splits]) {
@@ -117,7 +115,7 @@ export class History {
     return state
   }
 
-  /** Takes over another replica's history. */
+  /** Replaces this history with that of another replica. */
   adopt(other: { readonly points: readonly Point[]; readonly sessions: readonly [string, number][] }): void {
     const [latest, ...points] = other.points
     if (latest === undefined) throw new Error('the history of the snapshot is empty')

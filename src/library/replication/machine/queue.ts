@@ -39,7 +39,7 @@ export class MachineQueue<Result> {
   readonly #work = new Fifo<CommittedEntry | (() => void)>()
   readonly #service: ServiceMachine | undefined
   #workBytes = 0
-  /** Queued calls of `restore`. */
+  /** The number of queued calls of `restore`. */
   #restores = 0
 
   // Replicated state, in addition to the application's.
@@ -65,7 +65,7 @@ export class MachineQueue<Result> {
     this.#calls = new MachineCalls(() => owner.settled())
   }
 
-  /** Commands in the history of the state. */
+  /** The number of commands applied in the state's history. */
   get index(): number {
     return this.#index
   }
@@ -142,7 +142,7 @@ export class MachineQueue<Result> {
       if (entry.kind === EntryKind.COMMAND) this.#apply(entry)
       else if (entry.kind === EntryKind.SYNC && sameReplica(entry.from, this.#self)) this.#owner.synced(entry.number)
       else if (attendance !== undefined) {
-        // Before the departures, which may pass locks on to waiters.
+        // Report the recovery before the departures, which may pass locks on to waiters.
         if (entry.kind === EntryKind.OPEN && entry.number === 1) this.#machine.recovered?.()
         this.#changeMembers(attendance)
       }
@@ -190,7 +190,7 @@ export class MachineQueue<Result> {
   }
 }
 
-/** The state of a replica that has applied `index` commands, around the snapshot of its state machine. */
+/** Wraps a state machine's snapshot with the number of applied commands and the incomplete commands. */
 export function encodeSnapshot(snapshot: Uint8Array, index = 0, parts = new CommandParts()): Uint8Array {
   const fields = new FieldWriter()
   fields.u53(index)

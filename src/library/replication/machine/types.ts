@@ -19,7 +19,7 @@ export interface ServiceMachine {
 export interface CommandMeta extends Member {
   /** The command's number in the history of the state, from 1; the same on every replica. */
   readonly index: number
-  /** Submitted by this replica. */
+  /** True if this replica submitted the command. */
   readonly own: boolean
 }
 
@@ -36,13 +36,13 @@ export interface ReplicasChange {
  */
 export interface StateMachine<Result, Snapshot = Uint8Array> {
   apply(command: Uint8Array, meta: CommandMeta): Result
-  /** The whole state. */
+  /** Returns a snapshot of the whole state. */
   snapshot(): Snapshot
-  /** Replaces the whole state. */
+  /** Replaces the whole state with a snapshot. */
   restore(snapshot: Uint8Array): void
   /**
-   * With a quorum: replicas have joined or left. Called between the same two commands on every replica, so that it may
-   * change the state, for example free the locks of those that left.
+   * Called when replicas join or leave, with a majority quorum only. It runs between the same two commands on every
+   * replica, so it may change the state, for example to release the locks of replicas that left.
    */
   membersChanged?(change: ReplicasChange): void
   /** @internal The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
@@ -58,9 +58,9 @@ export type GivenSnapshot = Bytes | PromiseLike<Bytes>
 
 /** The commands that this replica lost when a partition merged and the other side's state won. */
 export interface Discarded {
-  /** How many commands; an upper bound where the histories parted too long ago to be compared. */
+  /** The number of lost commands; an upper bound if the histories diverged too long ago to be compared. */
   readonly count: number
-  /** The last of them that are still known (up to 1024, 1 MiB). */
+  /** The most recent lost commands that are still known (at most 1024, and 1 MiB). */
   readonly commands: readonly AppliedCommand[]
 }
 
@@ -72,7 +72,7 @@ export interface Discarded {
 export type ReplicaState = 'joining' | 'electing' | 'waiting' | 'active' | 'readonly' | 'closed'
 
 export interface ReplicaOutput {
-  /** There may be something to `take`. */
+  /** Signals that `take` may have a message to send. */
   wake(): void
   /** `state`, members or quorum may have changed. */
   changed(): void
@@ -82,13 +82,13 @@ export interface ReplicaOutput {
   failed(error: unknown): void
   /** A member of the group is not a replica, and is ignored from now on. */
   ignored?(member: Member): void
-  /** A member runs an older release. All replicas stay optimistic for it, or it joined too late and waits. */
+  /** A member runs an older release. Either all replicas stay optimistic for it, or it joined too late and waits. */
   outdated?(member: Member, isWaiting: boolean): void
   /** The last older member has left, so commands are now acknowledged when they are committed. */
   upgraded?(): void
   /** The state is too large for a transfer. */
   tooLarge?(bytes: number): void
-  /** The replica cannot write to its directory. Undefined: it can again. */
+  /** The replica cannot write to its directory. Called with undefined when it can again. */
   diskTroubled?(error: Error | undefined): void
   /** Acknowledged commands are lost, or may be. */
   lost?(loss: WriteLoss): void
@@ -99,7 +99,7 @@ export interface ReplicaOutput {
 }
 
 export interface ReplicaHealth {
-  /** This replica holds the state, commands are committed, and its directory counts if it has to. */
+  /** True if this replica holds the state, commands are committed, and its directory has a vote if it needs one. */
   readonly isReady: boolean
   /** Acknowledged commands survive a power cut of all nodes. */
   readonly isDurable: boolean
@@ -108,7 +108,7 @@ export interface ReplicaHealth {
   readonly stateId: string | undefined
   /** The cluster id: the time of the last restore from a backup, or 0. */
   readonly restoredAt: number
-  /** Undefined if the state is durable. */
+  /** Why the state is in memory only; undefined if it is durable. */
   readonly memoryOnlyReason: string | undefined
   /** The voters on which no replica holds the state; for a durable state, also those that cannot store it. */
   readonly missingVoters: readonly number[]
@@ -135,27 +135,27 @@ export interface MajorityControl {
 
 /** A replica without its groups and timers. It reports results through callbacks. */
 export interface ReplicationAlgorithm<Result> {
-  /** Once set, it takes the commands, and the messages that do not concern an upgrade. */
+  /** The algorithm that has taken over. It gets the commands, and the messages that do not concern an upgrade. */
   readonly successor?: ReplicationAlgorithm<Result> | undefined
   readonly state: ReplicaState
   /** All replicas in the group. */
   readonly members: readonly Member[]
   /** The replicas that hold the state. */
   readonly established: readonly Member[]
-  /** Commands in the history of the state. */
+  /** The number of commands applied in the state's history. */
   readonly index: number
-  /** Commands that are not acknowledged yet. */
+  /** The number of commands that are not acknowledged yet. */
   readonly pending: number
-  /** It cannot proceed until other replicas have replied. */
+  /** True if this replica cannot proceed until other replicas have replied. */
   readonly awaitsReplies: boolean
   /** Why no command is committed. */
   readonly obstacle?: ReplicaObstacle | undefined
   readonly voters?: readonly number[]
-  /** Undefined while the optimistic algorithm runs. */
+  /** The lifecycle operations of the majority algorithm; undefined while the optimistic algorithm runs. */
   readonly control?: MajorityControl | undefined
   /** A decision of the quorum service, for a state that follows it. */
   quorumChanged?(ringSeq: number, isQuorate: boolean): void
-  /** `placed`: see `submit` of a replica. */
+  /** Submits a command. For `placed`, see `submit` of `Replica`. */
   submit(
     command: Uint8Array,
     resolve: (result: Result) => void,
@@ -165,7 +165,7 @@ export interface ReplicationAlgorithm<Result> {
   sync(resolve: () => void, reject: (error: unknown) => void): void
   /** The next message to send, if any. Messages must be sent in the order in which they are taken. */
   take(): Uint8Array | undefined
-  /** To be called when the message that was taken last has its place in the order. */
+  /** A callback to run once the message that was taken last has been ordered. */
   readonly placed?: (() => void) | undefined
   close(error: Error): void
   membershipChanged(everyone: readonly Member[], left: readonly MemberChange[], joined: readonly MemberChange[]): void

@@ -1,7 +1,7 @@
-// Makes the voters of a state those that the configuration names, one change after the other. In: the configured list,
-// and the replica's core, to be looked at after each event. Out: calls of its `changeVoters`. The lowest replica that
-// holds the state does this, by the configuration of its node, so that two configurations never contend. Must not know:
-// where the list comes from, how changes are committed.
+// Brings the voters of a state in line with the configuration, one change at a time. In: the configured list, and the
+// replica's core after each event. Out: calls of `changeVoters`. Only the lowest holder of the state does this, using
+// its node's configuration, so that two configurations never compete. It does not know where the list comes from or how
+// changes are committed.
 
 import type { NodeLists } from '../../core/configured-nodes.js'
 import type { ConsensusCore } from '../consensus/core.js'
@@ -11,22 +11,22 @@ import { compareTerms, type Term } from '../consensus/term.js'
 export class ConfiguredVoters {
   readonly #core: ConsensusCore
   readonly #wanted: () => NodeLists | undefined
-  /** Nothing can be done about these lists until one of them is another. */
+  /** The inputs of the last review that found nothing to do. Reviews are skipped until one of them changes. */
   #done: {
     readonly wanted: readonly number[]
     readonly voters: readonly number[]
     readonly holders: readonly ReplicaId[]
   } = { wanted: [], voters: [], holders: [] }
-  /** The last proposal: its term, and the place of the list that it was to replace. */
+  /** The last proposal: its term, and the index of the list that it was to replace. */
   #proposed: { readonly term: Term; readonly votersAt: number } | undefined
 
-  /** `wanted`: the same list until it changes; undefined or empty while it is not known. */
+  /** `wanted` must return the same list object until it changes, and undefined or an empty list while it is unknown. */
   constructor(core: ConsensusCore, wanted: () => NodeLists | undefined) {
     this.#core = core
     this.#wanted = wanted
   }
 
-  /** To be called after each event of the core, and now and then without one: the configuration may have changed. */
+  /** Call this after each event of the core, and periodically, because the configuration may have changed. */
   review(): void {
     const core = this.#core
     const { log } = core.memory
@@ -55,8 +55,8 @@ export class ConfiguredVoters {
 }
 
 /**
- * Lists of voters that are one step nearer to the wanted one, the best first. Only nodes that hold the state are added.
- * A voter that is there stays until another one takes its place, so that no loss counts more than before.
+ * Returns the voter lists that are one step closer to the wanted one, best first. Only nodes that hold the state are
+ * added. A voter that is present stays until another replaces it, so that fault tolerance never drops.
  */
 export function stepsTowards(
   wanted: readonly number[],

@@ -28,7 +28,7 @@ export class QuorumFollower {
   readonly #away = new Set<number>()
   /** A timeout has expired since the ring changed. */
   #isLate = false
-  /** The round for which this replica has asked to take over. */
+  /** The round in which this replica has requested a takeover. */
   #requested: Term | undefined
 
   constructor(core: ConsensusCore) {
@@ -47,7 +47,7 @@ export class QuorumFollower {
     return this.#decision === undefined ? !this.#isLate || this.#hasMajority : this.#needsTakeover
   }
 
-  /** These nodes have left the ring. They may be in the next one again. */
+  /** Records nodes that have left the ring. They may be in the next one again. */
   nodesLeft(nodes: readonly number[]): void {
     for (const node of nodes) this.#away.add(node)
   }
@@ -55,7 +55,7 @@ export class QuorumFollower {
   /** To be called before the core learns of the ring. */
   ringChanged(seq: number, nodes: readonly number[]): void {
     const { voters } = this.#core.memory.log
-    // A voter that has been on a ring of its own may have taken over there.
+    // A voter that has been in a separate ring may have taken over there.
     // rule: returning-voter-ends-sync
     if (nodes.some(node => this.#away.has(node) && voters.includes(node))) this.#core.memory.isInSync = false
     this.#away.clear()

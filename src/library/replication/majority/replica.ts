@@ -75,7 +75,7 @@ export interface InheritedState {
 }
 
 interface Submission<Result> extends CommandCallbacks<Result> {
-  /** Numbers of its parts; the last one is its own. */
+  /** The entry numbers of the command's first and last parts. The last one identifies the command. */
   readonly first: number
   readonly last: number
   readonly placed: (() => void) | undefined
@@ -103,15 +103,15 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #taken = 0
   /** The quorum timeout has expired, so commands fail at once. */
   #isWithoutQuorum = false
-  /** Timeouts in a row at which the replicas were waiting for disks. */
+  /** The number of consecutive timeouts at which the replicas were waiting for disks. */
   #diskTimeouts = 0
   /** Seconds in a row in which calls were waiting, and nothing was committed. */
   #stalledSeconds = 0
   #hasRing = false
-  /** Unlike those of the core, these include the nodes of replicas that are left out. */
+  /** The ring's nodes. Unlike the core's list, this includes the nodes of excluded replicas. */
   #ringNodes: readonly number[] = []
   #closedBy: Error | undefined
-  /** Reported after the current event, because it may be set during the constructor. */
+  /** The error that halts this replica. It is reported after the current event, because the constructor may set it. */
   #halted: Error | undefined
   #everyone: readonly Member[] = []
   /** Members of the group that are not replicas. */
@@ -194,7 +194,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return membersOf(this.#core.group.holders)
   }
 
-  /** Commands in the history of the state. */
+  /** The number of commands applied in the state's history. */
   get index(): number {
     return this.#machine.index
   }
@@ -490,7 +490,9 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#review()
   }
 
-  /** No event tells a replica that its daemon is frozen, or that the other replicas have stopped writing. */
+  /**
+   * Fails calls that stall. No event reports that the daemon is frozen, or that other replicas have stopped writing.
+   */
   #watchStall(): void {
     const limit = this.#options.service?.stallSeconds
     const hasCalls = this.#submissions.size + this.#syncs.size > 0 && !this.#machine.isRestoring

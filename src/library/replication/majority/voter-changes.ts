@@ -1,6 +1,6 @@
-// Changes of the voters that a program wants: one after the other, each proposed again until it is in force or turns
-// out to be impossible. In: wishes, and the replica's core, to be looked at after each event. Out: calls of its
-// `changeVoters`, answers. Must not know: how the list is committed.
+// Applies the voter changes that an application requests, one at a time. Each is proposed again until it takes effect
+// or proves impossible. In: requests, and the replica's core after each event. Out: calls of `changeVoters`, results.
+// It does not know how the list is committed.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import { ClusterError, ResultUnknownError } from '../../core/errors.js'
@@ -17,9 +17,9 @@ interface VoterWish {
 
 export class VoterChanges {
   readonly #core: ConsensusCore
-  /** The first one is under way. */
+  /** The pending requests. The first one is in progress. */
   #wishes: VoterWish[] = []
-  /** When the first one was last proposed: the term, and the place of the list that it was to replace. */
+  /** The last proposal for the first request: its term, and the index of the list that it was to replace. */
   #proposed: { readonly term: Term; readonly votersAt: number } | undefined
 
   constructor(core: ConsensusCore) {
@@ -43,7 +43,7 @@ export class VoterChanges {
     }
   }
 
-  /** `error`: for those that were never proposed. */
+  /** Rejects all requests with `error`, except one that was already proposed, whose result is unknown. */
   giveUp(error: Error): void {
     const wishes = this.#wishes
     const wasProposed = this.#proposed !== undefined
@@ -55,7 +55,7 @@ export class VoterChanges {
   #getOn({ nodeId, isVoter }: VoterWish): 'wait' | 'done' | Error {
     const core = this.#core
     const { log } = core.memory
-    // Elsewhere, or in a moment, another list may be in force.
+    // Wait while another list may be in effect on other replicas, or may be about to take effect.
     if (!core.follows || core.obstacle !== undefined || log.votersMayChange) return 'wait'
     const { voters, votersAt, point } = log
     if (voters.includes(nodeId) === isVoter) return 'done'
@@ -68,7 +68,7 @@ export class VoterChanges {
     if (answer === 'proposed') this.#proposed = { term: point.term, votersAt }
     if (answer !== 'no replica' && answer !== 'no majority') return 'wait'
     const missing = core.group.withoutHolder(isVoter ? [nodeId] : wanted)
-    // Replicas that are there are about to get the state.
+    // Wait if the missing nodes have replicas, which are about to receive the state.
     if (missing.some(node => core.group.members.some(member => member.nodeId === node))) return 'wait'
     if (isVoter) return refusal(CsError.NOT_EXIST, `node ${nodeId} cannot vote: it has no replica or witness`)
     return refusal(

@@ -1,6 +1,6 @@
-// Which state holds when members come together (docs/reference/library.md). In: what each member says of its state, in
-// the order of the members, which is the same everywhere. Out: the status of a member whose state it is. Pure, so that
-// all members come to the same.
+// Chooses the state that wins when members merge (docs/reference/library.md). In: each member's status, in member
+// order, which is the same everywhere. Out: the status of a member that holds the winning state. The function is pure,
+// so all members reach the same result.
 
 import type { StatusMessage } from './messages.js'
 
@@ -8,7 +8,7 @@ import type { StatusMessage } from './messages.js'
 interface Candidate {
   readonly status: StatusMessage
   holders: number
-  /** Highest of its holders. */
+  /** The highest term among the state's holders. */
   term: number
 }
 
@@ -16,10 +16,10 @@ export function sameState(a: StatusMessage, b: StatusMessage): boolean {
   return a.held && b.held && a.count === b.count && a.hash[0] === b.hash[0] && a.hash[1] === b.hash[1]
 }
 
-/** The status whose state prevails, or undefined when nobody has a state. Without a `quorum` (0) terms do not count. */
+/** Returns the status of the winning state, or undefined if no member has one. If `quorum` is 0, terms are ignored. */
 export function winningStatus(statuses: readonly StatusMessage[], quorum: number): StatusMessage | undefined {
   const candidates: Candidate[] = []
-  // In the order of members: among equals the one with the lowest member comes first and stays.
+  // Statuses are in member order, so the state with the lowest member wins a tie.
   for (const status of statuses) {
     if (!status.held) continue
     const known = candidates.find(candidate => sameState(candidate.status, status))

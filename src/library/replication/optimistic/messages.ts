@@ -1,8 +1,8 @@
-// What replicas tell each other, as messages of their group. All numbers little-endian; every message begins with
+// The group messages of optimistic replicas. All numbers are little-endian. Every message starts with:
 //
 //   +0 'R' 'M' | +2 version 1 | +3 type | +4 incarnation of the sender (u32, random per replica)
 //
-// A decoder returns undefined for whatever it does not understand: any process may send anything to a group.
+// The decoder returns undefined for anything that it does not understand, because any process may send to a group.
 
 import type { Member } from '../../core/events.js'
 
@@ -21,7 +21,7 @@ export const OptimisticMessage = {
   SYNC: 8,
 } as const
 
-/** A command of the program: number of the submission at its origin, and the bytes. */
+/** An application command, with the submitter's sequence number. */
 export interface CommandMessage {
   readonly type: typeof OptimisticMessage.COMMAND
   readonly incarnation: number
@@ -29,14 +29,14 @@ export interface CommandMessage {
   readonly data: Uint8Array
 }
 
-/** Numbered as commands are, and changes nothing. When it comes back, the sender has everything that was before it. */
+/** A read barrier, numbered like a command. When it is delivered to its sender, so were all earlier messages. */
 export interface SynchronisationMessage {
   readonly type: typeof OptimisticMessage.SYNC
   readonly incarnation: number
   readonly seq: number
 }
 
-/** Everybody tell your state, as of here; the sender sees these members. */
+/** Asks all members to report their state as of this message. `members` is the sender's view of the group. */
 export interface CollectMessage {
   readonly type: typeof OptimisticMessage.COLLECT
   readonly incarnation: number
@@ -44,9 +44,7 @@ export interface CollectMessage {
   readonly members: readonly Member[]
 }
 
-/**
- * As a collect message, where some members of the group are no replicas and will not answer. `members` are all members.
- */
+/** Like CollectMessage, but excludes members that are not replicas and will not reply. `members` includes them. */
 export interface CollectExceptMessage {
   readonly type: typeof OptimisticMessage.COLLECT_EXCEPT
   readonly incarnation: number
@@ -60,7 +58,7 @@ export interface StatusMessage {
   readonly type: typeof OptimisticMessage.STATUS
   readonly incarnation: number
   readonly round: RoundId
-  /** False: it has no state, and nothing of what follows means anything but the term. */
+  /** False if the sender has no state. Of the following fields, only `term` is then meaningful. */
   readonly held: boolean
   readonly term: number
   readonly count: number
@@ -74,7 +72,7 @@ export interface RoundId {
   readonly counter: number
 }
 
-/** The sender's state as of here is what follows in chunks. */
+/** Announces a snapshot of the sender's state as of this message, which follows in chunks. */
 export interface MarkerMessage {
   readonly type: typeof OptimisticMessage.MARKER
   readonly incarnation: number
@@ -90,7 +88,7 @@ export interface ChunkMessage {
   readonly data: Uint8Array
 }
 
-/** The sender's state follows the order from here on. */
+/** Reports that the sender has the state, and applies commands from this message on. */
 export interface ReadyMessage {
   readonly type: typeof OptimisticMessage.READY
   readonly incarnation: number
@@ -182,7 +180,7 @@ export function encodeOptimisticMessage(message: AnyOptimisticMessage): Uint8Arr
   }
 }
 
-/** The message, with views of `bytes` where it has data. */
+/** Decodes a message, whose data is a view of `bytes`. Returns undefined if it is not valid. */
 export function decodeOptimisticMessage(bytes: Uint8Array): AnyOptimisticMessage | undefined {
   if (bytes.length < PREFIX_BYTES) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)

@@ -1,19 +1,18 @@
-// A replicated state machine, as a pure machine: from the ordered stream of a group's messages and membership changes
-// it decides which state holds, who gives it to whom, and which commands are applied. In: that stream, commands of the
-// program. Out: messages to send (taken one by one), calls of the program's machine, results of commands. Every
-// decision follows from the stream alone, so all members make it alike. The rule for partitions that merge:
-// docs/reference/library.md.
+// The optimistic replication algorithm, without I/O. From a group's ordered messages and membership changes, it decides
+// which state wins, which member transfers it, and which commands are applied. In: that stream, and the application's
+// commands. Out: messages to send, calls of the state machine, and results. Every decision follows from the stream
+// alone, so all members agree. docs/reference/library.md has the rule for merging partitions.
 //
-//   electing  from a membership change that brings members until the state that holds is known. Nothing is applied.
-//             The lowest member of each side asks (COLLECT), all answer (STATUS), the last answer decides for everyone.
-//   settled   those who hold the state (`established`) apply commands. The lowest of them, the donor, gives its state
-//             to the others: as of its MARKER in the order, in CHUNKs; they queue what follows, restore, and say READY.
+// - electing: from a membership change that adds members until the winning state is known. Nothing is applied. The
+//   lowest member of each side sends COLLECT, all reply with STATUS, and the last reply decides the election.
+// - settled: the holders of the state (`established`) apply commands. The lowest one, the donor, sends a snapshot as of
+//   its MARKER in CHUNKs. The others buffer later commands, restore the snapshot, and send READY.
 //
-// Processes that are no replicas may be in the group. They never answer. The replica that asks leaves out members that
-// stay silent and hold no state (COLLECT_EXCEPT): those that have joined lately, and those that the owner says are no
-// replicas. The others do so, too, because its message has a place in the order.
+// The group may contain processes that are not replicas and never reply. The collecting replica excludes silent members
+// that hold no state (COLLECT_EXCEPT): recent joiners, and those that the owner identifies as non-replicas. That
+// message is totally ordered, so all members exclude the same ones.
 //
-// A command that comes while nobody applies is applied by nobody, which its submitter sees: it is sent again.
+// A command that is delivered while no member applies commands has no effect. Its submitter sees this and resends it.
 
 import { Fifo } from '../../../base/fifo.js'
 import { bytesOf, isPromise } from '../../core/arguments.js'
@@ -58,7 +57,7 @@ export interface OptimisticReplicaOptions<Result> {
   readonly chunkBytes?: number
 }
 
-/** A command that waits until the state is there. */
+/** A command that is buffered until the state transfer completes. */
 interface PostponedCommand {
   readonly from: Member
   readonly message: CommandMessage
@@ -86,41 +85,41 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   readonly #self: Member
   #phase: 'joining' | 'electing' | 'settled' | 'closed' = 'joining'
 
-  // What the stream says of the group; equal at all members of it.
+  // All members of the group. This and the following fields derive from the stream, and are equal on all members.
   #everyone: readonly Member[] = []
-  /** Members that are no replicas, as far as is known. */
+  /** Members that are believed not to be replicas. */
   #strangers: readonly Member[] = []
-  /** Members that have sent a message of a replica since the last change of the group. */
+  /** Members that have sent a replica message since the last membership change. */
   readonly #spoken = new Set<string>()
-  /** All others: the replicas. */
+  /** The members that are replicas. */
   #members: readonly Member[] = []
-  /** Electing: the members that were together before. Its lowest asks for the states. */
+  /** While electing: the members that were together before the change. The lowest one sends COLLECT. */
   #side: readonly Member[] = []
   #round: Round | undefined
-  /** Settled: who holds the state that counts. */
+  /** When settled: the members that hold the winning state. */
   readonly #established = new Map<string, Member>()
   #donor: Member | undefined
-  /** Enough nodes hold the state. */
+  /** True if enough nodes hold the state. */
   #quorate = false
-  /** Rises with every change of `established` while the quorum is there: later quorums have higher terms. */
+  /** Increases with every change of `established` while quorate, so later quorums have higher terms. */
   #term = 0
 
-  // This replica's own.
-  /** Members that joined the group after this one, hold no state therefore, and have never spoken. */
+  // State that is local to this replica.
+  /** Members that joined after this replica and have sent nothing, and therefore hold no state. */
   readonly #silent = new Set<string>()
   #held = false
   #ownTerm = 0
   readonly #history = new History()
-  /** The state follows the order: commands are applied as they come. */
+  /** True if the local state is up to date, so that commands are applied as they arrive. */
   #current = false
   #incoming: IncomingState<PostponedCommand> | undefined
   #outgoing: OutgoingState | undefined
   #counter = 0
-  /** While it is busy, what comes from the stream waits in `#inputs`. */
+  /** Calls of the state machine. While one is pending, events from the group wait in `#inputs`. */
   readonly #calls = new MachineCalls(() => this.#resume())
-  /** The own command that the machine is at work on. */
+  /** The local submission that the state machine is applying. */
   #applying: Submission<Result> | undefined
-  /** Continues what the promise has interrupted. Comes before `#inputs`. */
+  /** Resumes the work that a pending promise has interrupted. It runs before `#inputs`. */
   #next: (() => void) | undefined
   readonly #inputs = new Fifo<() => void>()
   #inputBytes = 0
@@ -129,7 +128,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   #toldState: ReplicaState = 'joining'
   #toldMembers: readonly Member[] = []
 
-  // To be sent.
+  // Control messages that wait to be sent.
   readonly #control: Uint8Array[] = []
   #chunkNext = false
   readonly #submissions = new Submissions<Result>()
@@ -139,7 +138,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#self = options.self
   }
 
-  /** Also after calls that may have closed it. */
+  /** A getter, so that the phase can be checked again after a call that may have closed the replica. */
   get #isClosed(): boolean {
     return this.#phase === 'closed'
   }
@@ -159,27 +158,27 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     return this.#members
   }
 
-  /** Those that hold the state, as far as it is settled. */
+  /** The members that are known to hold the state. */
   get established(): readonly Member[] {
     return [...this.#established.values()]
   }
 
-  /** Commands in the history of the state, and its fingerprint. */
+  /** The number of commands in the state's history, and its fingerprint. */
   get point(): { readonly count: number; readonly hash: readonly [number, number] } {
     return this.#history.point
   }
 
-  /** Commands in the history of the state. */
+  /** The number of commands in the state's history. */
   get index(): number {
     return this.#history.point.count
   }
 
-  /** Calls back once, when the command was applied here, or never will be. */
+  /** Calls back once: when the command has been applied locally, or when it never will be. */
   submit(data: Uint8Array, resolve: (result: Result) => void, reject: (error: unknown) => void): void {
     this.#add(data, resolve, reject)
   }
 
-  /** Calls back when this replica has applied everything that was answered before. */
+  /** Calls back when this replica has applied all commands that were acknowledged before the call. */
   sync(resolve: () => void, reject: (error: unknown) => void): void {
     this.#add(undefined, resolve, reject)
   }
@@ -215,7 +214,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     return encodeOptimisticMessage({ type: OptimisticMessage.COMMAND, incarnation, seq, data })
   }
 
-  /** The membership is over: nothing that waits will be applied by this replica's doing. */
+  /** Closes the replica when its group membership ends, and rejects all pending submissions. */
   close(error: Error): void {
     if (this.#phase === 'closed') return
     this.#phase = 'closed'
@@ -231,20 +230,20 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#review()
   }
 
-  /** It has held a state since it began. */
+  /** True if this replica has held a state since it started. */
   get holdsState(): boolean {
     return this.#held
   }
 
-  /** Calls back at this place of the stream: when the machine has done everything before it. */
+  /** Runs the action at this position of the stream, once the state machine has finished all earlier work. */
   inOrder(action: () => void): void {
     if (this.#calls.isBusy) this.#inputs.push(action)
     else action()
   }
 
   /**
-   * Another core takes over the machine, at the same place of the stream on all replicas. Returns what the program
-   * waits for and nobody has applied.
+   * Hands the state machine over to another algorithm, at the same stream position on all replicas. Returns the pending
+   * submissions that no replica has applied.
    */
   retire(): readonly Submission<Result>[] {
     this.#phase = 'closed'
@@ -262,7 +261,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     }
     this.#everyone = everyone
     this.#spoken.clear()
-    // One that was only cut off is the same when it comes back.
+    // A member that was only partitioned is the same process when it returns, so keep its mark.
     for (const member of left) if (member.reason !== 'nodedown') this.#silent.delete(keyOf(member))
     if (this.#phase !== 'joining') {
       for (const member of joined) if (member.reason === 'join') this.#silent.add(keyOf(member))
@@ -275,7 +274,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   #replicasChanged(left: readonly MemberChange[], joined: readonly Member[]): void {
     const members = without(this.#everyone, this.#strangers)
     this.#members = members
-    // One's own leave is the end of the stream; the owner closes.
+    // This replica's own departure ends the stream; the owner then closes it.
     if (left.some(member => sameMember(member, this.#self))) return
     let established = false
     for (const member of left) if (this.#established.delete(keyOf(member))) established = true
@@ -291,8 +290,8 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   }
 
   /**
-   * The answers are late. Asks again without the members that are no replicas. `replicas`: the members that are, if
-   * that is known; any other may hold the state otherwise. Returns all members whose answer is missing.
+   * Handles late replies by asking again without the members that are not replicas. `replicas` lists the members that
+   * are, if known; by default any member may hold the state. Returns all members whose reply is missing.
    */
   repliesTimedOut(replicas: readonly Member[] = this.#everyone): readonly Member[] {
     if (this.#phase !== 'electing' || this.#calls.isBusy) return []
@@ -307,8 +306,8 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   }
 
   /**
-   * All members have spoken since they were asked, and some did not answer: they saw another group then, as one does
-   * that was left out.
+   * True if all members have sent something since COLLECT, but some did not reply to it. They saw a different
+   * membership at the time, as an excluded member does.
    */
   #wasMisheard(): boolean {
     const round = this.#round
@@ -354,7 +353,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#review()
   }
 
-  // Finding the state that holds.
+  // Electing the winning state.
 
   #elect(side: readonly Member[]): void {
     this.#phase = 'electing'
@@ -378,7 +377,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     else this.#send({ type: OptimisticMessage.COLLECT_EXCEPT, incarnation, counter, members, strangers })
   }
 
-  /** A member that was taken for a stranger is a replica when it speaks like one. */
+  /** Records a replica message. If its sender was considered a non-replica, it now counts as a replica. */
   #hear(from: Member): void {
     const key = keyOf(from)
     this.#spoken.add(key)
@@ -391,7 +390,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
 
   #collectExcept(from: Member, message: CollectExceptMessage): void {
     const { incarnation, counter, members, strangers } = message
-    // Out of date when the group has changed since, or when one of them has spoken.
+    // The message is stale if the membership has changed since, or an excluded member has sent something.
     if (!sameMemberList(members, this.#everyone) || strangers.some(member => this.#spoken.has(keyOf(member)))) return
     for (const member of without(strangers, this.#strangers)) this.#options.output.ignored?.(member)
     this.#strangers = strangers
@@ -401,7 +400,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   }
 
   #collect(from: Member, message: CollectMessage): void {
-    // One that was sent before the last membership change is out of date: another follows.
+    // A COLLECT from before the last membership change is stale; another one follows.
     if (!sameMemberList(message.members, this.#members)) return
     if (this.#phase === 'settled') {
       this.#elect([])
@@ -449,7 +448,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#offerState()
   }
 
-  /** Nobody has a state: the lowest member's initial one it is. */
+  /** No member has a state, so the lowest member's initial state is used. */
   #found(round: RoundId): void {
     const founder = this.#members[0]!
     this.#established.set(keyOf(founder), founder)
@@ -460,7 +459,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
 
   #holderLost(): void {
     if (this.#established.size === 0) {
-      // Whoever had the state is gone: what the others had before counts again.
+      // All holders have left, so elect again among the states that the others had before.
       this.#elect(this.#members)
       return
     }
@@ -484,7 +483,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     if (this.#current) this.#ownTerm = this.#term
   }
 
-  // Giving the state to those who lack it.
+  // State transfers.
 
   #offerState(): void {
     if (this.#donor === undefined || !sameMember(this.#donor, this.#self)) return
@@ -550,7 +549,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     )
   }
 
-  /** Applies what came while the state was on its way. */
+  /** Applies the commands that arrived during the state transfer. */
   #catchUp(backlog: readonly PostponedCommand[], begin: number): void {
     for (let i = begin; i < backlog.length; i++) {
       const { from, message } = backlog[i]!
@@ -564,7 +563,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   }
 
   #ready(from: Member): void {
-    // While electing it says nothing new: the sender's status has it.
+    // Ignore READY during an election: the sender's status has the same information.
     if (this.#phase !== 'settled' || this.#established.has(keyOf(from))) return
     this.#established.set(keyOf(from), from)
     this.#holdersChanged()
@@ -574,11 +573,11 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
 
   #command(from: Member, message: CommandMessage): void {
     if (this.#phase !== 'settled' || this.#established.size === 0) {
-      // Certainly nobody applies it: to get further, everyone would need the sender's answer, which comes after it.
+      // No member applies this command: the election needs the sender's STATUS, which is ordered after it.
       this.#sendAgain(from, message, false)
     } else if (!this.#quorate) {
-      // With enough nodes there, it may be that others know of one that has just got ready and this side, cut off, does
-      // not.
+      // If enough nodes are present, the command may have been applied: the other side of a partition may have seen a
+      // READY that this side has missed.
       this.#sendAgain(from, message, nodeCount(this.#members) >= this.#options.quorum)
     } else if (this.#current) this.#apply(from, message)
     else if (this.#incoming !== undefined) this.#postpone(this.#incoming, { from, message })
@@ -614,7 +613,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     try {
       result = this.#options.machine.apply(message.data, meta)
     } catch (error) {
-      // A machine that throws throws everywhere: it is the command's result.
+      // A deterministic state machine throws on every replica, so the error is the command's result.
       submission?.reject(error)
       return
     }
@@ -629,7 +628,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     }
   }
 
-  // The program's machine, where it takes its time.
+  // Asynchronous calls of the state machine.
 
   #takeApplying(): Submission<Result> | undefined {
     const submission = this.#applying
@@ -647,7 +646,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#review()
   }
 
-  /** Takes a message later. A machine that never gets on must not fill the memory. */
+  /** Buffers a message while the state machine is busy. The limit keeps one that hangs from exhausting memory. */
   #postponeMessage(from: Member, bytes: Uint8Array): void {
     this.#inputBytes += bytes.length
     if (this.#inputBytes > MAX_BACKLOG_BYTES) {
@@ -676,7 +675,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     return this.#phase === 'settled' && this.#current && this.#quorate
   }
 
-  /** After every event: refuses what cannot be applied for want of nodes, and tells the owner. */
+  /** Runs after every event: rejects commands if too few nodes are present, and notifies the owner. */
   #review(): void {
     const { quorum, output } = this.#options
     if (this.#phase === 'settled' && !this.#quorate && this.#submissions.unsent > 0) {

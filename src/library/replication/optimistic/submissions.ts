@@ -1,26 +1,25 @@
-// The commands of one replica's own program, from submission to answer. In: commands with their callbacks, what became
-// of them in the stream. Out: which one to send next. Commands are sent in the order of their numbers, those that have
-// to be sent again before those that were never sent.
+// The local application's commands, from submission to result. In: commands with their callbacks, and their outcome in
+// the stream. Out: the next command to send. Commands are sent in number order, so retries go before new ones.
 
 import { Fifo } from '../../../base/fifo.js'
 
 export interface Submission<Result> {
   readonly seq: number
-  /** Undefined for a sync. */
+  /** The command's bytes; undefined for a sync. */
   readonly data: Uint8Array | undefined
   readonly resolve: (result: Result) => void
   readonly reject: (error: unknown) => void
-  /** It was sent and not applied here, but may have been where more was known. */
+  /** True if the command was sent and not applied here, but may have been applied on other replicas. */
   doubtful: boolean
 }
 
 export class Submissions<Result> {
   #seq = 0
-  /** Sent, and to be sent again; by number. */
+  /** Submissions to resend, ordered by number. */
   #again: Submission<Result>[] = []
-  /** Never sent. */
+  /** Submissions that have never been sent. */
   readonly #fresh = new Fifo<Submission<Result>>()
-  /** Sent, not delivered. */
+  /** Submissions that were sent and not yet delivered. */
   readonly #inFlight = new Map<number, Submission<Result>>()
 
   get unsent(): number {
@@ -35,27 +34,27 @@ export class Submissions<Result> {
     this.#fresh.push({ seq: ++this.#seq, data, resolve, reject, doubtful: false })
   }
 
-  /** The next one to be sent, if there is one; from now on it is in flight. */
+  /** Returns the next submission to send, if any, and marks it as in flight. */
   send(): Submission<Result> | undefined {
     const next = this.#again.shift() ?? this.#fresh.shift()
     if (next !== undefined) this.#inFlight.set(next.seq, next)
     return next
   }
 
-  /** It has come back from the ring. Undefined when nobody here waits for that number. */
+  /** Removes and returns a submission that the ring has delivered. Undefined if none with that number is in flight. */
   delivered(seq: number): Submission<Result> | undefined {
     const submission = this.#inFlight.get(seq)
     this.#inFlight.delete(seq)
     return submission
   }
 
-  /** It has come back and was not applied. */
+  /** Queues a submission for resending, after it was delivered but not applied. */
   sendAgain(submission: Submission<Result>): void {
     const at = this.#again.findIndex(other => other.seq > submission.seq)
     this.#again.splice(at < 0 ? this.#again.length : at, 0, submission)
   }
 
-  /** Takes out everything that is not in flight. */
+  /** Removes and returns all submissions that are not in flight. */
   takeUnsent(): Submission<Result>[] {
     const unsent = this.#again
     this.#again = []
@@ -63,7 +62,7 @@ export class Submissions<Result> {
     return unsent
   }
 
-  /** Takes out everything, in order. */
+  /** Removes and returns all submissions, in order. */
   takeAll(): Submission<Result>[] {
     const all = [...this.#inFlight.values()]
     this.#inFlight.clear()

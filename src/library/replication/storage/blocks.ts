@@ -20,7 +20,9 @@ export const BlockKind = {
 export type BlockKindCode = (typeof BlockKind)[keyof typeof BlockKind]
 
 const BLOCK_VERSION = 2
-/** Unchanged since version 1, and written as such: a directory stays readable until its migration is complete. */
+/**
+ * Kinds unchanged since version 1. They are written as version 1, so a directory stays readable until it is migrated.
+ */
 const VERSION_1_KINDS: readonly BlockKindCode[] = [
   BlockKind.PROMISE,
   BlockKind.ENTRIES,
@@ -30,7 +32,7 @@ const VERSION_1_KINDS: readonly BlockKindCode[] = [
 const BLOCK_HEADER_BYTES = 16
 const MAGIC = 0x42525343
 const CHECKSUM_AT = 12
-/** A length above this is none. Contents are much smaller. */
+/** A larger content length marks a block as invalid. Real blocks are much smaller. */
 const MAX_CONTENT_BYTES = 2 ** 30
 
 /** The largest unit that a disk is assumed to lose at once. Redundant copies are in different pages. */
@@ -40,14 +42,14 @@ export interface Block {
   readonly kind: BlockKindCode
   readonly version: number
   readonly content: Uint8Array
-  /** Where the next block begins. */
+  /** The offset of the next block. */
   readonly end: number
 }
 
 /** The file was written by a later release. */
 export class NewerBlockError extends Error {}
 
-/** `bytes`: about the length of the content, so that it is copied once. */
+/** Encodes a block. `bytes` estimates the content's length, so that it is copied only once. */
 export function encodeBlock(kind: BlockKindCode, write: (fields: FieldWriter) => void, bytes = 256): Uint8Array {
   const fields = new FieldWriter(BLOCK_HEADER_BYTES + bytes)
   for (let at = 0; at < BLOCK_HEADER_BYTES; at += 4) fields.u32(0)
@@ -63,7 +65,7 @@ export function encodeBlock(kind: BlockKindCode, write: (fields: FieldWriter) =>
   return block
 }
 
-/** The block at that place, with a view of its content. Undefined when there is none that is whole. */
+/** Decodes the block at an offset, with a view of its content. Returns undefined if no intact block starts there. */
 export function decodeBlock(bytes: Uint8Array, at: number): Block | undefined {
   if (at + BLOCK_HEADER_BYTES > bytes.length) return undefined
   const length = u32At(bytes, at + 8)
@@ -79,7 +81,7 @@ export function decodeBlock(bytes: Uint8Array, at: number): Block | undefined {
   return { kind: (u32At(bytes, at + 4) & 0xffff) as BlockKindCode, version, content, end }
 }
 
-/** The next block behind a place that has none. */
+/** Finds the next intact block at or after an offset. */
 export function findBlock(bytes: Uint8Array, from: number): Block | undefined {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
   const magic = Buffer.alloc(4)

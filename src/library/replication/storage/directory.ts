@@ -1,7 +1,7 @@
-// The directory of a replica, as its storage: entries go to a log file in batches; when the log has grown, an image of
-// the state takes its place. Writes never block the caller. In: what the replica's core stores. Out: how far that is on
-// disk; disk errors, after which everything is written again to new files. The layout is in
-// docs/internals/replication.md.
+// A replica's storage in a directory. Entries are appended to a log file in batches; when the log has grown, an image
+// of the state replaces it. Writes never block the caller. In: what the replica's core stores. Out: how much of it is
+// on disk, and disk errors, after which everything is rewritten to new files. docs/internals/replication.md has the
+// layout.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ReplicaFilesError } from '../../core/errors.js'
@@ -17,21 +17,21 @@ import { type FoundFiles, stillUnreadable } from './read-files.js'
 import { encodeImage, type Identity, type Manifest } from './records.js'
 import { lacksIdentity, type Recovered, type RecoveryOptions, recover, writeIdentity } from './recovery.js'
 
-/** Of entries that are written at once. */
+/** The size limit of one batch of entries. */
 const BATCH_BYTES = 4 << 20
-/** Of entries that wait for the disk. Beyond, it counts as one that does not work. */
+/** The most bytes of entries that may wait for the disk. Beyond that, the disk counts as failed. */
 const MAX_WAITING_BYTES = 64 << 20
-/** Entries are worth an image when they are as large as the last one, and this large. */
+/** A new image is written once the log is larger than both this size and the last image. */
 const LEAST_LOG_BYTES = 16 << 20
-/** Each start adds a log file. This many are worth an image, too. */
+/** Each start adds a log file. More than this many also trigger a new image. */
 const MAX_LOG_FILES = 32
-/** Of an entry, beside its command. */
+/** The overhead of an entry, in addition to its command. */
 const ENTRY_BYTES = 64
-/** Until all is written again after trouble. Twice as long after each time that it fails. */
+/** The delay before everything is rewritten after a disk error. It doubles after each failed attempt. */
 const RETRY_MS = 2000
 const MAX_RETRY_MS = 60_000
 
-/** The replica's core, as far as its storage knows it. */
+/** The callbacks through which the storage reports to the replica's core. */
 export interface StoredCore {
   stored(log: number, length: number): void
   promiseStored(term: Term): void
@@ -48,11 +48,11 @@ export interface DirectoryOptions extends RecoveryOptions {
 export interface DirectoryListener {
   /** The replica may have something new to send. */
   wake(): void
-  /** The disk does not work. Undefined: it does again. */
+  /** Reports a disk error. Called with undefined when the disk works again. */
   diskTroubled(error: Error | undefined): void
 }
 
-/** A new log file, and the image with the same number. */
+/** A log rotation: a new log file, and the image with the same number. */
 interface Turn {
   readonly number: number
   readonly log: number
@@ -77,13 +77,13 @@ export class ReplicaDirectory implements ReplicaStorage {
   readonly home: ReplicaId
   readonly #identity: Identity
   readonly #files: StorageFiles
-  /** Waits for the disk. */
+  /** True if writes are synced to disk before they are reported as stored. */
   readonly isSynced: boolean
   readonly #batchMs: number
   readonly #salt: number
   #found: FoundFiles | undefined
   #core: StoredCore | undefined
-  /** Of the core's first log: each core counts its own. */
+  /** The offset of the attached core's log numbers. Each core counts from 0. */
   #firstLog = 0
   #listener: DirectoryListener | undefined
 
@@ -99,7 +99,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   /** The number of the first log file of this start, and the highest number in use. */
   readonly #startNumber: number
   #lastNumber: number
-  /** The log that is being written, how far that has got, and its files. */
+  /** The number of the log that is being written, its written length, and its files. */
   #writtenLog = 0
   #writtenLength: number
   #logFiles: readonly number[]
@@ -111,9 +111,9 @@ export class ReplicaDirectory implements ReplicaStorage {
   #manifest: Manifest
   /** Files that the manifest on disk may list. After a failed write, it is either the old one or the new one. */
   #listed: ReadonlySet<string>
-  /** The log that the manifest lists, which alone counts. */
+  /** The number of the log that the manifest lists. Only that log counts as stored. */
   #goodLog = 0
-  /** Turns before this one were lost with the disk. */
+  /** Rotations with a lower number predate a disk error, and are obsolete. */
   #firstNumber = 0
   #imageBytes: number
   #isRenewing = false
@@ -128,7 +128,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   #areNamesSynced = false
 
   #trouble: Error | undefined
-  /** After trouble, until all is written again. */
+  /** True after a disk error, until everything has been rewritten. */
   #isRecovering = false
   #retry: NodeJS.Timeout | undefined
   #retryMs = RETRY_MS
@@ -139,7 +139,10 @@ export class ReplicaDirectory implements ReplicaStorage {
   #isClosed = false
   #closing: Promise<void> | undefined
 
-  /** Throws a ReplicaFilesError when it is in use, damaged, of another state or node, or of a later release. */
+  /**
+   * Opens a directory. Throws a ReplicaFilesError if it is in use, is damaged, belongs to another state or node, or was
+   * written by a later release.
+   */
   static async open(files: StorageFiles, options: DirectoryOptions): Promise<ReplicaDirectory> {
     await lockDirectory(files)
     try {
@@ -180,21 +183,21 @@ export class ReplicaDirectory implements ReplicaStorage {
     return this.#files.path
   }
 
-  /** What an earlier replica has left. It may be large, so it is given once. */
+  /** Returns the data found at startup. It may be large, so it is returned only once. */
   takeFound(): FoundFiles | undefined {
     const found = this.#found
     this.#found = undefined
     return found
   }
 
-  /** To be called before anything is stored. Another core may take the place of the first. */
+  /** Attaches the core; call it before anything is stored. Another core may replace the first one later. */
   attach(core: StoredCore, listener: DirectoryListener): void {
     if (this.#core !== undefined) this.#firstLog = this.#lastLog + 1
     this.#core = core
     this.#listener = listener
   }
 
-  /** Writes what waits, and leaves the directory to others. */
+  /** Flushes pending writes and unlocks the directory. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -208,7 +211,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     await this.#promising
     await this.#imaging
     await this.#writing
-    // The removal of old files.
+    // Wait for the removal of old files.
     await this.#imaging
     // Without the mark, the next start recovers as after a crash.
     await this.#markClosed().catch(() => {})
@@ -219,14 +222,14 @@ export class ReplicaDirectory implements ReplicaStorage {
   async #markClosed(): Promise<void> {
     if (!this.#isListed || this.#manifest.closed !== undefined || this.#trouble !== undefined) return
     const length = this.#writtenLength
-    // A log that replaced this one and is not on disk has other entries.
+    // If an unwritten log has replaced the one on disk, the commit index refers to other entries.
     const committed = this.#lastLog === this.#goodLog && this.#committed <= length ? this.#committed : 0
     await this.#writer?.sync()
     await this.#writeManifest({ closed: { length, committed } })
     await this.#writer?.trim()
   }
 
-  // ReplicaStorage
+  // The ReplicaStorage interface.
 
   append(stored: StoredEntry): void {
     if (this.#isIdle) return
@@ -283,7 +286,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   }
 
   async #writeQueue(): Promise<void> {
-    // What the replica stores in the same turn of the event loop is written at once.
+    // Entries stored in the same turn of the event loop share one write.
     await undefined
     try {
       while (this.#queue.length > 0 && this.#delay === undefined) {
@@ -311,7 +314,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     } finally {
       await previous?.close()
     }
-    // Frees what attempts on a full disk have left.
+    // Free the space that failed attempts on a full disk have left.
     if (!isContinued) await this.#removeUnlisted(number)
     const start = { length, isSynced: this.isSynced, salt: (this.#salt ^ number) >>> 0 }
     this.#writer = await LogWriter.create(this.#files, logFile(number), start)
@@ -373,7 +376,7 @@ export class ReplicaDirectory implements ReplicaStorage {
       await this.#files.remove(name).catch(() => {})
       if (this.#isObsolete(turn)) return
       if (turn.log !== this.#goodLog) return this.#fail(error as Error)
-      // As long as the log is the same, all is on disk without the image.
+      // The log is unchanged, so all data is still on disk without this image.
       this.#listener?.diskTroubled(error as Error)
       this.#isRecovering = true
       this.#isRenewing = false
@@ -381,7 +384,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     }
   }
 
-  /** A later image is listed, or this one is from before a disk error. */
+  /** True if a later image is listed, or this one predates a disk error. */
   #isObsolete({ number }: Turn): boolean {
     return this.#trouble !== undefined || number < Math.max(this.#manifest.state, this.#firstNumber)
   }
@@ -451,9 +454,9 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#promising = undefined
   }
 
-  // Trouble.
+  // Disk errors.
 
-  /** Nothing counts that was not on disk before. After a while, all is written again. */
+  /** Handles a disk error: drops pending writes, notifies the core, and schedules a complete rewrite. */
   #fail(error: Error): void {
     if (this.#trouble !== undefined) return
     this.#trouble = error

@@ -1,4 +1,4 @@
-// The little that replicas need of a file system, so that tests can have one that fails. Names are those of files in
+// The minimal file system interface that replicas need, so that tests can inject faults. All names refer to files in
 // one directory.
 
 import { constants, type FSWatcher, type Stats, watch } from 'node:fs'
@@ -7,16 +7,16 @@ import { dirname, join, resolve } from 'node:path'
 import { lockOpenFile } from '../../../base/sys/thread.js'
 
 export interface StorageFile {
-  /** All of it, at that place. */
+  /** Writes all the bytes at that offset. */
   write(bytes: Uint8Array, at: number): Promise<void>
-  /** What was written is on disk. */
+  /** Flushes the written data to disk. */
   sync(): Promise<void>
   truncate(length: number): Promise<void>
   close(): Promise<void>
 }
 
 export interface StorageFiles {
-  /** For people. */
+  /** The directory's path, for messages. */
   readonly path: string
   list(): Promise<readonly string[]>
   read(name: string): Promise<Uint8Array>
@@ -24,9 +24,9 @@ export interface StorageFiles {
   open(name: string, isSynced?: boolean): Promise<StorageFile>
   rename(from: string, to: string): Promise<void>
   remove(name: string): Promise<void>
-  /** Files that were created, renamed or removed are so on disk. */
+  /** Syncs the directory, so that created, renamed and removed names are on disk. */
   syncNames(): Promise<void>
-  /** False when another replica has the directory. */
+  /** Locks the directory. Resolves with false if another replica holds the lock. */
   lock(): Promise<boolean>
   unlock(): Promise<void>
   /** Calls back when the locked directory has been removed. */
@@ -36,11 +36,11 @@ export interface StorageFiles {
 }
 
 const LOCK = 'lock'
-/** The system reads no more at a time. */
+/** The largest size of a single read. */
 const READ_BYTES = 1 << 30
 /** Linux writes and flushes in one call. On macOS, only libuv's `fdatasync` flushes the cache of the disk. */
 const HAS_SYNCED_WRITES = process.platform === 'linux'
-/** Directories that replicas of this thread have, for systems without a lock per descriptor. */
+/** The directories locked by replicas in this thread, for systems without per-descriptor locks. */
 const taken = new Set<string>()
 
 export class DirectoryFiles implements StorageFiles {
@@ -213,7 +213,7 @@ async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-/** Systems for which there are no native calls have no lock. */
+/** Tries to lock the file. Always succeeds on systems without native bindings, which have no lock. */
 function isLocked(fd: number): boolean {
   return process.platform !== 'linux' || lockOpenFile(fd)
 }

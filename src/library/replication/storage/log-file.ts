@@ -26,9 +26,9 @@ import {
 } from './records.js'
 
 const FILLER = 0xa5
-/** Small, because most logs stay almost empty. */
+/** The initial size of a log file. It is small, because most logs stay almost empty. */
 const FIRST_FILE_BYTES = 32 << 10
-/** A file doubles, but grows by at most this much beyond its need: the batch waits for that write. */
+/** A file doubles in size, but by at most this much beyond what is needed, because the batch waits for that write. */
 const MAX_GROWTH_BYTES = 1 << 20
 
 function roundUp(bytes: number, unit: number): number {
@@ -56,7 +56,7 @@ export class LogWriter {
   #end = BATCH_ID_BYTES
   #fileBytes = FIRST_FILE_BYTES
 
-  /** The file is on disk afterwards, but its name is not. */
+  /** Creates a log file and syncs its content, but not its directory entry. */
   static async create(
     files: StorageFiles,
     name: string,
@@ -111,7 +111,7 @@ export class LogWriter {
     this.#fileBytes = fileBytes
   }
 
-  /** Afterwards every batch is on disk. */
+  /** Makes sure that every batch is on disk. */
   async sync(): Promise<void> {
     if (!this.#isSynced) await this.#file.sync()
   }
@@ -121,7 +121,7 @@ export class LogWriter {
     return this.#file.truncate(this.#end)
   }
 
-  /** Never rejects: all that matters was synced before. */
+  /** Closes the file. Never rejects, because all important data was synced before. */
   close(): Promise<void> {
     return this.#file.close().catch(() => {})
   }
@@ -138,7 +138,7 @@ export interface LogContent {
   readonly end: number
 }
 
-/** Throws Damage if the first block is not intact. */
+/** Parses the intact part of a log file. Throws Damage if the first block is not intact. */
 export function parseLog(name: string, bytes: Uint8Array): LogContent {
   const first = decodeBlock(bytes, 0)
   const start = first && decodeLogStart(first)
@@ -180,7 +180,7 @@ function isAll(value: number, bytes: Uint8Array, from: number, to: number): bool
  */
 export type LogTail = { readonly kind: 'none' | 'unfinished' } | { readonly kind: 'unreadable'; readonly id: BatchId }
 
-/** For the last log file after a crash. Throws Damage if the file lacks more than its last batch. */
+/** Classifies the end of the last log file after a crash. Throws Damage if more than the last batch is missing. */
 export function examineTail({ name, bytes, start, lastAt, end }: LogContent): LogTail {
   if (!start.isSynced) return { kind: end < bytes.length ? 'unfinished' : 'none' }
   const trailers: BatchId[] = []

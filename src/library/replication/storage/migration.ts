@@ -24,7 +24,7 @@ interface OldLogs {
   isDoubtful: boolean
 }
 
-/** Throws Damage before it writes anything. `isSynced`: the replica that starts waits for its disk. */
+/** Migrates a directory; any Damage is thrown before the first write. `isSynced`: the new replica syncs its writes. */
 export async function migrate(files: StorageFiles, isSynced: boolean): Promise<void> {
   const names = await files.list()
   const numbers = (kind: string): number[] =>
@@ -82,7 +82,7 @@ async function checkNeedsNoState(files: StorageFiles, name: string): Promise<voi
   if (start !== undefined && (!start.isContinued || start.length > 0)) throw Damage.missing('state-N')
 }
 
-/** Undefined if a crash interrupted the creation of the file. */
+/** Reads a log file. Resolves with undefined if a crash interrupted its creation. */
 function readLog(files: StorageFiles, name: string): Promise<LogContent | undefined> {
   return parseFile(files, name, bytes => {
     if (decodeBlock(bytes, 0) !== undefined) return parseLog(name, bytes)
@@ -95,7 +95,7 @@ async function readLogs(files: StorageFiles, numbers: readonly number[], imageLe
   const found: OldLogs = { logs: [], length: imageLength, committed: 0, isDoubtful: false }
   for (const name of numbers.map(logFile)) {
     const log = await readLog(files, name)
-    // The file of a log whose state never reached the disk.
+    // Stop at a file of a log whose image never reached the disk.
     if (log === undefined || (found.logs.length > 0 && !log.start.isContinued)) break
     const { bytes, start, entries, end } = log
     if (start.length !== found.length) {

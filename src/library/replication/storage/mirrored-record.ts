@@ -8,7 +8,7 @@ import { type StorageFiles, writeFile } from './files.js'
 import { decode, type RecordCodec } from './records.js'
 
 export interface RecordCopy<T> {
-  /** Rises with each write. */
+  /** Increases with each write. */
   readonly count: number
   readonly value: T
 }
@@ -83,7 +83,7 @@ export class MirroredRecord<T> {
     if (!this.#wereEqual) await this.write(this.found)
   }
 
-  /** One call at a time. */
+  /** Writes the value to both copies. Calls must not overlap. */
   async write(value: T): Promise<void> {
     const page = encodePage(this.#codec, { count: ++this.#count, value })
     const file = await this.#files.open(this.name, true)

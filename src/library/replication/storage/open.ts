@@ -13,18 +13,18 @@ import { createWithImage } from './recovery.js'
 
 export interface DiskOptions {
   /**
-   * With a majority as quorum: a directory in which this replica keeps its state, so that it has that when it starts
-   * again. Each replica needs one of its own.
+   * The directory in which this replica stores its state, so that the state survives a restart. Requires a majority
+   * quorum. Each replica needs its own directory.
    */
   readonly directory?: string
   /**
-   * With a directory: commands are answered when more than half of the voters have them on disk, so that all nodes may
-   * fail at once. The same for all replicas of a state.
+   * Acknowledges a command only when a majority of the voters has it on disk, so that it survives the simultaneous
+   * failure of all nodes. Requires `directory`, and must be the same for all replicas of a state.
    */
   readonly fsync?: boolean
 }
 
-/** Undefined when the replica keeps its state in memory alone. */
+/** Opens the directory that the options name. Resolves with undefined for a memory-only replica. */
 export async function openReplicaDirectory(
   cluster: ClusterHandle,
   name: string,

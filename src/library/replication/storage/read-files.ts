@@ -1,5 +1,5 @@
-// Reads what an earlier replica has left in a directory of the current version, and writes nothing. In: the files. Out:
-// the replica's memory, and the state of its last log file. Throws Damage if anything is missing that was on disk.
+// Reads a replica's directory of the current version, without writing to it. In: the files. Out: the saved replica, and
+// the condition of its last log file. Throws Damage if data is missing that was once on disk.
 
 import type { LogBound, ReplicaImage, SavedReplica, StoredEntry } from '../consensus/journal.js'
 import type { Term } from '../consensus/term.js'
@@ -12,7 +12,7 @@ import { decodeImage, MANIFEST, type Manifest, PROMISE, reaches } from './record
 
 export interface FoundFiles {
   readonly saved: SavedReplica
-  /** Of the log. */
+  /** The length of the log. */
   readonly length: number
   readonly promise: MirroredRecord<Term>
   readonly manifest: MirroredRecord<Manifest>
@@ -38,7 +38,7 @@ export async function readFiles(files: StorageFiles): Promise<FoundFiles> {
   const entries: StoredEntry[] = []
   let logBytes = 0
   let last: LogContent | undefined
-  /** The next file or the manifest says where a file ends. Entries behind that were given up at an earlier start. */
+  /** The next file or the manifest defines where a file ends. Later entries were discarded at an earlier start. */
   const endAt = (length: number): void => {
     if (length < imageLength || length > imageLength + entries.length) {
       throw Damage.at(last?.name ?? stateFile(state), last?.end ?? 0)
@@ -68,7 +68,7 @@ export async function readFiles(files: StorageFiles): Promise<FoundFiles> {
   return { saved, length: imageLength + entries.length, promise, manifest, logBytes, unclosed }
 }
 
-/** A bound is void once the log on disk has reached it. */
+/** Returns the bound of an unreadable batch, or undefined once the log on disk has reached it. */
 export function stillUnreadable(bound: LogBound | undefined, entries: readonly StoredEntry[]): LogBound | undefined {
   const last = entries.at(-1)
   if (bound === undefined || last === undefined) return bound

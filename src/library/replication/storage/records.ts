@@ -8,19 +8,19 @@ import { NO_REPLICA, type ReplicaId, readReplicaId, sameReplica, writeReplicaId 
 import { compareTerms, NO_TERM, readTerm, type Term, writeTerm } from '../consensus/term.js'
 import { type Block, BlockKind, type BlockKindCode, decodeBlock, encodeBlock, PAGE_BYTES } from './blocks.js'
 
-/** Least bytes of an entry: those of its fixed fields. */
+/** The minimum size of an entry: its fixed fields. */
 const ENTRY_LEAST_BYTES = 64
-/** Of the state, in one block. */
+/** The most bytes of an image in one block. */
 const DATA_BYTES = 1 << 20
 const NONE: readonly never[] = []
 
-/** A batch identifier with its block header. */
+/** The size of a batch identifier, including its block header. */
 export const BATCH_ID_BYTES = 64
 
 export interface Identity {
-  /** The replica that made the directory. */
+  /** The replica that created the directory. */
   readonly home: ReplicaId
-  /** Of the state. */
+  /** The name of the replicated state. */
   readonly name: string
 }
 
@@ -51,12 +51,12 @@ export interface BatchId extends LogBound {
   readonly fileBytes: number
 }
 
-/** The beginning of a file with entries. */
+/** The header of a log file. */
 export interface LogStart {
   readonly version: number
   /** Repeated in each batch identifier, so that the bytes of a command are not mistaken for one. */
   readonly salt: number
-  /** Place of the entry before the first. */
+  /** The log index that precedes the file's first entry. */
   readonly length: number
   /** Version 1 only: the log continues that of the file before. Otherwise it needs an image. */
   readonly isContinued: boolean
@@ -65,7 +65,7 @@ export interface LogStart {
 }
 
 export interface EntryBlock {
-  /** Up to there, the file was on disk when this was written. */
+  /** The offset up to which the file was on disk when this block was written. */
   readonly syncedBytes: number
   readonly entries: readonly StoredEntry[]
 }
@@ -77,7 +77,7 @@ export interface StateStart {
   readonly stateBytes: number
 }
 
-/** Undefined when the content contradicts itself. */
+/** Decodes a block's content with `read`. Returns undefined if the content is malformed. */
 export function decode<T>(content: Uint8Array, read: (fields: FieldReader) => T): T | undefined {
   const fields = new FieldReader(content)
   const value = read(fields)
@@ -243,7 +243,7 @@ function entryReader(fields: FieldReader, bytes: number): () => LogEntry {
   }
 }
 
-/** Version 1 only. */
+/** Decodes a COMMITTED block, which only version 1 writes. */
 export function decodeCommitted(content: Uint8Array): number | undefined {
   return decode(content, fields => fields.u53())
 }
@@ -262,7 +262,7 @@ export function* encodeImage(length: number, { history, state }: ReplicaImage): 
   }
 }
 
-/** Undefined when it is not whole. */
+/** Decodes a state file. Returns undefined if it is incomplete or damaged. */
 export function decodeImage(bytes: Uint8Array): (ReplicaImage & { readonly length: number }) | undefined {
   const first = decodeBlock(bytes, 0)
   if (first?.kind !== BlockKind.STATE) return undefined

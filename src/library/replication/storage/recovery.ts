@@ -1,5 +1,5 @@
-// Brings a locked directory into a state in which a replica can write: creates, migrates or replaces it, and makes sure
-// that all it reports is on disk. Every step may be interrupted by a crash, and is then repeated at the next start.
+// Prepares a locked directory for a replica: creates, migrates or replaces it, and makes sure that everything it
+// reports is on disk. A step that a crash interrupts is repeated at the next start.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ReplicaFilesError } from '../../core/errors.js'
@@ -38,9 +38,9 @@ import {
 export interface RecoveryOptions {
   /** The name of the state. */
   readonly name: string
-  /** The replica that starts. */
+  /** The id of the replica that is starting. */
   readonly self: ReplicaId
-  /** Waits for the disk. */
+  /** True if the replica syncs its writes to disk. */
   readonly isSynced: boolean
   /** Sets damaged files aside and starts without a state, instead of refusing the directory. */
   readonly replacesDamaged?: boolean
@@ -177,7 +177,7 @@ export async function lacksIdentity(files: StorageFiles, { home }: Identity): Pr
   return stored === undefined
 }
 
-/** Keeps one set of damaged files: the latest that had a state. */
+/** Sets damaged files aside and creates an empty directory. Only the latest damaged set that had a state is kept. */
 async function replaceDamaged(files: StorageFiles, identity: Identity): Promise<void> {
   const before = await files.list()
   if (!before.includes(REPLACING_FILE)) {
@@ -216,7 +216,7 @@ export async function createWithImage(
     await writeFile(files, stateFile(1), encodeImage(length, image))
     await create(files, identity, { ...EMPTY, state: 1, closed: { length, committed: 0 } })
   } catch (error) {
-    // The caller can try again.
+    // Remove the partial files, so that the caller can try again.
     for (const name of await files.list()) if (isDataFile(name) || isTemporary(name)) await files.remove(name)
     throw error
   }

@@ -46,7 +46,7 @@ export function encodeUpgradeMessage(message: PresentMessage | HandOverMessage):
   return fields.finish()
 }
 
-/** Undefined for anything else. */
+/** Decodes a HAND_OVER message. Returns undefined for anything else. */
 export function decodeHandOver(bytes: Uint8Array): HandOverMessage | undefined {
   const fields = new FieldReader(bytes)
   if (fields.u32() !== (MESSAGE_PREFIX | (UpgradeMessage.HAND_OVER << 24))) return undefined
@@ -59,7 +59,7 @@ export function decodeHandOver(bytes: Uint8Array): HandOverMessage | undefined {
   return fields.isWhole ? message : undefined
 }
 
-/** Version of a replica's message; 0 for anything else. */
+/** The protocol version of a replica message; 0 for any other message. */
 export function versionOf(bytes: Uint8Array): number {
   return bytes.length >= 8 && bytes[0] === 0x52 && bytes[1] === 0x4d ? bytes[2]! : 0
 }

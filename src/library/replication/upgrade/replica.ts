@@ -38,11 +38,11 @@ import {
 import { ReplicaVersions } from './versions.js'
 
 /**
- * A member that is not in the group of replicas is asked this often, once a second, whether it is an older replica. It
- * may be busy, and hold the only copy of the state.
+ * How many times, once a second, a member outside the group of replicas is probed for being an older replica. It may be
+ * busy, and hold the only copy of the state.
  */
 const QUESTIONS_MAX = 20
-/** Questions have numbers that those of `OptimisticReplica` do not reach. */
+/** The first counter for probes, above any that `OptimisticReplica` reaches. */
 const FIRST_QUESTION = 0x8000_0000
 /** Some configured nodes may never run a replica. The others switch after waiting this long for them. */
 const MISSING_NODES_SECONDS = 60
@@ -66,7 +66,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
   #confirmsByMessage = false
   /** This replica has no state, and may still join either algorithm. */
   #isUndecided = true
-  /** Calls that wait for that decision. Undefined after the quorum timeout, when calls fail at once. */
+  /** Calls that wait for the choice of algorithm. Undefined after the quorum timeout, when calls fail at once. */
   #early: (() => void)[] | undefined = []
 
   #everyone: readonly Member[] = []
@@ -84,7 +84,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
   #laterBytes = 0
   readonly #control: Uint8Array[] = []
   #questions = 0
-  /** A member has not replied to the question yet. */
+  /** True while a member has not replied to the version probe. */
   #isAsking = false
   #seconds = 0
   #hasProposed = false
@@ -124,7 +124,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     if (this.#core instanceof MajorityReplica) this.#core.confirmByMessage()
   }
 
-  /** Undefined outside the optimistic phase. */
+  /** The optimistic replica; undefined outside the optimistic phase. */
   get #old(): OptimisticReplica<Result> | undefined {
     return this.#core instanceof OptimisticReplica ? this.#core : undefined
   }
@@ -194,7 +194,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     else reject(callError(CsError.TRY_AGAIN, 'a change of the voters', 'older replicas have none'))
   }
 
-  /** Defined until the algorithm is decided. */
+  /** The queue of early calls; undefined once the algorithm is decided. */
   get #waiting(): (() => void)[] | undefined {
     return this.#isUndecided ? this.#early : undefined
   }
@@ -216,7 +216,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
   }
 
   confirmationsTimedOut(): void {
-    // The others would begin without the members that are silent.
+    // Wait for the version probe, or the others would start without the members that have not replied.
     if (this.#isUndecided && this.#isAsking) return
     if (this.#core instanceof MajorityReplica) this.#core.confirmationsTimedOut()
   }
@@ -259,7 +259,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#questions = 0
     this.#seconds = 0
     this.#hasProposed = false
-    // Before the replies of version 1, so that new members know which replicas can switch.
+    // Send PRESENT before the version 1 replies, so that new members know which replicas can switch.
     if (this.#old !== undefined && joined.length > 0) this.#introduce()
     if (this.#core instanceof MajorityReplica) this.#reportMembers(this.#core, left, joined)
     else this.#core.membershipChanged(everyone, left, joined)
@@ -355,7 +355,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     }
   }
 
-  /** `replicas`: the members that are in the group of replicas, which older ones do not join. */
+  /** Handles a reply timeout. `replicas` are the members in the group of replicas, which older ones do not join. */
   repliesTimedOut(replicas: readonly Member[] = this.#everyone): readonly Member[] {
     const core = this.#core
     this.#seconds++
@@ -369,7 +369,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#isAsking = mayAsk && silent.length > 0
     if (this.#isAsking) this.#ask()
     else for (const member of silent) if (!this.#versions.isOld(member)) this.#reportOnce(member, 'ignored')
-    // No state begins before it is known what they are.
+    // Do not create a state until the versions of these members are known.
     const mayHaveState = silent.filter(member => this.#isUndecided && (mayAsk || this.#versions.isOld(member)))
     return core.repliesTimedOut([...replicas, ...mayHaveState])
   }
@@ -384,7 +384,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     return this.#everyone.filter(member => !isKnown(member) && (this.#isUndecided || !this.#versions.isOld(member)))
   }
 
-  /** Older replicas always reply to COLLECT. */
+  /** Probes the members' versions with COLLECT, to which older replicas always reply. */
   #ask(): void {
     const { incarnation } = this.#options
     const counter = FIRST_QUESTION + this.#questions
@@ -450,7 +450,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#callEarly()
   }
 
-  /** There is a log now, of this replica or of another one. */
+  /** Commits to the majority algorithm once this or another replica has a log. */
   #settle(core: MajorityReplica<Result>): void {
     if (core.isBlank) return
     this.#stepAside(core)
@@ -458,7 +458,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#callEarly()
   }
 
-  /** To be called when the older core may have become active. */
+  /** Call this when the optimistic replica may have become active. */
   #noteActive(): void {
     if (this.#old?.state === 'active' && this.#placeRing !== undefined) this.#activeIn = this.#placeRing
   }
@@ -505,7 +505,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     }
   }
 
-  /** The result follows from the total order, so it is the same on all replicas. */
+  /** True if HAND_OVER takes effect. The result follows from the total order, so it is the same on all replicas. */
   #isDue(old: OptimisticReplica<Result>, { members, isOrdered }: HandOverMessage): boolean {
     if (this.#uncertain?.isTorn) return false
     if (members.length !== old.members.length || !members.every(member => includesMember(old.members, member)))
@@ -520,7 +520,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     const inherited: InheritedState = {
       stateId: INHERITED_STATE,
       origin: {
-        // Any term of the same ring is later, and a longer history is, too.
+        // This term ranks below any real term of the same ring, and below that of a longer history.
         term: { era: 0, seq: this.#activeIn.seq * VIEWS_PER_RING, nodeId: 0, round: Math.min(count, 2 ** 32 - 1) },
         fingerprint: addToFingerprint(INHERITED_STATE, [count >>> 0, ...hash]),
       },

@@ -1,13 +1,12 @@
-// Between a process group and the core: makes the core's inputs out of what the group tells, also where that cannot say
-// which messages every node has (C daemons). In: messages in the order of the group, changes of its members, changes of
-// the ring. Out: calls of the core; messages, taken one by one. Must not know: logs, terms, clocks.
+// The layer between a process group and the consensus core. It provides safe delivery even where the group does not (C
+// daemons). In: totally ordered messages, group membership changes, ring changes. Out: calls of the core, and messages
+// to send. It knows nothing of logs, terms or clocks.
 //
-//   a ring begins     Every replica says HELLO. The lowest of them opens a view with those that have. A view is a ring
-//                     to the core, with an id of its own.
-//   messages          wait until all members of the view have confirmed that they have them (CONFIRM). Where the group
-//                     delivers safely, they do not wait.
-//   a silent member   is left out: a new view opens without it. When it speaks again, another one opens with it.
-//   a ring ends       What waits is uncertain, and goes to the core as such.
+// - New ring: every replica sends HELLO, and the lowest one opens a view with those that did. The core treats a view as
+//   a ring with its own id.
+// - Messages: held back until all members of the view have confirmed them (CONFIRM), unless the group delivers safely.
+// - Unresponsive member: a new view opens without it. When it responds again, another view readmits it.
+// - End of a ring: messages still held back are passed to the core as uncertain.
 
 import type { ConsensusCore } from '../core.js'
 import { decodeGroupMessage } from '../messages.js'
@@ -29,9 +28,9 @@ import {
 import { Roster } from './roster.js'
 import { View } from './view.js'
 
-/** Room for the views of a ring between its number and the next one. */
+/** The number of view numbers reserved between one ring sequence number and the next. */
 export const VIEWS_PER_RING = 2 ** 20
-/** A replica that may have missed the opening of a view waits so many times longer before it opens one itself. */
+/** A replica that may have missed the opening of a view waits this many extra timeouts before it opens one itself. */
 const OUTSIDER_TIMEOUTS = 3
 
 type Waiting =
@@ -46,36 +45,36 @@ export class ConfirmedDelivery {
   readonly #control: Uint8Array[] = []
   #ring: RingId | undefined
   #nodes: readonly number[] = []
-  /** The ring ends: other nodes may lack what follows. */
+  /** True while the ring is ending: other nodes may not receive the messages that follow. */
   #isEnding = false
-  /** Nodes that come along to the next ring. */
+  /** The nodes that move on to the next ring together with this one. */
   #along: readonly number[] = []
   #isTorn = false
-  /** This replica has seen all views of the ring. */
+  /** True if this replica has seen all views of the ring. */
   #isInformed = false
-  /** The latest of the ring, as far as this replica knows, with or without it. */
+  /** The latest known view of the ring, whether or not it includes this replica. */
   #view: View | undefined
-  /** The first of those that it extends. */
+  /** The first view in the chain of extensions that leads to the current one. */
   #first: ViewId = NO_VIEW
-  /** Nodes of the ring without those of members outside, as the core knows them. */
+  /** The ring's nodes as reported to the core: without the nodes of members outside the view. */
   #viewNodes: readonly number[] = []
-  /** While the latest view is not known: those that others were to extend. */
+  /** The views that others have tried to extend, tracked while the latest view is unknown. */
   #extended: ViewId[] = []
   #highest = 0
-  /** The last of which this replica has heard. */
+  /** The last view that this replica has seen announced. */
   #heard: ViewId = NO_VIEW
-  /** It has missed a view, and waits for one that extends none. */
+  /** True if this replica has missed a view, and waits for a new one that is not an extension. */
   #isLost = false
-  /** For the core, in order. */
+  /** Messages and membership changes held back from the core, in order. */
   #waiting: Waiting[] = []
   #isOpening = false
-  /** Since the last time that confirmations were overdue. */
+  /** True if this replica was already opening a view at the last confirmation timeout. */
   #isOpeningLate = false
-  /** A confirmation is on its way. The next one waits for it, and covers all that came meanwhile. */
+  /** True while a confirmation is in flight. The next one waits for it, and covers all messages received meanwhile. */
   #isConfirming = false
   /** Length of the view in the last confirmation. */
   #confirmed = 0
-  /** How often time has passed since replicas began to wait for a view. */
+  /** The number of timeouts since replicas started to wait for a view. */
   #patience = 0
 
   /** `isSafe`: the group delivers safely, and calls `uncertain` and `torn`. */
@@ -90,9 +89,9 @@ export class ConfirmedDelivery {
     return this.#isLost || this.#view?.isOwn === false
   }
 
-  // What the group tells.
+  // Events from the process group.
 
-  /** All members of the group, after each change. `isOfRing`: nodes have gone or come with a change of the ring. */
+  /** Takes the full member list after each change. `isOfRing` is true if a ring change caused it. */
   membershipChanged(members: readonly ReplicaAddress[], isOfRing = false): void {
     // rule: node-loss-ends-ring
     if (isOfRing && !this.#isSafe) this.#endRing(nodesOf(members))
@@ -100,7 +99,7 @@ export class ConfirmedDelivery {
     const left = this.#roster.update(members)
     const view = this.#view
     const isIn = view?.isOwn
-    // Whoever is new has not heard who wants to be in a view.
+    // Repeat HELLO, because new members have not received the earlier one.
     if (members.length > before - left.length && !isIn && this.#ring !== undefined && !this.#isEnding) this.#greet()
     if (view?.remove(left) && isIn) {
       this.#waiting.push({ place: view.length, members: view.participants })
@@ -109,7 +108,7 @@ export class ConfirmedDelivery {
     this.#review()
   }
 
-  /** After the members of the group on that ring. */
+  /** Starts a new ring. Call it after `membershipChanged` for that ring. */
   ringChanged(ring: RingId, nodes: readonly number[]): void {
     if (!this.#isSafe) this.#endRing(nodesOf(this.#roster.members))
     this.#isInformed = this.#ring !== undefined
@@ -131,31 +130,31 @@ export class ConfirmedDelivery {
     this.#greet()
   }
 
-  /** Of safe delivery: the ring changes. What follows may not have reached all nodes. Only `nodes` come along. */
+  /** With safe delivery: the ring is ending, so later messages may not have reached all nodes. Only `nodes` move on. */
   uncertain(nodes: readonly number[]): void {
     this.#endRing(nodes)
   }
 
-  /** Of safe delivery: messages may be missing from here on, up to the next ring. */
+  /** With safe delivery: messages may be missing from here until the next ring. */
   torn(): void {
     this.#isTorn = true
     this.#core.torn()
   }
 
-  /** The bytes belong to this replica from now on. */
+  /** Handles a message from the group, and takes ownership of the bytes. */
   deliver(from: ReplicaAddress, bytes: Uint8Array): void {
     const message = decodeViewMessage(bytes)
     if (message === undefined) this.#keep(from, bytes)
     else if (this.#isCurrent(message.ring) && !this.#isTorn) this.#hear({ ...from, ...message })
   }
 
-  /** Members that are known to be no replicas. Nobody waits for them. */
+  /** Sets the members that are known not to be replicas. Views do not wait for them. */
   ignore(strangers: readonly ReplicaAddress[]): void {
     this.#roster.ignore(strangers)
     this.#review()
   }
 
-  /** Some time has passed: enough for every replica that runs to confirm what it has. */
+  /** Called after a timeout that is long enough for every live replica to confirm its messages. */
   confirmationsTimedOut(): void {
     if (this.#ring === undefined || this.#isEnding) return
     this.#leaveOut()
@@ -163,7 +162,7 @@ export class ConfirmedDelivery {
     this.#isOpening &&= !this.#isOpeningLate
     this.#isOpeningLate = this.#isOpening
     const isIn = this.#view?.isOwn ?? false
-    // Also for members that have come since.
+    // Repeat HELLO, which also reaches members that have joined since.
     if (!isIn) this.#greet()
     const { greeted } = this.#roster
     if (greeted.length === 0) {
@@ -190,7 +189,7 @@ export class ConfirmedDelivery {
     return this.#core.take()
   }
 
-  // Messages on their way to the core.
+  // Passing messages to the core.
 
   #keep(from: ReplicaAddress, bytes: Uint8Array): void {
     const view = this.#view
@@ -208,7 +207,7 @@ export class ConfirmedDelivery {
     this.#passOn()
   }
 
-  /** All others have what came up to that place, or this replica will not find out any more. */
+  /** True if a message may go to the core: all other members have it, or this replica can no longer find out. */
   #isReady(place: number): boolean {
     // rule: wait-for-confirmations
     return this.#isSafe || this.#isEnding || (this.#view !== undefined && place <= this.#view.stable)
@@ -239,7 +238,7 @@ export class ConfirmedDelivery {
     return { incarnation: this.#self.incarnation, ring: this.#ring! }
   }
 
-  /** Nobody is in a view, as far as this replica knows. */
+  /** True if no replica is known to be in a view. */
   get #isVacant(): boolean {
     return (this.#view?.participants.length ?? 0) === 0
   }
@@ -265,7 +264,7 @@ export class ConfirmedDelivery {
 
   #greeted(sender: ReplicaId, { isSafe, isReady, heard }: HelloMessage): void {
     if (this.#view?.includes(sender)) {
-      // It may have said so before it heard that it was let in.
+      // Ignore a HELLO that was sent before its sender learned that it had been admitted.
       if (sameView(heard, this.#heard)) this.#view.greet(sender)
     } else if (isReady) {
       this.#roster.greets({ ...sender, isSafe })
@@ -293,8 +292,8 @@ export class ConfirmedDelivery {
       const isEntering = view.isOwn && !this.#view?.isOwn
       if (isNew || isEntering || this.#view === undefined) this.#begin(view, message.first, isNew)
       else this.#extend(this.#view, id, participants)
-      // Another replica of this node may commit there what this one does not hear of. This comes last: what has waited
-      // may complete a state.
+      // Another replica on this node may commit entries in that view without this one. This step comes last, because
+      // the messages held back may complete a state transfer.
       // rule: excluded-replica-abstains
       if (!view.isOwn && participants.some(({ nodeId }) => nodeId === this.#self.nodeId)) {
         this.#core.memory.stayBehind(true)
@@ -303,7 +302,9 @@ export class ConfirmedDelivery {
     this.#review()
   }
 
-  /** A replica that has come since the latest view opened knows it only from those that were to extend it. */
+  /**
+   * True if that view is the latest. A replica that joined after it opened knows it only from attempts to extend it.
+   */
   #isLatest(extended: ViewId): boolean {
     if (this.#view !== undefined) return /* rule: extend-latest-view */ sameView(this.#view.id, extended)
     if (this.#extended.some(id => sameView(id, extended))) return false
@@ -312,12 +313,12 @@ export class ConfirmedDelivery {
   }
 
   #begin(view: View, first: ViewId, isNew: boolean): void {
-    // Only a view that this replica is in tells it for certain which one is the latest.
+    // An extension that excludes this replica does not tell it for certain which view is the latest.
     if (!isNew && !view.isOwn) return
     const { participants } = view
     const isIn = (member: ReplicaAddress) => participants.some(other => compareAddresses(member, other) === 0)
     for (const member of this.#view?.participants ?? []) if (!isIn(member)) this.#roster.leftOut(member)
-    // Whoever is left out may remember what the others do not.
+    // An excluded member may have entries that the others lack, so its node counts as absent.
     const outside = nodesOf(this.#roster.candidates.filter(member => !isIn(member)))
     const core = this.#core
     // rule: excluded-nodes-are-absent
@@ -342,7 +343,7 @@ export class ConfirmedDelivery {
     if (this.#isEnding) core.uncertain(this.#along)
   }
 
-  /** The view, as a ring to the core. */
+  /** The ring id under which the core sees the current view. */
   get #viewRing(): RingId {
     return { nodeId: this.#first.opener, seq: this.#ring!.seq * VIEWS_PER_RING + this.#first.number }
   }
@@ -354,8 +355,8 @@ export class ConfirmedDelivery {
   }
 
   /**
-   * Another member of the view is none here, so this replica has missed something. To the others it holds the log until
-   * they have left it out, so it has to be like one that has died: without memory.
+   * Leaves the view after a message shows that this replica has missed a view change. The others count it as a holder
+   * of the log until they exclude it, so it must act like a crashed replica and give up its in-memory state.
    */
   #stepOut(): void {
     this.#forget()
@@ -382,7 +383,7 @@ export class ConfirmedDelivery {
     return new ConfirmedDelivery(this.#core, this.#isSafe)
   }
 
-  /** Others come in, and nobody stops for it. */
+  /** Adds members to the view without interrupting the existing ones. */
   #extend(view: View, id: ViewId, participants: readonly Participant[]): void {
     const shift = view.extend(id, participants)
     if (!view.isOwn) return
@@ -394,7 +395,7 @@ export class ConfirmedDelivery {
     if (participants.some(({ nodeId }) => !this.#viewNodes.includes(nodeId))) this.#open(participants)
   }
 
-  /** The view ends, and what waits is uncertain. */
+  /** Ends the view: passes the messages held back to the core as uncertain. */
   #flush(): void {
     const isEnding = this.#isEnding
     this.#isEnding = true
@@ -402,7 +403,9 @@ export class ConfirmedDelivery {
     this.#isEnding = isEnding
   }
 
-  /** The lowest member of the view lets others in. Without a view, the lowest replica does, when all have spoken. */
+  /**
+   * The lowest member of the view admits new ones. Without a view, the lowest replica does once all have sent HELLO.
+   */
   #review(): void {
     const { greeted, candidates } = this.#roster
     const isComplete = !this.#isVacant || greeted.length === candidates.length
@@ -414,7 +417,7 @@ export class ConfirmedDelivery {
     const { greeted } = this.#roster
     if (greeted.length === 0) return
     const inside = this.#view?.isOwn ? this.#view.participants : []
-    // The core learns of nodes that have come back only with a new view.
+    // The core learns of returning nodes only from a new view, not from an extension.
     const areKnown = greeted.every(({ nodeId }) => this.#viewNodes.includes(nodeId))
     this.#open([...inside, ...greeted], inside.length > 0 && areKnown)
   }
@@ -422,7 +425,7 @@ export class ConfirmedDelivery {
   #open(members: readonly Participant[], isExtension = false): void {
     if (this.#isOpening || this.#isEnding || this.#ring === undefined) return
     this.#isOpening = true
-    // No two views of an opener have one number, also if the first message was late.
+    // An opener never reuses a view number, even if its earlier message was delayed.
     // rule: unique-view-number
     const number = ++this.#highest
     const views = isExtension
@@ -431,13 +434,13 @@ export class ConfirmedDelivery {
     this.#control.push(encodeViewMessage({ type: ViewMessage.VIEW, ...this.#header, number, ...views, members }))
   }
 
-  /** A new view without those that do not confirm. */
+  /** Opens a new view without the members that do not confirm. */
   #leaveOut(): void {
     const view = this.#view
     if (!view?.isOwn) return
     const late = view.takeLate(member => this.#roster.timeoutsOf(member))
     const isWorking = !this.#isConfirming
-    // Another confirmation comes back if the ring works. Otherwise nobody can confirm.
+    // If this replica's own confirmation has not come back, the ring is stalled and no member can confirm.
     this.#isConfirming = false
     if (!view.isSettled) this.#confirmed = -1
     if (late.length === 0 || !isWorking) return

@@ -15,16 +15,16 @@ import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from 
 
 export const ViewMessage = { HELLO: 64, VIEW: 65, CONFIRM: 66 } as const
 
-/** Of a ring of nodes. */
+/** The id of a Totem ring. */
 export interface RingId {
   readonly nodeId: number
   readonly seq: number
 }
 
 export interface ViewId {
-  /** Rises from view to view of a ring. */
+  /** Increases with each view of a ring. */
   readonly number: number
-  /** Incarnation of the replica that opened it: two can do so at the same time. */
+  /** The incarnation of the replica that opened the view. Two replicas can open one concurrently. */
   readonly opener: number
 }
 
@@ -36,7 +36,7 @@ export function sameView(a: ViewId, b: ViewId): boolean {
 }
 
 export interface Participant extends ReplicaId {
-  /** Its process group delivers safely: it needs no confirmations. */
+  /** True if the replica's process group delivers safely, so that it needs no confirmations. */
   readonly isSafe: boolean
 }
 
@@ -45,31 +45,31 @@ interface Header {
   readonly ring: RingId
 }
 
-/** The sender is in no view, and wants to be. */
+/** A request to join a view, from a replica that is in none. */
 export interface HelloMessage extends Header {
   readonly type: typeof ViewMessage.HELLO
   readonly isSafe: boolean
-  /** An earlier one has come back to the sender: it has read what was there, and wants to be in a view. */
+  /** True once an earlier HELLO has come back to the sender, which shows that it has read its backlog. */
   readonly isReady: boolean
-  /** The last view of the ring of which the sender has heard, with or without it. */
+  /** The last view of this ring that the sender has seen, whether or not it was a member. */
   readonly heard: ViewId
 }
 
 /**
- * From here on, these replicas are a ring of their own. Or they are the members of the view that this one extends, and
- * some more; it is void if that is no longer the latest.
+ * Opens a view, whose members act as a ring of their own from this message on. It may instead extend a view with more
+ * members; an extension is ignored if that view is no longer the latest.
  */
 export interface OpenedView extends Header {
   readonly type: typeof ViewMessage.VIEW
   readonly number: number
-  /** NO_VIEW: none. */
+  /** The view that this one extends, or NO_VIEW. */
   readonly extended: ViewId
-  /** The first of the views of which each extends the one before. */
+  /** The first view in the chain of extensions. */
   readonly first: ViewId
   readonly members: readonly Participant[]
 }
 
-/** The sender has that number of the view's messages, from the first one on. */
+/** Confirms that the sender has received the first `place` messages of the view. */
 export interface Confirmation extends Header {
   readonly type: typeof ViewMessage.CONFIRM
   readonly view: ViewId
@@ -114,13 +114,13 @@ function readView(fields: FieldReader): ViewId {
   return { number: fields.u32(), opener: fields.u32() }
 }
 
-/** Of a message's bytes; not more than a look at most of them. */
+/** Reads a message's type from its first bytes. Returns 0 for a message of another protocol. */
 function typeOf(bytes: Uint8Array): number {
   if (bytes[0] !== (MESSAGE_PREFIX & 0xff) || bytes[1] !== ((MESSAGE_PREFIX >> 8) & 0xff)) return 0
   return bytes[2] === MESSAGE_PREFIX >> 16 ? (bytes[3] ?? 0) : 0
 }
 
-/** Undefined for anything else, messages of the core among it. */
+/** Decodes a view message. Returns undefined for anything else, including messages of the core. */
 export function decodeViewMessage(bytes: Uint8Array): AnyViewMessage | undefined {
   const type = typeOf(bytes)
   if (type !== ViewMessage.HELLO && type !== ViewMessage.VIEW && type !== ViewMessage.CONFIRM) return undefined

@@ -1,20 +1,21 @@
-// The members of a process group, and which of them want to be in a view. Members that are no replicas never speak, and
-// never do. Equal at all members that were there since the ring began. Must not know: views.
+// Tracks the members of a process group, and which of them have asked to join a view. Members that are not replicas
+// never ask. The roster is identical on all members that have been present since the ring started. It knows nothing of
+// views.
 
 import { addressKey, compareAddresses, type ReplicaAddress, type ReplicaId } from '../replica-id.js'
 import type { Participant } from './messages.js'
 
-/** Of a member that is left out again and again. */
+/** The most timeouts that a repeatedly excluded member is allowed before its next exclusion. */
 const MAX_PATIENCE = 16
 
 export class Roster {
   #members: readonly ReplicaAddress[] = []
-  /** By address: the incarnation that has spoken on this ring; undefined for a newcomer that has not. */
+  /** By address: the incarnation heard on this ring; undefined for a new member that has sent nothing. */
   readonly #incarnations = new Map<string, number | undefined>()
   readonly #greeted = new Map<string, Participant>()
-  /** By address, of members that were left out on this ring. */
+  /** By address: the number of timeouts allowed to members that were excluded on this ring. */
   readonly #patience = new Map<string, number>()
-  /** Members that are known to be no replicas. */
+  /** Members that are known not to be replicas. */
   #strangers = new Set<string>()
 
   get members(): readonly ReplicaAddress[] {
@@ -26,12 +27,12 @@ export class Roster {
     return this.#members.filter(member => !this.#strangers.has(addressKey(member)))
   }
 
-  /** Replaces what was said before. */
+  /** Replaces the list of members that are known not to be replicas. */
   ignore(strangers: readonly ReplicaAddress[]): void {
     this.#strangers = new Set(strangers.map(addressKey))
   }
 
-  /** Those that want to be in a view, in the order of the group. */
+  /** The members that have asked to join a view, in address order. */
   get greeted(): readonly Participant[] {
     return [...this.#greeted.values()].sort(compareAddresses)
   }
@@ -43,8 +44,8 @@ export class Roster {
   }
 
   /**
-   * Others did not hear from it. If it runs, its messages take long, and it gets twice the time from now on. Otherwise
-   * it might never be in a view for as long as it needs to get a state.
+   * Doubles the timeout of a replica that was excluded as unresponsive. Otherwise a slow replica might never stay in a
+   * view long enough to receive the state.
    */
   leftOut(replica: ReplicaId): void {
     // rule: double-timeout
@@ -52,12 +53,12 @@ export class Roster {
     this.#patience.set(addressKey(replica), timeouts)
   }
 
-  /** How often time passes until it is left out. */
+  /** The number of timeouts after which an unresponsive replica is excluded. */
   timeoutsOf(replica: ReplicaId): number {
     return this.#patience.get(addressKey(replica)) ?? 1
   }
 
-  /** Returns the members that are no longer there. */
+  /** Sets the members, and returns those that have left. */
   update(members: readonly ReplicaAddress[]): readonly ReplicaAddress[] {
     const before = new Set(this.#members.map(addressKey))
     const present = new Set(members.map(addressKey))
@@ -68,7 +69,7 @@ export class Roster {
     }
     for (const key of present) {
       if (before.has(key)) continue
-      // Those that were there before this replica may have spoken already.
+      // Members that joined before this replica may already have sent messages.
       if (before.size > 0) this.#incarnations.set(key, undefined)
       this.#strangers.delete(key)
     }
@@ -76,7 +77,7 @@ export class Roster {
     return left
   }
 
-  /** A message of it came. False when it is no member. */
+  /** Records a message from a replica. Returns false if it is not a member. */
   heard(replica: ReplicaId): boolean {
     if (!this.#members.some(member => compareAddresses(member, replica) === 0)) return false
     this.#incarnations.set(addressKey(replica), replica.incarnation)
@@ -88,7 +89,7 @@ export class Roster {
     this.#greeted.set(addressKey(participant), participant)
   }
 
-  /** Those of the list that are still there, and not another one with the same address. They get what they want. */
+  /** Admits and returns the listed replicas that are still members, with the same incarnation. */
   admit(replicas: readonly Participant[]): readonly Participant[] {
     const present = replicas.filter(replica => {
       const key = addressKey(replica)

@@ -1,34 +1,34 @@
-// A view: replicas that are a ring of their own, from one place in the order of the group on. Counts its messages, and
-// how many of them each member has confirmed. Equal at all members, except for what they count of themselves. Must not
-// know: messages, how a view comes about.
+// A view: a set of replicas that act as a ring of their own from one position in the group's message order. It counts
+// the view's messages, and how many each member has confirmed. It is identical on all members, except for each member's
+// own counters. It knows nothing of message contents or of how views are formed.
 
 import { compareAddresses, type ReplicaAddress, type ReplicaId, sameReplica } from '../replica-id.js'
 import type { Participant, ViewId } from './messages.js'
 
 interface ViewMember {
   readonly participant: Participant
-  /** It has these messages. */
+  /** The number of messages that the member has confirmed. */
   confirmed: number
-  /** It has spoken since time was last taken. */
+  /** True if the member has sent a message since the last timeout. */
   isHeard: boolean
-  /** It has said that it is in no view. */
+  /** True if the member has reported that it is in no view. */
   isGreeting: boolean
-  /** How often time was taken since it was to confirm and said nothing. */
+  /** The number of consecutive timeouts in which the member owed a confirmation and sent nothing. */
   silent: number
 }
 
 export class View {
-  /** Of this view, or of the last one that has extended it. */
+  /** The id of this view, or of its latest extension. */
   id: ViewId
   readonly #self: ReplicaId
-  /** In the order of the group. */
+  /** The members, in address order. */
   #members: readonly ViewMember[] = []
-  /** Messages since it was last extended. */
+  /** The number of messages since the view was opened or last extended. */
   #length = 0
-  /** All others have these messages. */
+  /** The number of messages that all other members have confirmed. */
   #stable = 0
   #isAsked = false
-  /** Length when time was last taken. */
+  /** The view's length at the last timeout. */
   #mark = 0
 
   constructor(id: ViewId, self: ReplicaId, participants: readonly Participant[]) {
@@ -41,7 +41,7 @@ export class View {
     return this.#members.map(({ participant }) => participant)
   }
 
-  /** This replica is in it. */
+  /** True if this replica is a member of the view. */
   get isOwn(): boolean {
     return this.includes(this.#self)
   }
@@ -60,7 +60,7 @@ export class View {
     return this.#isAsked
   }
 
-  /** Everything is confirmed by all others of which that is expected. */
+  /** True if all other members that must confirm have confirmed every message. */
   get isSettled(): boolean {
     return this.#members.every(
       member => this.#isSelf(member) || !this.#isToConfirm(member) || member.confirmed === this.#length,
@@ -68,8 +68,8 @@ export class View {
   }
 
   /**
-   * More replicas are members from here on, and places count from here. Returns what to subtract from earlier ones,
-   * which come to 0 or less.
+   * Adds members, and restarts the message positions at 0. Returns the offset to subtract from earlier positions, which
+   * become 0 or negative.
    */
   extend(id: ViewId, participants: readonly Participant[]): number {
     const shift = this.#length
@@ -86,19 +86,19 @@ export class View {
     return this.#members.some(({ participant }) => sameReplica(participant, replica))
   }
 
-  /** One more message. Returns its place. */
+  /** Counts a message and returns its position. */
   add(): number {
     return ++this.#length
   }
 
-  /** A message of it came. False when it is no member. */
+  /** Records a message from a sender. Returns false if it is not a member. */
   hear(from: ReplicaAddress): boolean {
     const member = this.#members.find(({ participant }) => compareAddresses(participant, from) === 0)
     if (member !== undefined) member.isHeard = true
     return member !== undefined
   }
 
-  /** A member says that it is in no view, though it has heard of this one. */
+  /** Records that a member reports being in no view, although it has seen this one. */
   greet(replica: ReplicaId): void {
     for (const member of this.#members) if (sameReplica(member.participant, replica)) member.isGreeting = true
   }
@@ -112,7 +112,7 @@ export class View {
     this.#count()
   }
 
-  /** True when members of it were among them. */
+  /** Removes replicas that have left. Returns true if any of them was a member. */
   remove(left: readonly ReplicaAddress[]): boolean {
     const before = this.#members.length
     this.#setMembers(
@@ -122,9 +122,9 @@ export class View {
   }
 
   /**
-   * Those that are to confirm, and have said nothing since this was last called, though they have not confirmed what
-   * was there then. One that is slow still speaks. `patience`: how often time has to be taken for that. Also those that
-   * say that they are in no view.
+   * Returns the members to exclude; call it at each timeout. A member is late if it owes a confirmation and has sent
+   * nothing for `patience` consecutive timeouts, so a slow member that still sends is not. A member that reports being
+   * in no view is returned too.
    */
   takeLate(patience: (replica: ReplicaId) => number): readonly Participant[] {
     const late = this.#members.filter(member => {
@@ -151,7 +151,7 @@ export class View {
     this.#count()
   }
 
-  /** Another member needs its confirmations. */
+  /** True if another member needs confirmations from this one. */
   #isToConfirm(member: ViewMember): boolean {
     return this.#members.some(other => other !== member && !other.participant.isSafe)
   }
