@@ -1,6 +1,5 @@
-// Who may connect, when the files that say so change: uidgid.d beside the configuration, read again while the daemon
-// runs. Programs of an ordinary user on C daemons and ours. The configuration map and the file itself are in
-// hardening.test.ts.
+// Access control through uidgid.d, reloaded while the daemon runs. Tests unprivileged clients of C daemons and ours.
+// Access through the configuration map and corosync.conf is in hardening.test.ts.
 
 import assert from 'node:assert/strict'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -10,7 +9,7 @@ import { Client } from '../support/testbed/clients.js'
 import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-/** Nobody, who is in no file of users that a cluster has. */
+/** The uid of the user `nobody`, which no uidgid file lists. */
 const NOBODY = 65534
 const REFUSED = 'INIT rc=11'
 const ADMITTED = 'INIT rc=1'

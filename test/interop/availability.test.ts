@@ -7,7 +7,7 @@ import { type Activity, TickingSite } from '../support/availability/ticking-site
 import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-/** With the agents that they start, as corosync.conf says. */
+/** Starts daemons that launch their own agents, as configured in corosync.conf. */
 async function ownAgents(kinds: readonly DaemonKind[]): Promise<ServiceCluster> {
   const cluster = await ServiceCluster.create(kinds, { more: 'amf {\n  mode: enabled\n}' })
   process.env.COROSYNC_AMF_CONFIG_FILE = TickingSite.configure(cluster.testbed.directory)
@@ -23,7 +23,7 @@ for (const kinds of daemonRings(['ours', 'ours', 'ours'], ['ours', 'c', 'c'])) {
     let site: TickingSite
     let active: Activity
     const others = () => cluster.nodes.filter(node => node !== active.node)
-    /** `hurt`: ends it where it is. */
+    /** `hurt` injects a fault on the host where the service is active. */
     const elsewhere = async (hurt: () => unknown) => {
       await site.whole()
       await hurt()

@@ -1,5 +1,5 @@
-// Flight data between the two worlds: Debian's corosync-blackbox on what our daemon records, alive and dead, and ours
-// on what the C daemon does. The files are libqb's, so either program reads those of either daemon.
+// Flight data in both directions: Debian's corosync-blackbox reads what our daemon records, while it runs and after a
+// crash, and ours reads what the C daemon records. Both use libqb's file format.
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -17,7 +17,7 @@ for (const kinds of daemonRings(['ours', 'ours'])) {
   describe(`the flight data of ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     const theirTool = () => cluster.host(1).run('corosync-blackbox', [])
-    /** What stands there for people, and in pieces for programs. */
+    /** The explanation appears both as readable text and as machine-readable chunks. */
     const EXPLAINED =
       /notice {2}.{19} totem\(0\):15: Membership explained: node 2 stopped without leaving.*\ntrace {3}.{19} corosync-membership\/1\(1\):15: \{"schema"/
 

@@ -30,7 +30,8 @@ for (const transport of ['udpu', 'udp'] as const) {
         () => (/Capturing on/.test(capture.stderr) ? true : undefined),
         () => capture.stderr,
       )
-      // Everything that a ring says: forming, load with retransmission, a partition with recovery, a merge, leaving.
+      // Produce every kind of traffic: formation, load with retransmission, a partition with recovery, a merge, and a
+      // leave.
       for (const peer of peers) peer.start()
       await converged(peers, [1, 2, 3])
       testbed.host(1).loss(5)

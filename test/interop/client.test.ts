@@ -22,7 +22,7 @@ const ROOT = new URL('../../../', import.meta.url)
 const EXAMPLE = fileURLToPath(new URL('dist/examples/watch.js', ROOT))
 const PROGRAM = fileURLToPath(new URL('../support/testbed/client-scenarios.js', import.meta.url))
 const SCENARIO_MS = 60_000
-/** A user of no rights. */
+/** An unprivileged user. */
 const USER = '65534'
 const FORM_MS = 20_000
 
@@ -68,7 +68,7 @@ const SHOWN = [
   /^3 true$/m,
 ]
 
-/** Daemons that programs may find; each has to do all of this. */
+/** The daemons under test; each must pass every scenario. */
 const DAEMONS: Readonly<Record<string, readonly string[]>> = {
   'the C daemon': ['corosync'],
   'our daemon': [process.execPath, fileURLToPath(new URL('bin/corosync', ROOT))],
@@ -87,7 +87,7 @@ async function cluster(count: number, daemon: readonly string[], config: Partial
   return testbed
 }
 
-/** The C tools ask: they know either daemon. */
+/** Uses the C tools, which work with either daemon. */
 function formed(host: Host, count: number): Promise<true> {
   return until(`a ring of ${count}`, FORM_MS, async () =>
     (await host.joinedNodes()).length === count ? true : undefined,
@@ -103,7 +103,7 @@ async function diesWith(host: Host): Promise<void> {
   program.child.stdin!.write('stopped\n')
   await says(program, 'waiting')
   host.daemon!.signal('SIGKILL')
-  // For the wrapper, which was stopped together with its child.
+  // Resume the wrapper, which was stopped together with its child.
   host.daemon!.signal('SIGCONT')
   program.child.stdin!.write('killed\n')
   await succeeds(program)

@@ -7,7 +7,7 @@ import { ServiceCluster } from '../support/testbed/service-cluster.js'
 import { type CommandResult, type Host, type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
 const ANSWER_MS = 10_000
-/** Statistics are told to those who track single keys every one and a half seconds. */
+/** Clients that track single statistics keys are notified every 1.5 seconds. */
 const STATS_MS = 8000
 const LONGEST_KEY = 'k'.repeat(255)
 
@@ -87,7 +87,7 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['-C', 'all'],
 ]
 
-/** Values that follow the clock or chance. */
+/** Masks values that depend on time or randomness. */
 function masked(listing: string): string {
   return listing
     .replaceAll(/^(logging\.logfile .*) = .*$/gm, '$1')
@@ -96,7 +96,7 @@ function masked(listing: string): string {
 }
 
 function maskedStatistics(listing: string): string {
-  // Only ours explains itself.
+  // Only our daemon has the stats.explain keys.
   const known = listing.replaceAll(/^stats\.explain\..*\n/gm, '')
   return known.replaceAll(/^(stats\.ipcs\.service\d+)\.\d+\.0x[0-9a-f]+/gm, '$1.PID.PTR').replaceAll(/ = \d+$/gm, '')
 }
@@ -108,7 +108,7 @@ class Tracking {
     this.#program = program
   }
 
-  /** It is there once it has said how to end it; its trackers are set a moment later. */
+  /** Resolves once the tool has printed how to quit; it installs its trackers a moment later. */
   static async start(host: Host, args: readonly string[]): Promise<Tracking> {
     const tracking = new Tracking(host.spawn('stdbuf', ['-oL', 'corosync-cmapctl', ...args]))
     await tracking.says(/Type "q" to finish/)
@@ -174,7 +174,7 @@ describe('corosync-cmapctl', { skip: interopSkip() }, () => {
           Tracking.start(host, ['-T', 'tr.']),
           Tracking.start(host, ['-b', '-t', 'tr.one']),
         ])
-        // The line comes before the trackers are set: the first change that all see is the beginning.
+        // The prompt precedes the trackers, so repeat a change until all of them see it.
         await until('the trackers', ANSWER_MS, async () => {
           await set('-s', 'tr.one', 'str', 'begin')
           await set('-d', 'tr.one')
@@ -301,7 +301,7 @@ describe('configuration versions', { skip: interopSkip() }, () => {
             host.configFile,
           ])
         }
-        // One whose very first ring already holds others does not compare, whichever daemon it is.
+        // With either daemon, a node whose first ring already has other members skips the comparison.
         cluster.start(2)
         await cluster.settled([2])
         cluster.start(1)

@@ -7,7 +7,7 @@ import { DISTURBANCES, type Disturbance } from '../../bench/comparison/disturban
 import { RING_KINDS, runTrials, type Trial, type TrialResult } from '../../bench/comparison/trials.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-/** Disturbances at a time, each with four rings. */
+/** The number of disturbances that run concurrently, each with four rings. */
 const JOBS = 6
 /**
  * A slow machine prolongs a short fault. With this timeout it still ends before a node is removed for its silence.

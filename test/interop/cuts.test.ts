@@ -20,29 +20,27 @@ const [TOKEN_MS, CONSENSUS_MS] = [1000, 1200]
 const TIMERS = `  token: ${TOKEN_MS}\n  token_coefficient: 0\n  consensus: ${CONSENSUS_MS}\n`
 const ROUND_MS = TOKEN_MS + CONSENSUS_MS
 /**
- * The loss of the token and the agreement of those who hear each other take one round. A representative that is not
- * heard waits for its commit token meanwhile and comes to its agreement a round later; the third is for messages on
- * their way, and the machine.
+ * Detecting the token loss and reaching consensus take one round. A representative that cannot be heard waits for its
+ * commit token meanwhile, and reaches consensus a round later. The third round allows for messages in flight and a slow
+ * machine.
  */
 const SETTLE_MS = 3 * ROUND_MS
 /**
- * One change is the end of the cut. Two that hold each other for failed may each need a ring of their own before, to
- * forget it.
+ * Healing takes one change. Two nodes that consider each other failed may each need a ring of their own first, to clear
+ * that.
  */
 const MAX_CHANGES_OF_HEALING = 2
-/** Then nothing changes for so long. */
+/** After settling, the membership must not change for this time. */
 const QUIET_MS = 8000
 /**
- * The share of that time (in quarters of a second) in which someone in a majority had messages of others. A busy
- * machine may miss a few.
+ * The minimum fraction of quarter-second slots in which a majority member received messages of others. A busy machine
+ * may miss a few.
  */
 const SERVED_SHARE_MIN = 0.9
 
 interface Expected {
   readonly pattern: CutPattern
-  /**
-   * Configurations that a node may install because of the cut: the one without those whom it cannot be with, or none.
-   */
+  /** The number of configurations that the cut may cause on a node: one without the unreachable nodes, or none. */
   readonly changes: number
 }
 

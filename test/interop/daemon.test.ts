@@ -58,7 +58,7 @@ describe('bin/corosync beside two C daemons', { skip: interopSkip() }, () => {
     const began = performance.now()
     assert.equal(await testbed.host(2).daemon!.stop('SIGTERM'), 0)
     await hasMembers(testbed, testbed.host(1), '1 3')
-    // A leave is a message; who finds out by the token timeout has not been told.
+    // The other nodes must learn of the departure from the leave message, not from the token timeout.
     assert.match(testbed.host(1).log(), /Members left: 2|left: 2/)
     assert.doesNotMatch(testbed.host(1).log(), /Failed to receive the leave message\. failed: 2/)
     assert.ok(performance.now() - began < FORMATION_MS)

@@ -1,5 +1,5 @@
-// Mixed rings with the timers that people run: nothing set, so token 3650 ms for three nodes. One of them has nothing
-// set at all, and with that knet.
+// Mixed rings with the default timers, which give a token timeout of 3650 ms for three nodes. One ring also uses the
+// default transport, knet.
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { oneDirection } from '../support/testbed/combination.js'

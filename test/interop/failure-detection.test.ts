@@ -12,7 +12,7 @@ import { interopSkip, pause, type RingConfig, until } from '../support/testbed/t
 const EXPLAIN = fileURLToPath(new URL('../../../bin/corosync-explain', import.meta.url))
 const TIMERS = '  token: 120000\n  token_retransmit: 100\n'
 const DETECTORS = '  remove_dead_daemons: yes\n  remove_silent_hosts: yes\n'
-/** Twice the time after which a silent host is gone. */
+/** Twice the time after which a silent host is removed. */
 const STAYS_MS = 3000
 const KINDS: readonly DaemonKind[] = ['c', 'ours', 'c', 'ours']
 

@@ -1,5 +1,5 @@
-// Programs that die at any moment, that may not connect, or that turn on the daemon: neither the daemon nor other
-// programs come to harm, and nothing of them stays. bench/crowd.ts has the long run.
+// Clients that die at any moment, lack permission, or misbehave: they harm neither the daemon nor other clients, and
+// leak nothing. bench/crowd.ts has the long run.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -8,10 +8,13 @@ import { atRest, holdings, letGo, runCrowd } from '../support/testbed/crowd.js'
 import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip, until } from '../support/testbed/testbed.js'
 
-/** Nobody, who is in no file of users that a cluster has. */
+/** The uid of the user `nobody`, which no uidgid file lists. */
 const NOBODY = 65534
 const NOBODY_WRAPPER = ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups']
-/** What V8 may keep in reserve after a crowd, beyond what it had after the first; 50 connections take more. */
+/**
+ * The extra memory that V8 may keep after a later crowd, compared with the first. Leaking 50 connections would take
+ * more.
+ */
 const RESERVE_MB = 64
 const CROWD = { steady: 150, victims: 50, kills: 60, ms: 8000, rate: 5, bytes: 200 }
 
@@ -20,11 +23,11 @@ for (const kinds of daemonRings(['c', 'c'], ['ours', 'ours'], ['ours', 'c'])) {
     it('a crowd of 200, of whom many are killed: the others see one order, and nothing stays', async t => {
       const cluster = await ServiceCluster.form(kinds)
       t.after(() => cluster.down())
-      // What is made once stays: code that is compiled, buffers that grow.
+      // Warm up first, because compiled code and grown buffers stay allocated.
       await runCrowd(cluster, { ...CROWD, kills: 10, ms: 1000 })
       const before = await atRest(cluster, 1)
       const report = await runCrowd(cluster, CROWD)
-      // The C daemon forgets files of programs that die while they connect.
+      // The C daemon leaks the files of clients that die while they connect.
       const after = kinds[0] === 'ours' ? await letGo(cluster, 1, before) : holdings(cluster, 1)
       t.diagnostic(
         `${report.delivered} messages in ${report.seconds.toFixed(1)} s, ${CROWD.kills} killed; resident ` +
@@ -63,7 +66,7 @@ for (const kinds of daemonRings(['c', 'c'], ['ours', 'ours'], ['ours', 'c'])) {
       await client.waitFor('to be a member', lines => lines.some(line => line.startsWith('CONFCHG')))
     })
 
-    // The C daemon dies of a file that is cut off, and of less.
+    // The C daemon crashes on a truncated file, and on lesser damage.
     if (kinds[0] === 'ours')
       it('a program that spoils what it shares with the daemon is disconnected and logged once', async t => {
         const cluster = await ServiceCluster.form(kinds)
@@ -79,7 +82,7 @@ for (const kinds of daemonRings(['c', 'c'], ['ours', 'ours'], ['ours', 'c'])) {
         const before = holdings(cluster, 1)
         const logged = cluster.log(1).length
         for (const way of ['header', 'data', 'truncate', 'requests', 'socket']) {
-          // Bytes on the socket mean no more than that there is something to look at.
+          // Bytes on the socket are only wake-ups, so their content does not matter.
           const told = way === 'socket' ? 0 : 1
           const since = cluster.log(1).length
           const process = cluster.host(1).spawn(vandal, [way, '1500'])

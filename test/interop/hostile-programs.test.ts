@@ -1,6 +1,6 @@
-// Programs that send a daemon of ours what nobody expects, while others on three nodes talk: none of the daemons comes
-// to harm, the ring does not lose its token, nobody's messages are lost or out of order, and the log stays readable.
-// What a program may do to its files is in hardening.test.ts.
+// Clients send malformed requests to our daemon while others communicate across three nodes. No daemon fails, the ring
+// keeps its token, no message is lost or reordered, and the log stays readable. Tampering with shared files is in
+// hardening.test.ts.
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -11,7 +11,7 @@ import { type HostProcess, interopSkip, until } from '../support/testbed/testbed
 
 const GARBAGE_MS = 2000
 const MODES = ['requests', 'unread', 'changing'] as const
-/** Lines in that time: one for each connection that had to end, and a few a second of each other kind. */
+/** The log limit for that time: one line per dropped connection, and a few per second of each other kind. */
 const LINES_MAX = 250
 const END_MS = 60_000
 

@@ -22,7 +22,7 @@ interface Explained {
 
 describe('corosync-explain membership', { skip: interopSkip() }, () => {
   let cluster: ServiceCluster
-  /** What came before is another incident's. */
+  /** Records from before this time belong to an earlier incident. */
   let stagedAt = 0
 
   const configure = (keyOf: (node: number) => number) =>
@@ -47,7 +47,7 @@ describe('corosync-explain membership', { skip: interopSkip() }, () => {
   /** Everything that this node says about the time since the incident was staged. */
   const explained = async (node: number): Promise<string[]> => {
     const { stdout } = await cluster.host(node).run(process.execPath, [EXPLAIN, 'membership', '--json', '-n', '16'])
-    // A ring that is forming lets programs wait; the question is asked again.
+    // Requests block while a ring is forming; the caller retries.
     if (stdout === '') return []
     const { membership, absent = [] } = JSON.parse(stdout) as Explained
     return [...membership.filter(({ time }) => time >= stagedAt), ...absent].map(({ summary }) => summary)

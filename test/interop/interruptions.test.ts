@@ -1,5 +1,5 @@
-// Programs while their daemon starts, ends, is killed or stands still, and programs that stand still themselves. On C
-// daemons and ours: the same for both, except that ours cleans up after one that was killed.
+// Clients while their daemon starts, exits, is killed or is frozen, and clients that are frozen themselves. C daemons
+// and ours behave the same, except that ours cleans up after a killed daemon.
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -11,9 +11,9 @@ import { type HostProcess, interopSkip, until } from '../support/testbed/testbed
 
 /** A library that waits for an answer looks this often whether its daemon lives (spec: ipc 10.3). */
 const LIVENESS_MS = 2000
-/** What a busy machine adds. */
+/** Tolerance for a busy machine. */
 const SLACK_MS = 1500
-/** Those who are connected when a daemon ends. */
+/** The number of clients that are connected when a daemon exits. */
 const CROWD = 50
 const END_MS = 10_000
 /** Messages of a flood, of 1 KiB: more than a ring of events holds, less than the daemon keeps. */
@@ -40,7 +40,7 @@ async function delivered(client: Client, text: string): Promise<void> {
   await client.waitFor(`"${text}"`, lines => lines.some(line => line.endsWith(` data=${text}`)))
 }
 
-/** Stops a program, and waits until the last of its threads stands still. */
+/** Stops a process, and waits until all its threads have stopped. */
 async function freeze(program: HostProcess): Promise<void> {
   const tasks = `/proc/${program.pid()}/task`
   program.signal('SIGSTOP')
@@ -68,7 +68,7 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['our
       const connected = client.ask('init-wait')
       cluster.start(1)
       const [codes = ''] = await connected
-      // Nobody there, not yet (for some milliseconds), come in; and who is in is served.
+      // The codes are: no listener, try again (for some milliseconds), then success. A connected client is served.
       assert.match(codes, /^CODES (2,)?(6,)?1$/)
       t.diagnostic(codes)
       assert.equal(await client.line('join g'), 'JOIN g rc=1')
@@ -97,7 +97,7 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['our
       for (const client of [here, there]) for (const text of ['from-1', 'from-2']) await delivered(client, text)
       const seen = here.look()
       assert.ok(!seen.includes('HUP'), seen.join('\n'))
-      // What the others said without it is not for it.
+      // The client must not receive messages that were sent while it was absent.
       assert.ok(!seen.some(line => line.includes('meanwhile')), seen.join('\n'))
       for (const client of [here, there]) await client.end()
     })
@@ -141,7 +141,7 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['our
       await idle.waitFor('its end', lines => lines.includes('HUP'), LIVENESS_MS + SLACK_MS)
       assert.equal(await cluster.daemon(1).exited, 'SIGKILL')
       assert.equal(await idle.line('mcast x'), 'MCAST x rc=2')
-      // Those who are alive clean up behind a daemon that has gone; nobody did for the dead one.
+      // Live clients clean up after a dead daemon; the dead client's files remain.
       for (const client of [idle, asking]) assert.equal(await client.line('finalize'), 'FINALIZE rc=2')
       const left = await directories(cluster, 1)
       assert.equal(left.length, 1)
@@ -168,7 +168,7 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['our
       assert.deepEqual(await directories(cluster, 1), left)
       await Promise.all(crowd.map(client => client.end()))
       await cluster.settled([2, 3])
-      // It said that it leaves: nobody had to find out.
+      // The node announced its departure, so no timeout was needed.
       const since = cluster.log(2).slice(before)
       assert.match(since, /Members left: 1/)
       assert.doesNotMatch(since, /Failed to receive the leave message/)

@@ -1,5 +1,5 @@
-// Encrypted rings of C daemons and ours: keys that change while messages flow, nodes with another key, datagrams that
-// were changed on their way or come a second time.
+// Encrypted rings of C daemons and ours: key changes under load, nodes with a different key, and datagrams that were
+// altered in flight or replayed.
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -11,9 +11,9 @@ import { cryptoLines, quickLinks, type Sealing, writeKey } from '../support/test
 import { converged, createCluster, type Peer } from '../support/testbed/peers.js'
 import { type Host, interopSkip, pause, type Testbed, until } from '../support/testbed/testbed.js'
 
-/** Long enough for a busy machine: a ring that changes is the fault of what is tested. */
+/** Long enough for a busy machine, so that only the code under test can cause a ring change. */
 const TIMERS = '  token: 3000\n  token_coefficient: 0\n  consensus: 3600\n'
-/** A ring with room to spare: under a flood the phases of a change wait behind messages. */
+/** A light load, because under a flood the phases of a key change queue behind messages. */
 const TRACE = { group: 'keys', maxBytes: 4000, perSecond: 50 } as const
 const CHANGE_MS = 1000
 /** Too soon for a token that was lost to one change to be sent again before the next. */
@@ -28,7 +28,7 @@ function configure(testbed: Testbed, crypto: Sealing, seed: (node: number) => nu
   })
 }
 
-/** Of one sender, in three minutes. */
+/** The limit on log lines about one sender, in three minutes. */
 const LINES_MAX = 8
 
 /** Lines about new rings in each node's log. */
@@ -183,8 +183,8 @@ describe('a daemon that does not encrypt, among a C daemon and one that do', { s
 const REPLAY = fileURLToPath(new URL('../support/captures/replay-datagrams.js', import.meta.url))
 
 /**
- * A ring with C daemons forms anew when somebody sends it the messages of its own beginning: libknet takes old pings
- * for those of a node that has restarted, and packets of long ago for new ones. So it gets what was said once it stood.
+ * A ring with C daemons re-forms when the traffic of its own formation is replayed: libknet takes old pings for those
+ * of a restarted node, and old packets for new ones. So only traffic from after its formation is replayed to it.
  */
 const SESSIONS = [
   { kinds: ['c', 'daemon', 'c'], from: 'its formation on' },

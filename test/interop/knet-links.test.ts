@@ -8,10 +8,10 @@ import { dataMtu, linksShown, quickLinks } from '../support/testbed/knet-ring.js
 import { allC, type DaemonKind, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip, pause, until } from '../support/testbed/testbed.js'
 
-/** A link is held for dead after 600 ms; what it loses meanwhile must not cost the token. */
+/** A link is declared dead after 600 ms; the token must survive the loss until then. */
 const TIMERS = '  token: 3000\n  token_coefficient: 0\n  consensus: 3600\n'
 const MTU = dataMtu({ crypto: 'none', ip: 4 }, 1500)
-/** For the first nine seconds of a link libknet waits up to ten times as long before it holds it for dead. */
+/** During a link's first nine seconds, libknet waits up to ten times as long before declaring it dead. */
 const YOUNG_MS = 9000
 const DOWN_MS = 15_000
 

@@ -1,5 +1,5 @@
-// Our daemon in rings of real 1.4.10 daemons. Each pair of a transport, a security, a number of rings and a place of
-// ours is in one of these rings.
+// Our daemon in rings of real 1.4.10 daemons. The rings cover all pairs of transport, security, number of redundant
+// rings, and position of our node.
 import { describeLegacyCombination } from '../support/testbed/legacy-combination.js'
 import type { LegacyRing } from '../support/testbed/legacy-peers.js'
 
@@ -28,7 +28,7 @@ const CELLS: readonly Cell[] = [
 
 for (const [i, [transport, ip, security, rrp, ours]] of CELLS.entries()) {
   const ring = { transport, ip, totem: SECURITY[security], ...(rrp === undefined ? {} : { rrp }) }
-  // One ring of each number of rings.
+  // Inject faults into one cluster for each number of redundant rings.
   const faults = i < 3 ? 20 : 0
   describeLegacyCombination({ version: '1.4', ours, ring, security, faults })
 }

@@ -24,7 +24,7 @@ for (const [i, [transport, ip, security, rrp, ours]] of CELLS.entries()) {
   const [cipher, hash] = security.split(' ')
   const totem = hash === undefined ? '  secauth: off\n' : `  crypto_cipher: ${cipher}\n  crypto_hash: ${hash}\n`
   const ring = { transport, ip, totem, ...(rrp === undefined ? {} : { rrp }) }
-  // One ring of each number of rings.
+  // Inject faults into one cluster for each number of redundant rings.
   const faults = i < 3 ? 20 : 0
   describeLegacyCombination({ version: '2.4', ours, ring, security, faults })
 }

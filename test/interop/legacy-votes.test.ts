@@ -1,4 +1,4 @@
-// Votes, voting by membership and orders in rings of our daemon and real ones of corosync 1.4.
+// Votes, membership-based quorum and administrative commands in rings of our daemon and real corosync 1.4 daemons.
 import { appendFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
 import {
@@ -42,7 +42,7 @@ async function shows(peer: LegacyPeer | LegacyRingMember, line: RegExp): Promise
   )
 }
 
-/** Asks again where a busy machine has let the tool run out of time. */
+/** Runs a tool, retrying if it times out on a busy machine. */
 async function order(peer: LegacyPeer | LegacyRingMember, tool: string, ...args: string[]): Promise<void> {
   await until(`${tool} ${args.join(' ')}`, SETTLE_MS, async () => {
     const { code } = await peer.tool(tool, args)

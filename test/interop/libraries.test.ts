@@ -1,5 +1,5 @@
 // Every function of the stock C libraries against our daemon: scripts of calls (test/data/libraries) whose results and
-// callbacks were recorded from C daemons. INTEROP_RECORD=1 records them anew.
+// callbacks were recorded from C daemons. INTEROP_RECORD=1 records them again.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'

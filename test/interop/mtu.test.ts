@@ -17,7 +17,7 @@ async function created(t: TestContext, kinds: readonly DaemonKind[], config: Par
   return cluster
 }
 
-/** Both the log and the tool say it. */
+/** Waits until both the log and corosync-explain match. */
 async function says(cluster: ServiceCluster, node: number, wanted: RegExp): Promise<void> {
   const log = () => cluster.log(node)
   await until(`node ${node} to log ${wanted}`, SEEN_MS, async () => (wanted.test(log()) ? true : undefined), log)

@@ -1,5 +1,5 @@
-// corosync-notifyd, Debian's and ours side by side on one cluster: what both tell of members, quorum, links and
-// programs, in the log, on a real message bus and to a real manager of traps, while nodes and cables go and come.
+// Debian's corosync-notifyd and ours, side by side on one cluster. Compares their reports of members, quorum, links and
+// clients in the log, on a real message bus and at a real trap manager, while nodes and links fail and return.
 
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
@@ -17,18 +17,15 @@ import { MessageBus, STANDARD_MIBS, TrapManager } from '../support/tools/notific
 
 /** Statistics of programs and links are looked at every second and a half. */
 const EVENT_MS = 15_000
-/**
- * Half of the token's is the time after which a link is given up; on a busy machine 500 ms are too few for those that
- * stay.
- */
+/** A link times out after half the token timeout. On a busy machine, 500 ms would also drop healthy links. */
 const TIMERS = '  token: 3000\n  token_coefficient: 0\n  consensus: 3600\n'
 const OURS = fileURLToPath(new URL('../../../bin/corosync-notifyd', import.meta.url))
 const MIB = fileURLToPath(new URL('../../../conf/COROSYNC-MIB.txt', import.meta.url))
 const PROGRAMS = { theirs: ['corosync-notifyd'], ours: [process.execPath, OURS] } as const
-/** Both, as the kernel cuts it. */
+/** The process name of both programs, as the kernel truncates it. */
 const PROCESS_NAME = 'corosync-notify'
 
-/** One event on its three ways. */
+/** One event as a log line, a D-Bus signal and an SNMP trap. */
 interface Notification {
   readonly line: string
   readonly signal: string
@@ -62,7 +59,7 @@ function link(number: number, peer: number, state: 'operational' | 'disconnected
   }
 }
 
-/** Has no trap. */
+/** A client connection event, which has no trap. */
 function program(name: string, state: 'connected to' | 'disconnected from'): Notification {
   return {
     line: `${SELF} ${name} is now ${state} corosync`,
@@ -86,7 +83,7 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['our
     const running: Partial<Record<keyof typeof PROGRAMS, HostProcess>> = {}
     const told: Notification[] = []
 
-    /** It names this node after the host. */
+    /** corosync-notifyd names the local node after the host. */
     function start(which: keyof typeof PROGRAMS, args: readonly string[], env = process.env): HostProcess {
       const command = `hostname node1; exec ${[...PROGRAMS[which], ...args].join(' ')}`
       return cluster.host(1).spawn('unshare', ['--uts', 'sh', '-c', command], env)
@@ -104,10 +101,7 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['our
       return found
     }
 
-    /**
-     * Waits for these events in all six places, in any order: they come from several sources; and for nothing else
-     * until then.
-     */
+    /** Waits for exactly these events in all six outputs, in any order, because they come from several sources. */
     async function tells(...events: readonly Notification[]): Promise<void> {
       told.push(...events)
       const wanted: Record<string, readonly string[]> = {}

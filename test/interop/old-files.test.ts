@@ -15,7 +15,7 @@ const KEYGEN = `${COROSYNC}-keygen`
 const START_MS = 30_000
 const TRANSLATE_MS = 20_000
 
-/** `security`: lines of the totem section. */
+/** `security` holds lines of the totem section. */
 function oldFile(host: Host, members: readonly Host[], security: string): string {
   const list = members.map(member => `\t\tmember {\n\t\t\tmemberaddr: ${member.address()}\n\t\t}\n`).join('')
   return `compatibility: whitetank

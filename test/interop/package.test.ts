@@ -20,7 +20,7 @@ const EXAMPLE = '/usr/lib/corosync-ts/conf/corosync.conf.example.one-node'
 describe('the Debian package', { skip: interopSkip() }, () => {
   let testbed: Testbed
   let host: Host
-  /** The copy, as the host's own namespace sees it. */
+  /** The root of the machine's copy, as the host's own namespace sees it. */
   let root: string
   let deb: string
 

@@ -38,7 +38,7 @@ for (const kinds of daemonRings(['ours', 'ours'], ['c', 'c'])) {
       await until('the other to send', START_MS, () => (seen().includes('HASH') ? true : undefined))
       const own = await run('cpgverify', '-i', String(MESSAGES))
       assert.ok(own.split('HASH').length - 1 > MESSAGES, `only its own messages:\n${own}`)
-      // Each counts its own, so that both have sent this one.
+      // Each sender numbers its own messages, so the last number must appear twice.
       const last = new RegExp(`message +${MESSAGES - 1}'`, 'g')
       await until('what both have sent', START_MS, () => (seen().match(last)?.length === 2 ? true : undefined))
       assert.equal(other.running, true, other.stderr)

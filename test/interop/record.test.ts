@@ -55,7 +55,7 @@ describe('a recorded ring of two C daemons, a node in a program, and our daemon'
     )
   }
 
-  /** All together again, and recorded. */
+  /** Waits until all nodes are in one ring again, and are being recorded. */
   async function whole(): Promise<void> {
     await converged(peers, ALL)
     for (const peer of peers) if (!peer.tracing) await peer.startTrace(LOAD)
@@ -116,7 +116,7 @@ describe('a recorded ring of two C daemons, a node in a program, and our daemon'
   for (const [what, properties, original, event, tamper] of tamperings) {
     it(`finds ${what}`, () => {
       const lines = readFileSync(original(), 'utf8').split('\n')
-      // Two in a row, somewhere in the middle.
+      // Find two consecutive events near the middle of the recording.
       const at = lines.findIndex(
         (line, i) => i > lines.length / 3 && event.test(line) && event.test(lines[i + 1] ?? ''),
       )

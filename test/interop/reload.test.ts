@@ -146,7 +146,7 @@ for (const kinds of RINGS) {
       assert.deepEqual(await ring.cluster.host(1).cmap('totem.'), before)
       if (ours.includes(1)) {
         assert.match(ring.cluster.log(1), /Unable to reload config file: parser error: .*"2s" was given/)
-        // The C daemon forgets to take its flag down.
+        // The C daemon fails to clear this flag.
         await ring.expect('config.totemconfig_reload_in_progress', '0', [1])
       }
       restore()

@@ -1,6 +1,6 @@
-// Replicated state on a ring with C daemons, while cables are pulled and processes killed and frozen: no answer is
-// lost, and no read goes back. Programs have the engine inside, or are clients of our daemon or a C daemon. `npm run
-// bench pulls` does the same for longer.
+// Replicated state on a ring with C daemons, while cables are pulled and processes are killed and frozen: no
+// acknowledged write is lost, and no read goes backwards. Processes embed a node, or are clients of our daemon or a C
+// daemon. `npm run bench pulls` runs the same for longer.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -20,7 +20,7 @@ interface Rings {
   readonly security: string
 }
 
-/** As the manuals of 1.x have it: no list of nodes. */
+/** A configuration in the style of the 1.x manuals, without a nodelist. */
 function configuration(testbed: Testbed, host: Host, { wire, transport, mode, security }: Rings): string {
   const rings = [0, 1].map(ring => {
     const members = testbed.hosts.map(other => `member {\n memberaddr: ${other.address(ring)}\n }\n`)

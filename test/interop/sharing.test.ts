@@ -1,5 +1,5 @@
-// A lock that three programs want, while its holder is killed, frozen, cut off, or loses its daemon. On our daemons and
-// C ones, with a host of shared services on each machine and without.
+// A lock that three clients compete for, while its holder is killed, frozen, partitioned, or loses its daemon. Runs on
+// our daemons and C ones, with and without a coordination server on each machine.
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -59,13 +59,13 @@ class Sharing {
     await until(`'${words}'`, CHANGE_MS, () => (program.stdout.includes(words) ? true : undefined), seen)
   }
 
-  /** Everybody who had the lock, in the order of fences. */
+  /** All holders of the lock so far, ordered by fencing token. */
   get held(): Held[] {
     const known = [...this.programs].flatMap(([node, program]) => heldBy(node, program))
     return [...this.#ended, ...known].sort((a, b) => a.fence - b.fence)
   }
 
-  /** Waits until somebody else has the lock. */
+  /** Waits until another client holds the lock. */
   async next(before?: Held): Promise<Held> {
     return until(
       'the next holder',
@@ -122,7 +122,7 @@ for (const isHosted of [true, false]) {
           const isHeld = new RegExp(`^lock printer: held by process \\d+ on node ${node} since `, 'm').test(text)
           return isHeld && text.match(/^ {2}process \d+ on node \d since \S+ waits$/gm)?.length === 2 ? true : undefined
         }
-        // All programs have to ask first.
+        // Wait until all clients have requested the lock.
         await until('one holder and two that wait', CHANGE_MS, look, () => text)
       })
 

@@ -1,5 +1,5 @@
-// How administrators end nodes: asked for and voted on, at once, from another node; on rings of C daemons and ours.
-// Programs are C programs on the stock library. The text of the tools is the business of tools.test.ts.
+// Administrative shutdown of nodes (negotiated, immediate, or from another node) on rings of C daemons and ours.
+// Clients are C programs on the stock library. tools.test.ts checks the tools' output.
 
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
@@ -9,7 +9,7 @@ import type { Client } from '../support/testbed/clients.js'
 import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip, until } from '../support/testbed/testbed.js'
 
-/** Node 1 is the one that votes are about. */
+/** Node 1 is the one whose shutdown is voted on. */
 const RINGS = daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['ours', 'c', 'c'])
 const SETTLE_MS = 20_000
 /** cfg.shutdown_timeout: long enough to see that nothing comes before it. */
@@ -84,14 +84,14 @@ for (const kinds of RINGS) {
 
     it('regardless, the node leaves in order, whatever the votes are', async () => {
       const voter = await tracker(cluster, '0')
-      // The end may come to the program before the answer does, as with the C daemon.
+      // The connection may close before the reply arrives, as with the C daemon.
       const [answer] = await requester.ask('shutdown 1')
       assert.match(answer ?? '', /^SHUTDOWN 1 rc=[129]$/)
       assert.equal(await cluster.daemon(1).exited, 0)
       assert.ok(voter.look().includes('SHUTDOWN_ASKED flags=1'))
       await cluster.settled([2, 3])
       assert.match(cluster.log(2), /\[CFG *\] Node 1 was shut down by sysadmin/)
-      // It said that it leaves: nobody had to find out.
+      // The node announced its departure, so no timeout was needed.
       assert.match(cluster.log(2), /A new membership \(\S+\) was formed\. Members left: 1/)
       assert.doesNotMatch(cluster.log(2), /Failed to receive the leave message\. failed: 1/)
       assert.equal(existsSync(join(cluster.host(1).directory, 'run', 'corosync.pid')), false)
@@ -112,7 +112,7 @@ for (const kinds of RINGS) {
       assert.match(cluster.log(1), /error +\[MAIN *\] Corosync Cluster Engine exiting with status -1 at /)
       await cluster.settled([2, 3])
       assert.match(cluster.log(2), /Failed to receive the leave message\. failed: 1/)
-      // As the C daemon: who cleans up has time for it.
+      // As with the C daemon, an immediate exit leaves the pid file behind.
       assert.equal(existsSync(join(cluster.host(1).directory, 'run', 'corosync.pid')), true)
       await killer.end()
     })

@@ -6,7 +6,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { converged, createCluster, type Peer, type PeerKind } from '../support/testbed/peers.js'
 import { interopSkip, type RingConfig, type Testbed } from '../support/testbed/testbed.js'
 
-/** No token is retransmitted, however busy the machine is. */
+/** A token timeout long enough that no token is retransmitted, even on a busy machine. */
 const TIMERS = '  token: 10000\n'
 const MESSAGE_BYTES = 30_000
 

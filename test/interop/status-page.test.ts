@@ -1,5 +1,5 @@
-// The status page of a daemon of three, in a real browser on its host: while all is well, and while one node is cut
-// off. With STATUS_PICTURES=FOLDER pictures of both are written there; those of docs/ were made so.
+// The status page of one of three daemons, in a real browser on its host: while healthy, and while one node is
+// partitioned. With STATUS_PICTURES=FOLDER, screenshots of both are written there; this produced those in docs/.
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

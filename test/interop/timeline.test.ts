@@ -23,7 +23,7 @@ interface Seen {
   readonly label: string
 }
 
-/** Expression: the phases of a lane from left to right, as drawn. */
+/** A page expression that returns the phases of a lane from left to right, as drawn. */
 function phasesOf(lane: number): string {
   return `[...document.querySelectorAll('[data-lane="${lane}"] [data-kind]')]
     .filter(element => element.querySelector('.block'))
@@ -37,7 +37,7 @@ function phasesOf(lane: number): string {
     }))`
 }
 
-/** Expression: the texts of marks of one kind in a lane. */
+/** A page expression that returns the labels of one kind of mark in a lane. */
 function labelsOf(lane: number | 'cluster', kind: string): string {
   return `[...document.querySelectorAll('[data-lane="${lane}"] [data-kind="${kind}"] text')].map(each => each.textContent)`
 }
@@ -48,7 +48,7 @@ const DETAILS = `document.querySelector('.details').innerText`
 const CURRENT = `document.querySelector('.line.current .what')?.textContent ?? null`
 const SHOWN = `parseFloat(document.querySelector('.tools .span').textContent) * (/ ms/.test(document.querySelector('.tools .span').textContent) ? 1 : 1000)`
 
-/** Expression: texts of the drawing that cover each other. */
+/** A page expression that returns the overlapping texts of the drawing. */
 const OVERLAPS = `(() => {
   const texts = [...document.querySelectorAll('.chart text')].filter(each => each.textContent !== '')
   const boxes = texts.map(each => [each.textContent, each.getBoundingClientRect()])

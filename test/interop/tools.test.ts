@@ -47,6 +47,6 @@ repeats('ours', ours, ALL)
 // What Debian's tools print with C daemons is the record; INTEROP_OURS=c repeats it. Ours have to understand C daemons,
 // too: links, votes and groups here, the rest in the tests of the library.
 for (const kinds of daemonRings(['c', 'c', 'c'])) repeats('ours', kinds, [HEALTHY, CPGTOOL])
-// Where a node shows what it was told by one of the other kind. Links, shutdown, votes and devices of such rings have
-// tests of their own.
+// Mixed rings, for output that shows information from a node of the other kind. Links, shutdown, votes and devices of
+// such rings have their own tests.
 for (const kinds of daemonRings(['ours', 'c', 'ours'])) repeats('c', kinds, [NODES_GO, CPGTOOL, RELOAD])

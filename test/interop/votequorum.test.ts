@@ -43,7 +43,7 @@ class Votes {
     return [`${expected}/${total}/${quorum.split(' ')[0]}${quorate ? ' Q' : ''}`, ...flags].join(' ')
   }
 
-  /** These nodes come to say this, or one of these; within `ms` more than an answer takes. */
+  /** Waits until these nodes report one of the wanted statuses, allowing `ms` more than usual. */
   async are(nodes: readonly number[], wanted: string | readonly string[], ms = 0): Promise<void> {
     const words = typeof wanted === 'string' ? [wanted] : wanted
     for (const node of nodes) {
@@ -71,7 +71,7 @@ class Votes {
     await this.cluster.settled(members)
   }
 
-  /** Further apart than they are: cuts that there are already stay. */
+  /** Partitions the cluster further; existing cuts stay. */
   async split(...parts: readonly (readonly number[])[]): Promise<void> {
     this.cluster.partition(...parts)
     for (const part of parts) await this.cluster.settled(part)
@@ -161,8 +161,8 @@ for (const kinds of RINGS) {
         await votes.are([1], `2/1/2 ${flags}`)
         await votes.start(2, [1, 2])
         await votes.are([1], `2/2/2 Q ${flags}`)
-        // Whether node 1 speaks before or after it has heard of node 2 is for the token to say. Before, node 2 hears of
-        // nobody who is quorate, and waits for three.
+        // Token timing decides whether node 1 reports before or after it has heard of node 2. If before, node 2 sees no
+        // quorate node, and waits for three.
         await votes.are([2], [`3/2/2 ${flags}`, `2/2/2 Q ${flags}`])
         await votes.start(3, [1, 2, 3])
         await votes.are([1, 2, 3], `3/3/2 Q ${flags}`)
@@ -260,7 +260,7 @@ for (const kinds of RINGS) {
         await poll(one, true)
         await votes.are([2], '3/2/2 Q Qdevice')
         await votes.are([1], '3/3/2 Q Qdevice')
-        // Nobody polls.
+        // No device polls.
         await votes.are([1, 2], '3/2/2 Q Qdevice', DEVICE_TIMEOUT_MS)
         // Both poll while they are split: each side has its device's vote as soon as that knows the new ring.
         await poll(one, true)
@@ -275,7 +275,7 @@ for (const kinds of RINGS) {
         await votes.are([1, 2], '3/3/2 Q Qdevice')
         await poll(one, true)
         await poll(two, true)
-        // Nobody polls: the synchronisation waits, and then goes on without the device.
+        // No device polls, so the synchronisation waits, and then continues without the device.
         await votes.split([1], [2])
         for (const node of [1, 2]) {
           assert.match(votes.cluster.log(node), /waiting for quorum device QD poll \(but maximum for 6000 ms\)/)
@@ -324,7 +324,7 @@ async function connectedDevice(cluster: ServiceCluster, node: number): Promise<C
   return client
 }
 
-/** Programs that poll all the time; a poll that names a ring that is gone is refused, and the next one knows better. */
+/** Clients that poll continuously. A poll that names an old ring is refused, and the next one uses the new ring. */
 class Polling {
   readonly #running: Promise<unknown>
   #wanted = true

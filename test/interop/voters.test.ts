@@ -1,4 +1,5 @@
-// Five nodes, of which three keep what programs share: `shared_state` in the files of our daemons and of C ones.
+// Five nodes, of which three hold replicas of the coordination services: `shared_state` in the files of our daemons and
+// of C ones.
 
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -19,7 +20,7 @@ describe(`shared state on three of five nodes, ${ringTitle(KINDS)}`, { skip: int
   let cluster: ServiceCluster
   const counts = new Map<number, HostProcess>()
 
-  /** In the files of all nodes. */
+  /** Excludes these nodes from the voters in every node's file. */
   const leaveOut = (...nodes: readonly number[]) => {
     for (const node of cluster.nodes) {
       const { configFile } = cluster.host(node)
@@ -43,7 +44,7 @@ describe(`shared state on three of five nodes, ${ringTitle(KINDS)}`, { skip: int
     await until(`${words}`, CHANGE_MS, look, () => `${program.stdout.slice(-500)}\n${program.stderr}`)
   }
 
-  /** A program there gets the lock, and ends. */
+  /** Runs a client on that node that acquires the lock, and stops it. */
   const locks = async (node: number): Promise<void> => {
     const program = start(node, LOCK_PROGRAM)
     await says(program, /^has /m)

@@ -1,4 +1,4 @@
-// Each rule of what programs share is needed: without it, a history goes wrong.
+// Each rule of the coordination services is needed: without it, a history fails.
 
 import { testBrokenRules } from '../support/mutants/broken-rules.js'
 import { BROKEN_RULES } from '../unit/library/coordination/broken-rules.js'

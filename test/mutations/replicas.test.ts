@@ -1,4 +1,4 @@
-// Each rule of the replicas that answer when committed is needed: without it, a history goes wrong.
+// Each rule of the replicas that acknowledge on commit is needed: without it, a history fails.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -12,7 +12,7 @@ import type { ReplicaMutantAnswer } from '../support/replication/replica-mutant-
 
 const WORKER = fileURLToPath(new URL('../support/replication/replica-mutant-worker.js', import.meta.url))
 
-/** Much more than the slowest needs on a busy machine. */
+/** Far longer than the slowest rule needs on a busy machine. */
 const TIMEOUT_MS = 300_000
 
 describe('it shows when', { concurrency: 2 }, () => {

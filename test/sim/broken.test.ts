@@ -1,6 +1,5 @@
-// The laboratory catches nodes that are broken from outside, some of them while a disk is damaged, which excuses
-// others. (Engines that are broken inside: test/mutations/engine. Traces written by hand for every property:
-// test/unit/sim.)
+// The simulator detects nodes that a wrapper breaks, even while a damaged disk excuses other nodes. Mutated engines are
+// in test/mutations/engine, and hand-written traces for every property in test/unit/sim.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -1,5 +1,5 @@
-// Replicas that answer when committed, through random histories: nothing that was committed is lost, and everything
-// that can happen to them does. What breaks when a rule is missing: replica-rules/.
+// Replicas that acknowledge on commit, in random histories: nothing committed is lost, and every kind of event occurs.
+// replica-rules/ shows what breaks without each rule.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { countHistory, createReplicaCounts, HISTORY_KINDS } from '../../src/sim/replicas/campaign.js'

@@ -1,7 +1,6 @@
-// Cuts that last (L5): one host no longer hears another, or two do not hear each other, for 50 s in which the others
-// hear everybody. Within the first rounds the cluster finds rings in which it can live, then nothing changes as long as
-// the cut stands, and afterwards it becomes one ring within the bounds of L1. All that holds anyway is checked as well,
-// messages included.
+// Lasting cuts (L5): for 50 s, one host does not hear another, or two do not hear each other, while the rest hear all
+// hosts. The cluster finds stable rings within the first rounds, keeps them while the cut lasts, and then merges within
+// the bounds of L1. All general properties are checked too, including those of messages.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -12,29 +11,26 @@ import { type RunResult, Simulation } from '../../src/sim/simulation.js'
 import { membersAgree } from '../support/testbed/cuts.js'
 
 const FIRST_SEED = 1
-/** Per pattern and workload; more in a campaign. */
+/** The seeds per pattern and workload; campaigns use more. */
 const SEEDS = Number(process.env.CUT_SEEDS ?? 1)
 
 const WARM_UP_MS = 2000
-/** Less than the patience with those who are absent, which ends after 64 rounds (56 s). */
+/** Shorter than the timeout for absent nodes, which expires after 64 rounds (56 s). */
 const CUT_MS = 50_000
 
-/** One finds that the token is lost, and waits for the others' agreement. */
+/** One round: detecting the token loss, and waiting for consensus. */
 const ROUND_MS = SHORT_TIMERS.tokenTimeoutMs + SHORT_TIMERS.consensusMs
-/**
- * The one change is what the cut demands: out of the ring with whom one cannot be. Where the missing messages come
- * another way, there is not even that.
- */
+/** One change removes the unreachable nodes. If the missing messages arrive another way, no change is needed. */
 const MAX_CHANGES = 1
 /**
- * The deaf host gives the other up at the end of the first round. Where that one is the representative it is busy with
- * a commit token that nobody takes, and gives the rest up a round later.
+ * The deaf host gives up on the other after the first round. If that one is the representative, it waits for a commit
+ * token that no node accepts, and gives up on the rest a round later.
  */
 const MAX_ROUNDS = 3
 
 type Cut = readonly [from: number, to: number]
 
-/** All that are different for the membership: the ring has an order, and its lowest member a duty. */
+/** All cut patterns that differ for membership, given the ring order and the special role of the lowest member. */
 function patterns(nodes: number): (readonly Cut[])[] {
   const found: (readonly Cut[])[] = []
   for (let from = 0; from < nodes; from++) {
@@ -46,7 +42,7 @@ function patterns(nodes: number): (readonly Cut[])[] {
 
 function scenarioOf(seed: number, nodes: number, cuts: readonly Cut[], gapMs: number): Scenario {
   const scenario = generateScenario(seed, { nodes, faults: [], engine: 'node' })
-  // Not always at the same place of the token's way.
+  // Vary the token's position at the time of the cut.
   const atMs = WARM_UP_MS + (seed % 100)
   return {
     ...scenario,

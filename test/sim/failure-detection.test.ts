@@ -99,7 +99,7 @@ for (const [name, network] of NETWORKS) {
     it('are no evidence about a node that was not asked yet when a change of the ring begins', () => {
       const faults: ScheduledFault[] = [
         { atMs: 0, fault: forge(2, 0) },
-        // The token stands still at node 5, and the first join of node 3 is late.
+        // The token stalls at node 5, and the first join of node 3 is late.
         { atMs: -50, fault: { kind: 'pause', host: 4, forMs: 700, inputFirst: true } },
         { atMs: 490, fault: { kind: 'pause', host: 2, forMs: 50, inputFirst: true } },
         { atMs: 500, fault: { kind: 'interface', host: 0 } },
@@ -291,7 +291,7 @@ describe('many nodes that start at the same time', () => {
     const scenario: Scenario = {
       ...generateScenario(1, { nodes, faults: [], engine: 'node' }),
       totem: defaultTimers(nodes),
-      // One after the other, so that nodes turn up while commit tokens are on their way.
+      // Stagger the starts, so that nodes appear while commit tokens are in flight.
       startMs: hosts(nodes).map(host => (100 * ((host * 37) % nodes)) / nodes),
       conditions: QUIET_NETWORK,
       faultEndMs: 1000,

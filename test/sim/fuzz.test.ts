@@ -38,7 +38,7 @@ describe(`${PACKETS} forged packets`, () => {
       [],
     )
     assert.ok(summary.packets >= PACKETS)
-    // An attack that is refused at the door, or one that nobody notices, finds nothing.
+    // Guard against runs that pass because the forged packets were all dropped or had no effect.
     for (const label of LABELS) {
       const tally = summary.tallies.get(label)!
       for (const outcome of OUTCOMES) {
@@ -128,7 +128,7 @@ function traceOf(
     if (ring.now < 4700) ring.queue.pushAction(ring.now + 0.937, volley)
   }
   volley()
-  // In the middle the ring forms anew.
+  // Re-form the ring midway.
   ring.queue.pushAction(3700, () => ring.carryOut({ kind: 'interface', host: 2 }))
   ring.runUntil(6000, 1_000_000)
   assert.ok(ring.isWhole())

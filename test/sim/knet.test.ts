@@ -17,7 +17,7 @@ const FAULT_MS = 3000
 const ONE_LINK: KnetPlan = { priorities: [0], mode: 'passive', mtu: 1500, namesMtu: true, key: 0, processTime: true }
 const TWO_LINKS: KnetPlan = { ...ONE_LINK, priorities: [1, 0] }
 
-/** How often configurations change while a fault lasts; 0 is what several links are for. */
+/** Counts the configuration changes while a fault lasts. Redundant links should make this 0. */
 function changesUnder(fault: Fault, knet: KnetPlan, netMtu = SHORT_TIMERS.netMtu): number {
   const scenario: Scenario = {
     ...generateScenario(5, { nodes: NODES, faults: [], engine: 'node', transport: 'knet' }),

@@ -1,5 +1,5 @@
-// Cuts between some nodes while the others hear everybody: the cluster settles on a largest set of nodes that all reach
-// each other, keeps it, and names the broken ways. `CUT_SEEDS` runs more of the random patterns.
+// Cuts between some nodes while the others hear all nodes: the cluster settles on a largest fully connected set, keeps
+// it, and reports the broken paths. `CUT_SEEDS` runs more of the random patterns.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -16,7 +16,7 @@ const ROUND_MS = SHORT_TIMERS.tokenTimeoutMs + SHORT_TIMERS.consensusMs
 const WATCH_MS = 20 * ROUND_MS
 const TIMERS = { ...SHORT_TIMERS, removesDeadDaemons: true }
 
-/** By node id. */
+/** A direction between two node ids. */
 type Way = readonly [from: number, to: number]
 
 const both = (a: number, b: number): Way[] => [
@@ -42,7 +42,7 @@ function namedBy(seen: Seen, nodeId: number): string[] {
   return (named?.ways ?? []).map(({ from, to }) => `${from}>${to}`).sort()
 }
 
-/** By trying all subsets. */
+/** Finds the size of the largest fully connected set by trying all subsets. */
 function largestSize(nodes: number, ways: readonly Way[]): number {
   let best = 0
   for (let set = 0; set < 1 << nodes; set++) {

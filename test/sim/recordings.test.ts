@@ -1,5 +1,5 @@
-// Recordings of simulated runs, judged without a common clock, give what the checkers gave that saw the runs: nothing
-// for engines in order, also when some nodes have no recording; the broken property for a node that is broken.
+// Recordings of simulated runs, checked without a common clock, give the same verdict as the live checkers: no
+// violation for correct engines, even when some nodes have no recording, and the violated property for a broken node.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -33,7 +33,7 @@ describe('recordings of simulated runs', () => {
       passes(seed, traces)
       delivered += result.packetsDelivered
     }
-    // A judge of nothing finds nothing.
+    // Guard against passing on empty recordings.
     assert.ok(delivered > 10_000)
   })
 

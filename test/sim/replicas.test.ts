@@ -32,7 +32,7 @@ function scenarioOf(seed: number, part: Partial<ReplicaPlan>): Scenario {
     chunkBytes: seed % 2 === 0 ? 200 : 100_000,
     ...part,
   }
-  // The ordinary programs are there, but leave room.
+  // Keep the ordinary clients, with a reduced load.
   return { ...generated, workload: { ...generated.workload, programsPerNode: 1, bigMessages: 0, replicas } }
 }
 
@@ -94,8 +94,8 @@ describe('replicas that answer when committed, on nodes in virtual time', () => 
 })
 
 /**
- * What is found of replicas that answer each command from a copy of their own, and apply it when it comes as they
- * should. The copy is renewed before every `age`th command.
+ * Returns the violation found when replicas compute each result from a stale copy, while still applying commands in
+ * order. The copy is refreshed before every `age`th command.
  */
 function foundWithCopies(age: number): string | undefined {
   const copies = new WeakMap<AuditedMachine, AuditedMachine>()
@@ -182,7 +182,7 @@ describe('the laboratory notices replicas', () => {
 
   it('that begin again when one without a state joins (R3)', async () => {
     const mutation = mutate(RESET_ON_JOIN)
-    // Nodes do not part, so nothing that was answered may be lost.
+    // There are no partitions, so no acknowledged command may be lost.
     const scenarios = [1, 2, 3].map(seed => {
       const { workload } = scenarioOf(FIRST_SEED + seed, { majority: true, churn: 0.05 })
       return { ...generateScenario(seed, { engine: 'node', nodes: 3, faults: [], mixedByteOrder: false }), workload }

@@ -1,5 +1,5 @@
-// What programs are told of messages that they want to be everywhere, in simulated clusters with every fault: each node
-// that the answer does not name as unknown has delivered the message.
+// The results of safe sends in simulated clusters with every fault: each node that the result does not list as unknown
+// has delivered the message.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { LegacyName } from '../../src/base/wire/legacy-behaviour.js'
@@ -9,10 +9,10 @@ import { factoryFor, runScenario } from '../../src/sim/run.js'
 import { generateScenario } from '../../src/sim/scenario.js'
 import type { SimNode, SimNodeFactory } from '../../src/sim/sim-node.js'
 
-/** Each with so many seeds. */
+/** The number of seeds for each wire format. */
 const WIRES = { 3: 50, '2.4': 10, '1.4': 10 } as const
 
-/** A message that its sender has got back. */
+/** A message that was delivered back to its sender. */
 interface Returned {
   /** The packet that completed it. */
   readonly packet: string

@@ -1,4 +1,4 @@
-// Failing runs made smaller: nodes that are broken on purpose, and the command from end to end.
+// Shrinking of failing runs, tested with deliberately broken nodes and with the command end to end.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'

@@ -8,7 +8,7 @@ import { BREAKS, MUTANTS } from '../support/mutants/votequorum-mutants.js'
 
 const HISTORIES = 1500
 const SCENARIOS = 10
-/** A broken service is found within so many histories. */
+/** A broken service must be detected within this number of histories. */
 const MUTANT_HISTORIES = 3000
 
 describe('votequorum through random histories', () => {

@@ -1,4 +1,4 @@
-// The workloads that campaigns choose from: all of them come up, and slow programs hold up nobody.
+// The workloads that campaigns choose from: all of them occur, and slow clients do not delay others.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -32,11 +32,11 @@ describe('a campaign', () => {
 function withSlow(seed: number, slow: SlowPlan): Scenario {
   const scenario = generateScenario(seed, { engine: 'node', nodes: [2, 5] })
   const { replicas: _, ...workload } = scenario.workload
-  // Messages for everybody: slow programs are in the group of the others.
+  // Use one group, so that slow clients receive the messages of all others.
   return { ...scenario, workload: { ...workload, groups: 1, slow } }
 }
 
-/** Runs a few scenarios; how many programs were cut off. */
+/** Runs a few scenarios, and returns how many clients were disconnected. */
 function cutOff(slow: SlowPlan): number {
   let count = 0
   for (let seed = 1; seed <= 12; seed++) {

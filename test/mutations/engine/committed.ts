@@ -1,4 +1,4 @@
-// Mutations by which replicas that answer when committed lose an answered command: R4.
+// Mutations that make committing replicas lose an acknowledged command (R4).
 
 import { force, rewrite } from '../../support/mutants/edits.js'
 import type { Mutation } from './mutation.js'

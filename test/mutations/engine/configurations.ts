@@ -1,4 +1,4 @@
-// Mutations that break what is promised of configurations, C, and of their coming to rest, L1 and L5.
+// Mutations that violate the properties of configurations (C) and their stabilization (L1 and L5).
 
 import { force, rewrite, set, skip } from '../../support/mutants/edits.js'
 import type { Mutation } from './mutation.js'

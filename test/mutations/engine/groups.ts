@@ -1,4 +1,4 @@
-// Mutations that break what is promised to programs: S, and B, D and L2 on their messages.
+// Mutations that violate the guarantees to clients: S, and B, D and L2 for their messages.
 
 import { rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 import type { Mutation } from './mutation.js'

@@ -1,4 +1,4 @@
-// Mutations that break knet: what it does wrong shows in what is promised of the packets above it.
+// Mutations of knet, which show up as violations of the packet properties above it.
 
 import { set, skip } from '../../support/mutants/edits.js'
 import type { Mutation } from './mutation.js'

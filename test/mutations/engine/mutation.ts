@@ -5,11 +5,11 @@ import type { SCENARIOS } from './scenarios.js'
 
 export interface Mutation {
   readonly property: string
-  /** What the broken engine does, in words. */
+  /** A description of the mutated behaviour. */
   readonly words: string
   /** The scenario on which it runs, with seeds from 1 on. */
   readonly on: keyof typeof SCENARIOS
-  /** Among so many seeds the property is violated in two at least, or in one where there is only one. */
+  /** The number of seeds among which at least two must violate the property (one, if this is 1). */
   readonly within: number
   readonly change: Change
 }

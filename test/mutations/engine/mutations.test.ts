@@ -14,12 +14,12 @@ import { SCENARIOS } from './scenarios.js'
 import { TABLE } from './table.js'
 
 const DOCUMENT = fileURLToPath(new URL('../../../../docs/internals/verification.md', import.meta.url))
-/** A mutant that runs for longer hangs. */
+/** A mutant that runs for longer counts as hung. */
 const TIMEOUT_MS = 120_000
-/** A property is to be found violated in so many seeds, where `within` allows. */
+/** The number of seeds that must violate a property, if `within` allows. */
 const SEEDS_CAUGHT = 2
 
-/** Those that the laboratory checks. */
+/** The properties that the simulator checks. */
 const PROPERTIES =
   'B1 B2 B3 B4 B5 B6 C1 C2 C3 C4 C5 C6 C7 D1 D2 D3 D4 D5 D6 D7 D8 D9 D10 L1 L2 L3 L4 L5 R4 S1 S2 S3 S4 S5 S7 T1 T2 T3 T4 T5 T6 T7'.split(
     ' ',

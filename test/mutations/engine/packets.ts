@@ -1,4 +1,4 @@
-// Mutations that break what is promised of packets: B and D.
+// Mutations that violate the packet properties B and D.
 
 import { type Change, force, moveAfter, rewrite, set, skip } from '../../support/mutants/edits.js'
 import type { Mutation } from './mutation.js'

@@ -1,4 +1,4 @@
-// Mutations that break what is promised of safe messages: D8 to D10, and S7.
+// Mutations that violate the properties of safe messages: D8 to D10, and S7.
 
 import { force, rewrite, set, skip } from '../../support/mutants/edits.js'
 import type { Mutation } from './mutation.js'

@@ -14,7 +14,7 @@ import {
   type WorkloadPlan,
 } from '../../../src/sim/scenario.js'
 
-/** A quarter of the campaign's short ones: a fault and its repair fit into a quarter of a second. */
+/** A quarter of the campaign's short timers, so that a fault and its repair fit into a quarter of a second. */
 const TIMERS = {
   ...SHORT_TIMERS,
   tokenTimeoutMs: 100,
@@ -106,8 +106,8 @@ function groups(seed: number): Scenario {
 }
 
 /**
- * Whole nodes with replicas that answer when committed, under load. Again and again one node is cut off for long enough
- * to be left out, and comes back.
+ * Whole nodes with committing replicas, under load. One node is repeatedly partitioned until it is removed, and then
+ * returns.
  */
 function committed(seed: number): Scenario {
   const prng = new Prng(seed, 'mutation')
@@ -128,7 +128,7 @@ function committed(seed: number): Scenario {
   })
 }
 
-/** The same, with nodes that deliver in agreed order only: the replicas confirm by message. */
+/** Like `committed`, but nodes deliver in agreed order only, so the replicas confirm by message. */
 function confirmed(seed: number): Scenario {
   const { workload, ...rest } = committed(seed)
   return { ...rest, workload: { ...workload, replicas: { ...workload.replicas!, agreed: 3 } } }
@@ -140,7 +140,8 @@ function restless(seed: number): Scenario {
   const faults: ScheduledFault[] = Array.from({ length: 16 }, (_, index) => ({
     atMs: index % 2 === 0 ? 40 : prng.between(4, 8),
     after: { state: 'operational', nth: 3 * (index + 2) },
-    // Over before anybody is held for failed: all come along, with messages that only some of them had received.
+    // The partition ends before any node is declared failed, so all move on together, with messages that only some had
+    // received.
     fault: { kind: 'partition', sides: [[0], [1, 2]], forMs: prng.between(105, 190) },
   }))
   return scenario(seed, 3, {
@@ -151,7 +152,7 @@ function restless(seed: number): Scenario {
   })
 }
 
-/** Three nodes: the first is cut off while the others part and merge, and number ring after ring. */
+/** Three nodes: the first is partitioned while the others split and merge, advancing the ring sequence number. */
 function leftBehind(seed: number): Scenario {
   const count = 50
   const everyMs = 600
@@ -164,7 +165,7 @@ function leftBehind(seed: number): Scenario {
   return scenario(seed, 3, { engine: 'ring', faults, faultEndMs })
 }
 
-/** Three single rings in which nobody sends, parted and merged again. */
+/** Three idle single-ring nodes, repeatedly partitioned and merged. */
 function parted(seed: number): Scenario {
   const faults = schedule(seed, 8, prng => partition(prng, 3))
   return scenario(seed, 3, { engine: 'ring', faults, faultEndMs: endOf(faults) })

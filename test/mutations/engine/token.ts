@@ -1,4 +1,4 @@
-// Mutations that break the token's rules, T, and what an idle ring and a node's memory are promised to be, L3 and L4.
+// Mutations that violate the token rules (T), and the properties of an idle ring and of a node's memory (L3 and L4).
 
 import { force, set, skip } from '../../support/mutants/edits.js'
 import type { Mutation } from './mutation.js'

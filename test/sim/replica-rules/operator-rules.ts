@@ -1,5 +1,5 @@
-// The rules that keep the built-in services through restarts, upgrades, restores and disk damage, each taken out, and
-// the script in which that shows.
+// The rules that preserve the built-in services through restarts, upgrades, restores and disk damage, each with a
+// mutation and the script that detects it.
 
 import { type Change, force, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 import type { BrokenRule } from './rules.js'

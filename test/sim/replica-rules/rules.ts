@@ -1,17 +1,18 @@
-// The rules that make an answered command stay, each taken out in one way or more, and where that shows.
+// The rules that keep an acknowledged command from being lost, each with one or more mutations and the history that
+// detects them.
 
 import type { SimDelivery } from '../../../src/sim/replicas/replica.js'
 import { type Change, force, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 
 export interface BrokenRule {
-  /** What the replicas do. */
+  /** A description of the mutated behaviour. */
   readonly words: string
   /**
    * A history of test/support/replication/replica-histories.ts, or the number of seeds among which the simulator finds
    * one.
    */
   readonly shown: string | number
-  /** Of the programs in that history. */
+  /** The delivery modes of the replicas in that history. */
   readonly deliveries?: readonly SimDelivery[]
   /** `shown` is a script of test/support/replication/operator-scripts.ts. */
   readonly isScript?: true

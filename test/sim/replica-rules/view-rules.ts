@@ -1,4 +1,4 @@
-// The rules of views and confirmations, each taken out, and where that shows.
+// The rules of views and confirmations, each with a mutation and the history that detects it.
 
 import { force, moveAfter, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 import type { BrokenRule } from './rules.js'
