@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const SPECIFICATION = join(ROOT, 'docs/spec')
 const FOLDERS = ['src', 'test', 'bench', 'examples']
-/** Its citations are wrong on purpose. */
+/** This file is skipped, because its citations are wrong on purpose. */
 const THIS_FILE = 'test/unit/citations.test.ts'
 /** The formatter's width. It leaves comments alone. */
 const COLUMNS = 120
@@ -32,7 +32,7 @@ const WORDS = new RegExp(`${PLACE}|(${DOCUMENT})|(${SECTION})`, 'g')
 /** Where a citation begins, or what looks like one and lacks the word. */
 const BEGINNING = new RegExp(`\\bspec: ?|(?<![\\w-])(?:${DOCUMENT}|configuration) \\d+\\.\\d`, 'g')
 
-/** In small letters. */
+/** The section labels of a document, in lower case. */
 function sectionsOf(text: string): Set<string> {
   const found = text.matchAll(/^(?:#+ |- \*\*)(appendix [A-Z]|[A-Z]?\d+(?:\.\d+)*)\b/gim)
   return new Set([...found].map(([, section = '']) => section.toLowerCase()))
@@ -44,7 +44,7 @@ interface Citations {
 }
 
 function citationsIn(source: string): Citations {
-  // One that begins at the end of a line goes on behind the next line's comment sign.
+  // Join comment lines, because a citation may continue on the next line.
   const text = source.replace(/\n\s*(?:\/\/|\*(?!\/)) ?/g, ' ')
   const sections: string[] = []
   const faults: string[] = []

@@ -6,7 +6,7 @@ const SECOND = 1000
 const MINUTE = 60 * SECOND
 const DAY = 24 * 60 * MINUTE
 
-/** Takes packets of these senders, one after the other, at an interval; the lines with their times. */
+/** Feeds in packets from these senders at an interval, and returns the log lines with their times. */
 function tell(senders: (packet: number) => string, intervalMs: number, untilMs: number) {
   const lines: { at: number; text: string }[] = []
   let now = 0

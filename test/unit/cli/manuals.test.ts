@@ -8,10 +8,10 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
-/** No daemon has it: a program that takes no options must not find one to work with. */
+/** A prefix that no daemon has, so that a program without options cannot act on a real one. */
 const NO_DAEMON = { ...process.env, COROSYNC_IPC_PREFIX: 'manuals-test-' }
 
-/** Files with an extension are what the programs share. */
+/** Files with an extension are shared helpers, not programs. */
 const programs = readdirSync(join(ROOT, 'bin')).filter(name => !name.includes('.'))
 const pages = readdirSync(join(ROOT, 'man'))
 

@@ -1,5 +1,5 @@
-// corosync-quorumtool: the list of nodes as text, and when names are looked up, with a getent that tells what it was
-// asked.
+// corosync-quorumtool: the list of nodes as text, and when names are looked up, with a fake getent that records its
+// queries.
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -48,7 +48,7 @@ function mockFile(t: TestContext, call: FileCall, implementation: (...args: neve
   })
 }
 
-/** What has its place on the disk can be written, and `room` bytes more. */
+/** Simulates a full disk: allocated space can be overwritten, plus `room` more bytes. */
 function fillDisk(t: TestContext, room: number): void {
   const { writeSync } = fs
   mockFile(t, 'writeSync', (fd: number, bytes: Uint8Array | string, from = 0, length = bytes.length, at?: number) => {

@@ -1,4 +1,5 @@
-// The tools without a daemon, held against what the C programs printed: help, wrong options and values, nobody there.
+// The tools without a daemon, compared with the output of the C programs: help, invalid options and values, and
+// connection failures.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -52,7 +53,7 @@ for (const file of ['01-usage', '02-no-daemon']) {
     for (const { command, exit, stdout, stderr } of blocks) {
       it(command, async () => {
         const [name, ...args] = commandWords(command)
-        // The C library's own remarks.
+        // Ignore the C library's own debug messages.
         const said = stderr.replaceAll(/^\[debug\] .*\n/gm, '')
         assert.deepEqual(await runTool(TOOLS[name!]!, args), { exit, stdout, stderr: said })
       })
@@ -73,7 +74,7 @@ describe('corosync-keygen', () => {
       const here = (text: string) =>
         text.replaceAll('/tmp/kg', directory).replaceAll('/etc/corosync/authkey', help ? '$&' : `${directory}/authkey`)
       const [, ...args] = commandWords(here(command))
-      // Never into the place where a real key may be.
+      // Never write to the default path, where a real key may be.
       const placed = / -k| --key-file/.test(command) ? args : [...args, '-k', `${directory}/authkey`]
       assert.deepEqual(await runTool(keygen, placed), { exit, stdout: here(stdout), stderr: here(stderr) })
     })

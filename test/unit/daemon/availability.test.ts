@@ -67,7 +67,7 @@ function runs(pid: number): boolean {
   }
 }
 
-/** Process ids of all that were started. */
+/** The process ids of all components started so far. */
 function started(): readonly number[] {
   const text = existsSync(STORY) ? readFileSync(STORY, 'latin1') : ''
   return [...text.matchAll(/^started (\d+)$/gm)].map(([, pid]) => Number(pid))

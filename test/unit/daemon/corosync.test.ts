@@ -14,7 +14,7 @@ import { freeUdpPort } from '../../support/processes/free-port.js'
 const corosync = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
 const rash = fileURLToPath(new URL('../../support/daemon/real-corosync.js', import.meta.url))
 const READY = /Completed service synchronization, ready to provide service\./
-/** From the wish to the end of the process, on a busy machine. */
+/** The time allowed from the stop request to the exit, on a busy machine. */
 const END_MS = 3000
 /** Ten attempts with growing pauses, as the C daemon makes. */
 const BIND_MS = 15_000
@@ -83,7 +83,7 @@ ring0_addr: 127.0.0.1
     assert.ok(performance.now() - asked < END_MS)
     const lines = daemon.stderr
       .split('\n')
-      // Said where a daemon was killed on this machine before.
+      // Logged if a daemon was killed on this machine earlier.
       .filter(line => !line.includes('Removed stale connection files'))
       // Logged where the machine is busy.
       .filter(line => !/was not scheduled|executive is running again|pause detected/.test(line))

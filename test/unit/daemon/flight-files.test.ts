@@ -40,7 +40,7 @@ function lastRecord(): string | undefined {
   return readFlightData(readFileSync(join(folder, 'fdata'))).records.at(-1)?.message
 }
 
-/** What a daemon before this one has left, its last words included. */
+/** Writes the flight data that an earlier daemon left, including its final messages. */
 function leave(...messages: readonly string[]): void {
   const recorder = new FlightRecorder(4096)
   for (const message of messages) recorder.record({ timeMs: 0, level: 'notice', subsystem: 'MAIN', message })

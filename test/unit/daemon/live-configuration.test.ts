@@ -71,7 +71,7 @@ describe('the file of a running daemon', () => {
     const token = read.file.find(entry => entry.key === 'totem.token')
     assert.deepEqual(token?.value, { type: 'u32', value: 2000 })
     assert.deepEqual(read.nodes, [{ nodeId: 1, addresses: ['127.0.0.1'] }])
-    // It goes to another thread.
+    // The result must survive being sent to another thread.
     assert.deepEqual(structuredClone(read), read)
   })
 

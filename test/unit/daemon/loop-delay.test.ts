@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { LoopDelay, RESOLUTION_MS, TURN_MS } from '../../../src/daemon/loop-delay.js'
 
-/** Remembers the longest time between two ends of the timer that is watched. */
+/** A stub that records the longest interval between two firings of the monitored timer. */
 class Longest {
   #ns = 0
   late(ms: number): void {

@@ -13,9 +13,9 @@ import { Child } from '../../support/processes/child.js'
 const scriptedDaemon = fileURLToPath(new URL('../../support/daemon/scripted-daemon.js', import.meta.url))
 const PLACE = { file: 'corosync.conf', line: 1, column: 1 }
 
-/** Ends when it is told to, with a word in the file `story`. */
+/** A script that exits on SIGTERM, and logs that in the file `story`. */
 const OBEDIENT = "trap 'echo stopped >> story; exit 0' TERM\necho started >> story\nwhile :; do sleep 0.05; done\n"
-/** Ends by itself when a file `go` is there, and never otherwise. */
+/** A script that ignores SIGTERM, and exits only when the file `go` exists. */
 const STUBBORN = "trap '' TERM\necho started >> story\nuntil [ -e go ]; do sleep 0.05; done\n"
 
 let folder: string

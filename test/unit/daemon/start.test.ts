@@ -125,7 +125,7 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
     const notify = new UnixReceiver(join(folder, 'notify'))
     const env = { NOTIFY_SOCKET: join(folder, 'notify'), WATCHDOG_USEC: '100000' }
     const daemon = run(['-f', '-c', configuration()], { env, script: 'freeze' })
-    // By now the executive has stood still for half a second.
+    // By now the executive has been stalled for half a second.
     await daemon.until(/Corosync main process was not scheduled/)
     assert.ok(notify.take().includes('WATCHDOG=1'))
     await delay(300)
@@ -138,7 +138,7 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
     await daemon.until(/Only the buffers of the ring are locked/)
     daemon.kill('SIGTERM')
     const { code, signal } = await daemon.ended
-    // Before the handlers stand the default action ends the process; afterwards the orderly way out.
+    // Before the handlers are installed, the signal kills the process; afterwards it causes a clean exit.
     assert.ok(code === 0 || signal === 'SIGTERM', `code ${code}, signal ${signal}`)
   })
 

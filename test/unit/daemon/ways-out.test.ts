@@ -37,7 +37,7 @@ function flightRecord(): Record<string, unknown> {
   return JSON.parse(readFileSync(join(folder, names[0] ?? ''), 'utf8'))
 }
 
-/** Without what a daemon rightly says on a machine that is too busy to let its executive run. */
+/** Removes the stall warnings that a daemon logs on a busy machine. */
 function withoutStalls(text: string): string {
   return text.replace(/^.*(was not scheduled|The executive is running again).*\n/gm, '')
 }

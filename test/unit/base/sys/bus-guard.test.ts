@@ -1,4 +1,5 @@
-// The guard against files that others cut off: what it survives, and what still ends the process.
+// The guard against mapped files that another process truncates: which faults it survives, and which still kill the
+// process.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'

@@ -208,7 +208,7 @@ describe('the calling thread', () => {
   })
 
   it('says honestly whether it may have priority and locked memory, and may always be nicer', () => {
-    // In a process of its own: neither is to be had for the rest of the tests.
+    // Run in a separate process, so that neither setting affects the other tests.
     const program = `
       import { readFileSync } from 'node:fs'
       const { isRoundRobin, liftLockedMemoryLimit, setNice, setRoundRobin } = await import(${JSON.stringify(threadModule)})

@@ -1,11 +1,11 @@
-// Broken bytes: every truncation and every change of one byte of a sample of each message, and random bytes. No decoder
-// throws or looks beside its range, and each goes on to accept what it accepted before.
+// Corrupt input: every truncation and every one-byte change of a sample of each message, and random bytes. No decoder
+// throws or reads out of range, and each still accepts valid input afterwards.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { DECODERS, type Decoder } from '../../../support/captures/decoders.js'
 import { GUARD_LENGTH, guard, OutOfRange } from '../../../support/captures/guarded.js'
 
-/** Decodes behind guards; what went wrong is told with the bytes. */
+/** Decodes with range guards. A failure message includes the input bytes. */
 function decodeGuarded({ name, decode }: Decoder, bytes: Uint8Array, length = bytes.length): boolean {
   const { buf, off } = guard(bytes.subarray(0, length))
   try {
@@ -95,7 +95,7 @@ describe('random bytes', () => {
   })
 })
 
-/** Some two seconds' worth. */
+/** Enough rounds for about two seconds. */
 const ROUNDS = 3000
 const NOISE_LENGTH_MAX = 2000
 

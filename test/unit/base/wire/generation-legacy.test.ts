@@ -1,5 +1,5 @@
-// The messages of 1.4 and 2.4, and who is who in them (spec: legacy 2 to 5). The captures are decoded by
-// legacy-captures.test.ts, broken bytes by broken.test.ts.
+// The messages of 1.4 and 2.4, and how they identify nodes (spec: legacy 2 to 5). legacy-captures.test.ts decodes the
+// captures, and broken.test.ts covers corrupt input.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import {
@@ -36,7 +36,7 @@ function self(wire: WireGeneration, nodeId: number): number {
   return wire.processorOfNode(nodeId)
 }
 
-/** What a node says when it looks for others; `change` makes another join of it. */
+/** A node's join message, with the fields in `change` overridden. */
 function joinOf(wire: WireGeneration, nodeId: number, change: Partial<Join> = {}): Uint8Array {
   const me = self(wire, nodeId)
   const join = { ...createJoin(), nodeId, systemFrom: me, procList: [me], ringSeq: 4, ...change }
@@ -121,7 +121,7 @@ for (const name of LEGACY_NAMES) {
       const member = readJoin(wire, joinOf(node(name, 5, 2), 5))!.systemFrom
       wire.hold?.([member], [], true)
       assert.equal(readJoin(wire, joinOf(node(name, 6, 2), 6)), undefined)
-      // Nor do lists of others, or messages in the name of this node, change who is who.
+      // Neither other nodes' lists nor messages in this node's name may change the known identities.
       const liar = node(name, 7, 3)
       liar.learn(8, [ipv4(2)])
       liar.learn(9, [ipv4(1)])

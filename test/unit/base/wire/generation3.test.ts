@@ -21,7 +21,7 @@ const little = createGeneration3({ littleEndian: true })
 const big = createGeneration3({ littleEndian: false })
 const wires = [little, big]
 
-/** What `write` writes. */
+/** Returns the bytes that `write` produces. */
 function written(length: number, write: (buf: Uint8Array, off: number) => number): Uint8Array {
   const buf = new Uint8Array(length + 8)
   assert.equal(write(buf, 5), length)
@@ -261,7 +261,7 @@ function patched(sample: Uint8Array, off: number, value: number, length = sample
   return copy
 }
 
-/** All node ids 1, so that no list entry names nobody. */
+/** Fills the lists with node id 1, so that every entry is valid. */
 function roomy(sample: Uint8Array, fixed: number, length: number): Uint8Array {
   const copy = new Uint8Array(length)
   copy.set(sample.subarray(0, fixed))

@@ -6,7 +6,7 @@ import { guard } from '../../../support/captures/guarded.js'
 
 const SEALED = '1.4 with secauth, or 3 (knet) with encryption'
 
-/** A datagram that begins like this. */
+/** The guess for a datagram that starts with these bytes. */
 function guess(first: readonly number[], length = 60): string | undefined {
   const bytes = new Uint8Array(length).fill(0x55)
   bytes.set(first.slice(0, length))
@@ -54,7 +54,7 @@ describe('the generation of a foreign datagram', () => {
       for (const highest of [0, 1]) assert.equal(guess([1, type, 0, 2, highest, 0]), '3 (knet)')
     }
     assert.equal(guess([1, 0x81, 0, 2, 1, 0], 5), undefined)
-    // Encrypted packets that begin like one.
+    // Encrypted packets that happen to start like an unencrypted one.
     assert.equal(guess([1, 2, 0, 2, 1, 0]), SEALED)
     assert.equal(guess([1, 0x85, 0, 2, 1, 0]), SEALED)
     assert.equal(guess([1, 0x81, 0, 2, 16, 0]), SEALED)

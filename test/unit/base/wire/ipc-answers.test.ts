@@ -12,7 +12,7 @@ import * as votequorum from '../../../../src/base/wire/votequorum-ipc.js'
 interface Reader {
   readonly name: string
   readonly written: Uint8Array
-  /** Events are read where they lie, answers are arrays of their own. */
+  /** Events are decoded in place; replies are separate arrays. */
   readonly read: (buf: Uint8Array, off: number, len: number) => unknown
   readonly value: unknown
 }
@@ -263,7 +263,7 @@ const READERS: readonly Reader[] = [
   },
 ]
 
-/** Small steps through large answers would take long and find the same. */
+/** Limits the truncations of large replies, where more would be slow and find nothing new. */
 const CUTS_MAX = 700
 const BREAKS = 400
 
@@ -299,7 +299,7 @@ for (const { name, written: sample, read, value } of READERS) {
       for (let n = 0; n < BREAKS; n++) {
         const broken = sample.slice()
         for (let i = 0; i < 4; i++) broken[random.next().value % broken.length] = random.next().value & 0xff
-        // Counts and lengths are where it hurts.
+        // Counts and lengths are the most sensitive fields.
         if (n % 4 === 0 && broken.length > 64) broken.fill(0xff, 24 + (n % 40), 28 + (n % 40))
         read(broken, 0, broken.length)
       }

@@ -72,7 +72,7 @@ function messagesOf(name: string): { generation: LegacyName; messages: Buffer[] 
   return { generation: '2.4', messages: datagrams.map(datagram => datagram.subarray(4)) }
 }
 
-/** Writes anew what was read. Returns the length. */
+/** Decodes and re-encodes a message. Returns the length. */
 function encode(wire: WireGeneration, bytes: Uint8Array, out: Uint8Array, counts: number[]): number {
   const type = wire.open(bytes, 0, bytes.length)
   if (typeof type === 'string') assert.fail(`refused: ${type}`)

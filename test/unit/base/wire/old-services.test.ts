@@ -42,12 +42,12 @@ const CAPTURES: Readonly<Record<OldGeneration, readonly string[]>> = {
   ],
 }
 
-/** Of services that are only received, or not at all: EVS, and the start and the messages of the load generator. */
+/** Messages that we never send: EVS, and the start and data messages of the load generator. */
 const NOT_SENT = ['0.0', '13.0', '13.1']
 
 const LITTLE = true
 
-/** The message again, from what was read of it; bytes without meaning as they were. */
+/** Decodes and re-encodes a message, preserving its insignificant bytes. */
 function encodeSync(bytes: Buffer, { layout }: ServiceWire['sync']): Buffer {
   const out = Buffer.from(bytes)
   const barrier = sync.createBarrier()
@@ -84,7 +84,7 @@ function checkYkd(bytes: Buffer): void {
   }
   const out = Buffer.alloc(bytes.length)
   assert.equal(writeYkdState(message.state, out, 0, LITTLE), bytes.length)
-  // Members and attempts of the past.
+  // Preserve the stale entries for past members and attempts.
   keep(bytes, out, 4 + message.state.lastPrimary.members.length * 4, 132)
   keep(bytes, out, 4496 + message.state.ambiguous.length * 136, 8848)
   assert.deepEqual(out, bytes)

@@ -26,7 +26,7 @@ function copyOf(sample: Uint8Array, off: number, value: number, length = sample.
   return copy
 }
 
-/** What `write` writes into memory that was not clean. */
+/** Returns the bytes that `write` produces in a buffer that was not zeroed. */
 function written(length: number, write: (buf: Uint8Array, off: number) => number): Uint8Array {
   const buf = new Uint8Array(length + 20).fill(0xaa)
   assert.equal(write(buf, 7), length)

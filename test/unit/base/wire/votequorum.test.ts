@@ -8,12 +8,12 @@ import * as ipc from '../../../../src/base/wire/votequorum-ipc.js'
 import { hex } from '../../../support/engine/library-client.js'
 
 const u32 = fc.integer({ min: 0, max: 0xffffffff })
-/** As it may stand in a field: any bytes but zero. */
+/** A valid name field: any nonzero bytes. */
 const name = fc
   .array(fc.integer({ min: 1, max: 255 }), { maxLength: votequorum.QDEVICE_NAME_FIELD - 1 })
   .map(bytes => String.fromCharCode(...bytes))
 
-/** What `write` writes into memory that was not clean. */
+/** Returns the bytes that `write` produces in a buffer that was not zeroed. */
 function written(length: number, write: (buf: Uint8Array, off: number) => number): Uint8Array {
   const buf = new Uint8Array(length + 20).fill(0xaa)
   assert.equal(write(buf, 7), length)

@@ -1,4 +1,4 @@
-// Which events come of what a daemon tells. The services are stand-ins that tell what the test says.
+// The events that result from a daemon's notifications. The services are stubs that the test controls.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Errno } from '../../../../src/base/sys/errno.js'
@@ -67,7 +67,7 @@ class Scene {
     tell: event => this.lines.push(eventLine(event)),
   })
 
-  /** Names take a while. */
+  /** Name resolution is asynchronous. */
   nameOf = (address: string): Promise<string> => new Promise(resolve => setImmediate(resolve, `name-of-${address}`))
 
   quorate(quorate: boolean): void {

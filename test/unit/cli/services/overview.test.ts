@@ -1,4 +1,4 @@
-// The list of what programs share: who has what, and who waits.
+// The overview of the coordination services: holders and waiters.
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
@@ -15,7 +15,7 @@ const LONG = 100n * sa.SA_TIME_ONE_SECOND
 const { SA_LCK_EX_LOCK_MODE: EX, SA_LCK_PR_LOCK_MODE: PR } = sa
 const TIME = '\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\d\\.\\d{3}Z'
 
-/** A host on each of three nodes. It has begun these services. */
+/** Starts a coordination server with these services on each of three nodes. */
 async function threeHosts(t: TestContext, ...services: readonly string[]) {
   const { cpg, shared, run } = await CoordinationServers.start(t)
   const begin = async (node: number) => {

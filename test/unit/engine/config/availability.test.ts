@@ -33,7 +33,7 @@ name: gamma
 const ENABLED = `${MAIN}amf {\nmode: enabled\n}\n`
 const MODEL = 'safAmfCluster = c {\n\tsafAmfNode = one {\n\t\tsaAmfNodeClmNode = alpha\n\t}\n}\n'
 
-/** `files`: beside corosync.conf, by path. */
+/** `files` holds the files other than corosync.conf, by path. */
 function load(text: string, files: Readonly<Record<string, string | Uint8Array>>, environment = {}) {
   const read: LoadOptions['read'] = path => {
     const content = path === 'corosync.conf' ? text : files[path]

@@ -53,7 +53,7 @@ function recordedMessage(line: string): string {
   return line.replace(/^(?:error|warning|notice) +\[.{6}\] /, '').replace(/^parser error: @DIR@\/[^ ]+: /, '')
 }
 
-/** Where a later version, which we follow, words it differently from 3.1.7 or where 3.1.7 crashes. */
+/** The messages that differ from 3.1.7, because we follow a later version or 3.1.7 crashes. */
 const OWN_WORDING: Readonly<Record<string, string>> = {
   // The hash has a default there, so the missing key is the first problem.
   'bad-cipher-without-hash': 'Could not open /nonexistent/authkey: No such file or directory',
@@ -129,7 +129,7 @@ describe('the cases of corosync 1.4.10', () => {
 const OF_SERVICES =
   /^(internal_configuration\.|runtime\.(?!config\.)|resources\.system\.\w+\.(state|poll_period) |resources\.watchdog_timeout \(u32\) = 6$)/
 
-/** Since corosync 3.1.10. */
+/** Keys that exist only since corosync 3.1.10. */
 const OF_LATER_RELEASES = /^runtime\.config\.totem\.interface\.\d\.mcastport /
 
 describe('the maps of a running corosync 3.1.7', () => {

@@ -1,4 +1,4 @@
-// What is written for users about configuration is kept true: the examples and the reference.
+// Checks that the configuration examples and the reference match the code.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'

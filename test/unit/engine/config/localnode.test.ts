@@ -31,7 +31,7 @@ describe('the local node', () => {
 
   it('is found by the first label of the candidates', () => {
     assert.equal(found(['a.lan', 'b.lan'], fakeHost({ hostname: 'b' })), 1)
-    // An address is cut, too: an accident of the reference.
+    // An address is also cut at its dots, a quirk of the C daemon.
     assert.equal(found(['10.0.0.1'], fakeHost({ hostname: '10' })), 0)
   })
 

@@ -79,7 +79,7 @@ describe('a file that is read again', () => {
       .replace('cluster_name: one', 'cluster_name: two')
     const { file: said, configuration } = good(changed)
     assert.equal(configuration.transport, 'udpu')
-    // Whoever compares it with the map will say so.
+    // The later comparison with the map reports the difference.
     assert.deepEqual([shown(said)['totem.transport'], shown(said)['totem.cluster_name']], ['knet', 'two'])
     const dropped = good(file().replace('transport: udpu\n', ''))
     assert.equal(dropped.configuration.transport, 'udpu')

@@ -1,4 +1,4 @@
-// A file or program that asks for encryption in a way that does not count is told so.
+// A file or program that requests encryption in an ineffective way gets a warning.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -45,7 +45,7 @@ describe('fragments', () => {
         const into = new Defragmenter()
         const done = new Map<number, string>()
         for (const fragment of shuffled) {
-          // Its packet is known to be complete by then, to whoever feeds this.
+          // The caller would already know that this packet is complete.
           if (done.has(fragment.number)) continue
           const twice = add(into, fragment) || add(into, fragment)
           if (twice) done.set(fragment.number, Buffer.from(into.bytes.subarray(0, into.length)).toString('hex'))

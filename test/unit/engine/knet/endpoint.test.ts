@@ -60,7 +60,7 @@ describe('two endpoints', () => {
     net.run(300)
     for (let i = 0; i < 100; i++) net.multicast(1, message(100))
     net.run(10)
-    // Too short for a link that is alone and young to be given up.
+    // The outage is too short for a single, recently established link to time out.
     net.pass = ({ from, to }) => from === 3 || to === 3 || (from !== 1 && to !== 1)
     net.restart(1)
     net.run(300)
@@ -106,7 +106,7 @@ describe('two endpoints', () => {
     net.pass = ({ bytes }) => bytes[1] !== 0
     for (let i = 0; i < 20_000; i++) net.multicast(1, message(20))
     net.pass = () => true
-    // Until the next ping.
+    // Wait for the next ping.
     net.run(200)
     net.received.length = 0
     net.multicast(1, message(77))
@@ -421,7 +421,7 @@ describe('a link that nobody answers on', () => {
 
   it('is noticed as soon after a standstill as at other times, though an answer was waiting', () => {
     const net = new KnetNet({ nodes: 2, links: 2 })
-    // The last pings have arrived, their answers are on the way.
+    // The last pings have arrived, and their replies are in flight.
     net.run(300.3)
     net.pass = ({ link }) => link !== 0
     net.now += 5000

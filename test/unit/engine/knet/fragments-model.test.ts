@@ -1,6 +1,5 @@
-// A peer's packets through a network that loses, doubles and mixes up their fragments, against what anybody would
-// expect: a packet comes once at most, as it was sent, and it does come when all its fragments did before many newer
-// packets.
+// A peer's packets through a network that drops, duplicates and reorders fragments. Each packet is delivered at most
+// once and intact, and it is delivered if all its fragments arrive before many newer packets.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -12,7 +11,7 @@ import { Prng } from '../../../../src/sim/prng.js'
 const NUMBERS = 65_535
 
 interface Fragment {
-  /** Place of its packet among those that were sent. */
+  /** The index of its packet among those sent. */
   readonly packet: number
   readonly fragment: number
   readonly fragments: number

@@ -8,10 +8,10 @@ const exactly = (size: number) => size
 const PING = 54
 
 interface Path {
-  /** What the kernel takes, and says that it does if `tells`. */
+  /** The largest packet that the kernel accepts. It reports this limit if `tells` is true. */
   readonly kernel: number
   readonly tells: boolean
-  /** What arrives. */
+  /** The largest packet that the path delivers. */
   readonly carries: number
   /** Packets lost by chance, by number. */
   readonly lost?: readonly number[]

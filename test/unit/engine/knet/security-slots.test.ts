@@ -8,7 +8,7 @@ import { createPacketSecurity } from '../../../../src/runtime/crypto/packet-secu
 const KEY = new Uint8Array(128).fill(7)
 const CIPHERS = ['none', 'aes128', 'aes256'] as const
 const PACKETS = 500
-/** The last keys are forgotten so long after a change, in ms. */
+/** The previous keys are discarded this long after a change, in ms. */
 const LINGER_MS = 5000
 
 function security(cipher: string): PacketSecurity {

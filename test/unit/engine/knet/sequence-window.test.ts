@@ -3,14 +3,14 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { SequenceWindow } from '../../../../src/engine/knet/sequence-window.js'
 
-/** True the first time. */
+/** Returns true the first time that a number is seen. */
 function take(window: SequenceWindow, number: number): boolean {
   if (!window.isNew(number)) return false
   window.delivered(number)
   return true
 }
 
-/** The count goes round without 0. */
+/** Sequence numbers wrap around, skipping 0. */
 const after = (number: number, steps: number) => ((number - 1 + steps) % 65_535) + 1
 
 describe('numbers of packets', () => {

@@ -33,7 +33,7 @@ function receive(reassembly: Reassembly, packet: Uint8Array, origin = ORIGIN, fo
   reassembly.receive(packet, 0, packet.length, origin, foreign)
 }
 
-/** Bytes that tell their place, so that a misplaced piece shows. */
+/** Position-dependent bytes, so that a misplaced fragment is detected. */
 function pattern(length: number, seed: number): Uint8Array {
   const bytes = new Uint8Array(length)
   for (let i = 0, x = seed | 1; i < length; i++) {
@@ -59,7 +59,7 @@ describe('messages of any length', () => {
         list.forEach(({ size, head, flush }, index) => {
           const bytes = pattern(size, index)
           const cut = Math.min(head, size)
-          // Head and body lie somewhere in larger buffers, as they do in life.
+          // Head and body are slices of larger buffers, as in production.
           const around = Buffer.concat([Buffer.alloc(11, 0xff), bytes, Buffer.alloc(5, 0xff)])
           assert.ok(packer.send(GroupBits.services, around, 11, cut, around, 11 + cut, size - cut))
           sent.push(Buffer.from(bytes))
@@ -106,7 +106,7 @@ describe('a node that joins in the middle of the stream', () => {
           receive(whole.reassembly, packet)
           if (index >= from) receive(late.reassembly, packet)
         })
-        // Those that one who was there got before the packet, or whose beginning lies before it.
+        // Count the messages that an existing member got before this packet, or that start before it.
         const before = layer()
         for (const packet of stream.slice(0, from)) receive(before.reassembly, packet)
         const cut = packetContinuation(stream[from]!, 0) === 0 ? 0 : 1
@@ -197,7 +197,7 @@ describe('the two phases of a configuration change', () => {
       assert.ok(reassembly.heldBytes > 0)
       reassembly.drop([ORIGIN])
       assert.equal(reassembly.heldBytes, 0)
-      // It comes back, and what it sends then has nothing to do with that half.
+      // The sender returns; its new messages must not be joined to the old fragment.
       receive(reassembly, packetOf([long.subarray(9)], { continuation: 1 }))
       receive(reassembly, packetOf([grouped(GROUP_SERVICES, text('here again'))]))
       assert.deepEqual(receiver.texts, ['here again'])

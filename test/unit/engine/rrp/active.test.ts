@@ -44,7 +44,7 @@ describe('active rings', () => {
     assert.deepEqual(node.delivered, [tokenPacket(2)])
     node.receive(0, tokenPacket(3))
     assert.deepEqual(node.delivered, [tokenPacket(2), tokenPacket(3)])
-    // Both again: waited for again.
+    // Once the token arrives on both rings again, both are waited for again.
     node.receive(1, tokenPacket(3))
     node.delivered.length = 0
     node.receive(0, tokenPacket(4))

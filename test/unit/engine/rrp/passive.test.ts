@@ -112,7 +112,7 @@ describe('passive rings', () => {
       if (i % 12 > 0) node.receive(1, tokenPacket(2 * i + 1))
     }
     assert.deepEqual(node.news(), [])
-    // One in three is not forgiven.
+    // Losing one token in three exceeds the tolerance.
     for (let i = 0; i < 200; i++) {
       node.receive(0, tokenPacket(5000 + 2 * i))
       if (i % 3 > 0) node.receive(1, tokenPacket(5001 + 2 * i))

@@ -60,7 +60,7 @@ describe('a ring that is cut and comes back, as recorded', () => {
   })
 
   it('corosync 2.4, passive', () => {
-    // Datagram 407 was on its way at the moment of the cut: captured, never delivered.
+    // Datagram 407 was in flight at the moment of the cut: captured, but never delivered.
     const options: ReplayOptions = { generation: '2.4', mode: 'passive', without: [407] }
     const steps = replayed('legacy24-rrp-passive-cut-2n', options)
     assert.deepEqual(steps.slice(0, 2), ['5.379 #446 faulty 1', '6.379 060022ff0100000001014e0a'])

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { TokenRing } from '../../../support/engine/redundant-rings.js'
 
-/** Of the ring that the C engine derives the other times from. */
+/** The token timeout from which the C engine derives the other timers. */
 const TOKEN_TIMEOUT_MS = 1000
 const SIZES = [2, 3, 5, 8]
 const MODES = ['passive', 'active'] as const

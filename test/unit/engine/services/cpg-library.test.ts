@@ -205,7 +205,7 @@ describe('a multicast of a program', () => {
     assert.equal(new DataView(event!.buffer).getInt32(0, true), CpgSafetyEvent.answered)
     assert.deepEqual(readSafetyEvent(event!, 0, event!.length), { messages: 1, nodes: [] })
     assert.deepEqual(others, [])
-    // Those of the C library.
+    // The guarantee values of the C library.
     for (const guarantee of [0, 1, 2, 3]) assert.deepEqual(answers(guarantee), [])
   })
 })

@@ -59,7 +59,7 @@ class World {
     this.cluster.run(this.ring)
   }
 
-  /** A message of service cpg from a node that is only played. */
+  /** Injects a cpg message from a simulated node. */
   inject(origin: number, message: Uint8Array, little = true): void {
     const bytes = packetOf([grouped(GROUP_SERVICES, message, little)], { little })
     this.cluster.inject(this.ring, { origin, bytes, little })
@@ -188,7 +188,7 @@ describe('the end of a process', () => {
     const world = new World(1)
     const a = world.client(1, 10, 'g')
     const b = world.client(1, 11, 'g')
-    // The newer connection is told first, and takes the older with it.
+    // The newer connection is notified first, and closes the older one.
     b.onLine = () => a.connection.close()
     a.look()
     b.mcast('x')
@@ -424,7 +424,7 @@ describe('join lists', () => {
     const proc = new Uint8Array(wire.CPG_PROC_LENGTH)
     wire.writeCpgProc(wire.CpgFunction.procJoin, { group: Buffer.from('g'), pid: 66, reason: 1 }, proc, 0, true)
     world.inject(2, proc)
-    // Node 2 took it for its own member too, and has to be another that does not know it.
+    // Node 2 also took it for its own member, so replace node 2 with one that does not know it.
     world.nodes[1] = new ServiceNode(2)
     const ring = world.cluster.node(2).ring
     world.cluster.add(world.nodes[1]!)
@@ -533,7 +533,7 @@ describe('while a node of the C engine is in the ring', () => {
   })
 })
 
-/** Messages of group sync from a node that is only played. */
+/** Sends sync messages as a simulated node. */
 class Peer {
   readonly #origin: number
   readonly #cluster: FakeCluster

@@ -35,7 +35,7 @@ describe('events that wait', () => {
         kept.message(position, i, kind, bytes, 0, bytes.length)
         expected.push(say(i, kind, sum(bytes, 0, bytes.length)))
       }
-      // Now and then nothing waits, and now and then much does.
+      // Alternate between an empty queue and a long one.
       const upTo = position - random.int(i % 1000 < 100 ? 1 : 900)
       while (!kept.isEmpty && kept.position <= upTo) kept.tellNext(listener)
     }

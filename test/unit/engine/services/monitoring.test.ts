@@ -80,7 +80,7 @@ describe('the monitor of resources', () => {
     const mon = new MonService({ map, log, readings })
     const began = performance.now()
     map.set('resources.system.load_15min.max', str(`${'1'.repeat(16_383)}x`))
-    // Two seconds where every split of the digits is tried; a ring does not wait that long for its token.
+    // A backtracking parser would need two seconds here, longer than a ring waits for its token.
     assert.ok(performance.now() - began < 200)
     assert.equal(mon.nextDeadline(), Number.POSITIVE_INFINITY)
   })

@@ -71,7 +71,7 @@ describe('a synchronisation of two nodes', () => {
         assert.equal(rep, ids[0])
         const ring = made.form(ids, seq)
         let at = 0
-        // The others' messages come when ours has said what it said before them.
+        // Inject the other nodes' messages only after ours has sent those that preceded them.
         for (const packet of packets) {
           if (at++ === length + 4 || isSynchronised(made, own)) break
           if (packet.origin !== own) made.inject(ring, packet)

@@ -19,12 +19,13 @@ const NODES = [1, 2, 3]
 
 interface Entry {
   readonly ring: string
-  /** Place on it: grows with the total order. */
+  /** The position in the ring's total order. */
   readonly place: number
   /** Null for what a synchronisation reports: that is different on the sides of a merge. */
   readonly text: string | null
   /**
-   * A message whose beginning was sent on an earlier ring: only who was on that ring can complete it (spec: totem 6.4).
+   * True if the message started on an earlier ring, so that only members of that ring can complete it (spec: totem
+   * 6.4).
    */
   readonly begunEarlier: boolean
 }
@@ -43,7 +44,7 @@ function beginsHere(packets: readonly Packet[], last: number): boolean {
   return true
 }
 
-/** A client that notes what it is told, with the place in the total order, and keeps the books of its group. */
+/** A client that records its events with their positions in the total order, and tracks its group's membership. */
 class Witness implements CpgListener {
   readonly node: ServiceNode
   readonly pid: number
@@ -219,8 +220,8 @@ function checkReplicas({ nodes }: Run): void {
 }
 
 /**
- * At each place of the total order all clients of a group are told the same, and between its first and its last word
- * nobody is left out, but for messages that were begun on an earlier ring.
+ * Checks that all clients of a group get the same event at each position, and that none misses one between its first
+ * and last event, except messages that started on an earlier ring.
  */
 function checkOrder({ witnesses }: Run): void {
   for (const group of ['g', 'h']) {

@@ -1,4 +1,4 @@
-// Multicasts whose sender is told when every node has them, on a fake ring: the test says how far it is safe.
+// Multicasts whose sender is notified when every node has them, on a fake ring where the test sets the safe position.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CsError } from '../../../../src/base/cs-errors.js'

@@ -19,7 +19,7 @@ const { sync: scheme } = serviceWireOf('1.4')
 const { layout } = scheme
 const NAMES = { [SyncMessage.barrier]: 'barrier', [SyncMessage.determine]: 'determine' }
 
-/** One node whose messages go nowhere by themselves; everything that happens is noted in order. */
+/** One node whose messages only the test delivers. All events are recorded in order. */
 function node(ids: readonly number[], silent: readonly number[] = []) {
   const happened: string[] = []
   const state = { room: Number.POSITIVE_INFINITY, tokens: 0 }

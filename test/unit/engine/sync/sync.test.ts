@@ -15,7 +15,7 @@ import { Synchronisation } from '../../../../src/engine/sync/sync.js'
 const RING = { nodeId: 1, seq: 9 }
 const LITTLE = true
 
-/** A barrier layer alone, whose messages go nowhere by themselves; everything that happens is noted in order. */
+/** A barrier layer on its own, whose messages only the test delivers. All events are recorded in order. */
 function layer(ids: readonly number[] = [0, 2]) {
   const happened: string[] = []
   const state = { room: true, tokens: 0, share: new Map<number, boolean>() }
@@ -273,7 +273,7 @@ describe('a change that comes before the end', () => {
     sync.transitional([1, 2, 3])
     sync.regular([1, 2, 3], last)
     assert.ok(look().includes('init 0 [1,2] [1,2,3] 1.21'), '3 has to be taken for one that comes anew')
-    // Once the service is active again, the past is past.
+    // Once the service is active again, earlier rings no longer matter.
     for (const node of [1, 2, 3]) give(sync, build([0], LITTLE, last), node)
     sync.tokenSent()
     for (const node of [1, 2, 3]) give(sync, barrier(LITTLE, last), node)

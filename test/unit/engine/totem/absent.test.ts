@@ -87,7 +87,7 @@ describe('a processor that the ring was formed without', () => {
     absent.formed(new Map([[3, refuses]]), 1000, ROUND_MS)
     assert.ok(!asked(2, 1000 + 2 * CIRCLE_ROUNDS * ROUND_MS - 1))
     assert.ok(asked(2, 1000 + 2 * CIRCLE_ROUNDS * ROUND_MS))
-    // It has been in the ring: what was before is forgotten.
+    // Once the node has been in the ring again, its earlier history is forgotten.
     absent.formed(new Map(), 2000, ROUND_MS)
     absent.formed(new Map([[3, refuses]]), 3000, ROUND_MS)
     assert.ok(asked(2, 3000 + CIRCLE_ROUNDS * ROUND_MS))

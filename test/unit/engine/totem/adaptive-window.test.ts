@@ -9,14 +9,14 @@ import { FAST_PORT, type Port, SlowPorts } from '../../../support/engine/slow-po
 const MIN = 50
 const MAX = 300
 const BASE_MS = 0.2
-/** Of one frame at 10 Gbit/s and at 100 Mbit/s. */
+/** The transmission time of one frame at 10 Gbit/s and at 100 Mbit/s. */
 const FAST_MS = 0.0012
 const SLOW_MS = 0.12
 
 interface Rotation {
   readonly frameMs?: number
   readonly extraMs?: number
-  /** The whole share of a visit when absent. */
+  /** The messages sent per visit. Defaults to the full allowance. */
   readonly messages?: number
   /** A member lacks a message. */
   readonly isStuck?: boolean

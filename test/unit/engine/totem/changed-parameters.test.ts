@@ -79,7 +79,8 @@ describe('a token timeout that changes on a running ring', () => {
   })
 
   it('is not taken for a pause of the process', () => {
-    // The pace of the old timeout is slower than a pause of the new one is long: wherever between two beats it changes.
+    // The old timeout's heartbeat interval exceeds the new pause threshold, so try the change at every point between
+    // two beats.
     for (let wait = 0; wait < SLOW.tokenTimeoutMs / 5; wait += 50) {
       const { network, members } = form([1, 2], SLOW)
       network.run(wait)

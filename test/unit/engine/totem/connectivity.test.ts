@@ -1,4 +1,4 @@
-// Whom a node believes when a cut parts a node of this engine from a C daemon. The tests play the C daemon.
+// Which side a node believes when a cut separates one of our nodes from a C daemon. The tests simulate the C daemon.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

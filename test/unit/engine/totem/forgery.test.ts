@@ -1,5 +1,5 @@
-// Random forgeries by somebody who knows the ring, its sequence numbers and its members: messages of every kind with
-// fields between true and absurd. Afterwards the members have to find together again, in bounded time and memory.
+// Random forgeries by an attacker that knows the ring, its sequence numbers and its members: messages of every kind,
+// with fields from plausible to absurd. Afterwards the members must re-form the ring in bounded time and memory.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import {
@@ -17,7 +17,7 @@ const SEEDS = Number(process.env.FORGERY_SEEDS ?? 60)
 const FIRST = Number(process.env.FORGERY_FIRST ?? 1)
 /** More than 64 rounds of token and consensus timeout. */
 const PATIENCE_MS = 64 * 880 + 5000
-/** Of the forgers, those that may leave members waiting for each other until then. */
+/** The maximum fraction of runs that may leave members waiting for each other until that timeout. */
 const IMPATIENT_MAX = 0.2
 const wire = createGeneration3()
 
@@ -95,7 +95,8 @@ class Forger {
         break
       }
       case 1: {
-        // Neither messages under the ring's next numbers: who takes one for the true one does not get the true one.
+        // Avoid the ring's next sequence numbers here too: a node that accepts a forgery would discard the real
+        // message.
         const seq = this.pick(0, 0x7fffffff, 0xffffffff, 400 + this.below(20000), this.below(2 ** 32))
         const mcast = Object.assign(createMcastHeader(), { nodeId, ring, seq, systemFrom: this.#id() })
         mcast.encapsulated = this.pick(0, 1, 2, 2)

@@ -79,7 +79,7 @@ describe('the grounds on which a processor is in the failed list', () => {
 
     const others = gathering()
     others.absorb(join(2, [1, 2, 3], [], 8), OLD_MEMBERS, false)
-    // Not believed, being of no member; but it does not agree either.
+    // A non-member's failure list is not adopted, but its join does not count as agreement either.
     others.absorb(join(3, [1, 2, 3], [2], 8), OLD_MEMBERS, false)
     assert.deepEqual(others.failSilent(), [3])
     assert.deepEqual([...others.grounds], [[3, { kind: 'refuses', whom: [2] }]])

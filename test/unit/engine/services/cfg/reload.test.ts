@@ -1,4 +1,4 @@
-// A reload: who reads when, what becomes of the map and in which order, who is told what.
+// A reload: when each node reads its file, how and in which order the map changes, and which notifications clients get.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CsError } from '../../../../../src/base/cs-errors.js'

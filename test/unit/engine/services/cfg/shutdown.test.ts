@@ -213,7 +213,7 @@ describe('votes that do not come', () => {
     scene.tracker().send(TRACK_START)
     assert.equal(scene.node.cfg.nextDeadline(), Number.POSITIVE_INFINITY)
     scene.requester.send(tryShutdown(flags))
-    // The clock has to be looked at before a deadline can be told.
+    // The service needs one call of `expire` to learn the time before it can compute a deadline.
     assert.ok(scene.node.cfg.nextDeadline() <= START)
     scene.node.cfg.expire(START)
     return scene

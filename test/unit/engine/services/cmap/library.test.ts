@@ -390,7 +390,7 @@ describe('a program that sends anything', () => {
       const view = new DataView(message.buffer)
       view.setInt32(0, id, true)
       view.setInt32(8, length, true)
-      // A key that there can be, most of the time.
+      // Use a valid key most of the time.
       message.set(ascii('\x03\0\0\0\0\0\0\0a.b').subarray(0, Math.max(0, length - 16)), 16)
       for (const [at, byte] of bytes) if (at < length) message[at] = byte
       return message

@@ -30,7 +30,7 @@ interface ModelTracker {
   readonly prefix: boolean
 }
 
-/** What the map is meant to be, without a thought for speed. */
+/** A simple reference model of the map, with no regard for speed. */
 class Model {
   values: Record<string, MapValue> = {}
   trackers: ModelTracker[] = []
@@ -60,7 +60,7 @@ class Model {
     return CsError.OK
   }
 
-  /** Who hears of a change of `key`, in order. */
+  /** The trackers that are notified of a change of `key`, in order. */
   told(key: string, event: number): ModelTracker[] {
     const heard: ModelTracker[] = []
     for (let length = key.length; length >= 0; length--) {

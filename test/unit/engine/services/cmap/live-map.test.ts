@@ -1,4 +1,4 @@
-// The map of a running node: results of writes, who is told of a change and in which order, computed values.
+// The map of a running node: results of writes, the order of change notifications, and computed values.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CsError } from '../../../../../src/base/cs-errors.js'
@@ -107,7 +107,7 @@ describe('trackers of a map', () => {
   it('can be very many, and go together', () => {
     const map = new LiveMap()
     let told = 0
-    // As four programs that have all that they may have.
+    // Simulates four clients that each have the maximum number of trackers.
     const programs = Array.from({ length: 4 }, () =>
       Array.from({ length: 4096 }, () => map.track('runtime.', () => told++, { prefix: true })),
     )

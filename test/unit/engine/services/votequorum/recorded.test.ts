@@ -28,13 +28,13 @@ function setExpected(client: LibraryClient, votes: number): number {
   return errorOf(client.request(1, 24, view => view.setUint32(16, votes, true)))
 }
 
-/** With the context 0, from now on; what there is at the beginning is thrown away. */
+/** Starts tracking with context 0, and discards the initial events. */
 function track(client: LibraryClient): void {
   assert.equal(errorOf(client.request(3, 32, view => view.setUint32(24, 2, true))), CsError.OK)
   client.look()
 }
 
-/** Expected votes that a program was told of. */
+/** The expected votes in the events that a client received. */
 function expectedEvents(client: LibraryClient): number[] {
   return client
     .look()

@@ -57,7 +57,7 @@ class Votes {
     return errorOf(new DataView(program.answers.pop()!.buffer))
   }
 
-  /** Of each node. */
+  /** Whether each node is quorate. */
   get quorate(): boolean[] {
     return this.nodes.map(node => node.quorum.quorate)
   }
