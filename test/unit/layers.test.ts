@@ -224,7 +224,7 @@ describe('the layers of src/', () => {
   })
 })
 
-/** Names that two files of src/ may export, and why nobody takes one for the other. */
+/** Names that two files of src/ may export, each with the reason why they cannot be confused. */
 const SHARED_NAMES: Readonly<Record<string, string>> = {
   main: 'the beginning of a program, which its script in bin/ calls',
   RingId: 'numbers of the wire in base/wire/, what a client sees in library/: their fields differ',

@@ -48,7 +48,7 @@ describe('the tutorial', { timeout: 240_000, skip: process.platform !== 'linux' 
       children.flatMap(({ stdout }) =>
         [...stdout.matchAll(new RegExp(`${word} (\\d+)\n`, 'g'))].map(([, n]) => Number(n)),
       )
-    /** The node that counts beyond everything so far. */
+    /** Waits for a node to print a count above all earlier ones, and returns that node. */
     const counter = async (among: readonly Child[]) => {
       const highest = Math.max(0, ...numbers('count', all))
       for (;;) {

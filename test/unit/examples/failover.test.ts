@@ -23,7 +23,7 @@ function leftOver(port: string): readonly string[] {
   })
 }
 
-// Elsewhere 127.0.0.2 and 127.0.0.3 are not this host's own.
+// On other systems, 127.0.0.2 and 127.0.0.3 are not local addresses.
 if (process.platform === 'linux') {
   describe('the web service that fails over', () => {
     it('forgets no visitor, and leaves nothing running', async () => {

@@ -18,7 +18,7 @@ function processes(script: string, word: string): number[] {
       const args = readFileSync(`/proc/${name}/cmdline`, 'utf8').split('\0')
       if (args.includes(script) && args.includes(word)) found.push(Number(name))
     } catch {
-      // It has ended since.
+      // The process has exited meanwhile.
     }
   }
   return found
@@ -32,7 +32,7 @@ function portOf(story: Child): string {
   return /UDP port (\d+)/.exec(story.stdout)?.[1] ?? assert.fail('the story names its port')
 }
 
-// Elsewhere 127.0.0.2 and 127.0.0.3 are not this host's own, and there is no /proc to look for what was left running.
+// On other systems, 127.0.0.2 and 127.0.0.3 are not local addresses, and there is no /proc to find leftover processes.
 const elsewhere = process.platform === 'linux' ? false : 'needs Linux'
 
 describe('the story of three nodes', { skip: elsewhere }, () => {

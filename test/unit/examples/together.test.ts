@@ -16,7 +16,7 @@ afterEach(async () => {
   for (const child of children.splice(0)) await child.stop()
 })
 
-/** One on each of three nodes, with what is typed there. */
+/** Starts the example on each of three nodes, with the given input. */
 async function start(name: string, ...typed: readonly string[]): Promise<readonly Child[]> {
   const port = String(await freeUdpPort())
   const addresses = ['127.0.0.1', '127.0.0.2', '127.0.0.3']

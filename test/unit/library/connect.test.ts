@@ -34,7 +34,7 @@ describe('a client whose daemon is killed', { skip }, () => {
       const group = await cluster.cpg.join('g')
       await group.send('a', { safe: true })
       daemon.kill('SIGSTOP')
-      // Until then it could still answer.
+      // Until it has stopped, the daemon could still reply.
       while (!isStopped(daemon.process.pid!)) await pause(1)
       const sends = ['b', 'c'].map(text => assert.rejects(group.send(text, { safe: true }), ConnectionLostError))
       const leaving = assert.rejects(group.leave(), ConnectionLostError)
@@ -58,7 +58,7 @@ describe('a client of a daemon', { skip }, () => {
       more: 'quorum {\nprovider: corosync_votequorum\n}\n',
     })
     daemon = running.child
-    // Not waited for: who connects while the daemon starts is asked to wait.
+    // Do not wait for the startup to finish: a client that connects meanwhile is asked to retry.
     await daemon.until(/Initializing IPC on votequorum|server name: votequorum|Completed/)
     cluster = await connect({ prefix })
   })
@@ -114,7 +114,7 @@ describe('a client of a daemon', { skip }, () => {
   it('hears when every node has its messages, also if it reads no events', async () => {
     for (const delivery of ['agreed', 'safe'] as const) {
       const group = await cluster.cpg.join('answered', { delivery: delivery as 'safe' })
-      // The first one asks whether the daemon can tell; those behind it keep their order.
+      // The first send checks whether the daemon supports safe sends; the following ones keep their order.
       const sizes = [1, 2, 3_000_000, 3, 2_000_000, 4, 5]
       await Promise.all(sizes.map((size, i) => group.send(new Uint8Array(size), { safe: i % 3 < 2 })))
       const last = Promise.all([group.send('last', { safe: true }), group.leave()])

@@ -1,5 +1,4 @@
-// What a program hears when it meets a limit: its name in the answer is a number, so the library says which limit it
-// is.
+// The errors at limits. The daemon's reply has only a numeric code, so the library names the limit.
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'

@@ -55,7 +55,7 @@ async function ringOf(clusters: readonly Cluster[]): Promise<void> {
   await until(`a ring of ${clusters.length}`, () => clusters.every(c => c.members.length === clusters.length))
 }
 
-/** Why a member went, first of all that went. */
+/** The reason for the first departure of a member. */
 async function firstLoss(group: Group): Promise<string | undefined> {
   for await (const event of group) {
     if (event.type === 'membership' && event.left.length > 0) return event.left[0]?.reason
@@ -315,7 +315,7 @@ describe('a node in a program', () => {
 })
 
 describe('a program that ends', () => {
-  /** Longer than `until` waits: a node that goes within that time has left, and was not missed. */
+  /** Longer than `until` waits, so a node that disappears in that time has left cleanly, not timed out. */
   const TOKEN_MS = 1.5 * WAIT_MS
 
   async function other(how: string, engine = 'native') {
@@ -400,7 +400,7 @@ describe('a program that ends', () => {
       assert.equal(ended.code, 0, child.stderr)
       assert.match(child.stdout, /awake, ring of 2\nthen ring of 2/)
       await until('node 2 is off the ring', () => one.members.length === 1)
-      // It came, stayed through the three seconds, and went.
+      // The other node joined, stayed through the three seconds, and left.
       assert.equal(rings.indexOf(1), rings.length - 1, rings.join())
     } finally {
       await child.stop()

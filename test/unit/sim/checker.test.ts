@@ -51,7 +51,7 @@ class Trace {
     this.checker.end(process)
   }
 
-  /** Of a node that is down: it knows ring sequence numbers up to `remains` from now on. */
+  /** Damages the disk of a stopped node, which then knows ring sequence numbers only up to `remains`. */
   damageDisk(nodeId: number, remains = 0): void {
     this.checker.diskDamaged(nodeId, remains)
   }
@@ -74,7 +74,7 @@ function violated(write: (trace: Trace) => void): string[] {
   return trace.found
 }
 
-/** What was found broken and is not demanded. */
+/** The violated properties that were excused. */
 function excused(trace: Trace): string[] {
   return trace.checker.model.excused.map(({ property }) => property)
 }
@@ -89,7 +89,7 @@ describe('a trace of a correct ring', () => {
       trace.send(p3, A, 4)
       for (const p of [p1, p2]) trace.deliver(p, A, 1, 1)
       for (const seq of [1, 2, 3, 4]) trace.deliver(p3, A, seq, [1, 3, 2, 3][seq - 1]!)
-      // 3 crashes with packet 2, which nobody else has; 1 and 2 go on without it.
+      // Node 3 crashes with packet 2, which no other node has; nodes 1 and 2 continue without it.
       trace.crash(p3)
       for (const p of [p1, p2]) {
         trace.transitional(p, B, [1, 2])

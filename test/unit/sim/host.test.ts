@@ -27,9 +27,9 @@ class Bench {
   readonly network = new Network(2, new EventSchedule(), new Prng(1, 'network'), QUIET_NETWORK)
   readonly received: { at: number; mark: number }[] = []
   readonly expired: number[] = []
-  /** What it was told of its configuration. */
+  /** The configuration changes that the node received. */
   readonly told: string[] = []
-  /** By the host's own clock. */
+  /** The node's next deadline, on the host's own clock. */
   wanted = Number.POSITIVE_INFINITY
   startedWith = -1
   services: HostServices | undefined

@@ -148,7 +148,7 @@ describe('shrinking a scenario that', () => {
 })
 
 describe('shrinking', () => {
-  /** Something crooked: which scenarios fail hangs on bits of their text. */
+  /** An irregular predicate: whether a scenario fails depends on the length of its text. */
   const crooked = (scenario: Scenario) => JSON.stringify(scenario).length % 3 !== 1
 
   it('comes to the same end every time, asks about nothing twice, and ends with what still fails', () => {

@@ -1,4 +1,4 @@
-// The story of a run: what is told at once, what is summed up, and when the sums are told.
+// The story of a run: which events are printed at once, which are summarized, and when the summaries appear.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { TotemEvent } from '../../../src/engine/totem/events.js'

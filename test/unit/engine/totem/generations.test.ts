@@ -107,7 +107,7 @@ describe('a join of a member', () => {
 })
 
 describe('a full frame', () => {
-  /** Behind the headers of IP and UDP, and in 2.4 of the envelope. */
+  /** The MTU without the IP and UDP headers, and in 2.4 without the envelope. */
   const NET_MTU = { '1.4': 1500 - 28, '2.4': 1500 - 28 - 4 }
 
   it('has room for 1374 bytes in 1.4 and 1270 in 2.4, as in the captures', () => {

@@ -1,5 +1,5 @@
-// Datagrams that are well formed but lie. Nobody can keep their senders out of an unencrypted ring; what they say must
-// not stay behind: the ring goes on, or forms again within its timeouts, and counts on.
+// Well-formed datagrams with false content. An unencrypted ring cannot keep their senders out, but they must have no
+// lasting effect: the ring continues, or re-forms within its timeouts, and its sequence numbers keep advancing.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { createMcastHeader, createOrfToken } from '../../../../src/base/wire/generation.js'
@@ -21,7 +21,7 @@ function numbers(from: number, count: number): number[] {
   return Array.from({ length: count }, (_, i) => from + i)
 }
 
-/** All in one ring that carries messages. */
+/** Asserts that all members are in one ring that delivers messages. */
 function assertWhole(network: RingNetwork, members: readonly Member[], text: string): void {
   const ids = members.map(member => member.nodeId)
   for (const member of members) {
@@ -103,7 +103,7 @@ describe('a forged join in the name of this node', () => {
   for (const failedList of [[1], [1, 2, 3]]) {
     it(`that lists ${failedList} as failed does not stop it`, () => {
       const { network, members } = form([1, 2, 3])
-      // One with other sets first: the second meets GATHER.
+      // Send a join with different sets first, so that the second one arrives in GATHER.
       network.inject(joinBytes({ systemFrom: 9, procList: [9], ringSeq: 1000 }))
       network.inject(joinBytes({ systemFrom: 1, procList: [1, 2, 3], failedList, ringSeq: 1000 }))
       network.run(6000)
@@ -157,7 +157,7 @@ describe('a multicast of this ring', () => {
   }
 })
 
-/** Every datagram may be replaced on its way; `pass` decides as before which arrive. */
+/** Lets `forge` replace any datagram in flight; `pass` still decides which arrive. */
 function withForgery(pass: RingNetwork['pass'], forge: (datagram: Uint8Array) => Uint8Array): RingNetwork['pass'] {
   return (from, to, bytes) => {
     const forged = forge(bytes)
@@ -226,7 +226,7 @@ describe('a token', () => {
         return bytes.subarray(0, wire.writeToken(token, bytes, 0))
       })
       members[1]!.ring.interfaceChanged(network.now)
-      // Somebody wants to send all the time.
+      // Keep requesting the token, so that it is never held.
       for (let i = 0; i < 100; i++) {
         for (const member of members) member.ring.requestToken()
         network.run(50)

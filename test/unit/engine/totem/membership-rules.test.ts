@@ -109,7 +109,7 @@ describe('joins', () => {
       assert.deepEqual(message.failedList, at < failedAt ? [] : [2])
       assert.deepEqual(message.procList, [1, 2, 3])
     }
-    // The ring stands with the next join at the latest.
+    // The ring has formed by the next join at the latest.
     const formedAt = traffic.commitTokens.find(token => token.at > failedAt)!.at
     assert.ok(formedAt - failedAt <= FAST.joinMs + 1)
     assert.deepEqual(members[0]!.ring.members, [1, 3])
@@ -153,7 +153,7 @@ describe('joins', () => {
     const before = traffic.joins.length
     network.inject(joinBytes({ systemFrom: 7, procList: [7], failedList: [1], ringSeq: 20 }), 1)
     network.run(0.05)
-    // Not at once: others should hear of it from the one that began.
+    // Node 1 does not send a join at once, so that the others hear the news from its originator.
     assert.ok(!traffic.joins.slice(before).some(join => join.from === 1))
     network.run(FAST.joinMs)
     const { message } = traffic.joins.findLast(join => join.from === 1)!
@@ -210,7 +210,7 @@ describe('a leave', () => {
   it('is sent by the last node, too, and nothing after it', () => {
     const { network, members } = form([5])
     const traffic = new Traffic(network)
-    // Somebody has to be there to say it to.
+    // Start another node to receive the leave message.
     network.start(9)
     network.run(0.01)
     traffic.clear()
@@ -273,7 +273,7 @@ describe('a leave', () => {
 describe('a process that was not scheduled', () => {
   const pause = FAST.tokenTimeoutMs / 2 + 1
 
-  /** Node 1 has stood still for `ms`; a join of node 2 is the first thing it reads. */
+  /** Node 1 has been paused for `ms`; a join of node 2 is the first thing it reads. */
   function afterPause(ms: number, waitingInput: number) {
     const { network, members } = form([1, 2, 3])
     const [member] = members as [Member]
@@ -312,7 +312,7 @@ describe('a process that was not scheduled', () => {
     const [member] = members as [Member]
     member.waitingInput = 1
     const woken = network.now + pause + FAST.tokenTimeoutMs / 5
-    // Timers that follow do not make it forget.
+    // Timers that fire afterwards do not clear the detected pause.
     const now = woken + FAST.tokenTimeoutMs / 9
     member.ring.expire(woken)
     member.ring.expire(now)

@@ -110,8 +110,8 @@ const MCAST_HEADER_14 = 98
 const CLEAR_HEADER_24 = 4
 
 /**
- * 1.4 leaves residue of its memory behind IPv4 addresses. The others send a ring id back as they got it, so recorded
- * ones have the residue of the node that ours replaces, where living ones would have the zeros of ours.
+ * 1.4 leaves uninitialized memory after IPv4 addresses. Peers echo a ring id unchanged, so recorded peers send the
+ * residue of the replaced node, where live peers would echo our zeros.
  */
 function withoutResidue(message: Buffer, address: readonly number[]): Buffer {
   const bytes = Buffer.from(message)

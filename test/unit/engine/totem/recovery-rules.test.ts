@@ -70,7 +70,8 @@ describe('a C node on redundant rings, one of which is broken for it', () => {
   for (const behind of [2, 3]) {
     it(`gets tokens of node ${behind - 1} whose numbers it accepts, in time`, () => {
       const { network, members } = form([1, 2, 3])
-      // Of a token that is not above the last one it waits for the second copy, which never comes (spec: legacy 13.5).
+      // For a token whose number is not above the last one, the node waits for a second copy, which never comes (spec:
+      // legacy 13.5).
       let last = 1000
       const traffic = new Traffic(network, (_from, to, bytes) => {
         if (to !== behind || bytes[3] !== TOKEN) return true
@@ -298,7 +299,7 @@ describe('an ordinary message of the ring being recovered', () => {
     network.inject(bytes, 3)
     network.run(1)
     assert.equal(members[2]!.ring.stats.rx_msg_dropped, dropped + 1)
-    // Nor a wrapper after it.
+    // A wrapper that arrives after the installation is not accepted either.
     network.pass = () => true
     network.run(1000)
     traffic.clear()

@@ -5,7 +5,6 @@ import { createGeneration3 } from '../../../../src/base/wire/generation3.js'
 import { form, joinBytes, messages } from '../../../support/engine/formed-ring.js'
 import { FAST, type Member, type RingNetwork } from '../../../support/engine/ring-network.js'
 
-/** What was delivered, without the configuration changes. */
 describe('a node alone', () => {
   it('forms a ring of one at once, four above the sequence it started with', () => {
     const { members } = form([1])
@@ -167,7 +166,7 @@ describe('three nodes', () => {
 })
 
 describe('a visit of the token', () => {
-  /** What the layer above is told in the visit that takes so many messages along. */
+  /** The calls to the upper layer during a token visit that sends `count` messages. */
   function toldWith(count: number, deliversEarly = true): string[] {
     const { network, members } = form([1, 2, 3])
     members[1]!.deliversEarly = deliversEarly
@@ -248,7 +247,7 @@ describe('recovery of nearly a whole window', () => {
     assert.equal(messages(members[1]!).length, count)
     assert.equal(members[2]!.ring.state, 'operational')
     network.pass = () => true
-    // Somebody new makes a new ring before the gap is filled.
+    // A new node forces a new ring before the gap is filled.
     const newcomer = network.start(4)
     network.run(1500)
     for (const member of [...members, newcomer]) {
@@ -449,7 +448,7 @@ describe('a ring and an outsider', () => {
     return member.changes.filter(change => change.kind === 'regular').length
   }
 
-  /** Everybody hears this join of node 4. */
+  /** Delivers a join of node 4 to all members. */
   function announce(members: readonly Member[], network: RingNetwork, procList: number[], failedList: number[]): void {
     const bytes = new Uint8Array(wire.joinLength(procList.length, failedList.length))
     const length = wire.writeJoin(
@@ -479,7 +478,7 @@ describe('a ring and an outsider', () => {
     network.run(1000)
     for (const member of members) assert.equal(member.ring.state, 'operational')
     announce(members, network, [1, 2, 3, 4], [])
-    // Those that were told of it by the one it refused wait for that one's join.
+    // Nodes that heard of it from the node that it refused wait for that node's join.
     network.run(10)
     assert.deepEqual(
       members.map(member => member.ring.state),

@@ -280,7 +280,7 @@ describe('the token of an idle ring', () => {
       }
       for (const member of members) assert.equal(messages(member).at(-1), `${sender + 1}:and more`)
       assert.ok(network.now - start < FAST.holdMs)
-      // Nobody asks twice.
+      // The hold cancel is sent only once.
       assert.equal(members[sender]!.ring.stats.token_hold_cancel_tx, 1)
     }
   })
@@ -549,7 +549,10 @@ describe('flow control on the ring', () => {
 })
 
 describe('a message that every member has', () => {
-  /** Asks node 2 for message 1 in the visit in which it sees for the `nth` time that all have it; who answers? */
+  /**
+   * Requests message 1 from node 2 in the visit in which it sees for the `nth` time that all nodes have it. Returns
+   * whether it is retransmitted.
+   */
   function askAt(nth: number): boolean {
     const { network, members } = form([1, 2, 3])
     let seen = 0

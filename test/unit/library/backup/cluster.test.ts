@@ -98,7 +98,7 @@ describe('a backup under load', { timeout: 120_000 }, () => {
     it(`has a prefix of alternating writes to two services, even if the marker of ${late} is late`, async t => {
       const nodes = (await nodesOf(late, [1, 2, 3])).map(options => ({ ...options, memoryOnly: late === 'maps' }))
       const [one, two, three] = (await startAll(nodes)) as [Cluster, Cluster, Cluster]
-      // Later than the first pause allows.
+      // Delay the marker beyond the first pause.
       const { algorithm } = (await serviceReplica(one, late))!.driver!
       const submit = algorithm.submit.bind(algorithm)
       t.mock.method(algorithm, 'submit', (...args: Parameters<typeof submit>) => setTimeout(submit, 60, ...args))

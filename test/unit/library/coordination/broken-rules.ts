@@ -32,7 +32,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     words: 'fences begin again after a stop of all nodes',
     change: set('increasing-fencing-token', '$1'),
     focus: LOCKS,
-    // A fence that comes again can look like one of a lock that nobody else may hold.
+    // A reused fencing token can also be reported as a violation of mutual exclusion.
     fault: /is lower than an earlier one|two holders use|clients hold/,
   },
   {

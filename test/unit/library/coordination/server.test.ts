@@ -1,4 +1,4 @@
-// The host of shared services, which keeps the state for the programs of its machine.
+// The coordination server, which holds the replicas for the clients on its machine.
 
 import assert from 'node:assert/strict'
 import { linkSync, readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -73,7 +73,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
 
   it('gives a lock to the next program when one ends, and keeps those of others', async t => {
     const { program, run } = await threeHosts(t)
-    // Two on one machine are two owners.
+    // Two clients on one machine are separate owners.
     const [a, b, c] = [program(1), program(1), program(2)]
     const kept = await run(b.lock('kept'))
     const held = await run(a.lock('printer'))
@@ -104,7 +104,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     cpg.reconfigure([[1, 2, 3]])
     await quiesce(cpg)
     await run(next.release())
-    // The program goes on with the host's new state.
+    // The client continues with the server's new state.
     assert.ok((await run(a.lock('printer'))).fence > next.fence)
     await run(Promise.all([a.close(), b.close()]))
   })
@@ -155,7 +155,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     const { hosts, options, pathOf, program, run } = await threeHosts(t)
     const a = program(1)
     const held = await run(a.lock('printer'))
-    // As by the kernel while the old host dies: the program is connected, and gets no answer.
+    // Simulate the kernel while the old server dies: the client connects, but gets no reply.
     let refusals = 0
     const dying = createServer(socket => {
       socket.destroy()
@@ -179,7 +179,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     const { hosts, log, pathOf, run } = await threeHosts(t)
     const options = { mode: 0o600, replicaOf: async () => undefined, log: (line: string) => log.push(line) }
     await assert.rejects(run(new CoordinationServer({ ...options, path: pathOf(1) }).listen()), { code: 'EADDRINUSE' })
-    // Another name of the socket stays when the host takes the first one away.
+    // A hard link to the socket remains when the server removes the original path.
     linkSync(pathOf(1), pathOf(4))
     await run(hosts[0]!.close())
     const next = new CoordinationServer({ ...options, path: pathOf(4) })
@@ -304,7 +304,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     while (submitted.length < 4096) await pause(1)
     other.submit(command).catch(() => {})
     while (connections().size < 2) await pause(1)
-    // What was read at once may go beyond the limit.
+    // A single read may exceed the limit.
     assert.ok(submitted.length < 8192, `${submitted.length} commands are on their way`)
     for (let done = 0; done < 16_385; done++) {
       while (submitted.length === done) await pause(1)

@@ -1,4 +1,4 @@
-// Programs that share things while something goes wrong at the worst moment.
+// Clients of the coordination services, with faults at the worst moment.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -54,7 +54,7 @@ describe('a lock', () => {
     const waiting = b.lock('x', { signal: control.signal })
     waiting.catch(() => {})
     await quiesce(cpg)
-    // What another call of the program was rejected with.
+    // Abort with an error that another call of the client was rejected with.
     control.abort(new NoQuorumError(1, 2))
     await assert.rejects(run(waiting))
     await run(held.release())
@@ -299,7 +299,7 @@ describe('a channel', () => {
     await quiesce(cpg)
     await events.stop()
     const seen: number[] = []
-    // A loop that is left goes on where it was.
+    // After leaving a loop, the next one continues at the same position.
     for await (const { value } of events) if (seen.push(value) === 10) break
     for await (const { value, isRetained } of events) {
       seen.push(value)

@@ -296,7 +296,7 @@ describe('sending', () => {
 })
 
 describe('sending with safe', () => {
-  /** A group whose events nobody takes, and what says that its messages are safe, or where they may lack. */
+  /** A group whose events are not consumed, with controls that report its messages as safe or as possibly missing. */
   async function careful() {
     const { cpg, nodes } = clusters(1)
     const [{ cluster, node, listener }] = nodes as [FakeCluster]

@@ -1,4 +1,4 @@
-// Groups with safe delivery, on nodes inside this program.
+// Groups with safe delivery, on embedded nodes.
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { type Cluster, type Group, type SafeGroupEvent, startNode } from '../../../../src/index.js'
@@ -11,7 +11,7 @@ let groups: Group<SafeGroupEvent>[] = []
 before(async () => {
   const port = await freeUdpPort()
   const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
-  // A busy machine must not end the ring; a node that leaves does so at once.
+  // A long token timeout, so that a busy machine does not break the ring. A clean leave is still immediate.
   const config = { nodes, port, token: 10_000 }
   clusters.push(...(await Promise.all(nodes.map(({ nodeId }) => startNode({ config: { nodeId, ...config } })))))
   while (clusters.some(cluster => cluster.members.length < 3)) await new Promise(resolve => setTimeout(resolve, 5))

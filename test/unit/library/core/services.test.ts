@@ -1,4 +1,4 @@
-// The services of a node inside the program, over real sockets on 127.0.0.x, with both engines.
+// The services of an embedded node, over real sockets on 127.0.0.x, with both engines.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { after, before, describe, it } from 'node:test'

@@ -67,7 +67,7 @@ describe('the node:dgram driver', () => {
       sent.push(frame.length)
       if (i % 10 === 9) driver.unicast(2, frame, 0, frame.length)
       else driver.multicast(frame, 0, frame.length)
-      // As much at a time as the receive buffer of an ordinary user holds.
+      // Send in batches that fit into an unprivileged receive buffer.
       if (i % 10 !== 9) continue
       await until(() => {
         loop.turn(0)

@@ -1,4 +1,4 @@
-// Administrators' orders to a node that lives on a thread of a program.
+// Administrative commands to a node that runs on an application's own thread.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CsError } from '../../../../src/base/cs-errors.js'

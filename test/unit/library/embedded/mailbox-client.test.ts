@@ -1,5 +1,5 @@
-// A channel's two sides and nothing else: whoever has something to say rings, and nobody looks unless rung. A ring that
-// is missing shows as a stand-still.
+// The two sides of a channel in isolation. Each side runs only when the other rings its bell, so a missing wake-up
+// shows as a stall.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
@@ -20,7 +20,7 @@ import {
 } from '../../../../src/runtime/executive/mailbox.js'
 import { BELLS_BYTES, mailboxBells } from '../../../../src/runtime/executive/mailbox-bell.js'
 
-/** A service that accepts what it is told to and keeps what it accepted. */
+/** A service that accepts requests as the test decides, and records them. */
 class ScriptedService {
   listener: CpgListener | undefined
   accepts: () => CsErrorCode = () => CsError.OK
@@ -85,7 +85,7 @@ function channel() {
       client.consumeEvent()
     }
   }
-  /** Serves whoever has been rung until nobody is. `order` decides whom first. */
+  /** Runs each side that was woken, until both are idle. `order` decides which goes first. */
   const settle = (order: () => boolean = () => true): void => {
     while (executiveRung || userRung) {
       if (executiveRung && (!userRung || order())) {

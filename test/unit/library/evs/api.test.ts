@@ -39,7 +39,7 @@ function line(event: OpenGroupEvent): string {
   return `${isTransitional ? 'together' : 'ring'} ${members}${changes}`
 }
 
-/** What came up to now, in words. */
+/** Returns the events so far, as text. */
 async function read(cpg: Programs['cpg'], evs: OpenGroups): Promise<string[]> {
   const lines: string[] = []
   const reading = (async () => {

@@ -80,7 +80,7 @@ describe('a replica', () => {
     await settled(cpg, a.replica.active())
     const submits = Array.from({ length: 16_384 }, () => a.replica.submit('1'))
     await assert.rejects(a.replica.submit('1'), QueueFullError)
-    // Those of other programs have limits of their own.
+    // Commands of other clients have their own limits.
     submits.push(a.replica.submitForGuest(new TextEncoder().encode('1')))
     await settled(cpg, Promise.all(submits))
     assert.equal(a.machine.total, 16_385)
@@ -232,7 +232,7 @@ describe('a replica', () => {
   })
 })
 
-/** Takes its time with everything. What it does at once would be lost if another call came in between. */
+/** An asynchronous state machine that would lose updates if calls overlapped. */
 class SlowCounter {
   total = 0
   async apply(command: Uint8Array): Promise<number> {

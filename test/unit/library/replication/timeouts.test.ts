@@ -28,7 +28,7 @@ describe('the log of a replica that waits', () => {
     }
     become('readonly', 'node 2 is away')
     t.mock.timers.tick(4000)
-    // That was too short to be told.
+    // That outage was too short to be logged.
     become('active')
     t.mock.timers.tick(4000)
     assert.deepEqual(lines, [])

@@ -32,7 +32,7 @@ describe('a witness', () => {
     )
     await site.stop(1)
     assert.equal(await site.does(two.submit('b')), 2)
-    // It comes back, and the other one fails.
+    // Node 1 returns, and node 2 fails.
     const back = await site.start(1, ALL)
     await site.does(back.active())
     await site.stop(2)

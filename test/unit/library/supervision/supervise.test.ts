@@ -32,7 +32,7 @@ const RULES: RecoveryRules = {
   watchesOnRequest: false,
 }
 
-/** Actions in words. */
+/** Formats actions as text. */
 const told = (actions: readonly RecoveryAction[]) => actions.map(action => Object.values(action).join(' ')).join(', ')
 
 describe('data that a process stores', () => {
@@ -162,7 +162,7 @@ describe('the recovery of a process', () => {
   })
 })
 
-/** Most of the time is that of programs that start. */
+/** Run concurrently, because process startup dominates the time. */
 const TOGETHER = { concurrency: 4 }
 
 describe('a supervised process', TOGETHER, () => {
@@ -283,7 +283,7 @@ describe('a supervised process', TOGETHER, () => {
     const signs = new Promise<string>(resolve => {
       const { set } = cmap
       cmap.set = (key, value) => {
-        // The first ones are of the beginning.
+        // The first updates are from startup.
         if (key.endsWith('.last_updated') && ++updates === 4) resolve('alive')
         return set(key, value)
       }
@@ -400,7 +400,7 @@ describe('a supervised process', TOGETHER, () => {
     const pid = Number(/pid (\d+)/.exec(supervisor.stdout)?.[1])
     const late = setTimeout(() => process.kill(pid, 'SIGKILL'), 10_000)
     supervisor.kill('SIGKILL')
-    // Both write to the same pipe, which closes when both have ended.
+    // Both write to the same pipe, which closes when both have exited.
     assert.ok((await supervisor.ended).afterMs < 10_000)
     clearTimeout(late)
   })
@@ -423,7 +423,7 @@ describe('a supervised process', TOGETHER, () => {
     }
     let writes = 0
     const cmap = {
-      // Those of the beginning must succeed.
+      // The writes at startup must succeed.
       set: async () => (++writes > 4 ? fail('write')() : undefined),
       delete: async () => {},
     }

@@ -133,7 +133,7 @@ for (const direct of [true, false]) {
       assert.equal(rejects(plaintext(16)), 'short')
       assert.equal(rejects(plaintext(5)), 'short')
       assert.equal(rejects(plaintext(16 + 24)), 'padding')
-      // Of the last block, the byte in front decides what the last byte decrypts to.
+      // This byte of the previous block determines what the last byte decrypts to.
       const packet = sealed(security, plaintext(31))
       const accepted = Array.from({ length: 256 }, (_, value) => {
         const body = packet.slice(0, 48)

@@ -112,7 +112,7 @@ for (const direct of [true, false]) {
         const packet = sealCopy(security, text(31))
         const accepted = Array.from({ length: 256 }, (_, value) => {
           const body = packet.slice(4, 4 + 16 + 32)
-          // Of the last block, the byte in front decides what the last byte decrypts to.
+          // This byte of the previous block determines what the last byte decrypts to.
           body[body.length - 1 - security.block]! ^= value
           return openCopy(security, sealCopy(signer, body))
         }).filter(result => typeof result !== 'string')

@@ -1,4 +1,4 @@
-// The executive's thread and the hold that the main thread has on it.
+// The executive's thread, and the main thread's handle to it.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { DEFAULT_TOTEM_PARAMETERS } from '../../../../src/engine/totem/parameters.js'
@@ -63,7 +63,7 @@ describe('an executive', () => {
     await synchronized
     const began = performance.now()
     assert.equal(executive.stopNow(500), true)
-    // The longest wait of its loop is 250 ms: it was woken.
+    // The loop waits for up to 250 ms, so a faster exit shows that it was woken.
     assert.ok(performance.now() - began < 200)
     assert.equal((await ended).kind, 'left')
   })

@@ -1,4 +1,4 @@
-// The token waits for a program that has just had its answer, as long as that is worth it.
+// The token waits for a client that has just received a reply, for as long as that pays off.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -30,7 +30,7 @@ class Visits {
     cores: 2,
   })
 
-  /** How long the token waits, in each of so many visits. */
+  /** Returns how long the token waits in each of `count` visits. */
   come(count: number): readonly number[] {
     return Array.from({ length: count }, () => {
       const began = this.now

@@ -70,7 +70,7 @@ for (const offload of [true, false]) {
       }
       const total = 6000
       for (let sequence = 0; sequence < total; ) {
-        // As much at a time as the receive buffer of an ordinary user holds.
+        // Send in batches that fit into an unprivileged receive buffer.
         for (let bytes = 0; bytes < 60_000 && sequence < total; sequence++) {
           const length = sizes[sequence % sizes.length]!
           loops[0]!.transport.multicast(numbered(sequence, length), 0, length)
@@ -296,7 +296,7 @@ describe('a turn', () => {
 
   it('wakes for the deadline of the node', async () => {
     const { loops, nodes } = await threeLoops(true)
-    // On a busy machine one wait may be late; that each of several is later than the bound of every wait is not chance.
+    // On a busy machine one wait may be late, but if all of several exceed the maximum wait, the deadline was ignored.
     const waits: number[] = []
     for (let i = 1; i <= 5; i++) {
       nodes[0]!.deadline = loops[0]!.clock() + 20
@@ -344,7 +344,7 @@ describe('further descriptors', () => {
     const called: string[] = []
     loops[0]!.addFd(first, Epoll.IN, (_now, events) => {
       called.push(`first ${events}`)
-      // What is ready in the same turn is no longer anybody's business.
+      // A descriptor that is removed must not be handled, even if it is ready in the same turn.
       loops[0]!.removeFd(second)
     })
     loops[0]!.addFd(second, Epoll.IN, () => called.push('second'))

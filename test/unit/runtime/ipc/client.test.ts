@@ -42,7 +42,7 @@ function message(id: number, ...words: number[]): Uint8Array {
   return bytes
 }
 
-/** A request to echo so many bytes, in two parts. */
+/** A request to echo `length` bytes, in two parts. */
 function echo(length: number, seed: number): { readonly head: Uint8Array; readonly body: Uint8Array } {
   const head = message(Ask.ECHO)
   new DataView(head.buffer).setInt32(8, 16 + length, true)
@@ -199,7 +199,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
       const { server, client } = await pair()
       await client.request(message(Ask.COUNT))
       server.say('rate off2')
-      // The level is seen when it is there: until then posts go out.
+      // Posts succeed until the client sees the flow control level.
       let posted = 0
       let held = false
       const flood = (async () => {
@@ -423,7 +423,7 @@ describe('a server that does not keep to the protocol', () => {
       socket.write(whole.subarray(0, 4000))
       setTimeout(() => socket.write(whole.subarray(4000)), 10)
     }
-    // As far as the files that are not there.
+    // The handshake succeeds up to opening the files, which do not exist.
     await refused(Errno.ENOENT)
   })
 })

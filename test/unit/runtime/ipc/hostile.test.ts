@@ -1,4 +1,4 @@
-// Programs that do wrong things to the IPC server, in a process of its own: it has to live on, and to serve others.
+// Misbehaving clients of an IPC server in its own process, which must survive and keep serving others.
 
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -25,7 +25,7 @@ const ECHO = 0
 const SILENT = 1
 const EVENTS = 2
 
-/** The request for so many events of so many bytes. */
+/** A request for `count` events of `bytes` bytes each. */
 function events(count: number, bytes: number): Uint8Array {
   return new Uint8Array(Uint32Array.of(count, bytes).buffer)
 }
@@ -33,7 +33,7 @@ function events(count: number, bytes: number): Uint8Array {
 const RINGS = ['request', 'response', 'event'] as const
 const FILES = ['header', 'data'] as const
 
-/** When a program cuts its files. */
+/** The moments at which a client truncates its files. */
 const STEPS: readonly { readonly when: string; run(client: RawClient, cut: () => void): void }[] = [
   {
     when: 'before its second request',
@@ -100,12 +100,12 @@ describe('the IPC server', () => {
     return raw
   }
 
-  /** Something is in the log of this test, possibly after it has shown. */
+  /** Waits for a matching line in this test's log, which may appear after its effect. */
   async function said(pattern: RegExp): Promise<void> {
     await server.until(({ message }) => message !== undefined && pattern.test(message), begun)
   }
 
-  /** Serves somebody else. */
+  /** Checks that the server still serves another client. */
   async function isWell(): Promise<void> {
     const client = await connect()
     const answer = await client.ask(ECHO, Buffer.from('still there?'))

@@ -206,7 +206,7 @@ describe('a ring of bytes between two threads', () => {
       }
       await ended
     } finally {
-      // A writer whose reader has given up would write for ever.
+      // Terminate the writer, which would write forever once its reader has stopped.
       await worker.terminate()
     }
   })

@@ -33,7 +33,7 @@ function createRing(): { slot: ArenaSlot; writer: ShmRingWriter; reader: ShmRing
   return { slot, writer, reader: new ShmRingReader(slot, place), words: dataBytes / 4, data: header }
 }
 
-/** A request of so many bytes that can be told from others. */
+/** A request of `length` bytes, with content that identifies it. */
 function message(length: number, seed: number): Uint8Array {
   const bytes = new Uint8Array(length)
   for (let i = 0; i < length; i++) bytes[i] = i * 31 + seed

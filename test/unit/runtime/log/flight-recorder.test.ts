@@ -93,7 +93,7 @@ describe('the flight recorder', () => {
     assert.deepEqual(inFile(), ['one', 'two', 'said about it', 'a minute later'])
   })
 
-  /** A disk with room for so many bytes more. A write that does not fit ends early, the next one fails. */
+  /** Simulates a disk with `room` free bytes. A write that does not fit is short, and the next one fails. */
   const fillDisk = (t: TestContext, room: number) => {
     const { writeSync } = fs
     const mock = t.mock.method(

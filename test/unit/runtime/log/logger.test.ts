@@ -146,7 +146,7 @@ describe('the logger', () => {
 })
 
 describe("the system's log", () => {
-  /** A receiver with so many free places; undefined is one that is gone. */
+  /** A receiver with room for `places` messages; undefined means that it is gone. */
   function receiver(places: number | undefined) {
     const state = { places, got: [] as string[] }
     const syslog = new Syslog({

@@ -1,4 +1,4 @@
-// The life of the link with a hand-turned clock and invented interfaces.
+// The link's state machine, with a manual clock and fake interfaces.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

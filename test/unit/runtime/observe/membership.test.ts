@@ -1,4 +1,4 @@
-// What the journal makes of the events of a ring, and how it is put into words.
+// The journal's records of ring events, and their text.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

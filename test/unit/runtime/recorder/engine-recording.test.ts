@@ -1,4 +1,4 @@
-// From the executive's thread to the lines of a file: what is lost where, and that it is said.
+// Recording from the executive's thread to a file: where events can be lost, and that losses are reported.
 
 import assert from 'node:assert/strict'
 import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'

@@ -87,7 +87,7 @@ describe('a correct history', () => {
     const { status, output } = judged(
       trace(1, story(1, 'N 1.8 1,')),
       trace(2, story(2, 'N 1.8 3,')),
-      // 3 dies with packet 2, which nobody else has.
+      // Node 3 dies with packet 2, which no other node has.
       trace(3, `${ring(3)}, N 1.8 2, D 1.8 1 1, D 1.8 2 3`, 1),
       trace(3, 'T 3.9 - 3, R 3.9 3, T 1.10 3.9 3, R 1.10 1 2 3, D 1.10 9 1, E settled', 2),
     )
@@ -235,7 +235,7 @@ describe('nothing is held against a recording that lacks', () => {
     assert.equal(status, 0, output)
     assert.match(output, /without a recording of the engine: node 3/)
     assert.match(output, /B1 .* not judged +4 deliveries: the packet was numbered out of sight/)
-    // What two receivers have of it must be the same all the same.
+    // Two receivers must still agree on the packet's content.
     const other = story(2).replace('D 1.8 2 3', 'D 1.8 2 3 66')
     assert.match(judged(trace(1, story(1)), trace(2, other)).output, /violation of D4 at node [12]/)
   })

@@ -17,7 +17,7 @@ const PROGRAM = join(FOLDER, 'program')
 writeFileSync(PROGRAM, `#!/bin/sh\necho $$ >> ${FOLDER}/$UNIT\nexec sleep 1000\n`)
 chmodSync(PROGRAM, 0o755)
 
-/** Process ids of all that the unit has started. A line without its end is being written. */
+/** The ids of all processes that the unit has started. An unterminated line is still being written. */
 function pidsOf(unit: string): readonly number[] {
   const file = join(FOLDER, unit)
   return existsSync(file) ? readFileSync(file, 'latin1').split('\n').slice(0, -1).map(Number) : []
@@ -68,7 +68,7 @@ describe('the availability manager on three nodes', { timeout: 60_000 }, () => {
     process.kill(pidsOf('u1')[0]!, 'SIGKILL')
     await until(['u1 2'])
 
-    // The node notices that it is alone, and the others wait until it has ended its program.
+    // The node notices that it is alone, and the others wait until it has stopped its component.
     cpg.reconfigure([[1], [2, 3]])
     await until([])
     await until(['u2 1'])
@@ -78,7 +78,7 @@ describe('the availability manager on three nodes', { timeout: 60_000 }, () => {
     while (![...nodes.values()].every(node => node.owner !== undefined)) await turn(cpg)
     assert.deepEqual(running(units), ['u2 1'])
 
-    // Without a majority, nobody decides anything, and everything ends.
+    // Without a majority, no decisions are made, and all components stop.
     cpg.reconfigure([[1], [2], [3]])
     await until([])
     cpg.reconfigure([[1, 2, 3]])

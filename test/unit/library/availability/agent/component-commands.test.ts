@@ -25,7 +25,7 @@ function script(lines: string): string {
   return path
 }
 
-/** With these commands, by their names in the configuration. */
+/** A component with these commands, keyed by their names in the configuration. */
 function componentWith(commands: Readonly<Record<string, string>>, others = ''): Component {
   const lines = Object.entries(commands).map(([name, text]) => `saAmfComp${name}Cmd=${script(text)}`)
   const component = [...lines, others].join('\n')

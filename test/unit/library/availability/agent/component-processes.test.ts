@@ -12,7 +12,7 @@ const ALL = ZERO_EXIT | NON_ZERO_EXIT | ABNORMAL_END
 
 describe('a process watch', { timeout: 60_000 }, () => {
   const children: Child[] = []
-  /** What the children have started, and leave behind. */
+  /** The grandchild processes, which outlive the children. */
   const inners: number[] = []
   const failed: number[] = []
   const outcomes = new Map<number, ProcessOutcome>()
@@ -30,7 +30,7 @@ describe('a process watch', { timeout: 60_000 }, () => {
     if (inner > 0) inners.push(inner)
     return { child, pid: child.process.pid!, inner }
   }
-  /** What it says of a process that has ended. */
+  /** Terminates the child, and returns the failures that are reported. */
   const failuresAfter = async (child: Child) => {
     child.kill('SIGTERM')
     await child.ended
@@ -44,7 +44,7 @@ describe('a process watch', { timeout: 60_000 }, () => {
       try {
         process.kill(inner, 'SIGKILL')
       } catch {
-        // The test has done that.
+        // The test has already killed it.
       }
     }
     for (const child of children.splice(0)) await child.stop()

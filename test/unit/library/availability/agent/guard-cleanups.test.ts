@@ -131,7 +131,7 @@ describe('a probe', { timeout: 60_000 }, () => {
 })
 
 describe('the records of running components', { timeout: 60_000 }, () => {
-  /** By a guard that has ended. */
+  /** Writes a record as a guard that has exited would leave it. */
   function leave(name: string, groups: object[], change: object = {}): string {
     const file = join(FOLDER, name)
     const call = [file, stopWith('true'), groups].map(value => JSON.stringify(value)).join()

@@ -1,5 +1,5 @@
-// Nodes that are killed, stopped or alone, each a program of its own on the loopback interface. What they run ends, and
-// only then do others take over.
+// Nodes that are killed, frozen or isolated, each a separate process on the loopback interface. Their components stop
+// before other nodes take over.
 
 import assert from 'node:assert/strict'
 import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,7 +17,8 @@ const PROGRAM = join(FOLDER, 'program')
 const BOTH = join(FOLDER, 'both')
 
 /**
- * It complains when another one still runs. One that was killed does not, also when the system has not removed it yet.
+ * The component reports an error if another instance still runs. A killed one does not count, even if it has not been
+ * reaped yet.
  */
 writeFileSync(
   PROGRAM,
@@ -109,7 +110,7 @@ describe('applications on nodes that are lost', { timeout: 120_000 }, () => {
     const others = UNITS.filter(id => id !== first)
     await nodes.get(others[0]!)!.until(/agents n1 n2 n3\n/, 60_000)
 
-    // The whole program stands still, with the agent in it.
+    // Freeze the whole process, including its agent.
     nodes.get(first)!.kill('SIGSTOP')
     const [second = 0] = await until(units => units.length === 1 && units[0] !== first)
     nodes.get(first)!.kill('SIGCONT')

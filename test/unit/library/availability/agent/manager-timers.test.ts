@@ -20,7 +20,7 @@ describe('the timers of the manager', () => {
     }
     timers.review([{ number: 1, ms: 500 }])
     await pass(300)
-    // It runs on when others come.
+    // The timer keeps running when others are added.
     timers.review([
       { number: 1, ms: 500 },
       { number: 2, ms: 500 },

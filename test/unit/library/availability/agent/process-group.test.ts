@@ -1,4 +1,4 @@
-// Programs with all that they start.
+// Process groups: a program together with all its descendants.
 
 import assert from 'node:assert/strict'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -18,7 +18,7 @@ function start(script: string): ProcessGroup {
   return new ProcessGroup({ path: '/bin/sh', arguments: ['-c', script], environment: { PATH: process.env.PATH ?? '' } })
 }
 
-/** What a script has written. */
+/** Waits for a script to write a process id to that file. */
 async function pidIn(name: string): Promise<number> {
   const file = join(FOLDER, name)
   while (!existsSync(file) || !readFileSync(file, 'latin1').endsWith('\n')) await pause(5)

@@ -1,4 +1,4 @@
-// What a program has started ends when the program has ended, hangs, or has not said in time that it may go on.
+// The guard kills an owner's children when the owner exits, hangs, or does not renew their lease in time.
 
 import assert from 'node:assert/strict'
 import { ChildProcess } from 'node:child_process'
@@ -26,7 +26,7 @@ async function written(name: string): Promise<string> {
   return readFileSync(fileOf(name), 'latin1').trim()
 }
 
-/** A program, the process that it has started, and the name of its guard, which is there. */
+/** Starts an owner process, and returns it with its child and the name of its running guard. */
 async function startOwner(name: string, env: Readonly<Record<string, string>>) {
   const script = `echo $$ > ${fileOf(name)}; exec sleep 1000`
   const owner = new Child(process.execPath, [OWNER, '/bin/sh', '-c', script], { env: { ...process.env, ...env } })

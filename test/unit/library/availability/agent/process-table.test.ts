@@ -1,4 +1,4 @@
-// What runs on this host.
+// The table of the processes that run on this host.
 
 import assert from 'node:assert/strict'
 import { afterEach, describe, it } from 'node:test'
@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { GroupLife, readProcess, signalGroup } from '../../../../../src/library/availability/agent/process-table.js'
 import { Child } from '../../../../support/processes/child.js'
 
-/** Starts a shell in a group of its own, and never asks how it has ended. */
+/** A parent that starts a shell in its own process group, and never reaps it. */
 const PARENT = `
 const { spawn } = require('node:child_process')
 const { pid } = spawn('/bin/sh', ['-c', process.argv[1]], { detached: true, stdio: 'ignore' })

@@ -1,4 +1,4 @@
-// The programs that take orders for nodes: one for each node, as long as it says that it is alive.
+// The agents that execute orders for nodes: one per node, for as long as it sends heartbeats.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -63,7 +63,7 @@ describe('the agent of a node', () => {
     submit(JOIN)
     manager.left([{ nodeId: 1, pid: 10 }])
     assert.match(submit({ ...JOIN, isUnsure: true }, 1, 11).reason!, /may still run/)
-    // It is on another host, and cannot know.
+    // An agent on another host cannot know whether the old components still run.
     assert.match(submit(JOIN, 2, 11).reason!, /may still run/)
     assert.equal(submit(JOIN, 1, 11).isDone, true)
     manager.left([{ nodeId: 1, pid: 11 }])
@@ -78,7 +78,7 @@ describe('the agent of a node', () => {
       { nodeId: 1, pid: 10 },
       { nodeId: 2, pid: 20 },
     ]
-    /** All do what is ordered, until nothing is. */
+    /** Executes all orders until none is left. */
     const settle = () => {
       for (let isBusy = true; isBusy; ) {
         isBusy = false

@@ -1,4 +1,4 @@
-// What an administrator is told: the state of each thing, why it is so, and the next step.
+// Explanations for administrators: the state of each entity, its cause, and the next step.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -1,4 +1,5 @@
-// When the work of a lost node may go to another one: after its lease, a fence, or an administrator's word.
+// When the work of a lost node may move to another node: after its lease, after fencing, or after an administrator's
+// confirmation.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

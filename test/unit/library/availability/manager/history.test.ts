@@ -1,4 +1,4 @@
-// What people are told of the past, in the order in which it happened.
+// The event history that users see, in chronological order.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -27,7 +27,7 @@ function administer(world: AmfWorld, operation: AmfOperation, name: string): str
   return world.submit({ do: 'administer', operation, name }).refusal
 }
 
-/** What has happened since this was asked last. */
+/** Returns the events since the last call. */
 function news(world: AmfWorld): readonly string[] {
   return world.log.splice(0)
 }
@@ -90,7 +90,7 @@ describe('the availability manager', () => {
     world.join('n1')
     world.run(SECOND_MS)
     assert.deepEqual([world.activeUnits('w'), world.standbyUnits('w')], ['u2', 'u1'])
-    // It says so itself that nothing runs there any more.
+    // By rejoining, the node confirms that nothing runs there any more.
     world.cutOff('n2')
     world.join('n2')
     world.run(SECOND_MS)

@@ -1,4 +1,4 @@
-// What people may type for the things of a model.
+// The names that users may type for the entities of a model.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

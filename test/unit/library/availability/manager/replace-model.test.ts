@@ -1,4 +1,4 @@
-// Another model for applications that run.
+// Replacing the model while applications run.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -88,7 +88,7 @@ describe('another model for the availability manager', () => {
       model.applications[0]!.groups.map(({ name }) => name),
       ['other', 'same'],
     )
-    // What has happened to things that are no more can still be told.
+    // Events about removed entities stay in the history.
     assert.ok(overviewOfAmf(world.manager.state!).events.some(({ text }) => text.includes('gone')))
   })
 

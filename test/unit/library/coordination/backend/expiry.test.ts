@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { ExpiryWatch } from '../../../../../src/library/coordination/backend/expiry.js'
 
-/** Lets that much time pass, which is that of the test, and lists the overdue: '20 at 21'. */
+/** Advances the mocked clock, and lists the expired items: '20 at 21'. */
 function watch(t: TestContext) {
   let now = 0
   t.mock.timers.enable({ apis: ['setTimeout'] })

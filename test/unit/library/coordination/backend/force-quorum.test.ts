@@ -1,4 +1,4 @@
-// An administrator's order, when nodes are missing without which what programs share cannot begin or continue.
+// Forced recovery, when nodes are missing that the coordination services need to start or continue.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -94,7 +94,7 @@ describe('a holder whose renewal is committed late', () => {
       await renewing
       const { grantedAt } = await waiting
       assert.ok(lostAt() <= grantedAt, `the abort comes ${lostAt() - grantedAt} ms after the grant`)
-      // By its own timer, which also runs while its daemon is frozen.
+      // The holder's own timer aborts the lock, even while its daemon is frozen.
       assert.match(lock.signal.reason.message, /held for longer/)
     })
   })

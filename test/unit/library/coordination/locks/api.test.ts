@@ -65,7 +65,7 @@ describe('a lock', () => {
       control.abort()
       await assert.rejects(unwanted, { name: 'AbortError' })
       await quiesce(cpg)
-      // It would wait behind the other one, which is nobody's.
+      // This request would wait if the abandoned one were still queued.
       await settled(cpg, (await settled(cpg, c.lock('a', { shared: true, waitMs: 0 }))).release())
     }
   })

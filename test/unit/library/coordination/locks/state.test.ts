@@ -11,7 +11,7 @@ import {
 
 const owner = (nodeId: number) => ({ nodeId, pid: 7 })
 
-/** A table, and what it tells. */
+/** A lock table that records its notifications. */
 class Table {
   readonly told: string[] = []
   readonly table = new LockTable({
@@ -29,7 +29,7 @@ class Table {
     return this.table.apply(releaseCommand(numbers, 0), owner(node)).state
   }
 
-  /** Holders, then those that wait. */
+  /** The holders of the lock, followed by its waiters. */
   of(name: string): string {
     const { holders, waiting } = this.table.state(LockKind.LOCK, name)
     const names = (list: typeof holders) => list.map(({ owner: { nodeId }, number }) => `${nodeId}/${number}`).join(' ')

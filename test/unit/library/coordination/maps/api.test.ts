@@ -6,7 +6,7 @@ import { quiesce } from '../../../../support/library/fake-cluster.js'
 
 const programs = () => threePrograms(cluster => cluster.map('orders').entries())
 
-/** What has been said so far, in short. */
+/** Stops the watch, and returns its changes as short strings. */
 async function changes<Value>(watch: AsyncIterable<EntryChange<Value>> & { stop(): Promise<void> }): Promise<string[]> {
   await watch.stop()
   const seen: string[] = []
@@ -81,7 +81,7 @@ describe('a shared map', () => {
     await quiesce(cpg)
     assert.deepEqual([...(await run(b.map<number>('m').entries())).keys()], ['stays'])
     await run(b.map<number>('m').set('new', 1))
-    // Out of date, and at once.
+    // A local read returns stale data, without waiting.
     assert.equal(await run(a.map<number>('m').get('here', { local: true })), 1)
     cpg.reconfigure([[1, 2, 3]])
     await quiesce(cpg)

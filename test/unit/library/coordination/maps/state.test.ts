@@ -52,7 +52,7 @@ describe('a map', () => {
     assert.ok(maps.change('a', '2', { expected: version }).version > version)
     assert.equal(maps.change('a', undefined, { expected: version }).isDone, false)
     assert.equal(maps.content, 'a=2')
-    // Deleted and set again, it is another one.
+    // An entry that is deleted and set again has a new version.
     const seen = maps.table.find('m', 'a')!.version
     maps.change('a', undefined)
     maps.change('a', '2')

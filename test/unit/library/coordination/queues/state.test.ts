@@ -29,7 +29,7 @@ class Queues {
     return this.table.apply(takeCommand({ ...request, ...options }), owner(node)).state
   }
 
-  /** Jobs that wait, then who works on what, then who waits. */
+  /** The pending jobs, then the jobs in progress with their workers, then the waiting workers. */
   get content(): string {
     const { jobs, taken, waiting } = this.table.state('q')
     return [

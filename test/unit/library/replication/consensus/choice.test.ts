@@ -57,7 +57,7 @@ function status(nodeId: number, row: Row): ReplicaStatus {
   }
 }
 
-/** What comes out, in words: the node with the best log and its holders, or what is missing. */
+/** The outcome as text: the node with the best log and its holders, or what is missing. */
 function choose(
   rows: Readonly<Record<number, Row>>,
   { silent = [] as number[], without = [] as number[], isOverdue = false, isOrdered = false, voters = [1, 2, 3] } = {},

@@ -1,4 +1,4 @@
-// What a program asks of its replica, and what it is told, beyond the histories of several nodes.
+// A replica's API and notifications, beyond what the multi-node histories cover.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ReplicaStage } from '../../../../support/replication/replica-stage.js'

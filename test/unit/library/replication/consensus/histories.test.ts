@@ -8,7 +8,7 @@ const DELIVERIES = {
   'confirmations by message': 'agreed',
 } as const
 
-/** A group with agreed delivery does not say where gaps are. What is behind one is never committed. */
+/** Agreed delivery does not report gaps. Messages after a gap are never committed. */
 const NEEDS_SAFE_DELIVERY = 'messages behind a gap'
 
 for (const [words, delivery] of Object.entries(DELIVERIES)) {

@@ -8,7 +8,7 @@ import { CommitJudge } from '../../../../../src/sim/replicas/judge.js'
 import { runReplicaHistory } from '../../../../../src/sim/replicas/run.js'
 
 const HISTORIES = 12
-/** Share of messages that come once more before, with some bytes changed. */
+/** The fraction of messages that are preceded by a corrupted copy. */
 const FORGED = 0.05
 
 /** A message with up to three of its 32-bit words replaced by small, large or random numbers, sometimes cut short. */
@@ -44,7 +44,8 @@ for (const { words, receiver, deliveries } of KINDS) {
           deliver.call(this as never, from, bytes)
         },
       )
-      // What they commit may differ, for a member that lies cannot be found out. It is not judged, so that they go on.
+      // Replicas may commit different entries, because a lying member cannot be detected. Disable those checks so that
+      // the run continues.
       for (const method of ['committed', 'restored', 'refused', 'claimed', 'synced'] as const) {
         t.mock.method(CommitJudge.prototype, method, () => {})
       }

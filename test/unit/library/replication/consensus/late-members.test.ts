@@ -12,7 +12,7 @@ class Group {
   readonly members: { nodeId: number; pid: number; core: ConsensusCore; delivery: ConfirmedDelivery; text: string }[] =
     []
 
-  /** What this node sends waits. */
+  /** The node whose outgoing messages are held back. */
   silent = 0
 
   join(nodeId: number): this {

@@ -73,7 +73,7 @@ describe('a log', () => {
     const copy = ReplicaLog.read(reader)
     assert.ok(reader.isWhole)
     assert.deepEqual([copy.point, copy.tail, copy.announced], [log.point, log.tail, log.announced])
-    // Both go on alike.
+    // The log and its copy must behave the same from here on.
     for (const each of [log, copy]) each.append(entry(EntryKind.VOTERS, 0))
     assert.deepEqual([copy.point, copy.voters, copy.votersAt], [log.point, [1, 2], 6])
     copy.skipCommitted(3)

@@ -71,7 +71,7 @@ describe('messages of replicas', () => {
     it(`${name}: come back as they were, and not when they are cut short`, () => {
       const bytes = encodeGroupMessage(sample)
       assert.deepEqual(decodeGroupMessage(bytes), sample)
-      // What is cut off a payload cannot be missed.
+      // A truncated payload cannot be detected.
       const payload = 'data' in sample ? sample.data.length : 0
       for (let length = 0; length < bytes.length - payload; length++) {
         assert.equal(decodeGroupMessage(bytes.subarray(0, length)), undefined, `${length} bytes`)

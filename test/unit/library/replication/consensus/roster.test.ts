@@ -1,4 +1,4 @@
-// Who is let into a view: replicas that are there, and not others that had their addresses before.
+// Which replicas a view admits: the current ones, and not earlier ones with the same addresses.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Roster } from '../../../../../src/library/replication/consensus/confirmed/roster.js'

@@ -39,7 +39,7 @@ class ConfiguredSite extends ReplicaSite {
     while (`${replica.voters}` !== `${voters}`) await this.does(replica.sync().catch(() => pause(5)))
   }
 
-  /** All have had their time to change the voters. */
+  /** Gives all replicas time to change the voters, and returns those of this node. */
   async rests(nodeId: number): Promise<readonly number[]> {
     for (let i = 0; i < 10; i++) await this.does(this.replicas.get(nodeId)!.sync())
     return this.replicas.get(nodeId)!.voters

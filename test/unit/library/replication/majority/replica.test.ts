@@ -1,4 +1,4 @@
-// What a program is shown while the replicas of others stand still: cores on a ring without a network.
+// What a client sees while other replicas are stalled: cores on a ring without a network.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -44,7 +44,7 @@ class Ring {
     }
   }
 
-  /** Until no message is left. */
+  /** Runs until no message is left. */
   run(running: readonly MajorityReplica<number>[] = this.cores): void {
     for (let isBusy = true; isBusy; ) {
       isBusy = false

@@ -66,7 +66,7 @@ describe('a replica with a majority as quorum', () => {
     assert.equal(await settled(cpg, b.replica.submit('b')), 2)
     assert.deepEqual(texts(all), ['a', 'ab', 'ab'])
     cpg.reconfigure([[1, 2, 3]])
-    // It was never sent, so it is now.
+    // The command was never sent, so it is sent now.
     assert.equal(await settled(cpg, waiting), 3)
     await quiesce(cpg)
     assert.deepEqual(texts(all), ['abx', 'abx', 'abx'])
@@ -143,7 +143,7 @@ describe('a replica with a majority as quorum', () => {
     const [cpg, all] = await writers({ quorumTimeoutMs: 20 })
     const [a, b] = all as [Writer, Writer]
     const lost = a.replica.submit('x')
-    // It has its place in the order, and the others have not seen it.
+    // The command has been ordered, but the others have not seen it.
     while (a.node.node.queue.length === 0) await new Promise(resolve => setImmediate(resolve))
     cpg.number(a.node.node)
     cpg.reconfigure([[1], [2, 3]], () => 0)
@@ -165,7 +165,7 @@ describe('a replica with a majority as quorum', () => {
     while (a.node.node.queue.length === 0) await new Promise(resolve => setImmediate(resolve))
     cpg.number(a.node.node)
     cpg.reconfigure([[1], [2, 3]], () => 0)
-    // The others write down that node 1 has gone.
+    // The others commit the departure of node 1.
     await settled(cpg, b.replica.submit('b'))
     cpg.reconfigure([[1, 2, 3]])
     const outcome = await settled(cpg, late)

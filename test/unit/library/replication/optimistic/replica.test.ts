@@ -57,7 +57,7 @@ class World {
     assert.fail(what)
   }
 
-  /** Silent members of the group are none of them. */
+  /** All replicas, without the silent members of the group. */
   get everyReplica(): Member[] {
     return this.replicas.map(({ node, pid }) => ({ nodeId: node.id, pid }))
   }
@@ -305,8 +305,9 @@ describe('a member of the group that is no replica', () => {
 
 describe('a command whose own side, cut off, does not know that it was applied', () => {
   /**
-   * Quorum 3. Replicas 1, 2 and 4 hold the state, 3, 5 and 6 have just restored it. The order goes: 4 leaves, 3 is
-   * ready, 2's command. To whom knows all this the command has a quorum; node 2, cut off, misses that 3 is ready.
+   * Quorum 3. Replicas 1, 2 and 4 hold the state; 3, 5 and 6 have just restored it. The order is: 4 leaves, 3 is ready,
+   * 2's command. A node that sees all this finds a quorum for the command; node 2 is partitioned, and misses that 3 is
+   * ready.
    */
   function cutOff(): { world: World; replicas: SimReplica[]; outcome: Outcome } {
     const world = new World(3).start([1, 2, 3, 4, 5, 6])
@@ -545,7 +546,8 @@ describe('replicas with a quorum', () => {
     const world = new World(4).start(nodes)
     const replicas = nodes.map(id => world.join(id))
     world.settle()
-    // 2 and 6 deliver a last message of 2 that nobody else gets. 1 and 3 have equal states, 3 of a quorum.
+    // Only nodes 2 and 6 deliver a last message of node 2. Nodes 1 and 3 have equal states, and node 3's is from a
+    // quorum.
     const [one, two, three, six] = [replicas[0]!, replicas[1]!, replicas[2]!, replicas[5]!]
     two.submit('stray')
     two.pump()
@@ -628,7 +630,7 @@ const ROUGH: [number, string][] = [
   [1, 'busy'],
 ]
 
-/** With members of the group that are no replicas, and impatient replicas. */
+/** Adds group members that are not replicas, and replica timeouts. */
 const STRANGE: [number, string][] = [...ROUGH, [2, 'stranger'], [4, 'late']]
 
 class History extends World {
@@ -724,7 +726,7 @@ class History extends World {
     )
   }
 
-  /** Holds at every moment. */
+  /** Checks the invariants that hold at every step. */
   check(): void {
     const seen = new Map<string, SimReplica>()
     for (const replica of this.open) {
@@ -777,7 +779,7 @@ class History extends World {
   }
 }
 
-/** `strangers`: nodes with a member that is no replica, and was there before all replicas. */
+/** `strangers` lists nodes with a member that is not a replica, and joined before all replicas. */
 function run(
   quorum: number,
   clean: boolean,

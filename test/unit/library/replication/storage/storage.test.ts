@@ -21,7 +21,7 @@ import { open, SELF, STATE_BYTES, settle, TERM, Writer } from '../../../../suppo
 /** Written by the release that had these files first. */
 const SAMPLE = fileURLToPath(new URL('../../../../../../test/data/replica-files/', import.meta.url))
 
-/** A state that begins, gets on, is written anew, and gives way to another one. */
+/** Creates a state, appends to it, rewrites it, and replaces it with another one. */
 async function live(writer: Writer): Promise<void> {
   writer.begin().append('a')
   writer.directory.promise(TERM)
@@ -36,7 +36,7 @@ async function live(writer: Writer): Promise<void> {
   await settle()
 }
 
-/** What is left has all that was said to be on disk. */
+/** Checks that the remaining files contain everything that was reported as durable. */
 async function checkLeft(files: StorageFiles, { storedLength, promised }: Writer, when: string): Promise<void> {
   const { found } = await open(files)
   assert.ok(found.length >= storedLength, `${when}: ${found.length} entries of ${storedLength}`)
@@ -358,7 +358,7 @@ describe('replicas with a directory', () => {
       for (const [i, text] of ['a', 'b', 'c'].entries()) {
         assert.equal(await settled(cpg, all[i]!.replica.submit(text)), i + 1)
       }
-      // As they are at this moment, which is what a power cut leaves.
+      // Copy the directories as they are now, which is what a power cut leaves.
       const copy = join(path, 'copy')
       if (!fsync) await closeAll(cpg, all)
       for (const node of [1, 2, 3]) cpSync(join(path, `${node}`), join(copy, `${node}`), { recursive: true })
@@ -406,7 +406,7 @@ describe('replicas with a directory', () => {
     t.after(() => rmSync(path, { recursive: true }))
     const { cpg, all } = await replicas(path, [1, 2, 3], true)
     const [one, , three] = all.map(({ replica }) => replica)
-    // In one step: the replica may be writing there.
+    // Rename atomically, because the replica may be writing there.
     renameSync(join(path, '3'), join(path, 'away'))
     // Each new ring has to be written down.
     cpg.reconfigure([[1, 2], [3]])

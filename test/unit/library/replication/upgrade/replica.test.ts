@@ -39,7 +39,7 @@ const ACTIVE = ['active', 'active', 'active']
 const YES = [true, true, true]
 const NO = [false, false, false]
 
-/** The last older replica is replaced, and the message that ends the older way waits at node 1 for its place. */
+/** Replaces the last older replica, and leaves the message that ends the old protocol queued at node 1. */
 function almost(): { stage: UpgradeStage; nodes: FakeNode[] } {
   const stage = upgraded(1, 2)
   const { cpg } = stage
@@ -267,7 +267,7 @@ describe('an older replica', () => {
     for (const id of stage.ids) stage.start(id, 'new')
     stage.pass(3)
     assert.deepEqual(new Set(states(stage)), new Set(['electing']))
-    // That member is none.
+    // That member is not a replica.
     stage.pass(20)
     assert.deepEqual([states(stage), commits(stage)], [ACTIVE, YES])
   })

@@ -17,7 +17,7 @@ safHealthcheckKey = compInvoked {
 saAmfHealthcheckPeriod = 10000
 }`
 
-/** A component hears of its answer when the next one may have begun, or ended. */
+/** A component may log its response after the next component has started, or finished. */
 async function bothAnswered(stage: AmfStage) {
   await stage.until(/u1 response/)
   await stage.until(/u2 response/)
@@ -93,7 +93,7 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
     await stage.idle()
     const before = stage.lines.length
     process.kill(Number(pid), 'SIGKILL')
-    // The state descriptor says that nobody has stopped the work.
+    // The state descriptor says that the work was not quiesced.
     const taken = `u2 set ${sa.SA_AMF_HA_ACTIVE} flags ${sa.SA_AMF_CSI_TARGET_ONE} ${WORK} ${sa.SA_AMF_CSI_NOT_QUIESCED}`
     await stage.until(new RegExp(taken), before)
     await stage.until(/u1 response/, before)

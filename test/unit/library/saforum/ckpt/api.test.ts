@@ -60,7 +60,7 @@ const WRITE = SA_CKPT_CHECKPOINT_WRITE
 const CREATE = SA_CKPT_CHECKPOINT_CREATE
 const MS = ais.SA_TIME_ONE_MILLISECOND
 
-/** Those of openais' testckpt. */
+/** The attributes that openais' testckpt uses. */
 const ATTRIBUTES: SaCkptCheckpointCreationAttributesT = {
   creationFlags: SA_CKPT_WR_ALL_REPLICAS,
   checkpointSize: 100_000,
@@ -150,7 +150,7 @@ class Service {
   }
 }
 
-// They wait for each other's deadlines otherwise.
+// Run concurrently, so that the tests do not wait for each other's deadlines.
 describe('checkpoints of the SA Forum', { concurrency: true }, () => {
   it('are opened with a callback, and have a default section if they have one only (CKPT-1)', async () => {
     const opened: unknown[] = []
@@ -533,7 +533,7 @@ describe('a handle of the checkpoint service', () => {
     const mine = await service.open({ retentionDuration: 0n }, { handle: second, name: 'mine' })
     const shared = await service.open({ retentionDuration: 0n }, { handle: second })
     const other = await service.open({ retentionDuration: 0n })
-    // Still on its way.
+    // This call is still in flight.
     const late = saCkptCheckpointOpen(second, 'late', { ...ATTRIBUTES, retentionDuration: 0n }, READ | CREATE)
     assert.equal(await service.rc(saCkptFinalize(second)), ais.SA_AIS_OK)
     assert.equal(await service.rc(late), ais.SA_AIS_ERR_BAD_HANDLE)
@@ -633,7 +633,7 @@ describe('a handle of the checkpoint service', () => {
     assert.equal(await open({ maxSections: 65_537 }, CREATE), ais.SA_AIS_ERR_NO_RESOURCES)
     assert.equal(await open(undefined, READ), ais.SA_AIS_ERR_NOT_EXIST)
 
-    // Said by the callback, not by the call.
+    // The callback reports the error, not the call.
     assert.equal((await saCkptCheckpointOpenAsync(handle, 3n, 'c', undefined, CREATE)).rc, ais.SA_AIS_OK)
     await quiesce(service.programs.cpg)
     await saCkptDispatch(handle, ais.SA_DISPATCH_ONE)

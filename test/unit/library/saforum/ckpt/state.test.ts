@@ -57,7 +57,7 @@ class Checkpoints {
     return this.do({ kind: 'write', checkpoint, pieces: all })
   }
 
-  /** All that there is have passed. */
+  /** Expires all pending deadlines. */
   expire(): void {
     this.do({ kind: 'expire', deadlines: [...this.deadlines].map(({ number }) => number) }, 3)
   }
@@ -166,7 +166,7 @@ describe('the sections of a checkpoint', () => {
     cost(10_000, 95_000)
     const last = cost(95_000, 100_000)
     assert.equal(all.deadlines.size, 100_000)
-    // Far from both: a machine that looks at all of them would take twenty times as long.
+    // A generous bound: an implementation that scans all of them would take twenty times as long.
     assert.ok(last < 8 * first + 50, `${last} ms after ${first} ms`)
   })
 })
@@ -235,7 +235,7 @@ describe('a checkpoint', () => {
   })
 })
 
-/** Any command, with few names, so that they meet. */
+/** A random command, with few names so that commands collide. */
 function randomCommand(random: () => number): Wanted {
   const below = (n: number) => Math.floor(random() * n)
   const checkpoint = 1 + below(12)

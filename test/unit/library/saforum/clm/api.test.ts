@@ -61,7 +61,7 @@ async function oneNode(callbacks?: SaClmCallbacksT) {
   return { cpg, cluster, run, handle: await run(initialize(cluster, callbacks)) }
 }
 
-/** What a node says about the members, as soon as there are so many. */
+/** Waits until the node reports `count` members, and returns them. */
 async function members(cpg: FakeCpg, handle: bigint, count: number): Promise<SaClmClusterNotificationBufferT> {
   for (;;) {
     const { notificationBuffer } = await saClmClusterTrack(handle, SA_TRACK_CURRENT, {})

@@ -79,7 +79,7 @@ interface Publication {
   readonly retention?: bigint
 }
 
-/** One initialization of the service. What goes wrong, it throws as a code, unless a test asks for that. */
+/** One initialization of the service. Its methods throw error codes, unless they return them for a test. */
 class User {
   readonly handle: bigint
   /** Subscription and event, as they came. */
@@ -107,7 +107,7 @@ class User {
     return channelHandle!
   }
 
-  /** The code. */
+  /** Returns the result code. */
   async subscribe(channel: bigint, id: number, ...filters: SaEvtEventFilterT[]): Promise<number> {
     return (await this.#programs.run(saEvtEventSubscribe(channel, filters, id))).rc
   }
@@ -118,7 +118,7 @@ class User {
     return eventId!
   }
 
-  /** What has come since: '1 data'. */
+  /** Returns the events since the last call: '1 data'. */
   async read(): Promise<string[]> {
     await quiesce(this.#programs.cpg)
     assert.equal((await saEvtDispatch(this.handle, SA_DISPATCH_ALL)).rc, SA_AIS_OK)
@@ -243,7 +243,7 @@ describe('subscriptions', () => {
     assert.equal(selectionObject!.pending, true)
     await saEvtEventUnsubscribe(channel, 2)
     assert.equal(selectionObject!.pending, false)
-    // Nobody has read it yet.
+    // The event has not been read yet.
     await user.subscribe(channel, 3)
     assert.deepEqual(await user.read(), ['3 y'])
   })
@@ -460,7 +460,7 @@ describe('a channel', () => {
     assert.deepEqual(opens(), [[], [], []])
     await user.open()
     assert.deepEqual(opens(), [[2], [2], [2]])
-    // Nobody has a majority, so nobody declares it gone.
+    // No side has a majority, so the node is not declared gone.
     ring.cpg.reconfigure([[1], [2], [3]])
     await quiesce(ring.cpg)
     assert.equal((await ring.run(saEvtFinalize(user.handle))).rc, SA_AIS_OK)
@@ -555,7 +555,7 @@ describe('an event', () => {
     const { eventHandle } = await saEvtEventAllocate(await user.open())
     const patterns = ['one', 'three'].map(pattern => Buffer.from(pattern))
     await saEvtEventAttributesSet(eventHandle!, patterns, 1, 0n)
-    // They are the program's.
+    // The caller owns these buffers, and may overwrite them.
     for (const pattern of patterns) pattern.fill(0)
     const get = async (...sizes: number[]) => {
       const room = sizes.map(size => new Uint8Array(size))

@@ -19,7 +19,7 @@ const bytes = (text: string) => new TextEncoder().encode(text)
 const textOf = (data: Uint8Array) => new TextDecoder().decode(data)
 const owner = (nodeId: number) => ({ nodeId, pid: 7 })
 
-/** A state, and what it tells. */
+/** A channel table that records its notifications. */
 class Channels {
   readonly told: string[] = []
   readonly events: ServiceEvent[] = []
@@ -132,7 +132,7 @@ describe('retained events', () => {
       const content = { priority: 3, retentionTime: 9n, publishTime: 5, publisherName: '', patterns: [] }
       const command = publishEventCommand(channel, { ...content, data: bytes('x') })
       for (let n = 0; n < count; n++) channels.table.apply(command, owner(1))
-      // Not the time of day: other processes use the machine, too.
+      // Measure CPU time, because other processes share the machine.
       const began = process.cpuUsage()
       for (let n = 0; n < 2000; n++) {
         const id = channels.publish(channel, 'x', 9n)
@@ -143,7 +143,7 @@ describe('retained events', () => {
     time(100)
     const few = time(100)
     const many = time(100_000)
-    // One that looks at all of them takes a thousand times as long.
+    // An implementation that scans all of them takes a thousand times as long.
     assert.ok(many < 10 * few + 50, `${few} ms with 100, ${many} ms with 100 000`)
   })
 })
@@ -218,7 +218,7 @@ describe('the state of event channels', () => {
     old.told.length = 0
     old.table.restore(current.table.snapshot())
     assert.deepEqual(old.told, ['-y', '+z'])
-    // Whoever measures its time goes on.
+    // The event keeps its identity, so that its running timer stays valid.
     assert.equal([...old.table.retained(channel)][0], x)
   })
 

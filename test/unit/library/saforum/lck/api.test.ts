@@ -93,7 +93,7 @@ class Program {
     return this.#ring.run(saLckResourceLock(resource, mode, flags, 0n, timeout))
   }
 
-  /** Resolves when the request is in its place. */
+  /** Resolves when the request has been queued. */
   async ask(mode: SaLckLockModeT, flags = 0, resource = this.resource) {
     const answer = { status: undefined as number | undefined, rc: undefined as number | undefined, lockId: 0n }
     const asked = saLckResourceLock(resource, mode, flags, 0n).then(({ rc, lockStatus, lockId }) =>
@@ -364,7 +364,7 @@ describe('locks of the SA Forum', () => {
       for (let n = 0; n < turns; n++) await turn(ring.cpg)
       await saLckResourceUnlockAsync(2n, lockId!)
       await quiesce(ring.cpg)
-      // A reader would wait behind a writer, also behind one that is nobody's.
+      // A reader would wait behind a writer, even an abandoned one.
       const { lockStatus, lockId: read } = await three.lock(PR, SA_LCK_LOCK_NO_QUEUE)
       assert.equal(lockStatus, GRANTED, `${turns} turns`)
       await ring.run(saLckResourceUnlock(read!))
@@ -469,7 +469,7 @@ describe('locks of the SA Forum', () => {
     })
     const { handle, resource } = await Program.start(ring, ring.a)
     assert.deepEqual(await saLckOptionCheck(handle), { rc: SA_AIS_OK, lckOptions: 3 })
-    // As programs that were written for C have it.
+    // Programs ported from C pass null for a missing callback.
     const silent = await Program.start(ring, ring.a, 'r', { saLckLockGrantCallback: null as never })
     assert.equal((await saLckResourceLockAsync(silent.resource, 1n, PR, 0, 0n)).rc, SA_AIS_ERR_INIT)
     const codes = await Promise.all([

@@ -14,7 +14,7 @@ const owner = (nodeId: number) => ({ nodeId, pid: 7 })
 const EX = { isExclusive: true }
 const ORPHAN = { isOrphanable: true }
 
-/** A table, and what it tells. Each node has one connection. */
+/** A lock table that records its notifications. Each node has one connection. */
 class Locks {
   readonly told: string[] = []
   readonly table: LckTable
@@ -34,7 +34,7 @@ class Locks {
     this.table = new LckTable(output, limit)
   }
 
-  /** Its number, for later commands. */
+  /** Opens a resource, and returns its number for later commands. */
   open(node: number, name: string, options: { hasCallback?: boolean; connection?: number; isCreating?: boolean } = {}) {
     const number = ++this.#number
     const request = { number, name, connection: 1, isCreating: true, hasCallback: false, ...options }
@@ -51,13 +51,13 @@ class Locks {
     return this.table.apply(unlockLckCommand(numbers), owner(node))
   }
 
-  /** What was told since the last call. */
+  /** Returns the notifications since the last call. */
   news(): string[] {
     return this.told.splice(0)
   }
 }
 
-/** The same ones for the same seed. */
+/** A seeded random number generator. */
 function numbersFrom(seed: number): (below: number) => number {
   let state = seed
   return below => {
@@ -86,7 +86,7 @@ describe('a resource', () => {
     assert.equal(locks.lock(1, a, 1), 'granted')
     assert.equal(locks.lock(2, b, 1, EX), 'waiting')
     assert.equal(locks.lock(3, c, 1), 'waiting')
-    // Who reads already would wait for itself.
+    // An existing reader is granted the lock, because it would otherwise wait for itself.
     assert.equal(locks.lock(1, a, 2), 'granted')
     locks.news()
     locks.unlock(1, 1, 2)

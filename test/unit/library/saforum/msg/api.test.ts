@@ -63,7 +63,7 @@ class Program {
     return this
   }
 
-  /** What the callbacks have told since the last time. */
+  /** Returns the callbacks since the last call. */
   async hear(): Promise<readonly string[]> {
     await msg.saMsgDispatch(this.handle, ais.SA_DISPATCH_ALL)
     return this.told.splice(0)
@@ -86,7 +86,7 @@ class Program {
     return (await this.run(msg.saMsgMessageSend(this.handle, destination, message(words, priority)))).rc
   }
 
-  /** The words of the next message, or an error code. */
+  /** Returns the text of the next message, or an error code. */
   async get(queue: bigint, timeout = 0n) {
     const { rc, message } = await this.run(msg.saMsgMessageGet(queue, timeout))
     return text(message?.data) ?? rc
@@ -567,7 +567,7 @@ describe('the message service', () => {
     assert.equal(await a.send('nobody', 'x'), ais.SA_AIS_ERR_NOT_EXIST)
     assert.equal(await a.send('nobody', 'x', 4), ais.SA_AIS_ERR_INVALID_PARAM)
     assert.equal((await run(msg.saMsgMessageReply(a.handle, message('x'), 0n))).rc, ais.SA_AIS_ERR_INVALID_PARAM)
-    // Arguments come before handles.
+    // Arguments are validated before handles.
     const { rc: late } = await msg.saMsgMessageSendAsync(99_999n, 1n, 'nobody', message('x', 4), 0)
     assert.equal(late, ais.SA_AIS_ERR_INVALID_PARAM)
     const { rc: lost } = await msg.saMsgMessageReplyAsync(99_999n, 1n, message('x'), 0n, 0)

@@ -7,7 +7,7 @@ import type { KnetEndpointApi } from '../../../../../src/engine/knet/types.js'
 import { KnetErrors } from '../../../../../src/runtime/executive/transport/knet-errors.js'
 import { KNET_PATHS_MAX, KnetPaths } from '../../../../../src/runtime/net/knet-paths.js'
 
-/** What the endpoint is told when the socket reports this error of a datagram on its one path. */
+/** The calls to the endpoint when the socket reports this error for a datagram on its only path. */
 function told(t: TestContext, errno: number, mtu: number, fromTarget: boolean): string[] {
   const paths = new KnetPaths(new Uint8Array(KNET_PATHS_MAX * SOCKADDR_SIZE))
   paths.arrange([{ nodeId: 2, addresses: ['10.0.0.2'] }], [{ address: '10.0.0.1', port: 5405, scope: 0 }])

@@ -1,4 +1,4 @@
-// What programs are told of links of knet. The texts are those of corosync 3.1.7 in the same situations.
+// The knet link status that clients get. The texts are those of corosync 3.1.7 in the same situations.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -8,7 +8,7 @@ import { addressOf, KnetNet } from '../../../../support/engine/knet-net.js'
 
 /** Long enough for three pings and their answers. */
 const UP_MS = 5000
-/** Long enough to find out that nobody answers. */
+/** Long enough to detect that a peer does not reply. */
 const DOWN_MS = 60_000
 
 function statusOf(net: KnetNet, nodeId: number): KnetStatus {

@@ -48,7 +48,7 @@ class Scene {
     for (const index of configs.keys()) this.#start(index)
   }
 
-  /** As another process would, with a clock that begins. */
+  /** Restarts a node as a new process would, with its clock reset. */
   restart(index: number): void {
     this.loops[index]!.close()
     const began = performance.now()
@@ -101,7 +101,7 @@ async function scene(nodes: number, links: number, more: Partial<KnetTransportCo
   return new Scene(members.map(({ nodeId }) => ({ ...knetConfig(nodeId, members, ports), ...more })))
 }
 
-/** What an order of totem looks like to knet: the node that it is for stands at 9. */
+/** A Totem message as knet sees it: the target node id is at offset 9. */
 function packet(sequence: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length)
   new DataView(bytes.buffer).setUint32(16, sequence)
@@ -347,7 +347,7 @@ describe('keys that change', () => {
       const [first, second] = [all.transport(0), all.transport(1)]
       first.loadSecurity(crypto)
       first.activateSecurity()
-      // As if that had been long ago.
+      // Discard the old keys, as if the change had been long ago.
       first.endpoint.cleanUpSecurity(Number.NEGATIVE_INFINITY)
       second.loadSecurity(crypto)
       let received = 0

@@ -1,4 +1,4 @@
-// The way out against sockets that refuse.
+// The transmit path with sockets that return errors.
 
 import assert from 'node:assert/strict'
 import { afterEach, beforeEach, describe, it } from 'node:test'

@@ -27,7 +27,7 @@ class Host {
   /** The kernel reports a full queue for these, whatever the room. */
   refuses: (path: number, size: number) => boolean = () => false
   onClock: () => void = () => {}
-  /** As `path:mark`. */
+  /** The sent datagrams, as `path:mark`. */
   readonly sent: string[] = []
   readonly failed: string[] = []
   readonly stats = new TransportStats()

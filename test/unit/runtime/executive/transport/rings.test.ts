@@ -132,7 +132,7 @@ describe('datagrams that are not of this ring', { skip }, () => {
   async function strangers(options: Omit<MadeUpOptions, 'port'>, datagrams: readonly Uint8Array[]) {
     const { a, port } = await pair(options)
     const socket = createSocket('udp4')
-    // An address of the list, or it would be dropped before.
+    // Send from a listed address, or the datagram would be dropped earlier.
     await new Promise<void>(done => socket.bind(0, ringAddress(0, 2), done))
     const before = a.loop.transport.stats.receivedDatagrams
     const tokens = a.tokens
