@@ -5,7 +5,7 @@ import { type IpAddress, parseIp, sameIp } from './ip.js'
 import type { AddressFamily, IpVersion } from './types.js'
 
 export interface ResolvedAddress {
-  /** Canonical numeric text. */
+  /** The address in canonical numeric form. */
   readonly address: string
   readonly family: AddressFamily
 }

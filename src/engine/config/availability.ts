@@ -17,7 +17,7 @@ const VARIABLES = ['COROSYNC_AMF_CONFIG_FILE', 'OPENAIS_AMF_CONFIG_FILE']
 const USUAL_FILES = ['/etc/ais/amf.conf', '/etc/corosync/amf.conf'] as const
 
 interface RingSecurity extends Pick<Configuration, 'wire' | 'transport'> {
-  /** Packets are authenticated with a key. */
+  /** True if packets are authenticated with a key. */
   readonly usesKey: boolean
 }
 
@@ -64,7 +64,9 @@ function readModel(
   } catch (error) {
     // A missing default file is not an error: this node can receive the model from other nodes.
     if (namedFile(options.environment) === undefined && (error as NodeJS.ErrnoException).code === 'ENOENT') {
-      settings.warn(`amf.mode is enabled, and this node has no ${file}: it runs what other nodes have in theirs.`)
+      settings.warn(
+        `amf.mode is enabled, and this node has no ${file}: it runs the applications that other nodes define.`,
+      )
       return { problems: [] }
     }
     const message = `Can't read file ${file}: ${errorText(error)}`

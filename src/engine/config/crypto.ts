@@ -31,7 +31,7 @@ function isSecauthOn(settings: Settings): boolean {
   return settings.legacy ? word !== 'off' : word === 'on'
 }
 
-/** Returns undefined if packets are not encrypted. */
+/** Reads the encryption settings. Returns undefined if packets are neither encrypted nor authenticated. */
 export function readCrypto(settings: Settings, files: KeyFiles): CryptoRequest | undefined {
   const secauth = isSecauthOn(settings)
   // In older generations these keys do not choose the cipher; secauth alone decides.

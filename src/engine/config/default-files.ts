@@ -14,7 +14,9 @@ export function defaultFile(name: 'corosync.conf' | 'authkey', read: ReadFile): 
   return isMissing(usual, read) && !isMissing(old, read) ? old : usual
 }
 
-/** `-c`, else the environment, else the default (spec: config 1.2). */
+/**
+ * Returns the configuration file's path: from `-c`, or else the environment, or else the default (spec: config 1.2).
+ */
 export function mainFilePath(
   option: string | undefined,
   environment: Readonly<Record<string, string | undefined>>,

@@ -2,7 +2,7 @@
 
 export interface IpAddress {
   readonly family: 4 | 6
-  /** 4 or 16 bytes, network order. */
+  /** The address as 4 or 16 bytes, in network byte order. */
   readonly bytes: Uint8Array
   /** The canonical text form. IPv6 is in lower case, with the longest run of zeros compressed. */
   readonly text: string

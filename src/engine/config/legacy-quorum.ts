@@ -25,7 +25,7 @@ export function countVotesForPacemaker(
       (waits
         ? 'One of the two nodes keeps quorum (two_node), but waits for the other after each start (wait_for_all). '
         : '') +
-      'To decide otherwise, add a quorum section.',
+      'To override this, add a quorum section.',
     'quorum.provider',
   )
 }

@@ -30,7 +30,7 @@ export interface ConfiguredNetwork {
   readonly localNodePosition?: number
   readonly localName?: string
   readonly members: readonly ConfiguredMember[]
-  /** The key that holds the first address of each member, in the same order. */
+  /** The configuration key of each member's first address, in the same order as `members`. */
   readonly memberKeys: readonly string[]
   /** The addresses of all nodes that the file lists, indexed by link. */
   readonly memberAddresses: readonly (readonly string[])[]

@@ -126,7 +126,7 @@ export class ConfigMap {
     return true
   }
 
-  /** See SortedKeys.next. */
+  /** Returns the first key with this prefix that sorts after `after`; see SortedKeys.next. */
   nextKey(prefix = '', after?: string): string | undefined {
     return this.#sorted.next(prefix, after)
   }

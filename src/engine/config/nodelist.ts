@@ -29,7 +29,7 @@ interface NodeEntry {
   readonly position: number
   readonly name?: string
   nodeId: number
-  /** Address texts by link number. */
+  /** The node's ringN_addr keys and values, by link number. */
   readonly rings: ReadonlyMap<number, { readonly key: string; readonly text: string }>
   readonly addresses: Map<number, ResolvedAddress>
 }
@@ -163,7 +163,7 @@ function addressInNetwork(settings: Settings, key: string, network: ResolvedAddr
   )
 }
 
-/** Nodes in map order: position 10 comes before position 2. */
+/** Lists the nodes in cmap key order, in which position 10 sorts before position 2. */
 function collectNodes(settings: Settings): NodeEntry[] {
   const positions = new Set<number>()
   for (const key of settings.map.keys('nodelist.node.')) {
@@ -422,15 +422,15 @@ function checkSharedState(settings: Settings, nodes: readonly NodeEntry[]): void
   if (keeping.length === 0) {
     settings.fail(
       keyOf(left),
-      `${PARSE_ERROR}No node keeps what programs share: all have shared_state: no`,
-      'remove shared_state from at least one node, better from three',
+      `${PARSE_ERROR}No node holds a replica of the coordination services: all have shared_state: no`,
+      'remove shared_state from at least one node, and preferably from three',
     )
   }
   if (keeping.length >= SAFE_KEEPERS || nodes.length < SAFE_KEEPERS) return
   const ids = keeping.map(({ nodeId }) => nodeId)
-  const who = ids.length === 1 ? `node ${ids[0]} keeps` : `nodes ${ids.join(' and ')} keep`
+  const who = ids.length === 1 ? `node ${ids[0]} holds` : `nodes ${ids.join(' and ')} hold`
   settings.warn(
-    `Only ${who} what programs share: nothing of it can change while one of them is down. Three nodes survive the loss of one.`,
+    `Only ${who} a replica of the coordination services, so writes block while any replica is down. Three replicas tolerate one failure.`,
     keyOf(left),
   )
 }

@@ -5,12 +5,12 @@ import { asksForEncryption } from './clear-text.js'
 import { meantKey } from './keys.js'
 import type { ReadState } from './read.js'
 
-/** Corosync 3 ignores these keys. */
+/** Keys of corosync 1.x and 2.x that corosync 3 ignores. */
 const OLD_KEY =
   /^(totem\.(rrp_\w+|vsftype|threads|crypto_type|crypto_accept|nodeid|interface\.(ringnumber|\d+\.(bindnetaddr|member\.0)))|compatibility|qb\.ipc_type|service\.name|(aisexec|event)\..+|quorum\.(disallowed|quorumdev_poll))$/
 /** Without totem.transport, these keys imply udp, the default transport before corosync 3. */
 const MULTICAST_KEY = /^totem\.interface\.\d+\.(mcastaddr|broadcast)$/
-/** Only corosync 3 has these keys. */
+/** Keys that only corosync 3 has. */
 const KNET_KEY = /^totem\.(link_mode|(interface\.\d+\.)?knet_\w+)$/
 /** The maximum number of legacy settings to list in the message. */
 const SHOWN_MAX = 3

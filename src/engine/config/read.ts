@@ -126,7 +126,7 @@ const ROLES: Readonly<Record<string, Role>> = {
 interface Pending {
   readonly key: string
   readonly value: MapValue
-  /** Position of the value. */
+  /** The position of the value in the file. */
   readonly place: Place
   readonly keyColumn: number
 }
@@ -297,7 +297,7 @@ class Reader {
     }
     this.#at(event.line, event.valueColumn)
     const user = event.key === 'uid'
-    // To the kernel, the largest number means "no user".
+    // The largest 32-bit id is excluded, because the kernel treats it as "no user".
     const number =
       integer(event.value, 0, 0xfffffffe) ?? (user ? this.#ids.userId(event.value) : this.#ids.groupId(event.value))
     if (number === undefined) {

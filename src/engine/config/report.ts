@@ -85,7 +85,7 @@ export function problemLines(problem: ConfigProblem): string[] {
   return subject === '' ? [problem.message, ...advice] : [problem.message, `    ${subject}`, ...advice]
 }
 
-/** `file:line:column`, or '' for a problem of the file as a whole. */
+/** Formats a position as `file:line:column`, or '' for a problem with the whole file. */
 function position(place: Place): string {
   return place.line > 0 ? `${place.file}:${place.line}:${place.column}` : ''
 }

@@ -59,7 +59,7 @@ export interface ConfiguredMember {
 /** One link (ring, in old files). udp and udpu have exactly one. */
 export interface LinkConfiguration {
   readonly number: number
-  /** This node's own address on the link, numeric. */
+  /** This node's numeric address on the link. */
   readonly localAddress: string
   readonly family: AddressFamily
   readonly mcastPort: number
@@ -211,7 +211,7 @@ export interface AvailabilityConfiguration {
 
 export interface Configuration {
   readonly file: string
-  /** An old-style file: interface sections instead of a nodelist (spec: config 9). */
+  /** True for a legacy file, which has interface sections instead of a nodelist (spec: config 9). */
   readonly legacy: boolean
   readonly defaults: DefaultsGeneration
   readonly wire: WireName
@@ -260,7 +260,7 @@ export interface Configuration {
   readonly logging: LoggingConfiguration
   readonly quorumProvider?: string
   readonly services: readonly ServiceDeclaration[]
-  /** Undefined if the availability manager is disabled. */
+  /** The availability manager's configuration, or undefined if it is disabled. */
   readonly availability?: AvailabilityConfiguration
   readonly warnings: readonly ConfigWarning[]
   /** Unsupported settings that prevent startup although the file is valid. */

@@ -38,8 +38,8 @@ export function chooseWire(
   const file = ids.map(id => `ringid_${id}`).find(name => files.includes(name))
   if (file === undefined) return '1.4'
   settings.warn(
-    `This node has run with this file on the protocol of corosync 3 before (${stateDir}/${file}), and stays with it. ` +
-      'Add "wire: 3" to the totem section to keep it so, or "wire: 1.4" or "wire: 2.4" on all nodes for a ring with corosync 1.4 or 2.',
+    `This node has run with this file on the protocol of corosync 3 before (${stateDir}/${file}), and keeps using it. ` +
+      'Add "wire: 3" to the totem section to confirm that, or "wire: 1.4" or "wire: 2.4" on all nodes for a ring with corosync 1.4 or 2.',
     'totem.wire',
   )
   return '3'

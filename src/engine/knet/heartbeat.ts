@@ -169,7 +169,7 @@ export class Heartbeat {
     stats.latency_ave = Math.round(this.#latencyMs * 1000)
   }
 
-  /** Loss among the pings whose timeout has passed. */
+  /** Updates the loss statistics, counting only pings that were answered or have timed out. */
   #measureLoss(now: number): void {
     const until = (now - this.#parameters.pingTimeoutMs) * 1000
     let answered = 0

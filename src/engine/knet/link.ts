@@ -47,7 +47,7 @@ export class KnetLink {
   /** The times of the next full MTU discovery and of the next confirmation probe. */
   nextMeasure = Number.POSITIVE_INFINITY
   nextConfirmation = Number.POSITIVE_INFINITY
-  /** See FLAP_MS. Decided each time that the link goes down. */
+  /** Whether the link is flapping (see FLAP_MS). It is re-evaluated each time the link goes down. */
   isFlapping = false
   #hasTimedOut = false
   #upAt = 0
@@ -139,7 +139,7 @@ export class KnetLink {
     this.down = this.#isOver(now) || (isThere && this.#refusal === 'unreachable') ? 'no-answer' : this.#refusal
   }
 
-  /** The link is down, and the peer's host has recently answered with "port unreachable". */
+  /** Whether the link is down and the peer's host has recently responded with "port unreachable". */
   isRefused(now: number): boolean {
     return !this.heartbeat.connected && this.#refusal === 'unreachable' && !this.#isOver(now)
   }

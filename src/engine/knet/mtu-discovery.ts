@@ -26,7 +26,7 @@ export class MtuDiscovery {
   askedAt = 0
   /** For diagnostics: the size above which the path drops packets without an ICMP error, or 0 if none is known. */
   blackHoleMtu = 0
-  /** The sizes that got no reply in this measurement, and whether a size got one only when repeated. */
+  /** The number of sizes that got no reply in this measurement, and whether any probe needed a retry. */
   #unansweredSizes = 0
   #sawLoss = false
   /**

@@ -8,7 +8,7 @@ import type { PacketSecurity } from './types.js'
 const UDP_HEADER = 8
 const IPV4_HEADER = 20
 const IPV6_HEADER = 40
-/** Every fragment leaves room for the largest control header, though its own is shorter. */
+/** The header space in every fragment. It fits the largest control header, although a data header is shorter. */
 const HEADER_ROOM = PING_LENGTH
 /** The 576 bytes that every Internet host accepts, minus the largest headers. */
 const FAILSAFE_DATAGRAM = 576 - 40 - 28

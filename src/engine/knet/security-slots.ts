@@ -39,7 +39,7 @@ export class SecuritySlots {
   length = 0
   /** True if the last opened datagram was encrypted or authenticated. */
   sealed = false
-  /** The sender of the last datagram already uses the key that is loaded here, but not active yet. */
+  /** True if the last datagram used the next key, which this node has loaded but not yet activated. */
   ahead = false
   /** True if the last datagram used a retired key: its sender is late, or missed the key rotation. */
   behind = false

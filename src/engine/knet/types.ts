@@ -88,7 +88,7 @@ export interface KnetOutput {
 export interface KnetUpper {
   /** Delivers one Totem packet, valid only during the call. `from` is the source address passed to the endpoint. */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void
-  /** The host of a peer has refused a datagram, and no other link to it is up. */
+  /** Called when a peer's host has refused a datagram and no other link to it is up. */
   refused?(now: number, nodeId: number): void
 }
 
@@ -275,7 +275,7 @@ export interface KnetEndpointApi {
   ping(now: number, nodeId: number): void
   /** Returns the arrival time of a peer's last datagram on any link, or -Infinity if there was none. */
   heardAt(nodeId: number): number
-  /** An ICMP error for this path: the port is closed, or there is no route. */
+  /** Reports an ICMP error for this path: the port is closed, or there is no route. */
   pathRefused(now: number, path: number, why?: Exclude<LinkDown, 'no-answer'>): void
   /** Reports that the kernel lowered this path's MTU to `mtu` bytes, below the size that was sent. */
   pathShrunk(now: number, path: number, mtu: number): void

@@ -101,7 +101,7 @@ export class TotemLog {
         log(
           'warning',
           'TOTEM',
-          `This node leaves the ring to the others, because it does not hear all of them. unheard=${event.nodeIds.join()}`,
+          `This node excludes itself from the ring, because it cannot receive from all other nodes. unheard=${event.nodeIds.join()}`,
         )
         break
       case 'membershipFormed': {

@@ -31,7 +31,7 @@ export interface NodeNetwork {
   discardInput(): number
   /** Returns the capacity of the receive buffers in bytes. If omitted, the capacity is unlimited. */
   receiveRoom?(): number
-  /** A member requests lost messages. Called before they are retransmitted. */
+  /** Called when a member requests lost messages, before they are retransmitted. */
   lossReported?(): void
   /** Returns the number of datagrams that the receive buffers have dropped. If omitted, none are dropped. */
   droppedInput?(): number

@@ -64,13 +64,13 @@ export interface ReassemblyStats {
   receivedPackets: number
   /** The number of complete messages delivered. */
   receivedMessages: number
-  /** Packets whose counts and lengths do not agree. */
+  /** The number of packets whose counts and lengths are inconsistent. */
   malformedPackets: number
-  /** Messages without a proper group header. */
+  /** The number of messages without a valid group header. */
   malformedMessages: number
   /** The number of messages addressed to an unknown group. */
   unknownGroups: number
-  /** Packets thrown away because the beginning of their first message is missing (spec: totem 6.4). */
+  /** The number of packets discarded because the start of their first message is missing (spec: totem 6.4). */
   thrownAwayPackets: number
   /** The number of messages dropped for exceeding ASSEMBLY_SIZE_MAX. */
   oversizedMessages: number

@@ -17,7 +17,7 @@ export interface FrameQueue {
   readonly position: number
   /** Returns the number of free slots in the active send queue (size - used - 2). */
   available(): number
-  /** Queues a filled frame for the next token; ownership passes. */
+  /** Queues a filled frame for the next token visit and takes ownership of it. */
   queue(frame: Frame): void
   /** Signals that this node has data to send, which cancels a token hold (spec: totem 4.8). */
   requestToken(): void

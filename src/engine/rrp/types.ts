@@ -39,7 +39,7 @@ export type RrpEvent =
   | { readonly kind: 'forgiven'; readonly ring: number; readonly problems: number }
   /** The ring was marked FAULTY and is no longer used. `tokenSeq` is set in active mode only. */
   | { readonly kind: 'faulty'; readonly ring: number; readonly tokenSeq?: number }
-  /** The ring is used again: a test has passed all nodes on it. */
+  /** The ring is back in use, because a test message passed through all its nodes. */
   | { readonly kind: 'recovered'; readonly ring: number }
   /** The ring was enabled by an administrator or by another node's test, regardless of its previous state. */
   | { readonly kind: 'enabled'; readonly ring: number }

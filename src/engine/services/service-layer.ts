@@ -121,7 +121,7 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
     this.#receivers.ykd = this.#ykd
   }
 
-  /** The node is about to leave cleanly: services send their last messages. Leave when `drained`. */
+  /** Lets services send their final messages before a clean shutdown. The node should leave once `drained` is true. */
   exit(): void {
     this.table.exit()
   }
@@ -192,7 +192,9 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
     this.#options.membershipChanged?.()
   }
 
-  /** All members are at the same point of the total order again: messages that waited are sent from here on. */
+  /**
+   * Resumes normal operation and sends the held messages, once all members are at the same point in the total order.
+   */
   #synchronised(): void {
     this.packer.flush()
     this.reassembly.useNormal()

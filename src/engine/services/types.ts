@@ -39,7 +39,7 @@ export interface Service {
   nextDeadline?(): number
   /** Runs any timers that are due. It may also be called before the deadline. */
   expire?(now: number): void
-  /** The node is about to leave cleanly: last messages are sent now. */
+  /** Called before a clean shutdown, so that the service can send its final messages. */
   exit?(): void
   /** After `exit`, returns whether the service's final messages have been delivered. */
   exited?(): boolean

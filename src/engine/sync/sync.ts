@@ -61,7 +61,7 @@ interface Step {
   listed: boolean
 }
 
-/** Messages that open a synchronisation, or its later part. */
+/** The kinds of message that start a synchronisation, or its second part after a fixed list. */
 type Opening = 'determine' | 'barrier' | 'build' | 'nothing'
 
 export class Synchronisation {
@@ -164,12 +164,12 @@ export class Synchronisation {
     else if (this.#unsent !== 'nothing') this.#open()
   }
 
-  /** A message of group `sync`, in total order. */
+  /** Handles a message of the group `sync`, delivered in total order. */
   receive(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     this.#receive(buf, off, len, origin, little, false)
   }
 
-  /** A message of group `syncv2`, in total order. */
+  /** Handles a message of the group `syncv2`, delivered in total order. */
   receiveV2(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     this.#receive(buf, off, len, origin, little, true)
   }

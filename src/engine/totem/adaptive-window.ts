@@ -8,7 +8,7 @@ import type { OrfToken } from '../../base/wire/generation.js'
 import type { TotemParameters } from './parameters.js'
 import { seqLess } from './sequence.js'
 
-/** 200 Mbit/s. A ring that carries less is limited by its links, and the configured window already fills them. */
+/** The threshold for a fast network, 200 Mbit/s. Below it, the configured window already saturates the links. */
 const FAST_BYTES_PER_MS = 25_000
 /** The window grows by this fraction per rotation: from 50 to 300 in 15 rotations. */
 const GROWTH = 1 / 8

@@ -21,9 +21,9 @@ interface Announcement {
 export class DeathNotices {
   readonly #environment: RingEnvironment
   readonly #membership: Membership
-  /** The hashes of the members, and of the processors with which a ring is being formed. */
+  /** The death notice hashes announced by the members, and by the processors of the ring being formed. */
   readonly #announcements = new Map<Processor, Announcement>()
-  /** Members that have sent a join since the last notice. */
+  /** The members that have sent a join since the last death notice. */
   readonly #survivors = new Set<Processor>()
   /** The start time of the current membership change; undefined while the ring is operational. */
   #changeBeganAt: number | undefined

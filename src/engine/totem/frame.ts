@@ -22,7 +22,7 @@ export class Frame {
   }
 }
 
-/** Frames per slab: a slab is allocated at once when the pool runs dry. */
+/** The number of frames allocated together, as one slab, when the pool is empty. */
 const FRAMES_PER_SLAB = 64
 
 export class FramePool {

@@ -6,7 +6,7 @@ import { type Join, PROCESSOR_COUNT_MAX, type Processor } from '../../base/wire/
 
 /** The effect of a join message on the sets. */
 export type JoinEffect =
-  /** Both lists equal the sets of this node: the sender agrees. */
+  /** The join's two lists equal this node's sets, so the sender agrees. */
   | 'same'
   /** The join contains nothing new, or its sender is in the failed list. */
   | 'nothing'

@@ -7,7 +7,7 @@ import type { QuorumRules } from './types.js'
 
 /** The search is exponential at worst. After this many steps the best set so far is taken; it takes a few ms. */
 const STEPS_MAX = 5000
-/** One vote outweighs any number of nodes. */
+/** The weight of one vote, which outweighs any number of nodes. */
 const VOTE_WEIGHT = PROCESSOR_COUNT_MAX + 1
 
 type Conflicts = ReadonlyMap<Processor, ReadonlySet<Processor>>
@@ -22,7 +22,7 @@ export function largestSet(nodes: readonly Processor[], broken: readonly BrokenW
   }
   const weights = new Map(nodes.map(node => [node, 1 + VOTE_WEIGHT * (votes?.votesOf(node) ?? 0)]))
   const best = heaviestSet(nodes, apart, weights)
-  // More votes never cost quorum. Only the tie-breaker can make a set quorate that does not have more.
+  // A set with more votes is never less quorate. Only the tie-breaker can give quorum to a set without more votes.
   const tieBreaker = votes?.tieBreaker()
   if (votes === undefined || tieBreaker === undefined || votes.wouldHaveQuorum(best)) return best
   const reachable = nodes.filter(node => !apart.get(tieBreaker)?.has(node))
@@ -49,7 +49,7 @@ function heaviestSet(
     }
     const fitting = rest.filter(other => !apart.get(first)?.has(other))
     search([...chosen, first], fitting)
-    // Leaving a node out can only pay if that makes room for more than its own weight.
+    // Excluding a node can help only if that admits other nodes with a greater total weight.
     if (weightOf(rest) - weightOf(fitting) > weights.get(first)!) search(chosen, rest)
   }
 

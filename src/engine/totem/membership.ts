@@ -424,7 +424,7 @@ export class Membership {
     }
   }
 
-  /** This node has held back the ring's aru for too long. It lists itself as failed and forms a ring of its own. */
+  /** Called when this node has held back the ring's aru for too long. It marks itself failed and forms its own ring. */
   failToReceive(): void {
     this.#environment.event({ kind: 'failedToReceive' })
     this.#failedToReceive = true

@@ -60,7 +60,7 @@ export class Ordering {
     this.#recoveryAttempts++
   }
 
-  /** The new ring is installed: its log becomes the regular one. */
+  /** Makes the new ring's log the regular one when that ring is installed. */
   install(): void {
     const position = this.safe.positionOf(this.log.highDelivered)
     this.log.install()

@@ -55,7 +55,7 @@ export class ReceiveLog {
   readonly #deliver: DeliverFrame
   readonly #inner = createMcastHeader()
   readonly #oldRing = createRingId()
-  /** In RECOVERY: which messages of the old ring have come in wrappers. */
+  /** In RECOVERY, the sequence numbers of the old-ring messages that have arrived in wrappers. */
   readonly #recoveredSeqs = new Set<number>()
   #regular: SortQueue
   #recovered: SortQueue
@@ -71,7 +71,7 @@ export class ReceiveLog {
     this.#recovered = new SortQueue(pool)
   }
 
-  /** The queue to which `aru` and `high` refer: in RECOVERY that of the new ring, else that of the installed one. */
+  /** The queue that `aru` and `high` refer to: the new ring's in RECOVERY, and otherwise the installed ring's. */
   get queue(): SortQueue {
     return this.#recovering ? this.#recovered : this.#regular
   }
@@ -180,10 +180,7 @@ export class ReceiveLog {
     return oldHigh
   }
 
-  /**
-   * The ring being formed becomes the installed one. Its wrappers count as delivered, and ordinary messages follow
-   * them.
-   */
+  /** Installs the ring being formed. Its recovery wrappers count as delivered, and ordinary messages follow them. */
   install(): void {
     const finished = this.#regular
     this.#regular = this.#recovered

@@ -15,7 +15,7 @@ import type { SendQueue } from './send-queue.js'
 import { seqLess, seqLessOrEqual } from './sequence.js'
 import { SORT_QUEUE_SIZE, type SortQueue } from './sort-queue.js'
 
-/** The most old messages that a processor may have to send again: as many as its sort queue holds. */
+/** The maximum number of old messages that a processor may have to retransmit, which is the size of its sort queue. */
 export const RETRANS_QUEUE_SIZE = SORT_QUEUE_SIZE
 
 /** Visits in a row at which every member must have every message before a processor installs the ring. */
@@ -25,7 +25,7 @@ const ROTATIONS_TO_INSTALL = 2
 export class Recovery {
   /** Members that come from the same old ring as this node, in ring order. */
   transitionalMembers: Processor[] = []
-  /** Originators whose messages are delivered even behind a gap. */
+  /** The senders whose messages are delivered even after a gap in the sequence. */
   deliverMembers: Processor[] = []
   /** True if this node has every message of the old ring that any transitional member has. */
   received = true

@@ -24,7 +24,7 @@ export class RetryPauses {
    */
   ringInstalled(size: number, leftOut: readonly Processor[], now: number, roundMs: number): void {
     const pauses = new Map<Processor, Pause>()
-    // The smaller side never pauses: the C daemons would hear it, and wait for its answer instead of working.
+    // The smaller side never backs off, because the C daemons would hear it and block waiting for its reply.
     for (const processor of size > leftOut.length ? leftOut : []) {
       const failures = (this.#pauses.get(processor)?.failures ?? 0) + 1
       const rounds = failures === 1 ? 0 : Math.min(2 ** (failures - 1), PAUSE_ROUNDS_MAX)

@@ -9,7 +9,7 @@
 import { seqLess } from './sequence.js'
 
 export class SafeLine {
-  /** Every member has the messages of the installed ring up to and including this one. */
+  /** The highest sequence number up to which every member has all messages of the installed ring. */
   seq = 0
   /** The position of `seq` among all messages since this node started. It never wraps or resets. */
   position = 0
@@ -25,7 +25,8 @@ export class SafeLine {
    * Processes the aru of a new (non-duplicate) token of the installed ring. Returns whether more messages became safe.
    */
   tokenCame(aru: number): boolean {
-    // Each aru is compared with the line: `seqLess` is not transitive among the far numbers of forged tokens.
+    // Compare each aru with the safe line, because `seqLess` is not transitive for the distant numbers of forged
+    // tokens.
     if (!seqLess(this.seq, aru) || !seqLess(this.seq, this.#sentAru)) return false
     // rule: safe-after-two-visits
     const safe = seqLess(aru, this.#sentAru) ? aru : this.#sentAru

@@ -225,7 +225,7 @@ export class SingleRing {
     return this.#timers.parameters.tokenTimeoutMs
   }
 
-  /** Bytes of payload that fit into a frame; in most generations also when RECOVERY wraps the frame. */
+  /** The payload bytes that fit in a frame. In most protocol versions, this leaves room for a RECOVERY wrapper. */
   get frameRoom(): number {
     return this.#timers.parameters.netMtu - this.#headersPerFrame * this.headerLength
   }

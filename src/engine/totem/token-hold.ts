@@ -16,7 +16,10 @@ export class TokenHold {
     this.#lastSeq = firstSeq
   }
 
-  /** Call this for every token of the ring, copies too. Returns false when no message was sent since the last one. */
+  /**
+   * Must be called for every token of the ring, including duplicates. Returns whether any message was sent since the
+   * last.
+   */
   noteSeq(seq: number): boolean {
     const quiet = seq === this.#lastSeq
     this.#quietVisits = quiet ? this.#quietVisits + 1 : 0

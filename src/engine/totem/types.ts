@@ -87,7 +87,7 @@ export interface TotemLower {
   persistRingSequence(seq: number): void
   /** Returns the capacity of the receive buffers in bytes. If omitted, the capacity is unlimited. */
   receiveRoom?(): number
-  /** A member requests lost messages. Called before they are retransmitted. */
+  /** Called when a member requests lost messages, before they are retransmitted. */
   lossReported?(): void
   /** Returns the number of datagrams that the receive buffers have dropped. If omitted, none are dropped. */
   droppedInput?(): number
@@ -106,7 +106,7 @@ export interface TotemLower {
 
 /** The layer above. Deliveries and configuration changes come in the order of the ring. */
 export interface TotemUpper {
-  /** A token has arrived: messages that are being packed should be queued now (spec: totem 4.7 step 8). */
+  /** Called when a token arrives. Messages that are being packed should be queued now (spec: totem 4.7 step 8). */
   tokenReceived(): void
   /**
    * Whether this visit's messages may be delivered locally before they are sent. That is safe only if none of them
@@ -121,7 +121,9 @@ export interface TotemUpper {
   tokenSent(): void
   /** Delivers a packet's payload in total order. `foreign` is true if the originator uses the opposite byte order. */
   deliver(buf: Uint8Array, off: number, len: number, originNodeId: number, foreign: boolean): void
-  /** The transitional phase is about to begin or end: messages being packed must be queued now (spec: totem 6.6). */
+  /**
+   * Called before the transitional phase begins or ends. Messages being packed must be queued now (spec: totem 6.6).
+   */
   flushPacking(): void
   /** Reassembly switches to the contexts of the transitional phase (spec: totem 4.6 step 8). */
   useTransitionalContexts(): void
@@ -141,7 +143,7 @@ export interface TotemUpper {
 export interface TotemObserver {
   /** Called when one of this processor's messages is assigned its sequence number. */
   numbered?(ring: RingIdentity, seq: number, buf: Uint8Array, off: number, len: number): void
-  /** A packet is delivered. `ring` is the regular ring on which it was numbered. */
+  /** Called when a packet is delivered. `ring` is the regular ring on which it was numbered. */
   delivered?(ring: RingIdentity, seq: number, originNodeId: number, buf: Uint8Array, off: number, len: number): void
   configured?(change: ConfigurationChange): void
   /**
@@ -154,13 +156,13 @@ export interface TotemObserver {
    * values. `multicasts` is the number sent in this visit, including retransmissions.
    */
   tokenSent?(token: OrfToken, aru: number, high: number, multicasts: number): void
-  /** Messages of the installed ring up to and including `seq` are released. */
+  /** Called when the installed ring's messages up to and including `seq` are released. */
   released?(seq: number): void
-  /** Every member has the messages of the installed ring up to and including `seq`. */
+  /** Called when every member has the installed ring's messages up to and including `seq`. */
   safe?(seq: number): void
   /** Called when the node enters a state. `cause` is the reason for entering GATHER, and empty for other states. */
   entered?(state: TotemState, cause: string): void
-  /** The events that also go to the log. */
+  /** Receives the same events as the log. */
   event?(event: TotemEvent): void
 }
 

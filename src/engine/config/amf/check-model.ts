@@ -126,7 +126,7 @@ function* circleProblems(what: string, links: ReadonlyMap<string, readonly strin
   for (const start of links.keys()) {
     const circle = circleFrom(start, links, done, [])
     if (circle === undefined) continue
-    yield problem(`${what} depend on each other in a circle: ${circle.join(', ')}`, 'remove one of the dependencies')
+    yield problem(`${what} objects have a dependency cycle: ${circle.join(', ')}`, 'remove one of the dependencies')
     return
   }
 }

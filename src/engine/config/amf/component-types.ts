@@ -34,7 +34,7 @@ export const DEFAULT_MONITOR: PeriodicMonitor = {
 
 type Timeouts = Readonly<Record<'start' | 'stop' | 'monitor' | 'interval', number>>
 
-/** `commands` is empty if the component has none of the four keys. */
+/** Reads a component's commands. `commands` is empty if it has none of `run`, `start`, `ocf` and `systemd`. */
 export function readComponentSetup(reader: ObjectReader): ComponentSetup {
   const [type, another] = COMPONENT_TYPES.filter(key => reader.has(key))
   if (another !== undefined) {

@@ -64,7 +64,12 @@ export function parseAmf(text: string): AmfObject {
     if (content === '}') {
       if (block !== undefined) block = undefined
       else if (open.length > 1) open.pop()
-      else throw new AmfSyntaxError(line, 'a brace closes nothing', 'remove it, or look for one too many above')
+      else
+        throw new AmfSyntaxError(
+          line,
+          'unexpected closing brace',
+          'remove it, or look for an extra closing brace above',
+        )
       continue
     }
     if (block !== undefined) {
@@ -79,7 +84,7 @@ export function parseAmf(text: string): AmfObject {
     const isOpening = content.endsWith('{') && (value === undefined || isClass)
     if (!isOpening) {
       if (value === undefined) {
-        throw new AmfSyntaxError(line, `'${content}' is no attribute`, 'write KEY = VALUE, or CLASS = NAME {')
+        throw new AmfSyntaxError(line, `'${content}' is not an attribute`, 'write KEY = VALUE, or CLASS = NAME {')
       }
       inner.attributes.push({ key, value, line })
     } else if (value === undefined || OF_LINES.includes(key)) {
@@ -94,7 +99,11 @@ export function parseAmf(text: string): AmfObject {
   const unclosed = block ?? (open.length > 1 ? open.at(-1) : undefined)
   if (unclosed === undefined) return file
   const name = 'class' in unclosed ? `${unclosed.class} = ${unclosed.name}` : unclosed.key
-  throw new AmfSyntaxError(unclosed.line, `'${name}' has no end`, 'close it with a brace on a line of its own')
+  throw new AmfSyntaxError(
+    unclosed.line,
+    `'${name}' has no closing brace`,
+    'close it with a brace on a line of its own',
+  )
 }
 
 function nameOf(value: string): string {

@@ -78,7 +78,7 @@ export class ObjectReader {
     this.#asked.add(key)
     const found = this.object.attributes.filter(attribute => attribute.key === key)
     const second = found[1]
-    if (second !== undefined) this.report(`${key} is there twice`, 'keep one of them', second.line)
+    if (second !== undefined) this.report(`${key} appears twice`, 'keep one of them', second.line)
     return found[0]?.value === '' ? undefined : found[0]
   }
 
@@ -89,7 +89,7 @@ export class ObjectReader {
   /** Returns a required attribute, and reports a problem if it is missing. */
   needed(key: string, what: string): string {
     const value = this.text(key)
-    if (value === undefined) this.report(`${key} is missing in ${describeObject(this.object)}`, `say ${what}`)
+    if (value === undefined) this.report(`${key} is missing in ${describeObject(this.object)}`, `specify ${what}`)
     return value ?? ''
   }
 
@@ -104,7 +104,7 @@ export class ObjectReader {
       return number
     }
     this.report(
-      `${key} is no whole number of at least ${least}: '${found.value}'`,
+      `${key} is not a whole number of at least ${least}: '${found.value}'`,
       `write only digits${isTime(key) ? ', in milliseconds' : ''}`,
       found.line,
     )
@@ -141,7 +141,7 @@ export class ObjectReader {
     return this.object.blocks.find(block => block.key === key)?.lines ?? NO_LINES
   }
 
-  /** Blocks with a name: `safCSIAttr = name {`. */
+  /** Returns the named blocks (`safCSIAttr = name {`) of this key, by name. */
   namedLines(key: string): ReadonlyMap<string, AmfObject['blocks'][number]['lines']> {
     const named = this.object.blocks.filter(block => block.key.startsWith(`${key}=`))
     for (const block of named) this.#asked.add(block.key)
@@ -156,7 +156,7 @@ export class ObjectReader {
       .map(object => {
         const reader = new ObjectReader(object, this.#problems, this.#warnings)
         if (object.name === '') reader.report(`${objectClass} has no name`, `write ${objectClass} = NAME {`)
-        else if (names.has(object.name)) reader.report(`${describeObject(object)} is there twice`, 'rename one of them')
+        else if (names.has(object.name)) reader.report(`${describeObject(object)} appears twice`, 'rename one of them')
         names.add(object.name)
         const made = make(reader)
         reader.finish()

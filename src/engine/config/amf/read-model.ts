@@ -299,7 +299,10 @@ function readCommands(reader: ObjectReader, folder: CommandFolder): Component['c
     const timeoutMs = reader.whole(`saAmfComp${word}Timeout`, defaultMs, 1)
     if (path === undefined) continue
     if (!path.startsWith('/') && folder === undefined) {
-      reader.report(`${key} has no folder: '${path}'`, 'write the whole path, or clccli_path around it')
+      reader.report(
+        `${key} is a relative path: '${path}'`,
+        'use an absolute path, or set clccli_path in an enclosing object',
+      )
     }
     commands[name] = { path: path.startsWith('/') ? path : `${folder}/${path}`, arguments: words, timeoutMs }
   }
@@ -310,7 +313,7 @@ function readEnvironment(reader: ObjectReader): Component['environment'] {
   const variables = reader.lines('saAmfCompCmdEnv').flatMap(({ text, line }) => {
     const equals = text.indexOf('=')
     if (equals > 0) return [[text.slice(0, equals).trimEnd(), text.slice(equals + 1).trimStart()]]
-    reader.report(`'${text}' is no variable`, 'write NAME=VALUE', line)
+    reader.report(`'${text}' is not a variable assignment`, 'write NAME=VALUE', line)
     return []
   })
   return Object.fromEntries(variables)
@@ -332,7 +335,7 @@ function readInstance(reader: ObjectReader, groups: readonly ServiceGroup[]): Se
   if (group === undefined && another !== undefined) {
     reader.report(
       `saAmfSIProtectedbySG is missing in safSi = ${reader.name}`,
-      'the application has several service groups: say which one',
+      'the application has several service groups: specify one',
     )
   }
   const instance = {
@@ -359,7 +362,7 @@ function readPart(reader: ObjectReader): ComponentServiceInstance {
   const attributes = [...reader.namedLines('safCSIAttr')].map(([name, lines]) => [name, lines.map(({ text }) => text)])
   const dependencies = reader.lines('saAmfCsiDependencies').flatMap(({ text, line }) => {
     const [, name] = /^saAmfCSIDependency\s*=\s*(\S.*)$/.exec(text) ?? []
-    if (name === undefined) reader.report(`'${text}' is no dependency`, 'write saAmfCSIDependency = NAME', line)
+    if (name === undefined) reader.report(`'${text}' is not a dependency`, 'write saAmfCSIDependency = NAME', line)
     return name ?? []
   })
   return {

@@ -8,7 +8,7 @@ import { describeObject, type ObjectReader } from './object-reader.js'
 import { warnOfUnusedKeys } from './unused-keys.js'
 
 const RETRY_AFTER_MS = 30_000
-/** Distinguished names are separated by commas and spaces. */
+/** Valid names exclude commas and spaces, which are separators in distinguished names. */
 const NAME = /^[\w.@:+-]+$/
 
 export function readShortForm(reader: ObjectReader, defaults: AmfModel): AmfModel {

@@ -16,7 +16,7 @@ export function splitWords(text: string): Words {
     const [word = ''] = WORD.exec(rest) ?? []
     rest = rest.slice(word.length)
     if (/^\S/.test(rest)) {
-      const message = rest === '\\' ? 'ends with a backslash' : `has a quote without an end: ${rest}`
+      const message = rest === '\\' ? 'ends with a backslash' : `has an unterminated quote: ${rest}`
       return { message, help: 'write the whole value on one line, and close each quote' }
     }
     if (SHELL_OPERATOR.test(word)) {

@@ -38,7 +38,7 @@ export function writeNodelist(draft: TranslationDraft, line: number, plan: Nodel
     lines.push(...indented(section, unknown.length === 0 ? '' : '# '))
     if (unknown.length > 0) {
       const keys = unknown.map(i => `ring${i}_addr`).join(' and ')
-      todo(`Node ${address}: complete ${keys} in its node section, and remove the comment signs.`)
+      todo(`Node ${address}: complete ${keys} in its node section, and uncomment the section.`)
     }
     if (node.name === undefined) {
       const what = name === undefined ? 'add "name: " and' : `replace ${name} by`

@@ -9,7 +9,7 @@ const OLD_YKD = 'corosync_quorum_ykd'
 const UNUSED = ['disallowed', 'quorumdev_poll', 'leaving_timeout']
 
 interface QuorumPlan {
-  /** A service section starts Pacemaker. */
+  /** True if a service section in the old file starts Pacemaker. */
   readonly pacemaker: boolean
   /** The number of nodes in the cluster, if the file lists them. */
   readonly nodes: number | undefined

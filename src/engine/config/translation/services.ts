@@ -10,7 +10,7 @@ import type { FileSection } from './lines.js'
 const SECTIONS: Readonly<Record<string, string>> = {
   aisexec: 'Corosync 3 runs as root and always has its built-in services.',
   amf: 'It was disabled, as it is without the section.',
-  event: 'The event service ended with openais.',
+  event: 'The event service was part of openais.',
 }
 
 /** Removes the 1.x-only sections, and returns whether one started Pacemaker. With `options`, also reads service.d. */

@@ -13,10 +13,10 @@ const DROPPED: Readonly<Record<string, string>> = {
   vsftype: 'It has had no effect since corosync 1.0.',
   clear_node_high_bit: 'The nodelist has the node ids.',
   netmtu: 'knet measures the path MTU.',
-  rrp_problem_count_timeout: 'knet watches its links with pings.',
-  rrp_problem_count_threshold: 'knet watches its links with pings.',
-  rrp_problem_count_mcast_threshold: 'knet watches its links with pings.',
-  rrp_token_expired_timeout: 'knet watches its links with pings.',
+  rrp_problem_count_timeout: 'knet monitors its links with pings.',
+  rrp_problem_count_threshold: 'knet monitors its links with pings.',
+  rrp_problem_count_mcast_threshold: 'knet monitors its links with pings.',
+  rrp_token_expired_timeout: 'knet monitors its links with pings.',
   rrp_autorecovery_check_timeout: 'knet links recover by themselves.',
 }
 
@@ -47,7 +47,7 @@ export function translateTotem(totem: SectionKeys, { oldStyle, links, members = 
   const mode = totem.value('rrp_mode')
   if (links > 1) {
     const rings = mode === 'active' ? 'active' : 'passive'
-    totem.set('link_mode', rings, `It takes the place of rrp_mode.`)
+    totem.set('link_mode', rings, `It replaces rrp_mode.`)
   }
   totem.drop('rrp_mode')
   for (const [key, why] of Object.entries(DROPPED)) totem.drop(key, why)

@@ -77,7 +77,7 @@ export class CfgLibrary implements LibraryInterface {
 
   #program(client: Client): Program {
     const program = this.#programs.get(client)
-    if (program === undefined) throw new Error('a request of a program that has not connected')
+    if (program === undefined) throw new Error('request from a client that is not connected')
     return program
   }
 

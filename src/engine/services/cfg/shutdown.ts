@@ -122,7 +122,7 @@ export class ShutdownNegotiation {
     this.#count(current)
   }
 
-  /** Decides when the number of votes reaches the number of programs that were asked. */
+  /** Decides once the number of votes reaches the number of clients that were asked. */
   #count(current: Negotiation): void {
     const votes = [...current.votes.values(), ...current.others.values()]
     const given = votes.filter(vote => vote !== 'missing').length

@@ -78,7 +78,7 @@ export interface CfgEnvironment {
   killed(reason: string): void
   /** Called when node `by` has killed another node. */
   othersKilled(nodeId: number, by: number): void
-  /** An administrator requested a clean shutdown of this node. */
+  /** Called when an administrator requests a clean shutdown of this node. */
   shutdown(reason: string): void
   /** Starts reading the configuration file, then calls the service's `configurationRead`. Calls never overlap. */
   readConfiguration(): void

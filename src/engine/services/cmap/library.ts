@@ -134,7 +134,7 @@ export class CmapLibrary implements LibraryInterface {
       flowControl: false,
       handle: (client, buf, off, len) => {
         const session = this.#sessions.get(client)
-        if (session === undefined) throw new Error('a request of a program that is not connected')
+        if (session === undefined) throw new Error('request from a client that is not connected')
         handle(client, session, buf, off, len)
       },
     }

@@ -29,7 +29,7 @@ export interface MapTracker {
   readonly prefix: boolean
   readonly listener: MapListener
   readonly serial: number
-  /** The tracker was released. It receives no more notifications, not even those of the current change. */
+  /** True once the tracker is removed. It then gets no more notifications, even for the current change. */
   gone: boolean
 }
 

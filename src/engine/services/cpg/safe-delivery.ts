@@ -17,7 +17,7 @@ export class SafeDelivery implements CpgListener {
   readonly #position: () => number
   readonly #hasEarlyReceipts: boolean
   readonly #kept = new KeptEvents()
-  /** The position of the last record that is not safe yet, or 0. */
+  /** With early receipts, the position of the last replicated record that is not safe yet, or 0. */
   #unsafeRecord = 0
   #isCertain = true
   /** True once the listener has been notified that earlier messages may be missing. */

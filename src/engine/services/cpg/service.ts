@@ -123,7 +123,7 @@ export class CpgService implements Service, LocalConnectionHost {
   #collecting = false
   /** True if every node of the ring supports groups of any size. C engine nodes do not. */
   #longLists = true
-  /** A full group has been logged since the last synchronisation. */
+  /** True if a full group has been logged since the last synchronisation. */
   #fullLogged = false
   /** The local records omitted from this round's join lists because their group is too large. */
   #leftOut: ReadonlySet<LocalRecord> = new Set()
@@ -149,7 +149,7 @@ export class CpgService implements Service, LocalConnectionHost {
       handler('mcast', CPG_MCAST_HEADER_LENGTH, (buf, off, len, origin, little) => {
         this.#mcast(buf, off, len, origin, little)
       }),
-      // An obsolete message.
+      // This message type is obsolete and ignored.
       handler('downlist_old', SERVICE_HEADER_LENGTH, () => {}),
       handler('downlist', CPG_DOWN_LIST_LENGTH, (buf, off, len, _origin, little) => {
         this.#downListReceived(buf, off, len, little)

@@ -67,7 +67,7 @@ export class ZeroCopyBuffers {
     if (buffer === undefined) return number === 0 ? CsError.NO_RESOURCES : CsError.INVALID_PARAM
     const length = readU32(buffer.bytes, ZeroCopyFile.request + MCAST_DATA_LENGTH, true)
     const data = ZeroCopyFile.request + MCAST_DATA
-    // Of a longer buffer only the part that can be sent is mapped.
+    // Reject oversized messages first, because only the sendable part of a longer buffer is mapped.
     if (length > CPG_MAX_DELIVERY_LENGTH) return CsError.TOO_BIG
     if (length > buffer.length - data) return CsError.INVALID_PARAM
     return connection.mcast(buffer.bytes, data, length)

@@ -26,7 +26,7 @@ export class PloadService implements Service {
         log(
           'warning',
           'PLOAD',
-          `Ignoring ${START_KEY}: this program has no load generator. cpgbench measures messages.`,
+          `Ignoring ${START_KEY}: this daemon has no load generator. Use cpgbench to measure throughput.`,
         )
     })
     this.handlers = [

@@ -24,7 +24,7 @@ import type { Client, LibraryInterface, LibraryRequest } from '../library.js'
 
 const NOTHING = new Uint8Array(0)
 
-/** Answers to GETTYPE: what `libquorum` calls FREE and SET. */
+/** The GETTYPE response values, which `libquorum` calls FREE and SET. */
 const QuorumType = { FREE: 0, SET: 1 } as const
 
 /** The quorum service's state that client requests read. */

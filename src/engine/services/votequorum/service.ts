@@ -94,7 +94,7 @@ export class VotequorumService implements Service {
   /** True once all of this node's synchronisation messages are queued, ahead of its barrier. */
   #shareComplete = true
   #readingMap = false
-  /** A member has left that is no longer in the nodelist. */
+  /** True if a member that is no longer in the nodelist has left the ring. */
   #unlistedLeft = false
   #leaving = false
   readonly #info: NodeInfo = createNodeInfo()

@@ -22,7 +22,7 @@ export interface NodeRecord {
 
 export interface VoteStateOutput {
   log(level: LogLevel, message: string): void
-  /** This node's expected votes have grown with the cluster. */
+  /** Called when this node's expected votes increase because the cluster grew. */
   expectedVotesChanged(expected: number): void
   /** Called when the quorate state changes outside a synchronisation. */
   quorateChanged(): void
@@ -142,7 +142,7 @@ export class VoteState {
     return highest
   }
 
-  /** Votes of the members, with those of the device if `device`. */
+  /** Returns the members' total votes, including the quorum device's if `device` is true. */
   totalVotes(device: boolean): number {
     let total = device ? this.deviceVotes : 0
     for (const node of this.nodes) if (node.state === NodeState.MEMBER) total += node.votes
@@ -243,7 +243,10 @@ export class VoteState {
     this.#output.extremesChanged(lowest, highest)
   }
 
-  /** Exactly half of the votes are present, not too many nodes left at once, and the tie-breaker node stayed. */
+  /**
+   * Whether the tie-breaker grants quorum: exactly half of the votes are present, not too many nodes left at once, and
+   * the tie-breaker node stayed.
+   */
   #tieBroken(total: number): boolean {
     if (this.tieBreaker.kind === 'none' || total !== Math.floor(this.us.expected / 2)) return false
     return this.previousMembers.length - this.members.length < this.quorum && this.#isDecidingSide()

@@ -139,7 +139,7 @@ describe('the availability manager in corosync.conf', () => {
   it('takes the applications of others, if it has none', () => {
     const { availability, warnings } = load(ENABLED, {})
     assert.deepEqual(availability?.problems, [])
-    assert.match(warnings.join(), /has no \/etc\/corosync\/amf\.conf: it runs what other nodes have/)
+    assert.match(warnings.join(), /has no \/etc\/corosync\/amf\.conf: it runs the applications that other nodes define/)
   })
 
   it('warns of nodes that the nodelist does not have', () => {

@@ -101,10 +101,16 @@ describe('shared_state', () => {
 
   it('needs a node that keeps it, and advises three', () => {
     const problem = firstProblem(file('transport: udpu', ...nodesWith('no', 'no', 'no')))
-    assert.equal(problem.message, 'parse error in config: No node keeps what programs share: all have shared_state: no')
+    assert.equal(
+      problem.message,
+      'parse error in config: No node holds a replica of the coordination services: all have shared_state: no',
+    )
     assert.equal(problem.key, 'nodelist.node.0.shared_state')
-    assert.match(warnings(undefined, 'no', undefined)[0] ?? '', /^Only nodes 1 and 3 keep what programs share/)
-    assert.match(warnings('no', 'no', 'yes')[0] ?? '', /^Only node 3 keeps what programs share/)
+    assert.match(
+      warnings(undefined, 'no', undefined)[0] ?? '',
+      /^Only nodes 1 and 3 hold a replica of the coordination services/,
+    )
+    assert.match(warnings('no', 'no', 'yes')[0] ?? '', /^Only node 3 holds a replica of the coordination services/)
     assert.deepEqual(warnings(undefined, 'no'), [])
   })
 })

@@ -323,7 +323,8 @@ describe('the load generator', () => {
     assert.deepEqual(logged, [])
     for (const value of ['yes', 'i_totally_understand']) map.set('pload.start', str(value))
     map.delete('pload.start')
-    const line = 'warning PLOAD Ignoring pload.start: this program has no load generator. cpgbench measures messages.'
+    const line =
+      'warning PLOAD Ignoring pload.start: this daemon has no load generator. Use cpgbench to measure throughput.'
     assert.deepEqual(logged, [line, line])
   })
 })

@@ -159,14 +159,14 @@ describe('amf.conf', () => {
       "5: unknown key: 'saAmfClusterStartupTimeOut'",
     ])
     assert.deepEqual(problemsOf(file({ cluster: 'saAmfClusterStartupTimeout=1' })), [
-      '5: saAmfClusterStartupTimeout is there twice',
+      '5: saAmfClusterStartupTimeout appears twice',
     ])
     assert.deepEqual(problemsOf(file({ group: 'saAmfSGNumPrefActiveSUs=many' })), [
-      "17: saAmfSGNumPrefActiveSUs is no whole number of at least 1: 'many'",
+      "17: saAmfSGNumPrefActiveSUs is not a whole number of at least 1: 'many'",
     ])
-    assert.deepEqual(problemsOf(file({ cluster: 'what is this' })), ["5: 'what is this' is no attribute"])
-    assert.deepEqual(problemsOf(`${file()}}`), [`${file().split('\n').length}: a brace closes nothing`])
-    assert.deepEqual(problemsOf(file().trimEnd().slice(0, -1)), ["3: 'safAmfCluster = tests' has no end"])
+    assert.deepEqual(problemsOf(file({ cluster: 'what is this' })), ["5: 'what is this' is not an attribute"])
+    assert.deepEqual(problemsOf(`${file()}}`), [`${file().split('\n').length}: unexpected closing brace`])
+    assert.deepEqual(problemsOf(file().trimEnd().slice(0, -1)), ["3: 'safAmfCluster = tests' has no closing brace"])
     assert.deepEqual(problemsOf(''), ['0: the file has no service and no cluster'])
   })
 
@@ -187,14 +187,14 @@ describe('amf.conf', () => {
       [file().replace('saAmfCSTypeName = store', 'saAmfCSTypeName = disk'), /takes the type 'disk'/],
       [
         file({ instances: instance('a', 'safDepend = b {\n}') + instance('b', 'safDepend = a {\n}') }),
-        /in a circle: a, b, a$/,
+        /dependency cycle: a, b, a$/,
       ],
       [
         file().replace('saAmfCompCategory = sa_aware', 'saAmfCompCategory=proxied\nsaAmfCompProxyCsi=speak'),
         /saAmfCompProxyCsi of safComp = web names no safCsi: 'speak'/,
       ],
       [file().replace('=nplusm', '=nway'), /x_active_or_y_standby, which does not fit nway/],
-      [file().replace('clccli_path=/opt/site', ''), /saAmfCompInstantiateCmd has no folder: 'start'/],
+      [file().replace('clccli_path=/opt/site', ''), /saAmfCompInstantiateCmd is a relative path: 'start'/],
     ]
     for (const [text, expected] of wrong) assert.match(problemsOf(text)[0] ?? 'nothing', expected)
   })

@@ -57,7 +57,7 @@ describe('the short form', () => {
     const node = (lines: string) => file('run = /a', `node = n1 {\n${lines}\n}`)
     for (const [text, expected] of [
       [file('run = a'), /^error 4: run needs an absolute path: 'a'$/],
-      [file('run = /a "b'), /^error 4: run has a quote without an end: "b$/],
+      [file('run = /a "b'), /^error 4: run has an unterminated quote: "b$/],
       [file('run = /a | /b'), /^error 4: run has the shell operator '\|'$/],
       [file('run ='), /^error 4: run is empty$/],
       [file('run = /a\nsystemd = a'), /^error 5: component = c has both run and systemd$/],
@@ -65,13 +65,13 @@ describe('the short form', () => {
       [file('rum = /a'), /does not say what to start\nerror 4: unknown key: 'rum'$/],
       [file('ocf = IPaddr2'), /^error 4: 'IPaddr2' is not the name of a resource agent$/],
       [file('ocf = a:b ip = 1'), /^error 4: parameter 1 of ocf is not NAME=VALUE$/],
-      [file('run = /a\nstop_timeout = 5s'), /^error 5: stop_timeout is no whole number/],
+      [file('run = /a\nstop_timeout = 5s'), /^error 5: stop_timeout is not a whole number/],
       [file('run = /a').replace('n1 n2', 'n1, n2'), /^error 2: 'n1,' is not a valid name$/],
       [file('run = /a').replace('component', 'componet'), /error 3: unknown key: 'componet'$/],
       [node('fence = fence_x action=status'), /^error 0: action=status does not stop node n1$/],
       [
         node('watchdog = /dev/w\nwatchdog_timeout = 5'),
-        /^error 9: watchdog_timeout is no whole number of at least 2000/,
+        /^error 9: watchdog_timeout is not a whole number of at least 2000/,
       ],
     ] as const) {
       assert.match(remarks(text), expected)
