@@ -226,7 +226,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
       // The request was in flight when the caller cancelled it.
       if (ticket !== undefined && number > this.#inherited) this.#abandon(number)
     } else if (claim.state === 'held') {
-      if (ticket === undefined) this.#lose(claim, 'the other nodes have freed it')
+      if (ticket === undefined) this.#lose(claim, 'the other nodes have released it')
     } else if (ticket === undefined) this.#request(claim)
     // A partitioned node may know of a grant, but not of its revocation. It looks again when it becomes active.
     else if (this.isGranted(ticket) && this.isActive) this.#granted(claim, ticket, isConfirmed)

@@ -30,5 +30,5 @@ export async function forceReplicaQuorum(driver: ReplicaDriver<unknown>): Promis
     await driver.timers.pause(RETRY_MS)
   }
   const reason = driver.algorithm.obstacle?.text ?? 'the replicas have not agreed on a state'
-  throw new ClusterError(CsError.TRY_AGAIN, `'${driver.name}' cannot continue, in spite of the order: ${reason}`)
+  throw new ClusterError(CsError.TRY_AGAIN, `'${driver.name}' cannot continue, even with a forced recovery: ${reason}`)
 }

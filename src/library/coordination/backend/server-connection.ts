@@ -208,7 +208,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
       }
     } catch (error) {
       // The local copy may have diverged.
-      const words = `this program cannot follow the host of shared services: ${(error as Error).message}`
+      const words = `this client cannot process an update from the coordination server: ${(error as Error).message}`
       this.#close(new ConnectionLostError(words, { cause: error }))
     }
   }
@@ -299,7 +299,9 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   }
 
   get #endError(): Error {
-    return this.#closedBy ?? new ConnectionLostError('the host of shared services has ended')
+    return (
+      this.#closedBy ?? new ConnectionLostError('the coordination server (corosync-services) closed the connection')
+    )
   }
 
   #end(): void {

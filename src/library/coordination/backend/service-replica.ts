@@ -31,7 +31,7 @@ const REFUSED_RESTART_MS = 60_000
 /** The retry interval and the timeout for reconnecting while the coordination server restarts. */
 const SERVER_RETRY_MS = 50
 const SERVER_TIMEOUT_MS = 10_000
-const PARTITIONED = 'this node is cut off from the majority'
+const PARTITIONED = 'this node is partitioned from the majority'
 
 export interface StateListener {
   /** A later state has replaced the current one, without a notification of each change. */

@@ -267,7 +267,7 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
   }
 
   protected nameOf({ kind, name }: Request): string {
-    return kind === LockKind.ELECTION ? `the lead of '${name}'` : `the lock '${name}'`
+    return kind === LockKind.ELECTION ? `the leadership of '${name}'` : `the lock '${name}'`
   }
 
   protected unavailable(request: Request): readonly [string, string?] {
@@ -275,7 +275,7 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
     const holder = this.replica.machine.holder(request.kind, request.name)
     if (holder === undefined) return [text]
     const { owner, pid, since } = holder
-    return [text, `process ${pid} on node ${owner.nodeId} has had it since ${dateOf(since).toISOString()}`]
+    return [text, `process ${pid} on node ${owner.nodeId} has held it since ${dateOf(since).toISOString()}`]
   }
 }
 

@@ -148,7 +148,8 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
     this.#acknowledged.add(claim)
     const { state } = await this.finish(claim, () => this.replica.submit(doneCommand(claim.number)))
     this.#deliveries.delete(claim.number)
-    if (state === 'gone') throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost before`)
+    if (state === 'gone')
+      throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost before it was acknowledged`)
   }
 
   /** Releases the job without acknowledging it. Does nothing if the delivery has already ended. */

@@ -296,7 +296,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const command = fields.rest()
     const owner = { nodeId: replica.nodeId, pid: connection === 0 ? replica.pid : connection }
     if (connection !== 0) {
-      if (!fields.isWhole) throw new RangeError('the command contradicts itself')
+      if (!fields.isWhole) throw new RangeError('the command is malformed')
       const connections = this.#connections.get(ownerKey(replica)) ?? new Set()
       this.#connections.set(ownerKey(replica), connections)
       if (command.length === 0) {

@@ -11,7 +11,7 @@ export interface Owner {
   readonly pid: number
 }
 
-/** What an owner holds. `leased`: the owner must be notified before another owner gets it, as with a lock. */
+/** An owner's holdings. `leased`: the owner must be notified before another owner gets it, as with a lock. */
 export type Stake = 'none' | 'kept' | 'leased'
 
 export interface Ticket {

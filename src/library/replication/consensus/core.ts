@@ -591,6 +591,6 @@ function readHistory({ history }: ReplicaImage): ReplicaLog {
   const fields = new FieldReader(history)
   const log = ReplicaLog.read(fields)
   log.readExtension(fields)
-  if (!fields.isWhole) throw new RangeError('the history of the state contradicts itself')
+  if (!fields.isWhole) throw new RangeError('the stored log is malformed')
   return log
 }

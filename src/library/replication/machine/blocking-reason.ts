@@ -76,7 +76,7 @@ function textOf(kind: Obstacle['kind'], nodes: readonly number[], advice: Obstac
       }
       return `${present.length > 0 ? `${nodesInWords(present)} restarted without the state, and ` : ''}acknowledged writes may exist only on ${nodesInWords(absent)}: ${remedy}`
     case 'disk': {
-      const fact = `${list} ${has} not written to disk what counts for a majority`
+      const fact = `${list} ${has} not completed the disk writes that a majority needs`
       return absent.length > 0 ? `${fact}: check the disks, or ${remedy}` : fact
     }
     case 'nodes':

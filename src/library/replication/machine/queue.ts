@@ -88,7 +88,7 @@ export class MachineQueue<Result> {
     this.#workBytes += committed.entry.data.length
     // A state machine that hangs must not exhaust the memory.
     if (this.#workBytes > MAX_BACKLOG_BYTES && this.#calls.isBusy && this.#service === undefined) {
-      this.#owner.failed(new Error('it takes too long: more than 64 MiB of commands wait for it'))
+      this.#owner.failed(new Error('it is too slow: more than 64 MiB of commands are queued'))
     }
   }
 

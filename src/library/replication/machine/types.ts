@@ -53,7 +53,7 @@ export interface StateMachine<Result, Snapshot = Uint8Array> {
   isBookkeeping?(command: Uint8Array): boolean
 }
 
-/** What `snapshot` may return. */
+/** The allowed return types of `snapshot`. */
 export type GivenSnapshot = Bytes | PromiseLike<Bytes>
 
 /** The commands that this replica lost when a partition merged and the other side's state won. */

@@ -538,7 +538,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       ? 'the state of this group waits for disks: a witness has none, and cannot vote'
       : isStateDurable
         ? 'the state of this group waits for disks: this replica needs a directory and fsync'
-        : 'the state of this group does not wait for disks: this replica must do without fsync'
+        : 'the state of this group does not wait for disks: this replica must not use fsync'
     this.#options.output.failed(new ClusterError(CsError.BAD_OPERATION, text))
   }
 

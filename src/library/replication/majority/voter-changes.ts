@@ -73,7 +73,7 @@ export class VoterChanges {
     if (isVoter) return refusal(CsError.NOT_EXIST, `node ${nodeId} cannot vote: it has no replica or witness`)
     return refusal(
       CsError.TRY_AGAIN,
-      `without node ${nodeId}, the others would need ${nodesInWords(missing)}, where no replica is`,
+      `without node ${nodeId}, the others would need ${nodesInWords(missing)}, where no replica runs`,
     )
   }
 }

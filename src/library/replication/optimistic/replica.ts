@@ -650,7 +650,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   #postponeMessage(from: Member, bytes: Uint8Array): void {
     this.#inputBytes += bytes.length
     if (this.#inputBytes > MAX_BACKLOG_BYTES) {
-      this.#options.output.failed(new Error('it takes too long: more than 64 MiB of messages wait for it'))
+      this.#options.output.failed(new Error('it is too slow: more than 64 MiB of messages are queued'))
       return
     }
     this.#inputs.push(() => {

@@ -29,7 +29,7 @@ export async function parseFile<T>(files: StorageFiles, name: string, parse: (by
     if (!(error instanceof NewerBlockError)) throw error
     throw new ReplicaFilesError(
       CsError.VERSION,
-      `${files.path}/${name} was written by a later release of this program (${error.message}). Use that one.`,
+      `${files.path}/${name} was written by a later release of this program (${error.message}). Use that release.`,
     )
   }
 }

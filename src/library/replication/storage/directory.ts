@@ -235,7 +235,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     if (this.#isIdle) return
     this.#queue.push(stored)
     this.#waitingBytes += ENTRY_BYTES + stored.entry.data.length
-    if (this.#waitingBytes > MAX_WAITING_BYTES) this.#fail(new Error('it is slower than the commands'))
+    if (this.#waitingBytes > MAX_WAITING_BYTES) this.#fail(new Error('the disk cannot keep up with the commands'))
     else if (this.#batchMs === 0 || stored.entry.kind !== EntryKind.COMMAND || this.#waitingBytes > BATCH_BYTES) {
       this.#write()
     } else if (this.#queue.length === 1) this.#delay = setTimeout(() => this.#write(), this.#batchMs)

@@ -191,7 +191,10 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     const early = this.#waiting
     if (early !== undefined) early.push(() => this.setVoter(nodeId, isVoter, resolve, reject))
     else if (this.#core instanceof MajorityReplica) this.#core.setVoter(nodeId, isVoter, resolve, reject)
-    else reject(callError(CsError.TRY_AGAIN, 'a change of the voters', 'older replicas have none'))
+    else
+      reject(
+        callError(CsError.TRY_AGAIN, 'a change of the voters', 'replicas of an older release do not support voters'),
+      )
   }
 
   /** The queue of early calls; undefined once the algorithm is decided. */
@@ -306,7 +309,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
       this.#laterBytes += bytes.length
       this.#later.push(() => this.messageDelivered(from, bytes))
       if (this.#laterBytes > MAX_BACKLOG_BYTES) {
-        this.#options.output.failed(new Error('it takes too long: more than 64 MiB of messages wait for it'))
+        this.#options.output.failed(new Error('it is too slow: more than 64 MiB of messages are queued'))
       }
       return
     }

@@ -146,7 +146,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     await run(hosts[0]!.close())
     await quiesce(cpg)
     assert.equal(held.signal.aborted, true)
-    assert.match(`${held.signal.reason}`, /the host of shared services has ended/)
+    assert.match(`${held.signal.reason}`, /the coordination server \(corosync-services\) closed the connection/)
     assert.throws(() => statSync(pathOf(1)), { code: 'ENOENT' })
     await run(a.close())
   })

@@ -123,7 +123,7 @@ export class View {
 
   /**
    * Returns the members to exclude; call it at each timeout. A member is late if it owes a confirmation and has sent
-   * nothing for `patience` consecutive timeouts, so a slow member that still sends is not. A member that reports being
+   * nothing for its allowed number of timeouts, so a slow member that still sends is not. A member that reports being
    * in no view is returned too.
    */
   takeLate(patience: (replica: ReplicaId) => number): readonly Participant[] {

@@ -37,7 +37,7 @@ describe('a lock', () => {
     const [cpg, a, b, c] = await nodes()
     const held = await settled(cpg, a.lock('a'))
     await assert.rejects(settled(cpg, b.lock('a', { waitMs: 0 })), (error: WaitTimeoutError) => {
-      assert.match(error.message, /^the lock 'a' was not free: process \d+ on node 1 has had it since 2\d{3}-/)
+      assert.match(error.message, /^the lock 'a' was not free: process \d+ on node 1 has held it since 2\d{3}-/)
       return error.code === 'CS_ERR_TIMEOUT'
     })
     await assert.rejects(settled(cpg, b.lock('a', { waitMs: 5 })), /within 5 ms/)
@@ -80,7 +80,7 @@ describe('a lock', () => {
     assert.ok(held.fence > lost.fence)
     for (const { signal } of [lost, alsoLost]) {
       assert.ok(signal.reason instanceof OwnershipLostError)
-      assert.match(signal.reason.message, /^the lock '.' was lost: this node is cut off from the majority$/)
+      assert.match(signal.reason.message, /^the lock '.' was lost: this node is partitioned from the majority$/)
     }
     // A program of the node that waits gets its turn when the node is back.
     const back = a.lock('a')
