@@ -209,7 +209,7 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
     assert.equal((await daemon.run(SERVICES)).stdout, 'map orders: 1 entry\nstorage: on disk\n')
     assert.ok(existsSync(join(daemon.folder, 'state/services-shop-7/maps')))
     await first.stop()
-    await assert.rejects(watch[Symbol.asyncIterator]().next(), /has ended/)
+    await assert.rejects(watch[Symbol.asyncIterator]().next(), /closed the connection/)
     // The client waits for the next server, and does not start an empty state.
     const value = cluster.map('orders').get('4711')
     await serve()
