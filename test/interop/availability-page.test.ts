@@ -1,5 +1,5 @@
-// The page of applications and the colours of the status page in a real browser, for a cluster that is made up. With
-// STATUS_PICTURES=FOLDER a picture is written there; that of docs/ was made so.
+// The applications page and the colours of the status page in a real browser, for a fake cluster. With
+// STATUS_PICTURES=FOLDER, a screenshot is written there; this produced the one in docs/.
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

@@ -50,13 +50,13 @@ function says(program: HostProcess, line: string): Promise<true> {
   )
 }
 
-/** What `docs/reference/library.md` shows of a client, as one program. */
+/** The client example of `docs/reference/library.md`, as one program. */
 function documented(): string {
   const library = new URL('dist/src/index.js', ROOT)
   return `import { connect } from '${library}'\n${exampleOf('docs/reference/library.md', 'client')}\nawait cluster.close()\n`
 }
 
-/** What that program prints, among other things. */
+/** Lines that the example's output must contain. */
 const SHOWN = [
   /^node 1 of 1,2,3, ring of 1,2,3$/m,
   /^\{ type: 'u32', value: 11 \}$/m,

@@ -61,7 +61,7 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
     return { server, name: (options.prefix ?? '') + service, directory }
   }
 
-  /** Runs it to its end: what it wrote, and its status. */
+  /** Runs a client to completion, and returns its output and status. */
   async function run(name: string, args: readonly (string | number)[], ids: { uid?: number; gid?: number } = {}) {
     const child = new Child(qb, [name, ...args.map(String)], ids)
     children.push(child)
@@ -71,7 +71,7 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
     return { code, text: child.stdout.trim() + child.stderr }
   }
 
-  /** Nothing of programs is left. */
+  /** Waits until the server has released all client resources. */
   async function untilClean({ server, directory }: Served): Promise<void> {
     await until('nothing to be left', GONE_MS, async () => {
       const { active, descriptors } = await server.report()
@@ -115,7 +115,7 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
         served.server.say('busy')
         const flood = run(served.name, ['flood', 60_000])
         for (const line of ['resume', 'rate off', 'rate slow', 'rate off2', 'busy', 'rate fast', 'resume']) {
-          // Each for as long as it takes the program to notice.
+          // Keep each setting long enough for the client to notice it.
           await new Promise(resolve => setTimeout(resolve, 50))
           served.server.say(line)
         }
@@ -138,8 +138,7 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
         children.push(second)
         await second.until(/^0 -11\n$/)
         served.server.say('rate slow')
-        // What passes at the second level is not read; where that fills a queue of datagrams, nothing passes for a
-        // while.
+        // Requests at the second level are not read. If they fill the datagram queue, all sends fail for a while.
         await first.until(/\n-11 -11\n(0 -11\n(-11 -11\n)?)+0 0\n$/)
         await second.until(/^(0 -11\n(-11 -11\n)?)+0 0\n$/)
         const { statistics } = await served.server.report()

@@ -1,4 +1,4 @@
-// What Prometheus' own checker says of the metrics of a daemon that runs.
+// Checks the metrics of a running daemon with Prometheus' own checker.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -140,7 +140,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
         finder[0],
       )
     }
-    // What logrotate does after it has renamed the log.
+    // Rename the log and have it reopened, as logrotate does.
     await succeeds('mv', '/var/log/corosync/corosync.log', '/var/log/corosync/corosync.log.1')
     await succeeds('corosync-cfgtool', '-L')
     assert.ok(await isThere('/var/log/corosync/corosync.log'))

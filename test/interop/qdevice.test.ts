@@ -8,7 +8,7 @@ import { type HostProcess, interopSkip, until } from '../support/testbed/testbed
 /** Longest time until a device has noticed, polled and voted; it connects again after up to eight seconds. */
 const VOTE_MS = 40_000
 const ARBITER = 3
-/** How often the device polls, and how long the daemon waits for that, also while it synchronises. */
+/** The device's poll timeouts, in normal operation and during a synchronisation. */
 const DEVICE = `
   device {
     model: net

@@ -77,7 +77,7 @@ for (const kinds of RINGS) {
       ring.edit(text => text.replace('timestamp: hires\n', 'timestamp: off\n  debug: on\n'))
       assert.equal(await ring.reload(3), 0)
       await ring.expect('logging.debug', 'on')
-      // What is said at a reload, once everything is said.
+      // Check the log lines of a reload with debug logging enabled.
       assert.equal(await ring.reload(3), 0)
       for (const node of ours) {
         await until(`debug lines without time on node ${node}`, SETTLE_MS, () =>

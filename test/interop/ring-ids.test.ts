@@ -1,5 +1,5 @@
-// A ring has one name, whichever node and program shows it: the C daemon and its tools on one host, ours on the other.
-// Node ids that follow from addresses are large, so the two numbers of a name are told apart.
+// A ring has the same name on every node and in every tool: the C daemon and its tools on one host, ours on the other.
+// Node ids derived from addresses are large, which distinguishes the two numbers of a name.
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'

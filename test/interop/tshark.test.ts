@@ -40,7 +40,7 @@ const JOIN_1X = bytes(`
   01000000 00000000 0000000000000000
   01000000 0200 0a4d0001 080002000a4d000109000300 00000000 0000 ${'00'.repeat(16)}`)
 
-/** Of one packet: the chain of dissectors, and what they complained about. */
+/** The result for one packet: its chain of dissectors, and their complaints. */
 interface Verdict {
   readonly protocols: string
   readonly complaint: string

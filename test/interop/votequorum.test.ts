@@ -30,7 +30,7 @@ class Votes {
     this.cluster = cluster
   }
 
-  /** "expected/total/quorum", Q where quorate, and the flags but the one that says so. */
+  /** Returns "expected/total/quorum", then Q if quorate, then the other flags. */
   async status(node: number): Promise<string> {
     const { stdout, stderr } = await this.cluster.host(node).run('corosync-quorumtool', ['-s'], 3000)
     const field = (name: string) => new RegExp(`^${name}: +(.*?) *$`, 'm').exec(stdout)?.[1]

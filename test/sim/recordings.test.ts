@@ -12,7 +12,7 @@ import { livesOf, type Recording, recordRun } from '../support/sim/recorded-run.
 
 const SEEDS = 8
 const PARTIAL_SEEDS = 6
-/** A recording does not tell that a ring-id file was lost: what follows from it looks like a node that forgets. */
+/** A recording does not show that a ring id file was lost, so the consequences would look like a violation. */
 const RECORDABLE = FAULT_NAMES.filter(name => name !== 'disk')
 
 function judgeRun(traces: readonly Recording[]) {

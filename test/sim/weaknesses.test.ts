@@ -120,7 +120,8 @@ for (const little of ORDERS) {
         const victim = new Victim([1, 2, 3], true)
         const seq = victim.epoch.processOf(victim.ring.hosts[0]!).view!.last
         victim.inject(token(victim, little, { seq: (seq + ahead) >>> 0, aru: seq, aruAddr: 2 }))
-        // A token of this ring cannot be told from a true one: at worst the members wait until FAILED TO RECEIVE.
+        // A forged token of this ring is indistinguishable from a real one: at worst the members wait until FAILED TO
+        // RECEIVE.
         victim.run(8000)
         victim.assertTalking(`after ${ahead}`)
       }

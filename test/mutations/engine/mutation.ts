@@ -1,4 +1,5 @@
-// One row of the table of mutations: a way to break the engine, and the property under which the laboratory catches it.
+// One row of the table of mutations: a way to break the engine, and the property that the simulator reports as
+// violated.
 
 import type { Change } from '../../support/mutants/edits.js'
 import type { SCENARIOS } from './scenarios.js'

@@ -1,5 +1,5 @@
-// Every property can fail: for each there is an engine broken on purpose that the laboratory catches under it. The
-// table is made of the files beside this one, and is in docs/internals/verification.md.
+// Every property can fail: for each there is a deliberately broken engine in which the simulator detects its violation.
+// The table is built from the files beside this one, and appears in docs/internals/verification.md.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'

@@ -30,7 +30,7 @@ interface WorldNode {
   readonly id: number
   /** The process id of the node's agent. */
   pid: number
-  /** Since it has joined. Undefined: the others do not hear it. */
+  /** The current session of the node, or undefined while it is partitioned. */
   session: number | undefined
   readonly running: Map<string, RunningComponent>
   /** The numbers of the orders that the node has started to execute. */

@@ -105,7 +105,7 @@ saAmfCSTypeName = time
     )
   }
 
-  /** What corosync-amf says on the first of the living hosts. */
+  /** The overview that corosync-amf prints on the first running host. */
   async #overview(): Promise<AmfOverview | undefined> {
     const [node = 1] = this.#cluster.living
     const { code, stdout } = await this.#cluster.host(node).run(process.execPath, [AMF_TOOL, '--json'])

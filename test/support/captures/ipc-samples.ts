@@ -44,7 +44,7 @@ export const HEADER_RANGES: Ranges = [
   [16, 20],
 ]
 
-/** What these ranges hold, as text that a failing test can show. */
+/** The bytes in these ranges, as text that a failing test can show. */
 export function meaning(bytes: Uint8Array, ranges: Ranges): string {
   assert.ok(bytes.length >= Math.max(...ranges.map(([, to]) => to)), `a message of ${bytes.length} bytes is too short`)
   return ranges.map(([from, to]) => `${from}: ${Buffer.from(bytes.subarray(from, to)).toString('hex')}`).join('\n')

@@ -147,7 +147,7 @@ function ipv6Packet(ip: Buffer): IpPacket {
   return { from: ipv6Text(ip, 8), to: ipv6Text(ip, 24), protocol, payload: ip.subarray(at, end), fragment }
 }
 
-/** All eight groups, none left out; enough to tell addresses apart. */
+/** Formats an IPv6 address with all eight groups, which is enough to compare addresses. */
 function ipv6Text(ip: Buffer, at: number): string {
   return Array.from({ length: 8 }, (_, i) => ip.readUInt16BE(at + i * 2).toString(16)).join(':')
 }

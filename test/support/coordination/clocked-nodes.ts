@@ -22,7 +22,7 @@ export class ClockedNodes {
   readonly #clock = new VirtualClock()
   readonly #nodes: readonly FakeCluster[]
   readonly #folder = mkdtempSync(join(tmpdir(), 'corosync-clocked-'))
-  /** By node: what its blocked process has not done yet. */
+  /** The pending callbacks of each node's blocked process. */
   readonly #backlogs = new Map<number, Set<() => void>>()
   readonly #frozen = new Set<number>()
   readonly #clients: Cluster[] = []

@@ -4,7 +4,7 @@
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
 import type { ExecutiveHandle, ExecutiveListener } from '../../../src/runtime/executive/types.js'
 
-/** What the executive does, or what the main thread does to it. */
+/** The scripted behaviour of the executive or of the main thread. */
 export type Script =
   | 'obey'
   | 'ignore the wish to leave'

@@ -129,7 +129,7 @@ class Deployment {
     this.longestStopMs = Math.max(this.longestStopMs, Math.round(performance.now() - began))
   }
 
-  /** What the nodes have logged at the level `error`. */
+  /** The nodes' log lines at the level `error`. */
   get errors(): string[] {
     return readFileSync(join(this.folder, 'log'), 'utf8').match(/^\S+ \S+ error: .*/gm) ?? []
   }

@@ -94,7 +94,7 @@ class Round {
       let replayed = 0
       for (let i = 0; i < PACKETS_PER_MS; i++) if (this.#send() === 'replayed') replayed++
       const where = `seed ${this.#seed}, packet ${sent}`
-      // Packets that come again are told by their number, which is behind the seal.
+      // Replayed packets pass authentication, and are detected afterwards by their sequence number.
       assert.equal(this.#accepted() - before, replayed, `forged packets were accepted: ${where}`)
       assert.deepEqual(net.lengthsAt(VICTIM), [length], `what was sent was delivered, and nothing else: ${where}`)
       assert.deepEqual(net.linksUp(VICTIM, 1), [true], where)

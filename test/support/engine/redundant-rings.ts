@@ -89,7 +89,7 @@ export class RecordedRings {
     this.now = end
   }
 
-  /** What happened since the last call: 'faulty 1', 'problem 0'. */
+  /** Returns the events since the last call: 'faulty 1', 'problem 0'. */
   news(): string[] {
     return this.events.splice(0).map(({ kind, ring }) => `${kind} ${ring}`)
   }

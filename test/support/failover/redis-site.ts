@@ -131,7 +131,7 @@ export class RedisSite {
     for (const node of this.nodes) this.startMissing(node)
   }
 
-  /** What a service manager does at boot, and after a crash. */
+  /** Starts missing processes, as a service manager does at boot and after a crash. */
   startMissing(node: number): void {
     const host = this.host(node)
     if (!this.power.isOn(node)) return

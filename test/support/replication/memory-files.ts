@@ -6,7 +6,7 @@ import type { StorageFile, StorageFiles } from '../../../src/library/replication
 export const SECTOR_BYTES = 512
 
 interface MemoryFile {
-  /** What a read returns. Never changed in place. */
+  /** The current content, as reads return it. Never changed in place. */
   bytes: Uint8Array
   synced: Uint8Array
   /** Sectors that the next sync writes. */
@@ -61,7 +61,7 @@ export class MemoryFiles implements StorageFiles {
     return new Map([...this.#files].map(([name, { bytes }]) => [name, bytes]))
   }
 
-  /** What a restart of the process finds: the same page cache. */
+  /** The directory as a restarted process finds it, with the same page cache. */
   restarted(): MemoryFiles {
     const next = new MemoryFiles()
     const copies = new Map<MemoryFile, MemoryFile>()

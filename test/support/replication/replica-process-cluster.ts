@@ -57,7 +57,7 @@ export class ReplicaHost {
     })
   }
 
-  /** What can be killed or frozen here. */
+  /** The processes of this host that can be killed or frozen. */
   get processes(): readonly HostProcess[] {
     return [this.program, this.host.daemon].filter(process => process !== undefined)
   }

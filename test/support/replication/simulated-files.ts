@@ -1,5 +1,5 @@
-// A file system for one directory, whose writes finish when the simulator says so. It knows what a power cut leaves: of
-// each write that was not synced, any of its sectors; of the changes of names, any prefix.
+// A file system for one directory, whose writes finish under the simulator's control. It models power cuts: any sectors
+// of each unsynced write may survive, and any prefix of the directory changes.
 
 import type { StorageFile, StorageFiles } from '../../../src/library/replication/storage/files.js'
 import type { Prng } from '../../../src/sim/prng.js'

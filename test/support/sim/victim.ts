@@ -30,7 +30,7 @@ export class Victim {
   /** The first node writes in the other byte order with `mixed`. */
   constructor(nodeIds: readonly number[] = [1, 2, 3], mixed = false) {
     this.nodeIds = nodeIds
-    // Messages are not compared by the checkers of groups: they belong to the workload of the laboratory.
+    // Disable the group checkers, which only know the messages of the simulator's own workload.
     this.epoch.packetsOnly = true
     this.ring = new FuzzRing(
       {

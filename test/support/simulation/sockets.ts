@@ -10,7 +10,7 @@ class SimulatedSocket extends EventEmitter {
   writableLength = 0
   readonly #scheduler: Scheduler
   readonly owner: SimulatedProcess
-  /** What has arrived since `pause`. */
+  /** The data that has arrived since `pause`. */
   #paused: Uint8Array[] | undefined
 
   constructor(scheduler: Scheduler, owner: SimulatedProcess) {

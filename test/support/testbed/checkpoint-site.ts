@@ -73,7 +73,7 @@ export class CheckpointSite {
     this.#running.delete(node)
   }
 
-  /** What the coordination server of the node has logged. */
+  /** The log of the node's coordination server. */
   log(node: number): string {
     const { stdout = '', stderr = '' } = this.#running.get(node)?.server ?? {}
     return stdout + stderr

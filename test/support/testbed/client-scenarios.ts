@@ -432,7 +432,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
       await rejects(third.cfg.tryShutdown(), 'CS_ERR_EXIST')
       await third.close()
       await question.reply(false)
-      // The daemon of 3.1.7 answers ACCESS, which its own library does not tell.
+      // The 3.1.7 daemon replies ACCESS, which its own library does not report.
       await rejects(question.reply(false), 'CS_ERR_ACCESS')
       break
     }

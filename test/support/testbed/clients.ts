@@ -86,7 +86,7 @@ export class Client {
     return this.#lines
   }
 
-  /** As `peek`, without results. */
+  /** Like `peek`, but returns only the callbacks. */
   callbacks(): readonly string[] {
     return this.#callbacks
   }

@@ -30,7 +30,7 @@ const LOAD_SECONDS = 40
 const LOAD_ATTEMPTS = 3
 /** Matches a C node's log line for a ring that a previous member has left. */
 const SOMEONE_OUTSIDE = /A new membership .* was formed\. Members.* left: /
-/** Each load has groups of its own, also when it is repeated. */
+/** Gives each load its own groups, even when it is repeated. */
 let loads = 0
 /**
  * How long the ring may take to settle after a fault with short timers: loss, two attempts to gather, and a process

@@ -180,7 +180,7 @@ export async function endTraces(peers: readonly Peer[]): Promise<void> {
   for (const peer of peers) await peer.endTrace()
 }
 
-/** What the newest recording of a member on this node holds so far. */
+/** The newest recording of a member on this node, as far as it is written. */
 export function lastMember(peer: Peer): MemberLife | undefined {
   return peer.traces().findLast((life): life is MemberLife => life.header.recorder === 'member')
 }

@@ -18,7 +18,7 @@ import { pause, type Testbed } from './testbed.js'
 
 export interface LegacyCombination {
   readonly version: LegacyVersion
-  /** Of the nodes' addresses, ours is the lowest, and so the representative, or the highest. */
+  /** Whether our node has the lowest address, which makes it the representative, or the highest. */
   readonly ours: 'lowest' | 'highest'
   readonly ring: LegacyRing
   /** Name of the security that the ring's totem lines choose. */

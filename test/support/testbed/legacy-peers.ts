@@ -1,7 +1,7 @@
 // Real daemons of corosync 1.4.10 and 2.4.6 on the hosts of a testbed. No package has them: an environment variable
-// names the folder in which each is installed, and tests that need one are skipped without it. Goes in: a ring in the
-// words of the old files, and who runs which host. Comes out: peers that start, tell their members, and carry load like
-// any other.
+// names the folder in which each is installed, and tests that need one are skipped without it. In: a ring in terms of
+// the old configuration files, and the daemon of each host. Out: peers that start, report their members, and carry load
+// like any other.
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'

@@ -109,7 +109,7 @@ export class Pacemaker {
     await this.online(nodes)
   }
 
-  /** Waits until the resource runs on one of these hosts and on no other, and Pacemaker there says so; which one. */
+  /** Waits until the resource runs on exactly one of these hosts, and Pacemaker agrees. Returns that host. */
   async runsOn(nodes: readonly number[], asked = nodes[0]!): Promise<number> {
     let where = 0
     await this.#seen(

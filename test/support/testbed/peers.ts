@@ -1,6 +1,6 @@
-// One cluster node as the tests see it, whichever engine runs it: start, members, load, trace, end. The C peer is the
-// daemon with one `cpgload` process per job; ours is one process that holds the embedded engine and does the same jobs
-// when told so.
+// One cluster node as the tests see it, whichever engine runs it: start, members, load, trace, stop. The C peer is the
+// daemon with one `cpgload` process per job; ours is one process with the embedded engine that runs the same jobs on
+// request.
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -351,7 +351,7 @@ export class OurPeer extends Peer {
   }
 }
 
-/** Our daemon. Unless told otherwise it records the ring, from its start to its end, life after life in one file. */
+/** Our daemon. By default it records the ring from start to exit, appending all its runs to one file. */
 export class DaemonPeer extends ServedPeer {
   readonly kind = 'daemon'
   readonly tracing: boolean

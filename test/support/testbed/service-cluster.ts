@@ -198,7 +198,7 @@ export class ServiceCluster {
     )
   }
 
-  /** What the daemon of this node has logged since its start. */
+  /** The log of this node's daemon since its start. */
   log(node: number): string {
     return this.host(node)
       .log()

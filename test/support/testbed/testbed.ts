@@ -95,7 +95,7 @@ export class HostProcess {
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       this.stderr = (this.stderr + text).slice(-OUTPUT_TAIL_CHARS)
     })
-    // A program that has gone cannot read what is written to it; its exit says so better than EPIPE does.
+    // Ignore EPIPE from writes to a process that has exited; its exit status is more informative.
     child.stdin?.on('error', () => {})
     this.exited = new Promise(resolve => {
       child.on('error', error => {

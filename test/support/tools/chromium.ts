@@ -52,7 +52,7 @@ export class Chromium {
     { resolve: (result: Record<string, unknown>) => void; reject: (error: Error) => void }
   >()
   readonly #listeners: ((reply: Reply) => void)[] = []
-  /** What the page complained about: exceptions, and errors on its console. */
+  /** The page's exceptions and console errors. */
   readonly complaints: string[] = []
   #next = 1
   #session: string | undefined

@@ -65,7 +65,7 @@ export class MessageBus {
     )
     const monitor = this.#spawn('stdbuf', ['-oL', 'dbus-monitor', '--system'], this.env)
     this.#monitor = monitor
-    // What the bus tells a monitor first is that it has lost its name.
+    // The first message to a monitor is NameLost, which shows that it is ready.
     await until(
       'its monitor',
       START_MS,

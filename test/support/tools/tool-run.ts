@@ -7,7 +7,7 @@ import type { ServiceCluster } from '../testbed/service-cluster.js'
 import { type CommandResult, type HostProcess, pause, until } from '../testbed/testbed.js'
 import { type Block, commandWords, loadToolTranscript, masked } from './tool-transcript.js'
 
-/** For input that does not end. */
+/** Marks a standard input that stays open. */
 export const OPEN = 'open'
 /** How long a tool may take. */
 const TOOL_MS = 20_000

@@ -176,7 +176,7 @@ export const CMAPCTL: ToolSetup = {
       ofBeside('corosync-cmapctl -b -t te.one', 1),
       {
         command: /^timeout 3 /,
-        // What the C program has printed is lost when it is ended.
+        // The C program's buffered output is lost when it is killed.
         verdict: (block, run) => ({ stdout: `${run.ours ? 'Type "q" to finish\n' : ''}${block.stdout}` }),
         run: (run, block) => run.command(block.node, block.command.split(' '), OPEN),
       },

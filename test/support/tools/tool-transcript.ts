@@ -20,7 +20,7 @@ export interface Remark {
   readonly text: string
 }
 
-/** What a daemon logged since the last time that its log was looked at. */
+/** A daemon's log lines since the previous excerpt. */
 export interface LogExcerpt {
   readonly kind: 'log'
   readonly node: number
@@ -75,7 +75,7 @@ function block(node: number, command: string, lines: readonly string[]): Block {
   return {
     kind: 'block',
     node,
-    // A remark about the circumstances may follow.
+    // Remove the note in parentheses that may follow the command.
     command: command.replace(/ {3}\(.*\)$/, ''),
     stdin: field('stdin'),
     exit,

@@ -1,4 +1,4 @@
-// What benchmarks write into a page, and what they read off it.
+// How benchmarks write tables into a page, and read them back.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

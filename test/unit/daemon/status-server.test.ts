@@ -41,7 +41,7 @@ function serve(
   })
 }
 
-/** All that comes until the other side ends. */
+/** Reads until the peer closes the connection. */
 async function textOf(socket: Socket): Promise<string> {
   const parts: Buffer[] = []
   for await (const part of socket) parts.push(part)
@@ -255,7 +255,7 @@ describe('silent connections to the status page', { timeout: 60_000 }, () => {
 })
 
 describe('a page that follows and does not read', { timeout: 60_000 }, () => {
-  // More than the kernel keeps for a connection.
+  // Larger than the kernel's buffer for a connection.
   const large: NodeSnapshot = { ...SNAPSHOT, clusterName: 'x'.repeat(16 << 20) }
 
   const follow = async (t: TestContext) => {

@@ -1,4 +1,4 @@
-// What `npm run example:failover` does, as a process.
+// Runs `npm run example:failover` as a process.
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// What `npm start` does, as a process: the examples run and tell what they should.
+// Runs `npm start` as a process, and checks the output of the examples.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'

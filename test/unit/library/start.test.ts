@@ -479,7 +479,7 @@ describe('the time until the others continue', () => {
 describe('a program that joins and leaves again and again', () => {
   it('resolves every leave, and uses the memory of channels again', async () => {
     const cluster = await start({ config: describeNodes(1, await freeUdpPort())(1), engine: 'native' })
-    // What earlier tests have left may still be there.
+    // Take a baseline, because buffers of earlier tests may still be allocated.
     const before = process.memoryUsage().arrayBuffers
     for (let i = 0; i < 300; i++) {
       const group = await cluster.cpg.join(`group ${i}`, { onEvent() {} })

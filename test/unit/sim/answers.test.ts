@@ -1,5 +1,5 @@
-// What submitters of replicas are told, as traces written by hand: answers that count, answers of a side that gave way,
-// and the ways in which R3 can be broken.
+// Hand-written traces of the results that replicas return: valid results, results from the losing side of a partition,
+// and the ways to violate R3.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -21,7 +21,7 @@ class Trace {
     return this.answers.called(name, command, client, ON_NODE_1)
   }
 
-  /** Submitted, applied after the commands of `from`, and answered. */
+  /** Records a command that is submitted, applied after the commands of `from`, and acknowledged. */
   submit(name: string, command: ObjectCommand, output: string, from: string): this {
     const call = this.call(name, command)
     this.answers.applied(name, from, from + name)
@@ -29,7 +29,7 @@ class Trace {
     return this
   }
 
-  /** What is wrong when this state prevails. */
+  /** The violations if this state wins. */
   found(state: string | undefined): string {
     this.answers.finish(state)
     return this.model.violations.map(({ property, nodeId, text }) => `${property} node ${nodeId} ${text}`).join('\n')

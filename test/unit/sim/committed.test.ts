@@ -1,5 +1,4 @@
-// Histories of replicas that answer when committed, as traces written by hand: one that is right, and the ways in which
-// R2, R3 and R4 can be broken.
+// Hand-written traces of replicas that acknowledge on commit: a correct one, and the ways to violate R2, R3 and R4.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CallJudge } from '../../../src/sim/checker/calls.js'
@@ -21,7 +20,7 @@ class Trace {
     return copy
   }
 
-  /** The machine of a copy is told these entries, after what it has. */
+  /** Applies these further entries to a copy's state machine. */
   told(copy: CommittedCopy, ...entries: string[]): this {
     for (const words of entries) {
       const { origin, count } = copy.place

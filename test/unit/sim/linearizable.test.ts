@@ -143,7 +143,7 @@ describe('the search', () => {
     const open = (count: number) => Array.from({ length: count }, (_, i): Row => [i, i, 1000 + i, put(`${i}`), 'put'])
     assert.equal(judge(...open(MAX_OPEN_OPERATIONS)), 'linearizable')
     assert.equal(judge(...open(MAX_OPEN_OPERATIONS + 1)), 'undecided')
-    // Those of one client come one after the other.
+    // The operations of one client take effect in order.
     const waiting = Array.from(
       { length: 200 },
       (_, i): Row => [1, i, 1000 + i, push(`${i}`), i < 100 ? `${i + 1}` : 'full'],

@@ -12,7 +12,7 @@ class SafeRotation extends Rotation {
   }
 }
 
-/** What is violated when the first of two nodes has sent a message. */
+/** The violated properties after the first of two nodes has sent a message. */
 function violated(write: (rotation: SafeRotation, first: Process, second: Process, seq: number) => void): string[] {
   const rotation = new SafeRotation()
   const [first, second] = rotation.members as [Process, Process]

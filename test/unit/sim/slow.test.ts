@@ -1,5 +1,5 @@
-// One slow program by hand, on a service that a test speaks for: what is told too late, twice, not at all or otherwise
-// breaks S6, and so does an end that comes too early or never.
+// One slow client on a scripted service. Events that are late, duplicated, missing or altered violate S6, as does a
+// disconnect that comes too early or never.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -34,7 +34,7 @@ function stage(change: Change = channel => channel, boundOfExecutive = PLAN.maxQ
     connect: (given: CpgListener) => {
       listener = given
       return {
-        // Not joined: what follows are events of nobody's session.
+        // The client has not joined, so the following events belong to no session.
         deliverSafely: () => {},
         join: () => CsError.TRY_AGAIN,
         leave: () => CsError.OK,

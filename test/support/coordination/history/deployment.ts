@@ -300,7 +300,7 @@ export class Deployment {
     this.killDaemon(host, true)
   }
 
-  // What has happened to the clients.
+  // Tracking the faults that affect clients.
 
   markCutOff(client: Client | undefined): void {
     client?.cutOff.set(true)

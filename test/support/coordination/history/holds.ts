@@ -130,7 +130,7 @@ export class Holds {
     }
   }
 
-  /** If its lease has ended during a stall, a holder checks with its node before it aborts. */
+  /** If its lease expired during a stall, a holder checks with its node before it aborts. */
   #isPaused(client: Client): boolean {
     const { now, setup } = this.#stage
     const { from, to } = client.process.stall

@@ -1,9 +1,9 @@
-// What the seed chooses for a whole history.
+// The settings that the seed chooses for a whole history.
 
 import type { Prng } from '../../../../src/sim/prng.js'
 
 const SERVICES = ['locks', 'maps', 'queues'] as const
-/** Those that appear twice are twice as likely. */
+/** Faults that appear twice are twice as likely. */
 const FAULTS = [
   ...['block', 'block', 'blockReplica', 'blockInRingChange', 'blockInRestart', 'overflow', 'freeze', 'freeze'],
   ...['partition', 'partition', 'kill', 'kill', 'rollingRestart', 'suspend', 'stopAll', 'stopMajority'],

@@ -17,7 +17,7 @@ export class Transactions {
   /** The revisions of acknowledged writes. */
   readonly revisions = new Set<number>()
   readonly #stage: Stage
-  /** What any client has last seen of each key. */
+  /** The value and version of each key that any client saw last. */
   readonly #seen = KEYS.map(() => ({ value: 0, version: 0 }))
   #values = 0
 

@@ -6,7 +6,7 @@ import { ClusterError } from '../../../../src/library/core/errors.js'
 import type { Client } from './deployment.js'
 import type { Stage } from './stage.js'
 
-/** What a client has received, over all its watches. */
+/** The changes that a client has received, over all its watches. */
 interface Watcher {
   readonly start: number
   readonly revisions: number[]

@@ -1,6 +1,6 @@
 // What the captures in test/data/captures hold, so that their test cannot pass without having read them.
 
-/** What a capture holds, counted while it is read. */
+/** The counts of a capture's contents. */
 export interface Tally {
   /** Messages by type, as on the wire. */
   readonly types: number[]

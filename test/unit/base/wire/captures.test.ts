@@ -132,7 +132,7 @@ function roundTripPacket(packet: Uint8Array, out: Uint8Array, off: number): numb
   return at
 }
 
-/** A piece that begins a message: its group header written anew, and with it all of a synchronisation message. */
+/** Re-encodes the group header of a message's first fragment, and the whole message if it is a sync message. */
 function roundTripPiece(piece: Uint8Array, whole: boolean): Uint8Array {
   const headerLength = pg.checkGroupHeader(piece, 0, piece.length, LITTLE)
   assert.ok(headerLength > 0)

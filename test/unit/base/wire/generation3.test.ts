@@ -359,7 +359,7 @@ describe('counts in 3.x messages', () => {
   })
 })
 
-/** Plain objects, which deepEqual tells from those without a prototype. */
+/** Generates objects with a prototype, because deepEqual compares prototypes. */
 function record<T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> {
   return fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<T>
 }

@@ -14,7 +14,7 @@ function guess(first: readonly number[], length = 60): string | undefined {
   return guessGeneration(buf, off, length)
 }
 
-/** What the datagrams of each sender in a capture are taken for. */
+/** The guessed generations of each sender's datagrams in a capture. */
 function guesses(name: string): Record<string, (string | undefined)[]> {
   const found = new Map<string, Set<string | undefined>>()
   for (const { from, payload } of loadCapture(name).datagrams) {

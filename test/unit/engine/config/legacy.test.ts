@@ -75,7 +75,7 @@ describe('the old two-node file', () => {
     const service = 'service {\nname: pacemaker\n}\n'
     const multicast = 'secauth: off\ninterface {\nbindnetaddr: 10.70.0.0\nmcastaddr: 226.94.1.1\n}'
     assert.deepEqual(quorum(file(multicast, service)), ['corosync_votequorum', 2, undefined])
-    // What the file says counts, and other old files stay always quorate.
+    // An explicit provider wins, and other old files stay always quorate.
     const own = 'quorum {\nprovider: corosync_ykd\n}\n'
     assert.deepEqual(quorum(SEED + own), ['corosync_ykd', undefined, undefined])
     assert.deepEqual(quorum(file(multicast)), [undefined, undefined, undefined])

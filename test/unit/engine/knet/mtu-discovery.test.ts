@@ -113,7 +113,7 @@ describe('an answer', () => {
 })
 
 describe('a black hole', () => {
-  /** What is known after each of these measurements of one path. */
+  /** The discovery's result after each of these measurements of one path. */
   function blackHoles(...paths: Partial<Path>[]): number[] {
     const discovery = new MtuDiscovery()
     return paths.map(path => {

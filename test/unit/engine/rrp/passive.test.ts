@@ -106,7 +106,7 @@ describe('passive rings', () => {
 
   it('are forgiven a lost packet for every five that arrive', () => {
     const node = new RecordedRings('passive')
-    // Of those on ring 1, one in twelve is lost: 50 in all.
+    // One in twelve tokens on ring 1 is lost: 50 in all.
     for (let i = 0; i < 1200; i++) {
       node.receive(0, tokenPacket(2 * i))
       if (i % 12 > 0) node.receive(1, tokenPacket(2 * i + 1))

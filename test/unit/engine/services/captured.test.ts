@@ -28,7 +28,7 @@ const SILENT: CpgListener = {
 
 const DEVICE: VotequorumConfig = { nodes: [1, 2, 3], quorum: { 'device.model': 'net', 'device.votes': 1 } }
 
-/** What the programs of node 2 do in the capture. */
+/** Repeats the actions of node 2's clients in the capture. */
 function useDevice(node: ServiceNode, rest: () => void): void {
   const { votequorum } = node
   assert.ok(votequorum !== undefined)

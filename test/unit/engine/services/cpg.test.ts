@@ -462,7 +462,7 @@ describe('a peer that sends no more than it must', () => {
 })
 
 describe('while a node of the C engine is in the ring', () => {
-  /** Two nodes of this program, the group `g` with so many members on each, and a C node 3 that then joins. */
+  /** Two of our nodes with `one` and `two` members in group `g`, and a C node 3 that then joins. */
   const meet = (one: number, two: number) => {
     const world = new World(2)
     const clients = [

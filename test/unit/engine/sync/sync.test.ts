@@ -49,7 +49,7 @@ function layer(ids: readonly number[] = [0, 2]) {
       },
     })
   }
-  /** What happened since the last look. */
+  /** Returns the events since the last call. */
   const look = () => happened.splice(0)
   return { sync, state, look }
 }

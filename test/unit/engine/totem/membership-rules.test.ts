@@ -262,7 +262,7 @@ describe('a leave', () => {
     }
     network.run(40)
     assert.equal(traffic.commitTokens.length, 0)
-    // The same as joins: agreed.
+    // The same sets, sent as joins, do reach consensus.
     for (const id of [2, 3]) network.inject(joinBytes({ systemFrom: id, procList: [1, 2, 3], ringSeq: 50 }), 1)
     network.run(1)
     assert.ok(traffic.commitTokens.length > 0)

@@ -16,7 +16,7 @@ function timers(tokenTimeoutMs: number): TotemParameters {
   return { ...DEFAULT_TOTEM_PARAMETERS, tokenTimeoutMs, consensusMs: 1.2 * tokenTimeoutMs, tokenRetransmitMs, holdMs }
 }
 
-/** What each of the recorded nodes sent, in the order of the nodes. */
+/** The expected message counts of each recorded node, in node order. */
 type Expected = readonly Comparison['equal'][]
 
 const CAPTURES_3: readonly [name: string, tokenTimeoutMs: number, hosts: string, sent: Expected][] = [

@@ -1,4 +1,4 @@
-// What the last tokens say about the ring.
+// Ring statistics from the most recent tokens.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -1,4 +1,4 @@
-// What programs ask of the availability manager, on a node of the fake ring.
+// The client API of the availability manager, on a node of the fake ring.
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

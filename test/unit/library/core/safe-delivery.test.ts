@@ -19,7 +19,7 @@ before(async () => {
 })
 after(() => Promise.all(clusters.map(cluster => cluster.close())))
 
-/** What a member reads until it has that many messages, or the next ring. */
+/** Reads a member's events until it has that many messages, or the next ring. */
 async function read(group: Group<SafeGroupEvent>, messages: number): Promise<SafeGroupEvent[]> {
   const events: SafeGroupEvent[] = []
   let count = 0

@@ -1,4 +1,4 @@
-// What the monitor reads of the host.
+// The host's resource readings that the monitor uses.
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// How a process ends whose worker thread waits in the real loop (a thread that waits for ever would hold it for ever).
+// Process exit while a worker thread waits in the real loop. A thread that waits forever would block the exit.
 
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'

@@ -1,4 +1,4 @@
-// What changes a running executive, with a loop and a node that only record.
+// Reconfiguration of a running executive, with a loop and a node that only record.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { MapValue } from '../../../../src/engine/config/map.js'
@@ -26,7 +26,7 @@ class Scene {
   readonly map = new LiveMap()
   readonly log = keptLog()
   now = 1000
-  /** Members told to the loop, one line each time. */
+  /** The member lists passed to the loop, one line per call. */
   readonly members: string[] = []
   readonly keys: string[] = []
   readonly tuned: [boolean, number][] = []

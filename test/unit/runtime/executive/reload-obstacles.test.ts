@@ -1,4 +1,4 @@
-// What knet cannot take from a valid file at a reload.
+// Settings of a valid file that knet cannot apply at a reload.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { ConfigMap } from '../../../../src/engine/config/map.js'

@@ -30,7 +30,7 @@ function uniqueService(): string {
   return `client-${process.pid}-${++sequence}`
 }
 
-/** What the echo server does with a request. */
+/** The request ids of the echo server. */
 const Ask = { ECHO: 0, SILENT: 1, EVENTS: 2, COUNT: 3, END: 4 } as const
 
 function message(id: number, ...words: number[]): Uint8Array {

@@ -128,7 +128,7 @@ describe('the IPC server', () => {
     const deadline = performance.now() + 5000
     for (;;) {
       const { active, descriptors } = await server.report()
-      // What is left is the listener.
+      // Only the listener's descriptor remains.
       if (active === 0 && descriptors === 1) break
       assert.ok(performance.now() < deadline, `${active} connections and ${descriptors} descriptors stay`)
     }

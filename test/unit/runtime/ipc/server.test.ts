@@ -24,7 +24,7 @@ const MAX_MESSAGE = 20_000
 const PROCESS_NAME = readFileSync('/proc/self/comm', 'utf8').trim()
 let sequence = 0
 
-/** Keeps what it is told; answers nothing by itself. */
+/** An owner that records its callbacks, and never replies by itself. */
 class Owner implements IpcOwner {
   readonly told: string[] = []
   readonly connections: IpcConnection[] = []
@@ -282,7 +282,7 @@ describe('the IPC server', () => {
 
     /** Whether the loop sleeps: a turn may last that long and does. */
     function sleeps(): boolean {
-      // Whoever is told of a request for the first time looks at it.
+      // The first turn handles a newly signalled request.
       loop.turn(server, 0)
       const began = performance.now()
       loop.turn(server, 40)
@@ -402,7 +402,7 @@ describe('the IPC server', () => {
       })
     })
 
-    /** Bytes on the stream that nobody has read, read here at once. */
+    /** Synchronously reads the stream's unread bytes, and returns their number. */
     function unreadBytes(client: RawClient): number {
       const { fd } = (client.stream.socket as unknown as { _handle: { fd: number } })._handle
       return Math.max(0, discardNotifications(fd))
@@ -437,7 +437,7 @@ describe('the IPC server', () => {
         found = tracking.event.headerWord(RingHeader.semaphore)
         return true
       }
-      // The clock stands still, and nothing but the request reaches the server.
+      // The clock is frozen, and only the request reaches the server.
       tracking.stream.socket.pause()
       asking.put(1)
       asking.ring()
@@ -459,7 +459,7 @@ describe('the IPC server', () => {
       let taken = 0
       while (statistics.queued > 0) {
         const { queued } = statistics
-        // As libqb: an event, then its byte.
+        // Consume as libqb does: an event, then its byte.
         for (let left = client.event.headerWord(RingHeader.semaphore); left > 0; left--) {
           await client.take(client.event)
           taken++
@@ -525,7 +525,7 @@ describe('the IPC server', () => {
       near(flood(second, owner.connections[1]!), 500_000)
       first.close()
       await until(() => owner.count('disconnected') === 1)
-      // What the first one had is free.
+      // The memory of the first connection has been freed.
       now += 20
       assert.equal(second.request.headerWord(RingHeader.level), 2)
       near(flood(await connect(), owner.connections[2]!), 750_000)

@@ -74,7 +74,7 @@ function judged(...texts: string[]): { status: number; output: string } {
   return { status: check(paths, print, print), output: lines.join('\n') }
 }
 
-/** What the nodes 1 and 2 do first, both for themselves and together. */
+/** The configurations with which nodes 1 and 2 start. */
 const joined = 'T 1.8 - , R 1.8 1 2'
 const [A1, A2] = [joined, joined]
 

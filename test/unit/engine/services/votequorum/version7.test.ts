@@ -65,7 +65,7 @@ class Votes {
 
 type Said = (VotesInfo | VotesReconfigure) & { readonly origin: number }
 
-/** What is said of votes in these packets, in order. */
+/** The votequorum messages in these packets, in order. */
 function votesIn(packets: readonly Packet[]): Said[] {
   const { receiver, reassembly } = new PackingLayer()
   for (const { origin, bytes } of packets) reassembly.receive(bytes, 0, bytes.length, origin, false)

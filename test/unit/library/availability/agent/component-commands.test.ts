@@ -101,7 +101,7 @@ describe('a component that knows nothing of the manager', { timeout: 60_000 }, (
       ])
     await start('monitored', { AmStart: 'exit 0' })
     process.kill(Number(await read('monitored')), 'SIGKILL')
-    // Two others, one after the other: the first one would have been reported by then.
+    // Kill two other processes in turn; the first one's exit would have been reported by then.
     for (const name of ['plain', 'last']) {
       await start(name)
       process.kill(Number(await read(name)), 'SIGKILL')

@@ -1,4 +1,4 @@
-// What programs send to the agent of their node, also without the library.
+// Requests from components to their node's agent, including those sent without the library.
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, renameSync, rmSync, statSync } from 'node:fs'

@@ -16,7 +16,7 @@ function started(): AmfWorld {
   return world
 }
 
-/** What has happened since the event of that number, each with its second. */
+/** The events since the one with that number, each with its time in seconds. */
 function storyOf(world: AmfWorld, from = 0): readonly string[] {
   const first = (dn: string) => /=([^,]+)/.exec(dn)![1]
   return world.manager.state!.events.slice(from).map(({ at, what, name, instance, reason }: AmfEvent) => {

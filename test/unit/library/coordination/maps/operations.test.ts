@@ -12,7 +12,7 @@ import { MAPS_START, ownerOn, TimedMaps, writeOf } from '../../../../support/coo
 
 const KEEP = { ttlMs: 'keep', isEphemeral: 'keep' } as const
 
-/** The same sequence in every run. */
+/** A random number generator that gives the same sequence in every run. */
 function randomBelow(): (bound: number) => number {
   let state = 1
   return bound => {

@@ -575,7 +575,7 @@ describe('replicas with a quorum', () => {
     ])
     replicas[0]!.submit('newer')
     world.settle()
-    // Of the quorum only 1 is left, and 4 and 5 have to get the state first.
+    // Node 1 is the only one left from the quorum, and nodes 4 and 5 must get the state first.
     world.cpg.reconfigure([
       [1, 4, 5],
       [2, 3],

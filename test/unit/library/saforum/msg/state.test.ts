@@ -67,7 +67,7 @@ class Messages {
     })
   }
 
-  /** What is in each queue, by name. */
+  /** The content of each queue, by name. */
   get content(): string {
     const bytes = (queue: string) =>
       this.table.queue(queue)!.areas.flatMap(({ messages }) => messages.all().map(({ data }) => data[0]))
