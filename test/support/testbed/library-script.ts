@@ -1,5 +1,5 @@
-// Plays a script of library calls (test/data/libraries) with the line-driven C clients on real daemons and gives it
-// back with what the clients said, so that it can be compared, or recorded from C daemons. A script is lines of:
+// Plays a script of library calls (test/data/libraries) with the line-driven C clients on real daemons and returns it
+// with what the clients said, so that it can be compared, or recorded from C daemons. A script is lines of:
 //
 //   A = cpg on 1             starts a client of that library on that host
 //   A> join g                a command; {n*128} stands for 128 times n
@@ -9,7 +9,7 @@
 //   c| ... and ours| ...     in front of a result or callback that depends on the daemon: that of the host where the
 //                            command was given, or
 //                          where nothing was asked that of the client
-//   # ...                    a remark
+//   # ...                    a comment
 //
 // Process ids are written as names of clients, sequence numbers of rings as R1, R2, ... in the order in which they are
 // met, addresses in names of statistics as PTR.

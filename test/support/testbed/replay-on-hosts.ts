@@ -1,5 +1,5 @@
-// Replays a recorded transcript of CPG clients (test/data/services) with C clients on real daemons, and gives back what
-// the clients logged in the words of the transcript, beside what the transcript has them log.
+// Replays a recorded transcript of CPG clients (test/data/services) with C clients on real daemons, and returns what
+// the clients logged, in the format of the transcript, beside the expected lines.
 //
 // What may differ from the record, and nothing else:
 // - Process ids are client names, as in the record. Numbers of rings are replaced by #: those of two parts of a

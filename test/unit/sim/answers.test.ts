@@ -88,9 +88,9 @@ describe('the answers of replicas', () => {
     for (const last of [true, false]) {
       const trace = new Trace().submit('a', put('x', '1'), 'put', '').submit('b', put('x', '2'), 'put', 'a')
       trace.answers.holds(1, () => 'ab')
-      // A little behind.
+      // Node 2 lags slightly.
       trace.answers.holds(2, () => 'a')
-      // This one has begun another state.
+      // Node 3 has started a new state.
       trace.answers.holds(3, () => '')
       trace.answers.ended(1)
       if (last) trace.answers.ended(2)

@@ -76,7 +76,7 @@ describe('the generation of a file', () => {
     assert.match(said ?? '', /\/state\/ringid_16797194.* Add "wire: 3" to the totem section/)
     assert.equal(good(old('secauth: off\nnodeid: 7\n'), { files: ['ringid_7'] }).wire, '3')
     assert.equal(good(old('crypto_cipher: none\ncrypto_hash: none\n'), { files }).wire, '3')
-    // These files cannot have been used with the generation that the ring id files suggest.
+    // These configurations cannot have run on the wire of 3, whatever the ring id file suggests.
     assert.equal(good(old(), { files }).wire, '1.4')
     assert.equal(good(two('secauth: off\nrrp_mode: passive\n'), { files }).wire, '1.4')
     // A name decides, and so does a ring of 1.4.
