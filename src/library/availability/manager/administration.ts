@@ -24,7 +24,7 @@ export type AmfRefusal = 'not_exist' | 'bad_operation' | 'no_op'
 
 /** For each operation, the reason given when it is refused for an existing entity. */
 export const OPERATION_OBSTACLES: Readonly<Record<AmfOperation, string>> = {
-  unlock: 'it is locked for instantiation; give the order unlock-instantiation first',
+  unlock: 'it is locked for instantiation; run unlock-instantiation first',
   lock: 'it is locked for instantiation, or has no lock of its own',
   shutdown: 'it is locked for instantiation, or has no lock of its own',
   'lock-instantiation': 'lock it first',
