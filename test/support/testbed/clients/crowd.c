@@ -47,7 +47,7 @@ struct slot {
 	volatile uint64_t sum, delivered, errors;
 };
 
-/* Between the members and who commands them. */
+/* State shared between the members and their controller. */
 struct shared {
 	volatile int go, quiet, quit;
 	volatile int start, end;
@@ -195,7 +195,7 @@ static void member(int index)
 	_exit(0);
 }
 
-/* Who commands ----------------------------------------------------------------------------------------------------- */
+/* The controller---------------------------------------------------------------------------------------------------- */
 
 static void start_member(int index)
 {

@@ -1,4 +1,4 @@
-// Says when a ring is there for programs: as soon as the daemon here has so many members, and when a message that is
+// Reports when a ring is usable by clients: when the local daemon has MEMBERS members, and when a message that is
 // multicast then has come back. Two lines, each a time of the monotonic clock in milliseconds.
 // usage: formed MEMBERS
 

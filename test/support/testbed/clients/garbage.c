@@ -1,12 +1,12 @@
-/* A program that sends a service what nobody expects, through libqb as it should, again and again until its time is over; it
- * connects anew whenever it is thrown out.
+/* A client that keeps sending malformed requests to a service, through the regular libqb calls, until its time is over.
+ * It reconnects whenever it is disconnected.
  *
  *   garbage SERVICE MODE MS
  *     requests   any numbers, any lengths, fields of any value; reads the answers
  *     unread     the same, and never reads one
- *     changing   the same as requests, while another thread changes the requests under the daemon's eyes
+ *     changing   the same as requests, while another thread changes the requests as the daemon reads them
  *
- * Left out are requests that are anybody's right and would end nodes, reload files or change votes. It writes
+ * It omits requests that any client may use to stop nodes, reload files or change votes. It writes
  * DONE with the numbers of its requests and connections.
  */
 #include <errno.h>
@@ -28,7 +28,7 @@
 #define HEADER_BYTES ((uint32_t)sizeof(struct qb_ipc_request_header))
 #define CHUNK_HEADER_WORDS 2
 #define LINE_BYTES 512
-/* Leaves the processors to the daemons: it is the changes that are to hurt. */
+/* Leaves the CPUs to the daemons, so that only the modifications can harm them. */
 #define CHANGE_PAUSE_US 20
 
 struct service {
@@ -55,7 +55,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static uint8_t *changing;
 static uint32_t changing_bytes;
 static unsigned long changes;
-/* Of the request ring: its header, its data. */
+/* The header and the data of the request ring. */
 static volatile uint32_t *ring_header;
 static uint8_t *ring_data;
 

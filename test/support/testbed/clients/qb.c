@@ -70,7 +70,7 @@ static void echo(qb_ipcc_connection_t *whom, size_t bytes, unsigned seed)
 	size_t i;
 	for (i = 0; i < bytes; i++)
 		request.data[i] = i * 7 + seed;
-	/* The room of a request that was answered is given back a moment later. */
+	/* The space of a request is released a moment after its reply. */
 	while ((got = ask(whom, ECHO, bytes)) == -EAGAIN)
 		usleep(10);
 	if (got != (ssize_t)(sizeof response.header + bytes))
@@ -236,7 +236,7 @@ int main(int argc, char **argv)
 		memcpy(&taken, response.data, sizeof taken);
 		printf("%u taken, %s\n", taken, refused > 0 ? "with refusals" : "without refusals");
 	} else if (strcmp(command, "flow") == 0) {
-		/* What a program of threshold 1 and one of threshold 2 are told; a line whenever that changes. */
+		/* The results for clients with thresholds 1 and 2; prints a line whenever they change. */
 		int one = 1, two = 1;
 		for (;;) {
 			int now_one = send_silent(1), now_two = send_silent(2);
