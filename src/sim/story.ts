@@ -164,7 +164,7 @@ export class Narrator {
     return GRAVE.includes(level) && subsystem !== 'TOTEM'
   }
 
-  /** Returns the node's current stretch, or starts a new one if the ring changed or the old one expired. */
+  /** Returns the node's open activity summary, or starts a new one if the ring changed or the old one expired. */
   #stretch(time: number, nodeId: number, ring: RingIdentity | undefined): Stretch {
     const current = this.#stretches.get(nodeId)
     if (current?.takes(time, ring)) return current

@@ -34,7 +34,6 @@ function isSecauthOn(settings: Settings): boolean {
 /** Reads the encryption settings. Returns undefined if packets are neither encrypted nor authenticated. */
 export function readCrypto(settings: Settings, files: KeyFiles): CryptoRequest | undefined {
   const secauth = isSecauthOn(settings)
-  // In older generations these keys do not choose the cipher; secauth alone decides.
   const cipher = givenCipher(settings) ?? (secauth ? 'aes256' : 'none')
   const hash = settings.given('totem.crypto_hash') ?? (secauth ? 'sha256' : impliedHash(settings, cipher))
   const clear = settings.legacy ? undefined : whyClearText(name => settings.given(`totem.${name}`))

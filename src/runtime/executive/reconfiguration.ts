@@ -70,7 +70,7 @@ export interface ReconfigurationOptions {
   readonly clock: () => number
   readonly log: LogSink
   readonly facts: TuningFacts
-  /** Every configured node at the start. */
+  /** The nodes of the node list at startup. */
   readonly members: readonly TransportMember[]
   /** The packet encryption keys at startup. */
   readonly keys?: PacketKeys | undefined

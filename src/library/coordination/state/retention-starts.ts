@@ -33,7 +33,7 @@ export class RetentionStarts {
     else this.#unstarted.set(id, timeOfDay)
   }
 
-  /** Like `begin`, for a retention whose time of day is in the snapshots of level 2. */
+  /** Starts a retention period. Below feature level 3 it starts at `timeOfDay`, as older replicas expect. */
   beginStored(id: number, timeOfDay: number): void {
     if (this.#level < TIMED_LEVEL && timeOfDay > 0) this.since.set(id, timeOfDay)
     else this.begin(id, timeOfDay)

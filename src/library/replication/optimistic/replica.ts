@@ -353,7 +353,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#review()
   }
 
-  // Electing the winning state.
+  // After a merge, the replicas elect the partition whose state they all keep.
 
   #elect(side: readonly Member[]): void {
     this.#phase = 'electing'

@@ -51,7 +51,7 @@ export interface MemberView {
 
 /** Ring sequence numbers increase by a multiple of this. */
 const RING_STEP = 4
-/** 'C', 'M' and the version as u16. */
+/** The prefix of every announcement: the bytes 'C' and 'M', then the format version as u16. */
 const MAGIC = 0x4d43 | (1 << 16)
 const ANNOUNCEMENT: FieldCodec<ClmAnnouncement> = prefixed(
   MAGIC,
