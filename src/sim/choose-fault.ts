@@ -37,7 +37,8 @@ export function chooseFault(prng: Prng, nodes: number, name: FaultName, scale: n
     }
     case 'bandwidth': {
       const hosts = prng.chance(0.3) ? everyHost(nodes) : [host]
-      // The rate ranges from so low that a full token visit exceeds the token timeout, to barely noticeable.
+      // The bandwidth ranges from barely noticeable to so low that sending one token visit's messages exceeds the token
+      // timeout.
       const bytesPerMs = ((nodes * 10) / scale) * 10 ** prng.between(0, 2)
       const queueBytes = Math.ceil(bytesPerMs * scale * prng.between(10, 300))
       return { kind: 'bandwidth', hosts, bytesPerMs, queueBytes, forMs }

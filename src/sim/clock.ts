@@ -3,7 +3,7 @@
 // deadline again and virtual time would stall.
 
 export class HostClock {
-  /** Own milliseconds per virtual millisecond. */
+  /** The clock's speed: the milliseconds that it advances per millisecond of virtual time. */
   readonly rate: number
   readonly #offset: number
 

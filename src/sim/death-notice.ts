@@ -1,6 +1,6 @@
-// The death notice of one incarnation of a simulated node. The simulation forges no notices, so the secret is a counter
-// and serves as its own hash. Input: the recipients that the node lists. Output: the datagram that the host sends after
-// a crash.
+// The death notice of one incarnation of a simulated node: the datagram that its host sends to the peers after a crash.
+// The simulation forges no notices, so the authenticating secret is a counter and serves as its own hash. Input: the
+// recipients that the node lists. Output: the datagram.
 
 import { writeU32 } from '../base/wire/cursor.js'
 import {

@@ -16,19 +16,21 @@ export type Fault =
   | { readonly kind: 'cut'; readonly from: number; readonly to: number; readonly forMs: number }
   /** One way: datagrams from `from` to `to` are held, and delivered in order when the fault ends. */
   | { readonly kind: 'freeze'; readonly from: number; readonly to: number; readonly forMs: number }
-  /** One way: all datagrams are held, including those in flight. When the fault ends, each gets a new delay. */
+  /**
+   * All datagrams from `from` to `to` are held, including those in flight. When the fault ends, each gets a new delay.
+   */
   | { readonly kind: 'clog'; readonly from: number; readonly to: number; readonly forMs: number }
   /** All paths from and to these hosts are clogged, host by host, and unclogged in the order of `back`. */
   | {
       readonly kind: 'swizzle'
       readonly hosts: readonly number[]
       readonly back: readonly number[]
-      /** The interval between one host and the next. */
+      /** The interval between clogging, or unclogging, one host and the next. */
       readonly everyMs: number
       /** The time from clogging the last host to unclogging the first. */
       readonly forMs: number
     }
-  /** One way: datagrams are delayed by an additional `extraMs`. */
+  /** Datagrams from `from` to `to` are delayed by an additional `extraMs`. */
   | {
       readonly kind: 'latency'
       readonly from: number
@@ -80,7 +82,7 @@ export type Fault =
       readonly outgoing: boolean
       readonly forMs: number
     }
-  /** `to` receives forged refusals that appear to come from `from`, on every link. */
+  /** Host `to` receives forged ICMP refusals that appear to come from host `from`, on every link. */
   | {
       readonly kind: 'forge'
       readonly from: number

@@ -20,8 +20,8 @@ export type HostState = 'down' | 'running' | 'paused'
 /** A paused host's socket buffer takes this many datagrams; what comes later is lost. */
 const INPUT_LIMIT = 4096
 /**
- * The delay for a node whose deadline is immediate, so that virtual time advances. A single-node ring, for example,
- * passes its token to itself.
+ * The delay added to a deadline that is already due, so that virtual time advances. A single-node ring, for example,
+ * passes its token to itself without delay.
  */
 const AT_ONCE_MS = 0.02
 
@@ -31,7 +31,7 @@ export interface HostEvents {
   log(host: SimHost, level: LogLevel, subsystem: Subsystem, message: string): void
   persisted(host: SimHost, seq: number): void
   shutdownRequested(host: SimHost, reason: string): void
-  /** The node is up, no datagram has reached it yet. */
+  /** Called when the node has started, before any datagram reaches it. */
   started(host: SimHost): void
   /** The node is about to shut down cleanly, so its clients must close first. */
   leaving(host: SimHost): void
@@ -48,7 +48,7 @@ export class SimHost {
   state: HostState = 'down'
   /** The number of incarnations started so far. */
   incarnation = 0
-  /** When the node wants to be called, in virtual time; Infinity while the host is down or paused. */
+  /** The virtual time at which the node's next timer expires. Infinity while the host is down or paused. */
   deadline = Number.POSITIVE_INFINITY
   /** The checker's process index for the running incarnation. */
   process = -1
@@ -74,7 +74,7 @@ export class SimHost {
   readonly #indexOf: Map<number, number>
   readonly #prng: Prng
   readonly #events: HostEvents
-  /** Per host: whether it is in this one's member list. */
+  /** For each host index, whether that host is in this host's member list. */
   readonly #listed: boolean[]
   /** The datagrams in the socket buffer. */
   readonly #input: Datagram[] = []
@@ -92,7 +92,9 @@ export class SimHost {
   /** The time at which the slow host finishes reading its next datagram, or Infinity if none is waiting. */
   #nextReadMs = Number.POSITIVE_INFINITY
   #services: HostServices | undefined
-  /** The last incarnation's notice. Nodes that use no notices have none, like C daemons and older releases. */
+  /**
+   * The death notice of the latest incarnation. Undefined for nodes that send none, like C daemons and older releases.
+   */
   deathNotice: SimDeathNotice | undefined
 
   constructor(
@@ -156,7 +158,7 @@ export class SimHost {
     this.#end('crashed')
   }
 
-  /** Sends one copy of a dead incarnation's notice on every link. */
+  /** Sends one copy of a crashed incarnation's death notice to each recipient on every link. */
   sendDeathNotice(now: number, { datagram, recipients }: SimDeathNotice): void {
     if (!this.hasPower) return
     for (const nodeId of recipients) {

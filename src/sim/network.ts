@@ -8,7 +8,10 @@ import type { Prng } from './prng.js'
 import { RefusalLimit } from './refusal-limit.js'
 import { Worst } from './worst.js'
 
-/** How the network treats datagrams; the same for all pairs, apart from the pair's own delay factor. */
+/**
+ * The delay, loss, duplication and reordering of datagrams. They are the same for all pairs of hosts, except that each
+ * pair scales the delay by its own factor.
+ */
 export interface NetworkConditions {
   /** Every datagram takes at least this long. */
   delayMs: number
@@ -18,7 +21,7 @@ export interface NetworkConditions {
   loss: number
   /** The probability that a receiver gets a datagram twice. */
   duplicate: number
-  /** Probability that a datagram may be overtaken by later ones of its pair. */
+  /** The probability that a datagram may be overtaken by later ones between the same two hosts. */
   reorder: number
   /** The mean additional delay of a reordered datagram. */
   reorderMs: number
@@ -69,20 +72,20 @@ export class Network {
   refuses = false
   /** If true, refusals are rate-limited as on Linux. */
   limitsRefusals = false
-  /** Per way: 1 while a firewall at its end rejects datagrams. */
+  /** For each way (one direction of a link between two hosts), 1 while the receiver's firewall rejects datagrams. */
   readonly rejected: Worst
-  /** Per way: the longest datagram that passes, in bytes. */
+  /** For each way (one direction of a link between two hosts), the longest datagram that passes, in bytes. */
   readonly mtu: Worst
-  /** For each way, the MTU known to the sender's kernel. */
+  /** For each direction of each link, the MTU known to the sender's kernel. */
   readonly knownMtu: Worst
-  /** For each way, the delay added by faults. */
+  /** For each direction of each link, the delay added by faults. */
   readonly extraDelayMs: Worst
-  /** For each way, the loss rate caused by faults. It applies if it exceeds the base rate. */
+  /** For each direction of each link, the loss rate caused by faults. It applies if it exceeds the base rate. */
   readonly extraLoss: Worst
   readonly #size: number
   readonly #queue: EventSchedule
   readonly #prng: Prng
-  /** For each way, the number of active faults that cut it. */
+  /** For each direction of each link, the number of active faults that cut it. */
   readonly #cuts: Uint16Array
   readonly #freezes: Uint16Array
   readonly #clogs: Uint16Array
@@ -90,7 +93,7 @@ export class Network {
   readonly #clogged: Map<number, Datagram[]> = new Map()
   readonly #refusalLimit: RefusalLimit
   readonly #delayFactor: Float64Array
-  /** For each way, the earliest arrival time that preserves FIFO order. */
+  /** For each direction of each link, the earliest arrival time that preserves FIFO order. */
   readonly #lastArrival: Float64Array
   readonly #spare: Datagram[] = []
 
@@ -135,12 +138,12 @@ export class Network {
     if (--datagram.holders === 0 && datagram.buf.length === POOLED_SIZE) this.#spare.push(datagram)
   }
 
-  /** The index of a way in `mtu` and the other per-way arrays. */
+  /** The index of one direction of a link (a "way") in `mtu` and the other per-way arrays. */
   way(from: number, to: number, link: number): number {
     return (from * this.#size + to) * this.linksPerPair + link
   }
 
-  /** The ways between two hosts, in that direction, on all links. */
+  /** The way indexes of all links from host `from` to host `to`. */
   ways(from: number, to: number): number[] {
     return Array.from({ length: this.linksPerPair }, (_, link) => this.way(from, to, link))
   }
@@ -155,7 +158,7 @@ export class Network {
     for (const way of this.ways(from, to)) if (this.#cuts[way]! > 0) this.#cuts[way]!--
   }
 
-  /** Datagrams are held until the thaw, then arrive at once and in order. */
+  /** Holds the datagrams from `from` to `to` until `thaw` is called. They then arrive at once and in order. */
   freeze(from: number, to: number): void {
     for (const way of this.ways(from, to)) this.#freezes[way]!++
   }
@@ -186,7 +189,7 @@ export class Network {
     this.icmp(now, to, from, link, 'refusal')
   }
 
-  /** How many refusals a host could send to another at once, on the link that has fewest left. */
+  /** The number of ICMP refusals that the rate limit lets `from` send to `to` now, on the link with the fewest left. */
   refusalsLeft(now: number, from: number, to: number): number {
     return Math.min(...this.ways(from, to).map(way => this.#refusalLimit.left(now, way)))
   }

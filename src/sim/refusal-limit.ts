@@ -5,7 +5,7 @@ const BURST = 6
 const EVERY_MS = 1000
 
 export class RefusalLimit {
-  /** For each way, the time at which a full burst is allowed again. */
+  /** For each direction of each link, the time at which a full burst of ICMP errors is allowed again. */
   readonly #fullAt: Float64Array
 
   constructor(ways: number) {

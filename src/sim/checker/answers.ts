@@ -76,7 +76,8 @@ export class AnswerChecker {
     for (const [otherClient, holder] of this.#holders) {
       const other = holder()
       const catchesUp = states.has(other) && (group?.includes(otherClient) ?? true)
-      // A state without any command may be the start of a different lineage, so it does not count.
+      // Another replica prevents the loss only if a command produced its state. An initial state may start a different
+      // lineage.
       if (this.#origins.has(other) && (catchesUp || this.#lineageOf(other).states.has(state))) return
     }
     this.mayLose()

@@ -33,7 +33,7 @@ export interface JudgedCall {
 }
 
 export class CallJudge {
-  /** The number of objects that had too many operations to check. */
+  /** The number of objects on which the linearizability search gave up. */
   undecided = 0
   judged = 0
   readonly #model: TraceModel

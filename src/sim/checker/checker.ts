@@ -149,7 +149,7 @@ export class Checker {
         deliveredCount: 0,
         deliveredHash: 0,
       }
-      // First installations share no previous ring, so there is nothing to compare.
+      // A process's first installation has no previous ring, so it is not recorded for comparison with other processes.
       if (from !== null) ring.moves.push(move)
     }
     process.passing = move

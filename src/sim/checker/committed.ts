@@ -14,11 +14,11 @@ import type { ObjectCommand } from './objects.js'
 /** A position in a history. A history is identified by its first entry. */
 export interface HistoryPlace {
   readonly origin: string
-  /** The number of entries: commands and membership changes. */
+  /** The number of history entries up to this position. An entry is a command or a membership change. */
   readonly count: number
 }
 
-/** One replica, from joining until it exits. */
+/** The checker's record of one replica, from the time it joins until it exits. */
 export class CommittedCopy {
   readonly name: string
   readonly process: Process
@@ -107,7 +107,7 @@ export class CommittedChecker {
     return place.count > 0 && place.origin === this.#origin
   }
 
-  // Entries applied to the state machines.
+  // ---- entries applied to the state machines ----
 
   /** Records an applied entry. `place` is the history position after it. */
   told(copy: CommittedCopy, words: string, place: HistoryPlace, repeated: boolean): void {
@@ -165,7 +165,7 @@ export class CommittedChecker {
     else if (known !== digest) this.#fail('R4', copy, `has another state after ${count} entries than others had`)
   }
 
-  // Client calls and their results.
+  // Records a client's call, together with the latest history position that any result has exposed.
 
   called(name: string, command: ObjectCommand, client: number, { process }: CommittedCopy): CommittedCall {
     const after = { origin: this.#origin, count: this.#shown }

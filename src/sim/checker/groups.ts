@@ -10,7 +10,9 @@ import type { RingIdentity } from '../../engine/totem/types.js'
 import { isMessage, MESSAGE_HEADER_LENGTH, readCounter } from '../workload/message.js'
 import type { Process, TraceModel } from './model.js'
 
-/** Accepts any counter as the sender's next message, because the sender was not a member continuously. */
+/**
+ * A value for the expected message counter that matches any counter. Used if the sender was not a member continuously.
+ */
 const ANY = -1
 
 export class Session {
@@ -28,7 +30,7 @@ export class Session {
   synchronised = true
   /** The members according to the events so far, as a map from pid to node id. */
   readonly members: Map<number, number> = new Map()
-  /** The pattern offset and length of each message accepted for sending. */
+  /** For each message accepted for sending, the offset of its payload in the test pattern, and its length. */
   readonly places: number[] = []
   readonly lengths: number[] = []
   /** For each message, the packet (ring name and index) that completed it at its first receiver. */
@@ -250,7 +252,7 @@ export class GroupChecker {
     if (beginning === undefined) return
     const sender = this.sessions.get(beginning.pid)!
     for (const member of beginning.members) {
-      // The member had already asked to leave when the log started.
+      // Skip a member that has left: it had already asked to leave when the replicated log started.
       if (member.over) continue
       if (member.replicaLength !== sender.replicaLength || member.replica !== sender.replica) {
         this.#fail(

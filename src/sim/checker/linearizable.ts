@@ -65,8 +65,8 @@ function byPlace(a: Operation, b: Operation): number {
 }
 
 /**
- * A node of the search tree. Operations are identified by index; those in `placed` are already ordered or permanently
- * skipped.
+ * A node of the search tree: the object's state after some operations have been ordered or permanently skipped.
+ * Operations are identified by index.
  */
 interface Position {
   readonly state: string
@@ -166,7 +166,7 @@ class Search {
   /** Creates a search position. Returns undefined if another order already reached it. */
   #enter(state: string, placed: readonly number[], first: number): Position | undefined {
     const operations = this.#operations
-    // An operation called after the earliest unexplained result cannot come next.
+    // The time of the earliest result among the unplaced operations. An operation called after it cannot come next.
     let deadline = Number.POSITIVE_INFINITY
     // For each client, the call time of its first unplaced completed operation. Its later operations must follow that
     // one.

@@ -18,7 +18,7 @@ import type { Process, TraceModel } from './model.js'
 const SORT_QUEUES = 2
 const SEND_QUEUES = 2
 const PHASES = 2
-/** One more frame holds the packet that is being filled. */
+/** In addition to its queues, a node uses one frame for the packet that it is filling. */
 const OPEN_FRAMES = 1
 
 /** Checks the limit on frames in use, which holds at all times. */

@@ -22,12 +22,15 @@ export interface Move {
   /** Length of the contiguous prefix at which the transitional configuration was delivered. */
   readonly prefix: number
   readonly installers: Process[]
-  /** The count and hash of the packets that the first installer delivered in com(from). */
+  /**
+   * The count and hash of the packets of ring `from` that were delivered by the first process to complete this
+   * transition.
+   */
   deliveredCount: number
   deliveredHash: number
 }
 
-/** Hash of a packet whose numbering was not seen. */
+/** The placeholder hash of a packet whose sending is missing from the trace. */
 export const UNSEEN_HASH = -1
 /** The sender id of a packet that is entirely missing from the trace. No node has this id. */
 export const NOBODY = 0
@@ -68,7 +71,7 @@ export class RingRecord {
     this.bornAt = bornAt
   }
 
-  /** Index of a sequence number; negative when nothing is numbered yet. Sequence numbers wrap. */
+  /** Converts a sequence number, which may have wrapped, to a packet index. Negative if the ring has no packet yet. */
   indexOf(seq: number): number {
     return this.firstSeq < 0 ? -1 : (seq - this.firstSeq) >>> 0
   }
@@ -87,11 +90,11 @@ export class RingRecord {
 /** The activity of one process on one ring, including the transitional configuration that follows it. */
 export class ProcessOnRing {
   readonly ring: RingRecord
-  /** Packets 0 .. prefix-1 are delivered. */
+  /** The length of the gap-free prefix: the process has delivered the packets with index 0 to prefix - 1. */
   prefix = 0
   /** The packets delivered after the first gap, ascending. */
   readonly beyond: number[] = []
-  /** Highest packet delivered; -1 when none. */
+  /** The index of the highest packet delivered, or -1 if there is none. */
   last = -1
   deliveredCount = 0
   deliveredHash = 0
@@ -134,7 +137,7 @@ export class Process {
   numbered = 0
   /** The number of this process's own packets that it delivered, on all rings. */
   ownDeliveries = 0
-  /** Per sender (by process index): its highest packet counter delivered here. */
+  /** For each sender's process index, the highest packet counter that this process has delivered from that sender. */
   readonly lastFrom: number[] = []
 
   constructor(index: number, nodeId: number) {
@@ -151,7 +154,9 @@ export class TraceModel {
    * Recordings of real rings have gaps; simulations do not.
    */
   unseen: (nodeId: number, ring: RingRecord) => boolean = () => false
-  /** Violations by entangled processes, for which the properties are not guaranteed. */
+  /**
+   * Violations that do not fail the run, because the process was affected by two rings with the same id (`entangled`).
+   */
   readonly excused: Violation[] = []
   /** Highest ring sequence number that each node has installed and not forgotten, in any incarnation. */
   readonly highestRing: Map<number, number> = new Map()

@@ -1,6 +1,6 @@
-// The short bound of L1: when one node of a stable cluster fails, the others soon form a ring without it, regardless of
-// the token timeout. Input: the scenario and each fault as it occurs. Output: the time bound for the fault, if one
-// applies.
+// The fast failure detection bound of L1: when one node of a stable cluster fails, the others soon form a ring without
+// it, regardless of the token timeout. Input: the scenario and each fault as it occurs. Output: the time bound for the
+// fault, if one applies.
 
 import { fieldKinds, fieldOf } from '../fault-fields.js'
 import type { Fault } from '../faults.js'
@@ -15,7 +15,10 @@ const SILENT_HOST_MS = 1400
 const ROTATIONS = 8
 /** An upper bound on how long nodes remember a refused datagram. */
 const AFTERMATH_MS = 2000
-/** The refusals that a host must still be able to send. One that was down recently may have reached its rate limit. */
+/**
+ * The bound assumes that a host can still send this many ICMP refusals. A host that was down recently may have reached
+ * its rate limit.
+ */
 const REFUSALS_LEFT = 4
 
 export class NoticeBound {

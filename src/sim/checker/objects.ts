@@ -6,12 +6,15 @@ import type { ObjectOutcome, ObjectStep } from './linearizable.js'
 
 export type ObjectCommand = KeyValueCommand | QueueCommand | ReadCommand
 
-/** Commands on different objects do not affect each other. */
+/** Returns the name of the object that a command acts on. Commands on different objects do not affect each other. */
 export function objectOf(command: ObjectCommand): string {
   return 'key' in command ? command.key : 'the queue'
 }
 
-/** The state of a register is its value, or empty; that of a queue its items, each with a line end. */
+/**
+ * Returns the command's effect on its object. A register's state is its value, or empty. A queue's state is its items,
+ * each followed by a newline.
+ */
 export function stepOf(command: ObjectCommand): ObjectStep {
   switch (command.op) {
     case 'put':

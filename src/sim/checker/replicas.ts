@@ -12,7 +12,7 @@ import { CallJudge } from './calls.js'
 import { CommittedChecker } from './committed.js'
 import type { Process, TraceModel } from './model.js'
 
-/** One replica, from joining until it exits. */
+/** The checker's record of one replica, from the time it joins until it exits. */
 export class Copy {
   readonly name: string
   readonly process: Process
@@ -45,7 +45,7 @@ export interface FinalCopy {
   /** True if the replica holds the group's state. */
   readonly current: boolean
   readonly digest: number
-  /** The number of replicas that it sees in the group, including itself. */
+  /** The number of replicas that this replica sees in the group, including itself. */
   readonly members: number
 }
 

@@ -36,7 +36,7 @@ export interface RestingCluster {
   readonly hosts: number
   /** The number of ring members. */
   readonly members: number
-  /** Members that send no probes, like C daemons. */
+  /** The number of members that send no liveness probes, like C daemons. */
   readonly passive?: number
   /** The rate of the fastest clock; 1 is real time. */
   readonly fastest: number
@@ -51,7 +51,7 @@ export function quietOf(totem: TotemParameters, conditions: NetworkConditions, c
   const { hosts, members, passive = 0, fastest } = cluster
   const rotationMs = rotationMsOf(conditions, members)
   const watchMs = HOLDS_WATCHED * totem.holdMs
-  // Add one, because the observation period may start and end in the middle of an interval.
+  // The number of times that a periodic event can occur while the ring is observed. One is added for partial intervals.
   const times = (everyMs: number) => Math.ceil((watchMs * fastest) / everyMs) + 1
   const rounds = times(totem.holdMs)
   // If a rotation exceeds the retransmit timeout, every member retransmits the token.

@@ -6,7 +6,7 @@ import { seqLess } from '../../engine/totem/sequence.js'
 import type { Process, RingRecord, TraceModel } from './model.js'
 import type { TokenChecker } from './token.js'
 
-/** The safe messages of one process on one ring. */
+/** The prefix of one ring's messages that one process has reported as safe (received by all members). */
 interface Line {
   readonly ring: RingRecord
   /** Packets with a lower index are safe. */
@@ -16,7 +16,7 @@ interface Line {
 export class SafeChecker {
   readonly #model: TraceModel
   readonly #tokens: TokenChecker
-  /** By process index. */
+  /** The prefix that each process has reported as safe, by process index. */
   readonly #lines: (Line | undefined)[] = []
 
   constructor(model: TraceModel, tokens: TokenChecker) {
@@ -36,7 +36,7 @@ export class SafeChecker {
       this.#fail('D10', process, ring, `calls message ${seq} safe before ${absent.join(' ')} installed the ring`)
       return
     }
-    // There is no message yet, so every member has all of them.
+    // On a ring without messages, any report of safe messages is trivially true.
     if (ring.senders.length === 0) return
     const index = ring.indexOf(seq)
     if (index >= ring.senders.length) {

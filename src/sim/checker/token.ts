@@ -88,7 +88,7 @@ export class TokenChecker {
   readonly #limits: TokenLimits
   readonly #traces: Map<string, TokenTrace> = new Map()
   #lastTrace: TokenTrace | null = null
-  /** By process index. */
+  /** The token visits of each process, by process index. */
   readonly #visits: Visits[] = []
 
   constructor(model: TraceModel, limits: TokenLimits) {

@@ -20,7 +20,7 @@ import type { Values } from './values.js'
 /** The category under which a datagram is counted: its kind, or the kind of the datagram it was derived from. */
 export type Label = Kind | Payload
 
-/** A datagram, valid until the next one is made. */
+/** A datagram built by the attacker. Its buffer is reused for the next one. */
 export interface Shot {
   label: Label
   readonly buf: Uint8Array
@@ -31,7 +31,7 @@ export interface Shot {
 
 export interface AttackerOptions {
   readonly prng: Prng
-  /** One for each byte order. */
+  /** The wire codecs, one for each byte order. */
   readonly wires: readonly [WireGeneration, WireGeneration]
   readonly captures: Captures
   readonly values: Values

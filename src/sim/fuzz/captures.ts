@@ -76,7 +76,7 @@ export class Captures {
   readonly #join = createJoin()
   readonly #commit = createCommitToken()
 
-  /** `wire` is used for reading only. */
+  /** `wire` is used only to decode the captured datagrams. */
   constructor(wire: WireGeneration) {
     this.#wire = wire
   }

@@ -33,7 +33,7 @@ export interface Layout {
 type Write = (buf: Uint8Array) => number
 
 const ROOM = 4096
-/** Sets the byte next to the most significant one of a u64. */
+/** A value that sets only the second most significant byte of a 64-bit integer. */
 const SEVENTH_BYTE = 2 ** 48
 
 function firstDifference(a: Write, b: Write): { readonly at: number; readonly lengths: readonly [number, number] } {
@@ -115,7 +115,7 @@ function markOffsets(wire: WireGeneration, typeAt: number): number[] {
   })
 }
 
-/** A merge detect and a hold cancel differ first in their type. */
+/** Finds the offset of the message type: the first byte in which a merge-detect and a hold-cancel message differ. */
 function typeOffset(wire: WireGeneration): number {
   const ring = { rep: 0, seq: 0 }
   const { at } = firstDifference(

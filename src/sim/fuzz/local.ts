@@ -21,7 +21,7 @@ interface Seen {
   /** Regular configuration installed last; empty before the first. */
   members: readonly number[]
   ring: RingIdentity
-  /** The transitional configuration that is being passed through. */
+  /** The node's current transitional configuration, or undefined in a regular configuration. */
   passing: ConfigurationChange | undefined
   /** The sequence number of the last packet delivered on the current ring, or -1. */
   last: number

@@ -11,7 +11,9 @@ import { STRANGERS } from './values.js'
 export const SMALLEST_RING = 2
 export const LARGEST_RING = 16
 
-/** Visits with an unchanged aru until FAILED TO RECEIVE; the default is 2500. */
+/**
+ * The token visits with an unchanged aru after which a node declares FAILED TO RECEIVE. The daemon's default is 2500.
+ */
 const FAIL_RECV_VISITS = 100
 
 export function fuzzTimers(): TotemParameters {

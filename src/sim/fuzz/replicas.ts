@@ -20,7 +20,7 @@ interface Listener {
   joined: boolean
   /** The listener logs events between the start marker and the end marker. */
   state: 'before' | 'logging' | 'after'
-  /** Hash over all events, and their number. */
+  /** A hash of all events that the listener has logged, and their count. */
   hash: number
   events: number
 }

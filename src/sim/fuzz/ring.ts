@@ -37,7 +37,7 @@ export interface Referee {
   delivered(host: SimHost, ring: RingIdentity, seq: number, origin: number, hash: number): void
 }
 
-/** Sees every datagram that a member sends. */
+/** A callback that receives every datagram that a member sends. */
 export type Tap = (from: number, to: number, buf: Uint8Array, off: number, len: number) => void
 
 class TappedNetwork extends Network {
@@ -71,7 +71,7 @@ export class FuzzRing implements HostEvents, FaultTarget {
   now = 0
   /** While true, faults are injected and reverted. */
   faulty = true
-  /** Events so far: arrivals, deadlines, actions. */
+  /** The number of simulation events processed so far: datagram arrivals, timer expiries and scheduled actions. */
   events = 0
   /** The total number of events that the nodes have reported to their observers. */
   observed = 0

@@ -37,7 +37,7 @@ import { Wave } from './wave.js'
 export const TEMPERS = ['garbage', 'replay', 'outsider', 'payload', 'insider'] as const
 export type Temper = (typeof TEMPERS)[number]
 
-/** The rounds of a cycle and their shares of its packets. */
+/** The attacker mode of each round in a fuzzing cycle, and the round's share of the cycle's packets. */
 const SHARES: readonly (readonly [Temper, number])[] = [
   ['garbage', 0.35],
   ['replay', 0.15],
@@ -101,7 +101,7 @@ const QUIET_MS = 400
 const EVENTS_PER_PACKET = 400
 /** The average number of packets in a long wave. */
 const WAVE_PACKETS = 500
-/** Half of the waves have only a few packets, so that later packets do not undo their effect. */
+/** The maximum size of a short wave. Half of the waves are short, so that later packets do not undo their effect. */
 const SHORT_WAVE_PACKETS = 10
 /** The probability that the ring must converge before the next wave. */
 const SETTLED_WAVES = 0.15
@@ -127,7 +127,7 @@ export class FuzzSession {
   #temper: Temper | 'begin' = 'begin'
   #epochs = 0
   #shot: Shot | undefined
-  /** The time that a loss of the token and the agreement after it take. */
+  /** The duration of one membership round: detecting the loss of the token and then reaching consensus. */
   readonly #roundMs: number
   /** The convergence time that L1 allows. */
   readonly #settleMs: number

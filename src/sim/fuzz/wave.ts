@@ -23,7 +23,7 @@ export class Wave {
   #left = 0
   #shoot: () => number = () => 0
 
-  /** `run` advances virtual time to `until` during a wave of `packets` packets. */
+  /** The `run` callback advances virtual time to `until` while a wave of `packets` packets is injected. */
   constructor(ring: FuzzRing, prng: Prng, run: (until: number, packets: number) => void) {
     this.#ring = ring
     this.#prng = prng

@@ -33,7 +33,7 @@ interface Reader {
   readonly history: NodeHistory
   stretch: number
   event: number
-  /** The checker's process index for the current stretch. */
+  /** The checker's process index for the current gap-free part of the recording. */
   process: number
 }
 
@@ -144,7 +144,10 @@ class EngineJudge {
     return true
   }
 
-  /** Breaks a stall: among the nodes that are blocked only by `tolerated`, advances the one on the oldest ring. */
+  /**
+   * Unblocks the merge of the recordings: among the nodes blocked only by `tolerated`, advances the one on the oldest
+   * ring.
+   */
   #force(tolerated: 'usual' | 'necessary'): boolean {
     let chosen: Reader | undefined
     let oldest = Number.POSITIVE_INFINITY

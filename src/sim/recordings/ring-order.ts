@@ -8,7 +8,7 @@ const HOLE_MAX = 1 << 16
 
 export interface Packet {
   readonly seq: number
-  /** The number of recorded numberings of this packet that the merge has not reached yet. */
+  /** The number of recorded events that assign this packet's sequence number and have not been merged yet. */
   numberings: number
   /** The sender according to the first recorded delivery, or undefined if no delivery was recorded. */
   origin: number | undefined
@@ -16,9 +16,9 @@ export interface Packet {
 
 export class RingOrder {
   readonly ring: RingIdentity
-  /** The number of recorded installations that the merge has not reached yet. */
+  /** The number of recorded installations of this ring that have not been merged yet. */
   installations = 0
-  /** The number of packets that the merge has passed. */
+  /** The number of this ring's packets that have been merged into the common event order. */
   passed = 0
   packets: readonly Packet[] = []
   readonly #seen = new Map<number, Packet>()
