@@ -126,7 +126,10 @@ function missingKeyHelp(settings: Settings, because: string): string {
 }
 
 interface KeyRule {
-  /** The fixed length of old keys. The rest of a longer key file is ignored, as in corosync 1.4 and 2.4. */
+  /**
+   * The fixed key length of corosync 1.4 and 2.4, in bytes. As in those versions, the rest of a longer key file is
+   * ignored.
+   */
   readonly bytes?: number
   /** Advice to print if the key file is missing. */
   readonly help: string

@@ -67,7 +67,7 @@ export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
     holdMs: given('hold') ?? Math.max(0, Math.trunc(tokenRetransmitMs * 0.8 - 10)),
     joinMs: number('join'),
     sendJoinMs: number('send_join'),
-    // The C engine computes this in single precision.
+    // The C engine computes the default consensus timeout in single-precision floating point.
     consensusMs: given('consensus') ?? bounded(Math.trunc(Math.fround(1.2 * tokenTimeoutMs))),
     mergeMs: number('merge'),
     downcheckMs: number('downcheck'),
@@ -214,7 +214,8 @@ export function totemParameters(timers: TotemTimers, netMtu: number): TotemParam
 }
 
 /**
- * Returns the window to offer, or 0 for none. With very large frames, the configured window already holds enough bytes.
+ * Returns the flow control window to offer to the ring, or 0 for none. With very large frames, the configured window
+ * already holds enough bytes.
  */
 function windowOffer(windowSize: number, netMtu: number): number {
   const { window } = WINDOW_OFFERS.find(({ frameMax }) => netMtu <= frameMax) ?? { window: 0 }

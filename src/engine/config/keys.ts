@@ -134,7 +134,7 @@ export function defaultOf(schema: KeySchema, generation: DefaultsGeneration): st
   return own === '-' ? schema.defaults[2] : own
 }
 
-/** The non-reloadable keys that come first, in the order in which the C daemon logs them. */
+/** The non-reloadable keys that are reported first when a reload changes them, in the order of the C daemon's log. */
 const SPOKEN_OF_FIRST = [
   'totem.version',
   'totem.threads',

@@ -47,8 +47,8 @@ function addProvider(settings: Settings, nodes: number): void {
 function waitForPeer(settings: Settings): boolean {
   if (settings.number('quorum.two_node') === 0 || settings.givenNumber('quorum.wait_for_all') === 0) return false
   settings.write('quorum.wait_for_all', { type: 'u8', value: 1 })
-  // Two-node files often set expected_votes to 1, which would defeat wait_for_all. With two_node, raising it keeps the
-  // quorum.
+  // Two-node files often set expected_votes to 1, which would defeat wait_for_all. Raising it is safe, because two_node
+  // keeps a single node quorate.
   if ((settings.givenNumber('quorum.expected_votes') ?? 0) <= settings.number('quorum.votes')) expectOthers(settings, 1)
   return true
 }

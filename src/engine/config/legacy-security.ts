@@ -29,7 +29,7 @@ export function readSecauth(
   const type = wordOf(settings, 'totem.crypto_type', 'sober', 'nss')
   if (settings.text('totem.secauth') === 'off') return undefined
   const threads = settings.number('totem.threads')
-  // A 1.4 node sends nss only if it also accepts it.
+  // A corosync 1.4 node encrypts with nss only if `crypto_accept: new` lets it receive nss packets too.
   const cipher = accept === 'new' ? type : 'sober'
   if (cipher === 'nss' && threads > 0 && transport === 'udp') {
     settings.fail(

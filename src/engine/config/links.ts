@@ -22,7 +22,7 @@ const DEFAULT_PORT = 5405
 /** A link without its knet values, which are derived later from the timers. */
 export type LinkDraft = Omit<LinkConfiguration, 'knet'>
 
-/** The network, as steps 8 to 12 of the validation determine it. */
+/** The network settings (transport, local node, links and members) that validation steps 8 to 12 produce. */
 export interface ConfiguredNetwork {
   readonly transport: Transport
   readonly ipVersion: IpVersion

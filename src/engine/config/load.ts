@@ -32,7 +32,7 @@ export interface LoadOptions {
   readonly openLogFile?: (path: string) => void
   /** Changes to the state directory; throws a system error. Without this function it is not checked. */
   readonly enterDirectory?: (path: string) => void
-  /** Receives the values of the files before other values are derived from them, and may change them. */
+  /** A hook that may change the values read from the files, before other values are derived from them. */
   readonly afterReading?: (map: ConfigMap) => void
   /**
    * Stops errors from suggesting totem.wire, when the file cannot be from corosync 2 or the protocol is already fixed.

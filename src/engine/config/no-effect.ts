@@ -20,7 +20,10 @@ type Rule = readonly [keys: RegExp, applies: boolean, reason: string]
 /** Keys that the daemon does not use, but that clients read from cmap. */
 const FOR_OTHER_PROGRAMS = /^(nodelist\.node\.|logging\.logging_daemon\.|resources\.process\..+\.poll_period)/
 
-/** Adds the rows. `written` holds the values as they appear in the files, before validation replaced any. */
+/**
+ * Adds a `-t -v` table row for each key that has no effect. `written` holds the values as they appear in the files,
+ * before validation replaced any.
+ */
 export function noteKeysWithoutEffect(
   settings: Settings,
   written: ReadonlyMap<string, MapValue>,

@@ -71,7 +71,7 @@ export function readNodelist(
       settings.write(linkKey(link, 'bindnetaddr'), { type: 'str', value: ring.text })
     }
   }
-  // udp looks only at links that have an address to bind to.
+  // The udp transport ignores links that have no address to bind to.
   const described = interfaceLinks(settings).filter(
     link => transport !== 'udp' || settings.given(linkKey(link, 'bindnetaddr')) !== undefined,
   )

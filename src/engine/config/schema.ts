@@ -40,7 +40,7 @@ export interface WordRule {
 export interface TimerRule {
   /** The minimum value, in ms. */
   readonly min: number
-  /** The name in `The <name> parameter (<n> ms) may not be less than (<min> ms).` */
+  /** The timer's name in the error message `The <name> parameter (<n> ms) may not be less than (<min> ms).` */
   readonly name: string
 }
 

@@ -26,7 +26,10 @@ export interface SharedStateSetup {
   readonly map: { get(key: string): MapValue | undefined }
 }
 
-/** `coordination`: locks, elections, maps, queues and channels. `sa data`: checkpoints, events and messages. */
+/**
+ * The kinds of replicated service. `coordination` covers locks, elections, maps, queues and channels; `sa data` covers
+ * checkpoints, events and messages.
+ */
 export type ServiceKind = 'coordination' | 'sa data' | 'sa locks' | 'availability'
 export type CommitRule = 'majority' | 'quorum'
 
@@ -52,7 +55,10 @@ export function commitRule(setup: SharedStateSetup, kind: ServiceKind): CommitRu
   return kind === 'sa data' && voters === 2 && hasProvider(setup) ? 'quorum' : 'majority'
 }
 
-/** Whether the file names the voters of a service that follows the quorum. If not, every node with a replica votes. */
+/**
+ * Whether the file names the voters of a service that follows the cluster's quorum. If not, every node with a replica
+ * votes.
+ */
 export function listsVoters({ list, voters }: SharedStateSetup): boolean {
   return list === 'nodelist' || voters >= FAULT_TOLERANT_VOTERS
 }

@@ -102,7 +102,7 @@ export function validate(
   const clusterName = settings.given('totem.cluster_name')
   const quorumProvider = settings.given('quorum.provider')
   const availability = readAvailability(settings, options, memberCount, { wire, transport, usesKey })
-  // Files without a nodelist have their own warning, which names the protocols.
+  // Skip the totem.wire advice for files without a nodelist: they get a separate warning that names the protocols.
   const advice = settings.legacy ? undefined : wireAdvice(state)
   if (advice !== undefined)
     settings.warn(`${advice} If they run corosync 3, "wire: 3" silences this warning.`, 'totem.wire')
@@ -256,7 +256,10 @@ function ipcTypeOf(settings: Settings): Configuration['ipcType'] {
 
 const PORT_MAX = 65535
 
-/** Anyone who can connect sees the state of the cluster, so only loopback addresses are allowed. */
+/**
+ * Reads the status server's address. Only loopback addresses are allowed, because any client that connects can read the
+ * cluster's state.
+ */
 function statusListen(settings: Settings): Pick<Configuration, 'statusListen'> {
   const key = 'system.status_listen'
   const text = settings.given(key)

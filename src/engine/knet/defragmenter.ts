@@ -27,7 +27,7 @@ interface Assembly {
 export class Defragmenter {
   readonly #assemblies: Assembly[] = []
   #clock = 0
-  /** The packet that `add` completed. */
+  /** The buffer that holds the packet most recently reassembled by `add`. */
   bytes: Uint8Array = new Uint8Array(0)
   length = 0
 

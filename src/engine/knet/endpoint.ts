@@ -489,10 +489,10 @@ export class KnetEndpoint implements KnetEndpointApi {
     const wasUp = link.heartbeat.connected
     if (wasUp) this.#down(now, host, link, why)
     if (why !== 'unreachable') return
-    // Report the refusal only if every link is refused. A silent link suggests a paused daemon or a cable fault, even
-    // if a firewall rejects packets on another link.
+    // Report the peer as refusing packets only if all its links do. A silent link suggests a paused daemon or a cable
+    // fault, even if a firewall rejects packets on another link.
     if (host.links.every(each => each.isRefused(now))) this.#options.upper.refused?.(now, host.nodeId)
-    // Ping now: if the daemon has died, its other links will be refused too.
+    // Ping the peer now: if its daemon has died, packets on its other links will be refused too.
     else if (wasUp) this.ping(now, host.nodeId)
   }
 

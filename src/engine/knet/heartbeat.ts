@@ -89,7 +89,7 @@ export class Heartbeat {
 
   /** Extends the deadline by `ms` after this process was paused, so that the pause does not count as missing pongs. */
   forgive(now: number, ms: number): void {
-    // Cap at `now`, because a queued pong may already have been processed.
+    // Cap the time of the last pong at `now`, because a queued pong may already have been processed.
     this.#lastPong = Math.min(now, this.#lastPong + ms)
   }
 

@@ -14,7 +14,7 @@ interface HostFiles {
   readonly modeOf?: (path: string) => number
 }
 
-/** Most agents of the package fence-agents use this library, which has their common parameters. */
+/** The library that most agents in the fence-agents package import. It declares their common parameters. */
 const FENCE_LIBRARY = '/usr/share/fence/fencing.py'
 const EXECUTABLE = 0o111
 

@@ -41,7 +41,7 @@ function* fencingProblems({ name, fence, watchdog }: AmfNode): Generator<AmfProb
     if (path?.startsWith('/') === false) yield problem(`${key} of node ${name} is '${path}'`, 'write an absolute path')
   }
   for (const [key, value] of Object.entries(fence?.parameters ?? {})) {
-    // An action such as `status` would succeed while the node keeps running.
+    // Fence actions must stop the node. An action such as `status` would succeed while the node keeps running.
     if ((key === 'action' || key === 'option') && !FENCE_ACTIONS.includes(value)) {
       yield problem(`${key}=${value} does not stop node ${name}`, 'write action=reboot or action=off')
     }

@@ -38,7 +38,7 @@ function adviceOnComponent({ name, category, commands, monitor }: Component): re
   return [[message, 'keep it in the foreground, or write start, stop and monitor']]
 }
 
-/** Only a component with a stop or cleanup command is probed on the standby. */
+/** Warns about monitor commands. Only a component with a stop or cleanup command is probed on the standby. */
 function adviceOnMonitors({ components }: ServiceUnit): readonly Advice[] {
   const addresses = components.flatMap(({ environment }) => environment[`${OCF_PARAMETER}ip`] ?? [])
   return components.flatMap(({ name, monitor, commands }) => {

@@ -9,7 +9,10 @@ export interface AmfModel {
   readonly startupTimeoutMs: number
   readonly nodes: readonly AmfNode[]
   readonly applications: readonly AmfApplication[]
-  /** Where both sides of a partition can be quorate, take over without a fence. Both sides may then be active. */
+  /**
+   * If true, the standby takes over without fencing even if both sides of a partition can be quorate. Both sides may
+   * then be active.
+   */
   readonly acceptSplitBrain?: boolean
   /** Where both sides of a partition can be quorate, the standby waits this long before it fences. */
   readonly fenceDelayMs?: number

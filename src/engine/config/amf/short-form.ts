@@ -25,7 +25,7 @@ export function readShortForm(reader: ObjectReader, defaults: AmfModel): AmfMode
     ...usual,
     name,
     clusterNode: name,
-    // The failures of one service do not stop the others.
+    // Unit failovers are unlimited, so that one failing service does not cause the whole node to fail over.
     unitFailovers: { ...usual.unitFailovers, max: Number.POSITIVE_INFINITY },
     ...described.find(node => node.name === name)?.fencing,
   })
@@ -101,7 +101,7 @@ function readComponent(reader: ObjectReader, service: string, defaults: Componen
     const help = 'write run, ocf, systemd, or start and stop'
     reader.report(`${describeObject(reader.object)} does not say what to start`, help)
   }
-  // Resource agents name their state files after the instance.
+  // OCF resource agents name their state files after OCF_RESOURCE_INSTANCE, so each component needs its own value.
   const instance = reader.has('ocf') && { OCF_RESOURCE_INSTANCE: `${service}-${name}` }
   const environment = { ...instance, ...setup.environment }
   const component: Component = { ...defaults, ...setup, name, category: 'local', types: [name], environment }

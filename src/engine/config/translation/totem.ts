@@ -4,7 +4,10 @@
 import type { SectionKeys } from './draft.js'
 
 const CRYPTO_KEYS = ['crypto_cipher', 'crypto_hash', 'crypto_type', 'crypto_accept']
-/** crypto_type is an older name of crypto_cipher in 2.x; in 1.x it has other values. */
+/**
+ * The cipher names that crypto_type accepts in corosync 2.x, where it is an alias of crypto_cipher. In 1.x it has other
+ * values.
+ */
 const CIPHERS = ['none', 'aes256', 'aes192', 'aes128', '3des']
 
 /** Keys that corosync 3 does not need, and why. */
