@@ -97,7 +97,7 @@ export async function checkSnapshot(machine: StateMachine<unknown, GivenSnapshot
   if (state !== undefined && state !== null) bytesOf('the result of snapshot', state)
 }
 
-/** How many nodes must hold the state; 0 without such a rule. */
+/** Returns the number of nodes that must hold the state, or 0 if no quorum is required. */
 export function quorumOf(cluster: ClusterHandle, quorum: number | 'majority' | undefined): number {
   if (quorum !== 'majority') return quorum ?? 0
   if (cluster.nodes.length === 0) {

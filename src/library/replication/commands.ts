@@ -10,7 +10,7 @@ export const WAITING_COMMANDS_MAX = 16_384
 /** Leaves room for the headers of a command. */
 const COMMAND_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES - 1024
 
-/** See `submit` of `Replica`. */
+/** Submits a command, and resolves with its result. Rejects if it is too large or too many commands are pending. */
 export function submitCommand<Result>(
   driver: ReplicaDriver<Result>,
   command: Uint8Array,

@@ -41,9 +41,9 @@ export interface ChoiceInput extends PrecedenceRules {
   readonly voters: readonly number[]
   /** True if the timeout for the members' status reports has expired. */
   readonly isOverdue: boolean
-  /** A new or recovered state still waits for the replicas of all voters. */
+  /** True while a new or recovered state should still wait for the replicas of all voters. */
   readonly waitsForVoters?: boolean
-  /** See `ServiceOptions`. */
+  /** This option and the next two are copied from the `ServiceOptions` of a coordination service. */
   readonly commitsInMemory?: boolean | undefined
   readonly majorityUpToLevel?: number | undefined
   readonly running?: readonly ReplicaAddress[] | undefined
@@ -51,7 +51,7 @@ export interface ChoiceInput extends PrecedenceRules {
   readonly isQuorate?: boolean
   /** True for a forced recovery or a takeover, which continues with the replicas that are present. */
   readonly isOrdered: boolean
-  /** The term that would open. */
+  /** The term that opens if this election chooses a log. */
   readonly term: Term
 }
 
@@ -95,7 +95,10 @@ export interface ChosenLog {
   readonly isLeft: boolean
   /** The log comes from disks, and entries that were committed in memory may be missing. */
   readonly mayHaveLost: boolean
-  /** Too few directories count for a majority. The log continues as another state with those that are present. */
+  /**
+   * True if too few recorded directories remain for a majority. The log then continues under a new state id, with the
+   * directories that are present.
+   */
   readonly replacesHomes: boolean
 }
 
@@ -113,9 +116,9 @@ export function chooseLog(input: ChoiceInput): Choice {
   const restoredAt = Math.max(0, ...answers.map(({ report }) => restoredAtOf(report)))
   const old = answers.filter(({ report }) => report.remembers && restoredAtOf(report) < restoredAt)
   if (old.length === 0) return choice
-  // A backup is about to start. It replaces an unused state, such as one that the other voters have started meanwhile.
-  // With a nodelist, such a state is not durable, because that needs every voter. So a durable one belongs to the old
-  // cluster, whose other services may have writes.
+  // A restored backup is about to start. It may replace an unused state, such as one that the other voters have created
+  // meanwhile. With a nodelist, such a state cannot be durable, because that needs every voter. A durable state
+  // therefore belongs to the old cluster, whose other services may have writes, and counts as used.
   const used = old.filter(
     ({ report }) =>
       mayHaveWrites(report) ||
@@ -261,15 +264,16 @@ function forgetfulMajority(best: ReplicaStatus, answers: readonly ReplicaStatus[
   const knowing = ofState.filter(({ report }) => (report.remembers && !report.hasRestarted) || report.sawBeginning)
   const forgetful = votersWithout(voters, knowing)
   const isSure = knowing.some(({ report }) => report.sure)
-  // Every majority that committed an entry must include one of these replicas.
+  // Every majority that committed an entry must include a replica that still knows which entries its node has held.
   const needed = votersMayChange ? majority : blockingOf(voters)
   if (voters.length - forgetful.length < needed && !isSure) return { kind: 'memory', nodes: forgetful }
   return undefined
 }
 
 /**
- * With an even number of voters, every majority includes one of any half. So if all voters are present and half of them
- * have new directories, the other half has every commit. After a takeover, one lost directory may have had them all.
+ * True if the log may continue although half of the voters have new directories. With an even number of voters, every
+ * majority overlaps any half, so if all voters are present, the other half has every committed entry. This does not
+ * hold after a takeover, when one lost directory may have had the only copy.
  */
 function mayReplaceHomes({ report }: ReplicaStatus, answers: readonly ReplicaStatus[], input: ChoiceInput): boolean {
   const { voters, homes } = report
@@ -295,7 +299,7 @@ function durableVerdict(
   const isSwitchCommitted = answers.some(
     ({ report }) => report.isDurable && !report.isBecomingDurable && sameFingerprint(report.stateId, stateId),
   )
-  // Replicas that have missed the switch to disks may have continued in memory.
+  // Until the switch to durable storage is committed, replicas that missed it may have kept committing in memory.
   // rule: both-rules-during-switch
   if (isSwitchCommitted && !input.commitsInMemory) return undefined
   const forgetful = forgetfulMajority(best, answers)
@@ -332,10 +336,11 @@ function durableObstacleOf(
   const counting = answers.filter(({ report }) => homes.some(home => sameReplica(home, report.home)))
   const lost = votersWithout(voters, counting)
   if (isMinority(lost)) return { kind: 'memory', nodes: lost }
-  // An unreadable batch may have been acknowledged. The best log has it, or a majority never had it, or no voter has.
+  // An unreadable batch on disk may have been acknowledged. Continuing is safe only if the best log contains it, a
+  // majority never stored it, or all voters are present and none can supply it.
   // rule: unreadable-batch-abstains
   const intact = counting.filter(({ report }) => compareLogs(point, report.details?.unreadable ?? point) >= 0)
-  // A node counts as present only with its directory: a client on it knows nothing about the batch.
+  // A node counts as present only if its replica has a directory. A client on it knows nothing of the unreadable batch.
   const unheard = lost.filter(
     node => !answers.some(({ replica, report }) => replica.nodeId === node && hasHome(report)),
   )

@@ -33,7 +33,7 @@ export interface ConsensusOutput {
   restore(state: Uint8Array, index: number): void
   /** The feature level of the entries that follow. Also called before each `restore`. */
   levelChanged?(level: number): void
-  /** Acknowledged commands are lost, or may be. */
+  /** Reports that acknowledged commands have been lost, or may have been. */
   lost?(loss: WriteLoss): void
   /** The last batch in the directory was unreadable, and no other replica has it. */
   droppedBatch?(): void
@@ -44,16 +44,18 @@ export interface ConsensusOutput {
 }
 
 /**
- * `discarded`: this replica had committed `entries` that the log of the group lacks. `recovered`: the state continues
- * from a log that may be incomplete. `emptied`: a state that was in use is gone, and a new one has started.
+ * How acknowledged writes were lost. `discarded`: this replica had committed `entries` entries that the group's log
+ * lacks. `recovered`: the state continues from a log that may be incomplete. `emptied`: a state that was in use is
+ * gone, and a new one has started.
  */
 export type WriteLoss =
   | { readonly kind: 'discarded'; readonly entries: number }
   | { readonly kind: 'recovered' | 'emptied' }
 
 /**
- * `diverged`: its committed history differs from that of the group. `outdated`: the group uses a higher feature level.
- * `old cluster`: the group was restored from a backup since. `restored`: this replica was, and the group was not.
+ * Why a replica must not join the group. `diverged`: its committed history differs from the group's. `outdated`: the
+ * group uses a higher feature level. `old cluster`: the group has since been restored from a backup. `restored`: this
+ * replica was restored from a backup, and the group was not.
  */
 export type HaltReason = 'diverged' | 'outdated' | 'old cluster' | 'restored'
 
@@ -67,7 +69,10 @@ export interface ServiceOptions {
   readonly followsQuorum?: boolean | undefined
   /** Releases up to this feature level need a majority for this service, so all replicas do. The default is 1. */
   readonly majorityUpToLevel?: number | undefined
-  /** From level 3 on, a replica that leaves keeps what it owns, so its commands stay valid when it returns. */
+  /**
+   * From feature level 3 on, a replica that leaves the group keeps its resources, so its pending commands stay valid
+   * when it returns.
+   */
   readonly keepsAbsentOwners?: boolean | undefined
   /** Calls fail if nothing is committed for this many seconds, even though the replica seems to have a quorum. */
   readonly stallSeconds?: (() => number) | undefined
@@ -89,7 +94,8 @@ export interface ConsensusOptions {
   /** Storage for the data that must survive a restart of the replica. */
   readonly storage?: ReplicaStorage
   /**
-   * The id of a synced directory: that of the replica that created it. Without `service`, the state must be durable.
+   * The id of this replica's fsynced directory, which is the id of the replica that created it. If it is set without
+   * `service`, the state must be durable.
    */
   readonly home?: ReplicaId
   readonly service?: ServiceOptions | undefined
@@ -112,14 +118,16 @@ export interface ReplicaContext {
   /** True while every delivered message is known to have reached all nodes of the ring. */
   readonly isCertain: boolean
   readonly send: (message: AnyGroupMessage) => void
-  /** Stops this replica, because only one of it and the group's state is durable. */
+  /** Stops this replica because it has durable storage and the group's state is not durable, or vice versa. */
   readonly refuse: (isStateDurable: boolean) => void
   readonly halt: (reason: HaltReason) => void
-  /** The ring is known to have the cluster's quorum; always true unless the state follows that. */
+  /**
+   * True if the ring is known to have the cluster's quorum. Always true if the service does not use `followsQuorum`.
+   */
   readonly isQuorate: boolean
   /** False while a state that follows the cluster's quorum must not commit. */
   readonly mayCommit: boolean
-  /** Up to this index, the log is committed and survives whatever the state is meant to survive. */
+  /** The index up to which the log is committed and, for a durable state, also stored on a quorum of disks. */
   readonly securedLength: number
   /** How often this replica has been removed from the group. A command sent before the last removal is void. */
   readonly departures: number

@@ -1,13 +1,13 @@
-// The other replicas that may have this replica's last committed entry. Only a log with that entry can continue, so
-// nothing is committed without this replica while each of them has stayed in its ring or has announced its departure.
-// In: members of the group, departures, ends of rings. Out: whether this replica is sure.
+// Tracks the other replicas that may have a copy of this replica's last committed entry. Only a log with that entry can
+// continue, so nothing can be committed without this replica while each of them has stayed in its ring or has announced
+// its departure. In: group members, departures, ring changes. Out: whether that condition holds.
 
 import { addressKey, type ReplicaAddress } from './replica-id.js'
 
 export class Copies {
   /** The replicas that may have a copy, by address. Undefined if there may be others. */
   #replicas: Map<string, ReplicaAddress> | undefined
-  /** The copies that do not move on to the next ring. The departure of one may still be delivered. */
+  /** The replicas with a copy that do not move on to the next ring. Their departure announcements may still arrive. */
   readonly #outside = new Set<string>()
 
   get areAccountedFor(): boolean {
@@ -40,7 +40,9 @@ export class Copies {
     }
   }
 
-  /** `members`: those of the new ring. The other copies were on nodes that stayed, so their processes have exited. */
+  /**
+   * Starts a new ring with these members. Any other replica with a copy was on a node that stayed, so it has exited.
+   */
   ringStarts(members: readonly ReplicaAddress[]): void {
     if (this.areAccountedFor) this.reset(members)
     else this.end()

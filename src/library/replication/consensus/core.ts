@@ -68,8 +68,8 @@ import { isOneStep } from './voters.js'
 export type VoterChangeAnswer = 'proposed' | 'not now' | 'not one step' | 'no replica' | 'no majority'
 
 /**
- * `done`: closing now costs the group nothing that this replica could prevent. `busy`: members are about to get the
- * state. `last`: this replica has the only copy of commands that were committed in memory.
+ * Whether this replica can close without loss. `done`: staying longer would not help the group. `busy`: other members
+ * are about to receive the state. `last`: this replica has the only copy of commands that were committed in memory.
  */
 export type HandoverState = 'done' | 'busy' | 'last'
 
@@ -200,7 +200,7 @@ export class ConsensusCore implements ReplicaContext {
     return this.isQuorate || !this.followsQuorum
   }
 
-  /** For a state that follows the cluster's quorum: whether the current ring is known to have it. */
+  /** Sets whether the current ring is known to have the cluster's quorum. Relevant only with `followsQuorum`. */
   setQuorate(isQuorate: boolean): void {
     this.isQuorate = isQuorate
     this.#term?.commit()
@@ -227,7 +227,7 @@ export class ConsensusCore implements ReplicaContext {
     if (isBehind) return 'done'
     // rule: hand-over-before-leaving
     if (this.follows && others.some(member => !group.isHolder(member))) return 'busy'
-    // A member must not be left with the state and without its vote.
+    // Stay until members that hold the state have also become voters again.
     // rule: hand-over-the-vote
     if (this.follows && this.obstacle === undefined && others.some(member => this.awaitsVote(member))) return 'busy'
     const hasCopy = (member: ReplicaAddress): boolean => {
@@ -239,7 +239,7 @@ export class ConsensusCore implements ReplicaContext {
     return isOnDisks || log.isUnused || others.some(hasCopy) ? 'done' : 'last'
   }
 
-  /** After a takeover, this holder is about to become a voter again. */
+  /** True if this member is a configured voter that still has to regain its vote after a takeover. */
   awaitsVote(member: ReplicaAddress): boolean {
     const { log } = this.memory
     if (!this.followsQuorum || !this.options.voters.includes(member.nodeId)) return false
@@ -273,7 +273,7 @@ export class ConsensusCore implements ReplicaContext {
     const { group, memory } = this
     group.departs(sender)
     memory.copies.remove(sender)
-    // A replica that has just received the state may not have committed anything yet, and cannot know the copies.
+    // A replica that has just received the state cannot know which others have copies, so it relies on the sender.
     // rule: departure-passes-on-certainty
     const hasAll = memory.remembers && (this.follows || sameLog(point, memory.log.point))
     if (isSure && hasAll && this.isCertain) memory.copies.reset(group.staying)
@@ -326,7 +326,7 @@ export class ConsensusCore implements ReplicaContext {
     return 'proposed'
   }
 
-  /** The next message to be sent, if there is one. What is taken must be sent, in this order. */
+  /** Returns the next message to send, if any. The caller must send every returned message, in order. */
   take(): Uint8Array | undefined {
     const control = this.#control.shift()
     if (control !== undefined) return control
@@ -347,7 +347,7 @@ export class ConsensusCore implements ReplicaContext {
     const { incarnation } = this.options.self
     const { number, data } = command
     if (data === undefined) return { type: GroupMessage.SYNC, incarnation, term, number }
-    // The level is that of this term, because a command may be sent again after a new state has started.
+    // Use the feature level of the current log, because a command may be resent after a new state has started.
     const { service } = this.options
     const { features, isDurable } = this.memory.log
     const bytes = service !== undefined && features.level === BASE_LEVEL ? atBaseLevel(data) : data
@@ -373,7 +373,7 @@ export class ConsensusCore implements ReplicaContext {
 
   promiseStored(term: Term): void {
     this.journal.promiseStored(term)
-    // The other replicas wait for this promise.
+    // The election waits for this promise to be on disk, so report it to the other replicas.
     if (this.#election !== undefined && this.isCertain) this.reportStatus()
   }
 

@@ -53,7 +53,7 @@ export class Donor {
     send({ type: GroupMessage.MARKER, ...this.#header, counter, isForWitnesses: nextTransfer === 'witnesses' })
   }
 
-  /** The point of this log at which the member's log ends, if all later entries are still here. */
+  /** Returns the position in this log at which the member's log ends, if all later entries are still in memory. */
   #baseOf({ report }: ReplicaStatus): CatchUpMarker['base'] | undefined {
     const { log, recent } = this.#context.memory
     const { term, length } = report.point
@@ -73,7 +73,7 @@ export class Donor {
     // Send an empty log, not this state's id: a replica that has held this state would keep its copy and skip the
     // snapshot.
     new ReplicaLog().write(fields)
-    // No holders, and nothing stored.
+    // Two empty lists: the holders of the log, and their stored lengths.
     fields.u32(0)
     fields.u32(0)
     const refusal = new OutgoingState(counter, fields.finish(), options.service?.refusal ?? NO_BYTES)
@@ -112,7 +112,9 @@ export class Donor {
     this.#outgoing = new OutgoingState(counter, encodeMissed(memory.log, group, entries), NO_BYTES)
   }
 
-  /** `onDone` is called with the last chunk of a transfer, because others may have asked meanwhile. */
+  /**
+   * Returns the next chunk to send. Calls `onDone` at the last one, because more members may have requested the state.
+   */
   takeChunk(onDone: () => void): TransferChunk | undefined {
     const outgoing = this.#outgoing
     if (outgoing === undefined) return undefined

@@ -40,7 +40,7 @@ export class Election {
     return this.#obstacle
   }
 
-  /** All members have reported, and wait for nodes that have no replica here. */
+  /** True if all members have reported, and the election waits only for nodes that have no replica in the group. */
   get isComplete(): boolean {
     const kind = this.#obstacle?.kind
     return (kind === 'nodes' || kind === 'voters') && this.#statuses.size === this.#context.group.members.length
@@ -88,7 +88,9 @@ export class Election {
     this.#choose()
   }
 
-  /** A replica that has just joined may hear the request before the report of the replica that is in sync. */
+  /**
+   * True if a takeover was requested and an in-sync replica has reported. A new member may receive the request first.
+   */
   get #isTakeover(): boolean {
     const hasAll = this.statuses.some(({ report }) => report.isInSync)
     return this.#isTakeoverRequested && !this.#isForced && /* rule: takeover-needs-report */ hasAll
@@ -133,7 +135,8 @@ export class Election {
     const proposer = choice.kind === 'log' ? choice.best.replica : choice.founder
     if (addressKey(proposer) !== addressKey(self)) return
     const isRemembered = choice.kind === 'log' && !choice.isLeft
-    // A member that has answered cannot get a state from others without this replica's knowledge.
+    // Before creating a state, wait for every member's reply: after replying, a member cannot receive another state
+    // without this replica noticing.
     if (isRemembered || members.every(member => this.#answered.has(addressKey(member)))) this.#propose(choice)
     else if (!this.#hasAsked) {
       this.#hasAsked = true
@@ -175,7 +178,7 @@ export class Election {
     })
   }
 
-  /** The voters of a state that starts, or continues under another id. */
+  /** Returns the voters for a new state, or for a log that continues under a new state id. */
   #votersOf(choice: Proposal, members: readonly ReplicaId[]): readonly number[] {
     const { options, memory } = this.#context
     const { voters, isDurable } = memory.log
@@ -206,7 +209,7 @@ export class Election {
     return isKnown ? commonLevel(voters, this.statuses) : BASE_LEVEL
   }
 
-  /** The directories that count in a state that starts, or continues under another id. */
+  /** Returns the voting directories for a new state, or for a log that continues under a new state id. */
   #homesOf(choice: Proposal, level: number, voters: readonly number[]): readonly ReplicaId[] {
     const { options, memory } = this.#context
     if (options.service === undefined) return options.home === undefined ? [] : homesOf(this.statuses)

@@ -114,7 +114,7 @@ export class ReplicaGroup {
     this.#statuses.set(addressKey(status.replica), status)
   }
 
-  /** Undefined if this replica joined after that member's last report. */
+  /** Returns the member's last status report; undefined if this replica joined after it was sent. */
   statusOf(member: ReplicaAddress): ReplicaStatus | undefined {
     return this.#statuses.get(addressKey(member))
   }
@@ -192,7 +192,7 @@ export class ReplicaGroup {
     return this.#holders.some(holder => holder.nodeId === replica.nodeId && !sameReplica(holder, replica))
   }
 
-  /** True if the replica acts for all holders: it is the lowest holder that is not a witness. */
+  /** True if the replica acts on behalf of all holders of the log: it is the lowest one that is not a witness. */
   speaks(replica: ReplicaId): boolean {
     // rule: donor-holds-state
     const lowest = this.#holders.find(keepsState)

@@ -36,7 +36,7 @@ import { isOneStep } from './voters.js'
 /** Deduplication remembers at most this many submitters, the most recent ones. */
 export const SESSIONS_MAX = 4096
 
-/** The id of every state that replicas without a log have started. */
+/** The state id shared by all states inherited from older releases, which had no log. */
 export const INHERITED_STATE: Fingerprint = [1, 1]
 
 export const EntryKind = {
@@ -145,18 +145,20 @@ export class ReplicaLog {
     return this.#writtenAt === 0
   }
 
-  /** The state was in memory only, and the switch to disks is not known to be committed. */
+  /** True while the switch from a memory-only state to a durable one is not known to be committed. */
   get isBecomingDurable(): boolean {
     return this.features.durableAt > this.#committed
   }
 
-  /** The log continues as another state after a possible loss, and nothing is known to be committed since. */
+  /**
+   * True if the log continues under a new state id after a possible loss, and nothing is known to be committed since.
+   */
   get isRecovering(): boolean {
     const first = this.#tail[this.#votersAt - this.#committed - 1]
     return first?.kind === EntryKind.OPEN && first.number === 1
   }
 
-  /** How many of the committed entries the other log has too. */
+  /** Returns the number of this log's committed entries that the other log also contains. */
   committedIn(other: ReplicaLog): number {
     return this.terms.commonLength(this.#committed, other.terms, other.#point.length, true)
   }
@@ -172,8 +174,7 @@ export class ReplicaLog {
     const firstMissing = this.terms.termAt(common + 1)
     if (firstMissing !== undefined && compareTerms(firstMissing, this.#written) > 0) return 0
     const inTail = this.#tail.findLastIndex(({ kind }) => kind === EntryKind.COMMAND)
-    // The other log has all that was committed in the terms that it knows, unless its own replicas have reported a
-    // loss.
+    // The other log has every entry committed in the terms that it contains, unless its replicas have reported a loss.
     const mayBeCommitted = isFromDisk && inTail >= 0 && !other.terms.includes(this.#written)
     const lastWrite = mayBeCommitted ? this.#committed + inTail + 1 : this.#writtenAt
     return Math.max(0, lastWrite - common)
@@ -313,7 +314,7 @@ export class ReplicaLog {
     if (!this.#take(entry)) return false
     const length = this.#point.length + 1
     const words = [kind, term.era, term.seq, term.nodeId, term.round, from.nodeId, from.pid, from.incarnation, number]
-    // Below this level, witnesses and older replicas must get the same checksum without the command's bytes.
+    // At the base feature level, omit the payload: witnesses and older replicas must get the same checksum without it.
     if (this.features.level > BASE_LEVEL) words.push(checksumOfBytes(entry.data))
     this.#point = { term, length, fingerprint: addToFingerprint(this.#point.fingerprint, words) }
     this.#tail.push(entry)
@@ -356,7 +357,7 @@ export class ReplicaLog {
         this.#homesAt = this.#point.length + 1
         return true
       case EntryKind.UPGRADE:
-        // A member that has joined since may be an older release.
+        // Ignore the upgrade if the members have changed since it was proposed: a new member may run an older release.
         return number === this.#membersAt && this.#upgrade(voters[0] ?? BASE_LEVEL, members)
     }
   }
@@ -373,7 +374,9 @@ export class ReplicaLog {
     return true
   }
 
-  /** A node that votes from another directory loses its vote first, and gets it back with a second entry. */
+  /**
+   * Records a node's new directory. This takes two entries: the first removes the node's vote, the second restores it.
+   */
   #moveTo(home: ReplicaId | undefined): boolean {
     if (home === undefined || this.#homes.some(other => sameReplica(other, home))) return false
     const others = this.#homes.filter(({ nodeId }) => nodeId !== home.nodeId)
@@ -457,7 +460,8 @@ export class ReplicaLog {
   /** Reads the extension, if any bytes are left. */
   readExtension(fields: FieldReader): void {
     if (fields.isWhole) {
-      // Without it, the log may contain commands, unless it has no submitter and no earlier history.
+      // The extension is missing. Assume that the log contains commands, unless it has no submitter and is not
+      // inherited.
       if (this.#sessions.size === 0 && !sameFingerprint(this.#stateId, INHERITED_STATE)) return
       this.#written = this.#point.term
       this.#writtenAt = Math.max(1, this.#committed)

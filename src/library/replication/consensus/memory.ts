@@ -19,12 +19,15 @@ export class ReplicaMemory {
    * True if the log may lack entries committed in memory: it came from disk, or another replica acted for this node.
    */
   hasRestarted = false
-  /** See `SavedReplica`. This field and the next are cleared when this replica gets the group's log. */
+  /**
+   * The end of a torn or damaged batch on disk, if any. This field and the next are cleared when this replica receives
+   * the group's log.
+   */
   unreadable: LogBound | undefined
   isDamaged = false
-  /** A state that another replica has reported to be in use. NO_FINGERPRINT if its id is not known. */
+  /** The id of a state that another replica has reported to be in use; NO_FINGERPRINT if the id is unknown. */
   usedState: Fingerprint | undefined
-  /** Set by the follower of the cluster's quorum, if there is one. */
+  /** True if this replica is known to have all committed entries. Set only for services that use `followsQuorum`. */
   isInSync = false
   /** The length of the log read from a durable directory. More of it may be committed than its commit index shows. */
   #resumedLength = 0
@@ -35,12 +38,14 @@ export class ReplicaMemory {
   readonly #companions = new Companions()
   /** True if the state was created here and has not been sent to another replica. */
   #isOnlyCopy = false
-  /** The highest term that may have opened on the rings before this one. */
+  /** An upper bound of the election terms that may have started on earlier Totem rings. */
   #seen: Term = NO_TERM
-  /** The highest term that may open on this ring. */
+  /** An upper bound of the election terms that may start on the current Totem ring. */
   #expected: Term = NO_TERM
 
-  /** `keepsRecent`: replicas that return to a durable state get the entries that they have missed. */
+  /**
+   * With `keepsRecent`, recent entries of a durable state are kept so that returning replicas can catch up from them.
+   */
   constructor(journal: Journal, keepsRecent = true) {
     this.#keepsRecent = keepsRecent
     this.#journal = journal
@@ -68,7 +73,10 @@ export class ReplicaMemory {
     return this.#sawBeginning
   }
 
-  /** Entries that are not known to be committed may have been acknowledged before a restart. */
+  /**
+   * True if the log read from disk has entries beyond its commit index, which may have been acknowledged before the
+   * restart.
+   */
   get mayHaveAcknowledgedTail(): boolean {
     return this.log.committed < this.#resumedLength
   }
@@ -216,7 +224,10 @@ export class ReplicaMemory {
     if (compareTerms(term, this.#seen) > 0) this.#seen = term
   }
 
-  /** That term may open on this ring, in any round. Replicas of a durable state promise to enter no earlier one. */
+  /**
+   * Records that `term` may start on this ring, in any round. A durable replica promises on disk to join no earlier
+   * term.
+   */
   expect(term: Term): void {
     const expected = { ...term, round: LAST_ROUND }
     if (compareTerms(expected, this.#expected) <= 0) return

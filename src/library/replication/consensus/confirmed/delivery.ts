@@ -72,12 +72,12 @@ export class ConfirmedDelivery {
   #isOpeningLate = false
   /** True while a confirmation is in flight. The next one waits for it, and covers all messages received meanwhile. */
   #isConfirming = false
-  /** Length of the view in the last confirmation. */
+  /** The number of the view's messages that this replica's last confirmation covered. */
   #confirmed = 0
   /** The number of timeouts since replicas started to wait for a view. */
   #patience = 0
 
-  /** `isSafe`: the group delivers safely, and calls `uncertain` and `torn`. */
+  /** `isSafe` is true if the process group itself provides safe delivery; `uncertain` and `torn` are then called. */
   constructor(core: ConsensusCore, isSafe: boolean) {
     this.#core = core
     this.#self = core.options.self
@@ -175,7 +175,7 @@ export class ConfirmedDelivery {
     if (rank >= 0 && this.#patience++ > rank + (isSure ? 0 : OUTSIDER_TIMEOUTS)) this.#admitGreeted()
   }
 
-  /** The next message to be sent, if there is one. What is taken must be sent, in this order. */
+  /** Returns the next message to send, if any. The caller must send every returned message, in order. */
   take(): Uint8Array | undefined {
     const control = this.#control.shift()
     if (control !== undefined) return control
@@ -232,7 +232,7 @@ export class ConfirmedDelivery {
     this.#passOn()
   }
 
-  // Views.
+  // Forming and changing views.
 
   get #header() {
     return { incarnation: this.#self.incarnation, ring: this.#ring! }
@@ -303,7 +303,8 @@ export class ConfirmedDelivery {
   }
 
   /**
-   * True if that view is the latest. A replica that joined after it opened knows it only from attempts to extend it.
+   * True if `extended` is the latest view. A replica that joined after a view opened knows it only from attempts to
+   * extend it.
    */
   #isLatest(extended: ViewId): boolean {
     if (this.#view !== undefined) return /* rule: extend-latest-view */ sameView(this.#view.id, extended)
@@ -373,8 +374,8 @@ export class ConfirmedDelivery {
   }
 
   /**
-   * The group has dropped events of this replica, and ended its membership. The others have counted it as a holder of
-   * entries that it never got. Returns the object for its next membership.
+   * Handles an overflow: the process group has dropped events for this replica and ended its membership. The other
+   * replicas have counted it as holding entries that it never received. Returns a new delivery layer for rejoining.
    */
   missedEvents(): ConfirmedDelivery {
     // rule: overflow-forgets

@@ -50,7 +50,7 @@ export class View {
     return this.#length
   }
 
-  /** All members have the messages up to this one; Infinity when there are no others. */
+  /** The position up to which all other members have confirmed the messages; Infinity if there are no other members. */
   get stable(): number {
     return this.#stable
   }
