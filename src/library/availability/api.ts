@@ -295,7 +295,7 @@ function findName(catalog: Catalog, typed: string, operation: Operation): string
   const found = new AmfNames(catalog).match(typed).filter(name => possible.includes(name))
   const [name, another] = found
   if (name !== undefined && another === undefined) return name
-  // A service of the short form is an instance, a group and an application of one name.
+  // In the short form of amf.conf, a service's instance, group and application share one name, which is not ambiguous.
   const service = ['safSi', 'safSg'].map(each => `${each}=${typed},safApp=${typed}`).concat(`safApp=${typed}`)
   if (name !== undefined && found.every(each => service.includes(each)))
     return service.find(each => found.includes(each))!

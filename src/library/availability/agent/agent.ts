@@ -351,7 +351,7 @@ export class AmfAgent {
     // Adopt leftovers after the guard check, because a guard that exits now leaves its failed cleanups to this agent.
     const isAlone = await this.#adoptLeftovers()
     const owner = this.manager.state?.nodes.get(nodeDnOf(this.#node))?.owner ?? this.#service.self
-    // What runs here may belong to another agent of this node.
+    // Probe only if no other agent owns this node, because the running components may belong to that agent.
     if (isAlone && isSameOwner(owner, this.#service.self)) await this.#components.probe()
     await this.#endAllOnce()
     if (!isAlone || !this.#mayJoin) return undefined

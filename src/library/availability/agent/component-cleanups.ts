@@ -57,7 +57,7 @@ export class ComponentCleanups {
     }
   }
 
-  /** The names to clean up. */
+  /** The names of all components and leftovers that have a registered cleanup. */
   get names(): readonly string[] {
     return [...this.#known.keys()]
   }
@@ -66,7 +66,7 @@ export class ComponentCleanups {
     return this.#known.get(name)?.cleanup.component ?? name
   }
 
-  /** The names under which that component is known, as a leftover too. */
+  /** The names under which a component's cleanups are registered, including those of leftovers from earlier agents. */
   namesOf(dn: string): readonly string[] {
     return [...new Set([dn, ...this.names.filter(name => this.componentOf(name) === dn)])]
   }
@@ -133,7 +133,7 @@ export class ComponentCleanups {
     const name = cleanupCommandName(component)
     const command = name && commandOf(dn, component, name)
     const folder = this.#folder()
-    // The names sort in the order of the starts.
+    // Pad the timestamp so that the record file names sort in the order in which the components started.
     const serial = `${process.hrtime.bigint()}`.padStart(20, '0')
     const file =
       this.#known.get(dn)?.cleanup.file ?? (folder && join(folder, `${this.#prefix}${serial}-${randomUUID()}.json`))

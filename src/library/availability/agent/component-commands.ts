@@ -53,7 +53,7 @@ export function guardKeyOf(dn: string, { environment }: Component): string {
   return `${environment[AGENT_VARIABLE]} ${dn}`
 }
 
-/** Throws if there is no such command. */
+/** Starts the named command in its own process group. Throws if the component has no such command. */
 export function startCommand(
   dn: string,
   component: Component,

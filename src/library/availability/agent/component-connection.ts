@@ -33,7 +33,7 @@ interface WaitingRequest {
 /** The socket path of the agent that started this process, or else of the local daemon's agent. */
 export function usualAgentSocket(): string {
   const { COROSYNC_IPC_PREFIX: prefix = '' } = process.env
-  // The prefix may have characters that mean something in a path.
+  // Escape the prefix, because it may contain characters that are special in a path, such as a slash.
   const name = prefix === '' ? '' : `-${encodeURIComponent(prefix)}`
   return process.env[AGENT_VARIABLE] ?? `/run/corosync-amf${name}.sock`
 }

@@ -5,7 +5,7 @@ import type { ErrorRecovery } from '../../../engine/config/amf/model.js'
 import { FrameReader } from '../../coordination/backend/server-frames.js'
 import type { HaState } from '../manager/state.js'
 
-/** A component service instance, as the component gets it. */
+/** A component service instance (a piece of work), in the form that is sent to the component. */
 export interface ComponentWork {
   /** The distinguished name of the service instance. */
   readonly instance: string
@@ -37,7 +37,7 @@ export type ComponentCall =
       /** The name of the other component that is or was active for this work. Empty if there is none. */
       readonly activeName: string
       readonly transition: ActiveTransition
-      /** 1 for the first standby to take over; 0 for others. */
+      /** The standby rank: 1 for the standby that takes over first; 0 if the component is not a standby. */
       readonly standbyRank: number
     }
   | { readonly call: 'remove'; readonly work: ComponentWork }
@@ -94,11 +94,11 @@ export type ComponentRequest =
     }
   | { readonly ask: 'clearError'; readonly component: string }
 
-/** A component that has a component service instance. */
+/** A member of a protection group: a component to which the component service instance is assigned. */
 export interface ProtectionMember {
   readonly component: string
   readonly state: Exclude<ComponentHaState, 'none'>
-  /** 1 for the first standby to take over; 0 for others. */
+  /** The standby rank: 1 for the standby that takes over first; 0 if the component is not a standby. */
   readonly standbyRank: number
 }
 

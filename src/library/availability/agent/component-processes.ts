@@ -129,7 +129,7 @@ export class ProcessWatches {
   }
 }
 
-/** `depth`: how many generations; -1 for all. */
+/** Returns the live descendants of a process, up to `depth` generations; -1 means all. */
 function descendantsOf(
   pid: number,
   depth: number,

@@ -18,7 +18,7 @@ export interface ComponentProgram {
   /** `work`: the assignments of a component that runs only while it is active. */
   instantiate(work: readonly ComponentWork[]): Promise<void>
   terminate(): Promise<void>
-  /** Kills its processes. The guard runs the cleanup command. */
+  /** Kills the component's processes. The cleanup command is run separately, by the guard process. */
   cleanUp(): Promise<void>
   assign(assignment: WorkAssignment): Promise<void>
 }

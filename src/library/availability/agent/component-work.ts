@@ -8,7 +8,7 @@ export function workNameOf({ instance, part }: Pick<PartState, 'instance' | 'par
   return `safCsi=${part},${instance}`
 }
 
-/** Undefined if there is no such component service instance. */
+/** Returns the components assigned to a component service instance, or undefined if it is not configured. */
 export function protectionGroupOf(state: AmfState, work: string): readonly ProtectionMember[] | undefined {
   if (!isConfigured(state, work)) return undefined
   return [...state.parts.values()].flatMap(part => {

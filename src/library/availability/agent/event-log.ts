@@ -11,7 +11,7 @@ const OF_ANY_NODE: readonly AmfEvent['what'][] = ['lost', 'unconfirmed', 'fenced
 export class EventLog {
   readonly #nodeDn: string
   readonly #log: (level: LogLevel, message: string) => void
-  /** The number of the last event. Those from before the start of this agent are not logged. */
+  /** The number of the last event seen. Events from before this agent started are not logged. */
   #last: number | undefined
 
   constructor(node: string, log: (level: LogLevel, message: string) => void) {

@@ -15,7 +15,7 @@ const TURN_MS = 500
 const UNSEEN_MS = 30_000
 
 export interface FencerEnvironment {
-  /** The node ids of the ring. */
+  /** The node ids of the current ring's members. */
   members(): readonly number[]
   /** True if this agent has joined and commands can be committed. */
   isJoined(): boolean
@@ -98,7 +98,7 @@ export class Fencer {
     const plug = 'plug' in parameters || 'port' in parameters ? {} : { plug: clusterNode }
     const action = 'option' in parameters ? {} : { action: 'reboot' }
     const lines = Object.entries({ ...action, nodename: clusterNode, ...plug, ...parameters })
-    // On standard input, where other users cannot read the password.
+    // Pass the parameters on standard input, so that other users cannot read a password from the command line.
     const input = lines.map(([key, value]) => `${key}=${value}\n`).join('')
     const variables = { PATH: process.env.PATH ?? '' }
     const { outcome, text } = await runToEnd({

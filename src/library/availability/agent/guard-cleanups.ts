@@ -1,5 +1,5 @@
-// The cleanups in the guard, which is the only process that runs them, so that none runs twice at a time. In: cleanups
-// and process groups by key. Out: commands, signals, records on the host, and why a cleanup has failed.
+// Runs component cleanups in the guard process. No other process runs them, so a cleanup never runs twice concurrently.
+// In: cleanups and process groups by key. Out: commands, signals, run records on the host, and cleanup errors.
 
 import { existsSync, rmSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
@@ -22,7 +22,7 @@ interface KeptCleanup {
   cleanup: Cleanup
   readonly groups: Map<number, ReturnType<typeof identityOfProcess>>
   running: Promise<string | undefined> | undefined
-  /** The agent's own run of the stop command, unless that has failed. */
+  /** The stop command that the agent has already started for this component. Cleared if it fails. */
   stop?: SpawnedGroup | undefined
   isRecorded: boolean
   hasFailed: boolean
@@ -169,7 +169,7 @@ async function mayStillRun(
 ): Promise<boolean> {
   if (outcome === 0 || outcome === undefined) return outcome === undefined
   if (monitor !== undefined) {
-    // The other nodes wait only for the timeout of the command.
+    // Limit the monitor to the rest of the command's timeout, because other nodes wait no longer before they take over.
     const answer = await runWithin({ ...monitor, timeoutMs: Math.max(1, Math.min(monitor.timeoutMs, leftMs)) })
     const verdict = verdictOf(monitor, answer.outcome)
     // rule: monitor-judges-failed-stop

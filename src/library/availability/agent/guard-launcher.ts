@@ -12,7 +12,7 @@ const SCOPE_MS = 10_000
 /** The guard needs little memory. */
 const FLAGS = ['--max-old-space-size=32', '--max-semi-space-size=1', '--no-warnings']
 
-/** The arguments of systemd-run that have worked. Empty if none have. */
+/** The cached systemd-run arguments that create a working scope. Empty if no scope could be created. */
 let scope: readonly string[] | undefined
 
 function findScope(unit: string): readonly string[] {
@@ -20,7 +20,7 @@ function findScope(unit: string): readonly string[] {
   const properties = [`Before=${unit}`, 'After=network-online.target', 'TasksMax=infinity']
   const common = ['--scope', '--quiet', '--collect', '--description=Components of the corosync availability manager']
   let reason = ''
-  // A systemd that does not know OOMPolicy for scopes leaves them alone after an OOM kill.
+  // Retry without OOMPolicy. A systemd that does not support it for scopes does not stop them after an OOM kill.
   for (const more of [['OOMPolicy=continue'], []]) {
     const words = [...common, ...[...properties, ...more].map(property => `--property=${property}`)]
     const { status, stderr, error } = spawnSync(SYSTEMD_RUN, [...words, '/bin/true'], { env: {}, timeout: SCOPE_MS })

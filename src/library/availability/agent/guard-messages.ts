@@ -74,7 +74,10 @@ export function stopsBeforeKill({ isStopCommand, state }: Cleanup): boolean {
   return isStopCommand && state !== 'starting'
 }
 
-/** Times are those of the host's clock (host-clock.ts). A `key` names one component of one agent. */
+/**
+ * A message from the agent to its guard. Times use the host's clock (host-clock.ts). A `key` identifies one component
+ * of one agent.
+ */
 export type GuardMessage =
   /** Listens on a socket, which shows other agents that this guard's components may still be running. */
   | { readonly do: 'listen'; readonly name: string }
@@ -94,11 +97,11 @@ export type GuardMessage =
    */
   | { readonly do: 'keep'; readonly key: string; readonly cleanup: Cleanup; readonly groups?: readonly number[] }
   | { readonly do: 'drop'; readonly key: string }
-  /** Runs the cleanup now. `isInOrder`: after those of the unit's later components. */
+  /** Runs the cleanup now. With `isInOrder`, the unit's components that started later are cleaned up first. */
   | { readonly do: 'cleanUp'; readonly id: number; readonly key: string; readonly isInOrder: boolean }
   /** Sets the lease deadline, after which the guard stops all components. Null removes the deadline. */
   | { readonly do: 'lease'; readonly key: string; readonly until: number | null }
-  /** Arms the device, or disarms the current one. The outcome is its timeout in ms, or why that has failed. */
+  /** Arms the watchdog device, or disarms the current one. The outcome is the timeout in ms, or an error text. */
   | { readonly do: 'watchdog'; readonly id: number; readonly setting?: WatchdogSetting | undefined }
   /** A liveness check, which the guard answers with `pong`. */
   | { readonly do: 'ping' }

@@ -1,6 +1,7 @@
-// The guard: a process beside an agent. It starts the agent's components, and stops them when the agent has exited or
-// its lease has expired, whatever state the agent is in. In: messages on standard input, and the agent's process id as
-// its argument. Out: reports on descriptor 3. It listens at its own name until everything has stopped.
+// The guard: a helper process that starts an agent's components, and stops them when the agent exits or its lease
+// expires, even if the agent hangs. In: messages on standard input, and the agent's process id as its argument. Out:
+// reports on descriptor 3. It listens on a named socket until all components have stopped, so other agents can detect
+// it.
 
 import { createWriteStream, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -33,7 +34,7 @@ let awakeUntil = Number.POSITIVE_INFINITY
 let timer: NodeJS.Timeout | undefined
 let isTurnScheduled = false
 
-/** An agent that is killed may leave half a line. */
+/** Parses a message. Returns undefined for a partial line, which a killed agent may leave. */
 function parse(line: string): GuardMessage | undefined {
   try {
     return JSON.parse(line)
@@ -91,7 +92,7 @@ function perform(message: GuardMessage): void {
       cleanups.run(message.key, message.isInOrder).then(failure => report({ id: message.id, outcome: failure ?? 0 }))
       break
     case 'watchdog': {
-      // Even under a valid lease, the other nodes may count on the device until the components have stopped.
+      // Disarm only after all components have stopped, even under a valid lease: other nodes may rely on the watchdog.
       const isDisarming = message.setting === undefined && watchdog.isArmed
       report({ id: message.id, outcome: watchdog.use(message.setting, isDisarming ? cleanups.isEmpty : isSafe()) })
       scheduleTurn()
@@ -149,7 +150,7 @@ createInterface({ input: process.stdin })
     for (const message of inbox.splice(0)) if (message.do !== 'start') perform(message)
     leases.clear()
     awakeUntil = Number.POSITIVE_INFINITY
-    // The timers of cleanups do not keep a process running.
+    // Keep the event loop alive, because the cleanup timers are unreferenced.
     setInterval(() => {}, CHECK_MS)
     await cleanups.runAll()
     for (const folder of folders) rmSync(folder, { recursive: true, force: true })
@@ -158,7 +159,7 @@ createInterface({ input: process.stdin })
       await pause(FLUSH_MS)
       await cleanups.runAll()
     }
-    // An exit would wait for a write that hangs.
+    // If the output cannot be flushed, use SIGKILL, because process.exit() would wait for the blocked write.
     if (!(await flushOutput(FLUSH_MS))) process.kill(process.pid, 'SIGKILL')
     process.exit()
   })

@@ -1,5 +1,5 @@
-// The watchdog device in the guard. It is fed only while the other nodes need not count on a reset of this host. In:
-// the device to use, and whether the host is safe now. Out: the device is fed or left to expire.
+// Operates the watchdog device in the guard process. Feeding stops when other nodes may be relying on a reset of this
+// host to take over. In: the device to use, and whether the host is safe. Out: the device is fed or left to expire.
 
 import { openWatchdogDevice, type WatchdogDevice } from '../../../base/sys/watchdog-device.js'
 import type { WatchdogSetting } from './guard-messages.js'

@@ -29,7 +29,7 @@ export async function cleanUpLeftovers(cluster: ClusterHandle, warn: (line: stri
         logged.add(name)
       })
   const attempt = async (failures: number): Promise<void> => {
-    // An earlier guard that is still at work may fail, or be killed.
+    // Keep trying to adopt leftovers while an earlier guard is still cleaning up, because it may fail or be killed.
     const isAlone = !mayAdopt || cleanups.adopt(scope)
     mayAdopt &&= !isAlone
     await Promise.all(cleanups.names.map(clean))

@@ -1,4 +1,4 @@
-// Timers of any length. Those of Node.js fire after 1 ms if they are longer than 2^31 - 1 ms.
+// Timers without a maximum delay. Node.js timers fire after 1 ms if the delay exceeds 2^31 - 1 ms.
 
 import type { Timer } from '../../core/timers.js'
 

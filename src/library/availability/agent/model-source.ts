@@ -15,7 +15,7 @@ import { describeServices, type ServicesDescription } from '../manager/describe-
 
 export type ModelSource = ModelDescription | ServicesDescription | string | URL
 
-/** `warn` gets a line for each setting that is valid, but unlikely to be meant. */
+/** Loads and validates a model. `warn` is called for each setting that is valid but probably unintended. */
 export function loadAmfModel(source: ModelSource, warn: (line: string) => void = () => {}): AmfModel {
   const { reading, place } = read(source)
   if ('problems' in reading) throw new ClusterError(CsError.INVALID_PARAM, linesOf(reading.problems, place).join('\n'))

@@ -57,7 +57,7 @@ export class NodeComponents {
   readonly #cleanups = new ComponentCleanups(words => this.#access.warn(words))
   /** The cleanups in progress. Errors of these components are not reported as failures. */
   readonly #cleaning = new Map<string, Promise<void>>()
-  /** The number of each component's last order to clean up, if that has failed. */
+  /** For each component whose last cleanup failed, the number of the order that requested it. */
   readonly #failedOrders = new Map<string, number>()
   /** The components that were probed before their first start, with their configuration at that time. */
   readonly #probed = new Map<string, Component>()
@@ -143,13 +143,13 @@ export class NodeComponents {
     return this.#cleanups.adopt(scope)
   }
 
-  /** Asks the monitor of each component that is new to this agent. Resolves with those that have to be cleaned up. */
+  /** Runs the monitor of each component that this agent has not probed yet. Resolves with those that need a cleanup. */
   async probe(): Promise<readonly string[]> {
     const units = AmfManager.sceneOf(this.#access.manager)?.unitsOn(this.#nodeDn) ?? []
     const probes = units.map(async ({ components }) => {
       const found: string[] = []
       let hasGap = false
-      // One after another, so that the cleanups reverse the order of the model.
+      // Probe sequentially in model order, so that the cleanups run in the reverse of that order.
       for (const { dn, component } of components) {
         if (component.monitor === undefined || isDeepStrictEqual(component, this.#probed.get(dn))) continue
         this.#probed.set(dn, component)
@@ -229,7 +229,8 @@ export class NodeComponents {
 
   async #cleanUpByOrder(dn: string, number: number, isRetry: boolean): Promise<void> {
     const names = this.#cleanups.namesOf(dn)
-    // Any other order after a failed one comes from `repair`: the administrator may have stopped the component.
+    // After a failed cleanup, a new order that is not a retry comes from `repair`, so the administrator may have
+    // stopped the component by hand.
     // rule: retry-is-no-repair
     const isRepair = !isRetry && (this.#failedOrders.get(dn) ?? number) !== number
     for (const name of isRepair ? names : []) this.#cleanups.move(name, 'running', 'unknown')
@@ -274,7 +275,7 @@ export class NodeComponents {
         await pause(ANSWER_POLL_MS, undefined, { ref: false })
         continue
       }
-      // A monitor is asked again if the stop command fails.
+      // Without a monitor, mark the state as unknown. With one, the monitor is run again if the stop command fails.
       if (this.#runnable.get(component)?.monitor === undefined) this.#cleanups.move(component, 'running', 'unknown')
       try {
         await this.#access.submit({ do: 'error', component, recovery, reason })

@@ -28,7 +28,7 @@ interface OpenProcess {
   readonly ended: (outcome: number | string, output: string) => void
 }
 
-/** A guard that does not reply for this long is replaced. A new one has more time. */
+/** A guard that does not reply for this long is replaced. A starting guard gets START_SECONDS more. */
 const SILENT_SECONDS = 10
 const START_SECONDS = 50
 const RESTART_MS = 100
@@ -53,7 +53,7 @@ let pinging: NodeJS.Timeout | undefined
 let mayUseScope = true
 let watchdog: WatchdogSetting | undefined
 
-/** Names of sockets that begin with a NUL character leave no files behind. Only Linux has them. */
+/** Returns the guard's socket path. Linux has abstract sockets (leading NUL), which leave no file behind. */
 function placeOf(name: string): string {
   return process.platform === 'linux' ? `\0corosync-amf-${name}` : join(tmpdir(), `corosync-amf-${name}.sock`)
 }
@@ -190,7 +190,10 @@ export function removeSocketFolder(path: string): void {
   folders.delete(path)
 }
 
-/** The guard runs the cleanup when everything has to stop, unless it was dropped before. */
+/**
+ * Registers a cleanup with the guard, which runs it when the lease expires or this process exits, unless it is dropped
+ * first.
+ */
 export function keepCleanup(key: string, cleanup: Cleanup, groups: readonly number[] = []): void {
   startGuard()
   cleanups.set(key, cleanup)
@@ -201,7 +204,7 @@ export function hasCleanup(key: string): boolean {
   return cleanups.has(key)
 }
 
-/** Resolves with the timeout of the device in ms, or with why it cannot be armed. Undefined disarms it. */
+/** Arms the watchdog, or disarms it if `setting` is undefined. Resolves with the timeout in ms, or an error text. */
 export async function useWatchdog(setting: WatchdogSetting | undefined): Promise<number | string> {
   const outcome = await request(id => ({ do: 'watchdog', id, setting })).ended
   if (typeof outcome === 'number') watchdog = setting

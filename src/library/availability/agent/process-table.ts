@@ -73,7 +73,7 @@ export function exitInWords(outcome: ProcessOutcome | undefined): string {
 
 /** Signals a process group. Returns false if it is empty or belongs to another user. */
 export function signalGroup(group: number, signal: NodeJS.Signals): boolean {
-  // 0 would be the group of this program, and 1 every process.
+  // Never signal group 0 (this process's own group) or 1 (kill(-1) signals every process).
   if (group <= 1) return false
   try {
     return process.kill(-group, signal)

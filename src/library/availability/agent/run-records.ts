@@ -1,5 +1,5 @@
-// One file for each component that may be running on this host. It outlives the agent and its guard, so that the next
-// agent can stop what they have left. In: cleanups and process groups. Out: what the records list.
+// Run records: one file for each component that may be running on this host. The file outlives the agent and its guard,
+// so that the next agent can stop leftover components. In: cleanups and process groups. Out: the leftovers.
 
 import {
   lstatSync,
@@ -52,7 +52,7 @@ function orEmpty(read: () => string): string {
   }
 }
 
-/** Creates the folder. Throws if that fails, or if another user could put commands there. */
+/** Creates the folder for run records. Throws if that fails, or if another user could write commands into it. */
 export function openRunFolder(): string {
   const uid = process.geteuid?.() ?? 0
   const usual = uid === 0 ? '/run/corosync-amf' : join(tmpdir(), `corosync-amf-user-${uid}`)
@@ -108,7 +108,10 @@ function leftoverOf(
   return { cleanup: { ...cleanup, state, file }, groups: own, guard: isRunning(guard) ? guard.pid : undefined }
 }
 
-/** Another group may have reused the id since. Without a leader, only the environment of a member can tell. */
+/**
+ * True if the process group still belongs to the component, since ids are reused. If the group leader has exited, the
+ * environment of the remaining members is checked instead.
+ */
 function isSameGroup({ pid, startTime }: ProcessIdentity, component: string): boolean {
   const leader = readProcess(pid)
   if (leader !== undefined) return leader.startTime === startTime
@@ -119,7 +122,7 @@ function isSameGroup({ pid, startTime }: ProcessIdentity, component: string): bo
 }
 
 function isRunning({ pid, startTime }: ProcessIdentity): boolean {
-  // Without /proc, a live guard looks like a dead one.
+  // Without /proc there is no way to tell whether the guard has exited, so assume that it is running.
   if (startTime === undefined) return true
   const found = readProcess(pid)
   return found?.startTime === startTime && found.ends === undefined

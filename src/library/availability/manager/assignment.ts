@@ -177,7 +177,7 @@ function spread(plan: Plan, role: HaRole, loads: readonly UnitLoad[]): void {
   for (const instance of left) plan.give(instance, role, loads)
 }
 
-/** Each instance has an active unit and ranked standbys, on any units. */
+/** N-way: each instance has one active unit and ranked standbys, and any unit can hold either role. */
 function planNWay(plan: Plan): void {
   for (const instance of plan.instances) {
     const known = [...plan.holders(instance, 'active'), ...plan.holders(instance, 'standby')]

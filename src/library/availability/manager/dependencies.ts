@@ -19,7 +19,7 @@ export function hasDependencies(scene: Scene, { unit, instance, part }: PartStat
   return (needed ?? []).every(name => own.some(other => other.part === name && isServing(scene, other)))
 }
 
-/** The parts of the same unit and instance that need this one, and may be active. */
+/** Returns the possibly active parts of the same unit and instance that depend on the given part. */
 export function dependentParts(scene: Scene, { unit, instance, part }: PartState): readonly PartState[] {
   const { parts } = scene.catalog.instances.get(instance)!.instance
   const names = parts.filter(({ dependencies }) => dependencies.includes(part)).map(({ name }) => name)
@@ -39,7 +39,8 @@ function isBusy(scene: Scene, dn: string, dependency: string): boolean {
   const { order, presence } = scene.state.components.get(dn)!
   // Do not wait for an unreachable node, which may never respond.
   if (!scene.isReachable(scene.catalog.units.get(unitDnOf(dn))!)) return false
-  // A file system stays mounted below a server that could not be stopped.
+  // Do not stop the dependencies of a component in the same unit whose stop failed. For example, a file system stays
+  // mounted under a server that may still be running.
   // rule: failed-stop-halts-the-stops
   if (presence === 'termination_failed') return unitDnOf(dn) === unitDnOf(dependency)
   return order !== undefined || scene.partsOf({ component: dn }).some(part => part.order?.to === 'quiesced')

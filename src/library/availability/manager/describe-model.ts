@@ -43,7 +43,7 @@ type NodeWithFencing = Omit<AmfNode, 'fence' | 'watchdog'> & {
 export interface ApplicationDescription {
   readonly name: string
   readonly groups: readonly GroupDescription[]
-  /** The work that the units of the groups do. */
+  /** The service instances: the work that is assigned to the units of the groups. */
   readonly instances: readonly InstanceDescription[]
 }
 
@@ -240,7 +240,10 @@ class Describer {
     return made
   }
 
-  /** `least` has the keys with their defaults. `optional` has those without a default, with a value of their type. */
+  /**
+   * Checks `given` and fills in defaults from `least`. `optional` lists the keys without a default, each with a sample
+   * value that gives its type.
+   */
   #complete<Whole extends object>(
     what: string,
     least: Whole,

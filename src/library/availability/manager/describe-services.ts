@@ -1,5 +1,5 @@
-// The short form of amf.conf as an object. It is translated to the objects of the file, so both have the same defaults
-// and checks. In: the description, perhaps from a program without types. Out: the model, or everything that is wrong.
+// Reads the short form of amf.conf from an object. The object is converted to the file's syntax tree, so both have the
+// same defaults and checks. In: the description, possibly from untyped code. Out: the model, or a list of all problems.
 
 import type { AmfAttribute, AmfObject } from '../../../engine/config/amf/grammar.js'
 import type { AmfProblem } from '../../../engine/config/amf/object-reader.js'
@@ -64,7 +64,7 @@ export interface FencedNodeDescription {
 }
 
 type ValueKind = 'string' | 'number' | 'boolean' | 'list of strings' | 'object of strings or numbers'
-/** A field holds a value, or a list of objects of that class. */
+/** The type of a description field: a plain value, or a list of objects of the class named by `of`. */
 type Field = ValueKind | { readonly of: string }
 
 const COMMAND = 'list of strings'
@@ -81,7 +81,7 @@ const FIELDS: Readonly<Record<string, Readonly<Record<string, Field>>>> = {
   node:      { name: 'string', fence: 'string', parameters: PAIRS, fenceTimeoutMs: 'number', watchdog: 'string',
                watchdogTimeoutMs: 'number' },
 }
-/** The fields that `parameters` belongs to. */
+/** The fields that accept `parameters`. */
 const WITH_PARAMETERS = ['ocf', 'fence']
 
 export function describeServices(description: ServicesDescription): AmfReading {

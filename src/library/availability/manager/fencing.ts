@@ -69,10 +69,10 @@ export function needsConfirmation(scene: Scene, nodeDn: string): boolean {
   return hasFailedCleanup(scene, nodeDn) || (hasFence && mayRunSomething(scene, nodeDn))
 }
 
-/** A unit of the group that may be active although the state does not say so. */
+/** Returns a unit of the group that may be active without the replicated state recording it, if there is one. */
 export function doubtfulUnit(scene: Scene, { units }: CatalogGroup): CatalogUnit | undefined {
   if (!scene.hasFailoverRules) return undefined
-  // Without a majority of the voters, a lost node may have decided something that this side does not know.
+  // If quorum does not require a majority of the voters, a lost node may have committed decisions unknown to this side.
   const mayHaveDecided = quorumRuleOf(scene) !== 'majority'
   return units.find(
     unit =>
@@ -107,7 +107,7 @@ export function fenceDelayMs(scene: Scene, fromDn: string, targetDn: string): nu
   const order = [...scene.catalog.nodes.keys()]
   const goesFirst =
     isActive(fromDn) === isActive(targetDn) ? order.indexOf(fromDn) < order.indexOf(targetDn) : isActive(fromDn)
-  // A node that is present has a failed cleanup, and is on this side.
+  // A target that still has an agent is on this side and is fenced for a failed cleanup, so no delay is needed.
   return goesFirst || scene.state.nodes.get(targetDn)!.owner !== undefined ? 0 : configuredDelayMs(scene.state.model)
 }
 
