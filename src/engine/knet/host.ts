@@ -31,7 +31,10 @@ export class KnetHost {
   /** The newest ping's send time on the peer's clock, and its arrival time on the local clock. */
   #newestSent = 0
   #newestHeard = Number.NEGATIVE_INFINITY
-  /** The last sequence number at the time of an earlier ping, and that ping's send time on the peer's clock. */
+  /**
+   * The highest sequence number seen from the peer when an earlier ping arrived, and that ping's send time on the
+   * peer's clock.
+   */
   #marked = 0
   #markedSent = 0
   #dataSincePing = false
@@ -58,7 +61,9 @@ export class KnetHost {
     return true
   }
 
-  /** The paths of one packet for this peer only; undefined if the peer is unreachable. */
+  /**
+   * Returns the paths on which to send the next unicast packet to this peer, or undefined if the peer is unreachable.
+   */
   nextPaths(): readonly number[] | undefined {
     if (this.turns.length === 0) return undefined
     this.#turn = (this.#turn + 1) % this.turns.length

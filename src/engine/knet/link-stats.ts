@@ -89,7 +89,7 @@ export type Timed = 'tx_compress' | 'rx_compress' | 'tx_crypt' | 'rx_crypt'
 /** Only one packet in this many is timed, because reading the clock costs as much as processing a small packet. */
 const PACKETS_PER_SAMPLE = 64
 
-/** Whether the packet that comes after `count` others is timed. */
+/** Whether to sample the processing time of the next packet. `count` is the number of earlier packets. */
 export function isTimed(count: number): boolean {
   return count % PACKETS_PER_SAMPLE === 0
 }

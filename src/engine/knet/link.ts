@@ -17,7 +17,9 @@ const RETRY_MS = 5000
  * second; for an unreachable host, the local kernel reports one every four seconds.
  */
 const REFUSAL_MS = 5000
-/** If the peer sent a packet within this many ping intervals before an ICMP error, the error came from a firewall. */
+/**
+ * An ICMP error is attributed to a firewall if the peer sent a packet within this many ping intervals before the error.
+ */
 const HEARD_INTERVALS = 2
 /** A link is flapping if it times out again within this time of its recovery from a timeout. */
 const FLAP_MS = 60_000
@@ -55,7 +57,7 @@ export class KnetLink {
   /** The last error that the kernel reported for this path. */
   #refusal: LinkDown = 'no-answer'
   #refusedAt = Number.NEGATIVE_INFINITY
-  /** The time of the first error in the current uninterrupted series. */
+  /** When the kernel reported the first error of the current uninterrupted series of errors on this path. */
   #refusedSince = Number.NEGATIVE_INFINITY
 
   constructor(now: number, { link, address, family, path }: KnetPath, parameters: KnetLinkParameters) {
@@ -148,7 +150,7 @@ export class KnetLink {
     return now - this.#refusedAt > Math.max(REFUSAL_MS, 2 * this.#parameters.pingIntervalMs)
   }
 
-  /** When a discovery is due; Infinity while one is under way. */
+  /** Returns when the next path MTU discovery is due, or Infinity while one is in progress. */
   nextDiscovery(): number {
     return this.discovery.state === 'idle'
       ? Math.min(this.nextMeasure, this.nextConfirmation)
@@ -165,7 +167,9 @@ export class KnetLink {
     this.nextConfirmation = Number.POSITIVE_INFINITY
   }
 
-  /** Applies the result of a discovery. Returns true if anything changed. */
+  /**
+   * Applies the result of a path MTU discovery. Returns true if the link's MTU or its ability to carry data changed.
+   */
   takeDiscovered(now: number, security: Overheads): boolean {
     const { mtu, carriesData } = this
     this.discovery.stop()

@@ -14,11 +14,17 @@ const TRIES = 3
 /** The probe timeout: a minimum in milliseconds, and a multiple of the measured latency. */
 const WAIT_MIN_MS = 100
 const WAIT_LATENCIES = 8
-/** A path counts as an MTU black hole after this many unanswered sizes in measurements with the same result. */
+/**
+ * A path counts as an MTU black hole once this many probe sizes got no reply, over consecutive searches that found the
+ * same MTU.
+ */
 const BLACK_HOLE_SIZES = 2
 
 export class MtuDiscovery {
-  /** Idle, about to send a probe of `size`, waiting for its answer, or done: `size` is the result. */
+  /**
+   * The search state: `idle`, `probe` (a probe of `size` must be sent), `waiting` (for its reply), or `done` (`size` is
+   * the MTU).
+   */
   state: 'idle' | 'probe' | 'waiting' | 'done' = 'idle'
   size = 0
   deadline = Number.POSITIVE_INFINITY
@@ -26,12 +32,12 @@ export class MtuDiscovery {
   askedAt = 0
   /** For diagnostics: the size above which the path drops packets without an ICMP error, or 0 if none is known. */
   blackHoleMtu = 0
-  /** The number of sizes that got no reply in this measurement, and whether any probe needed a retry. */
+  /** The number of probe sizes that got no reply in the current MTU search, and whether any probe needed a retry. */
   #unansweredSizes = 0
   #sawLoss = false
   /**
-   * The last MTU measured without random loss, and the total of unanswered sizes in consecutive measurements with that
-   * MTU.
+   * Evidence of an MTU black hole: the last MTU found without random loss, and the number of unanswered probe sizes in
+   * consecutive searches that found it.
    */
   #evidence = { mtu: 0, sizes: 0 }
   #good = 0
@@ -89,10 +95,7 @@ export class MtuDiscovery {
     else this.#next()
   }
 
-  /**
-   * Handles a probe timeout. If pings have also gone unanswered since `askedAt`, the timeout says nothing about the
-   * size.
-   */
+  /** Handles a probe timeout. The probe counts as too large only if the peer has answered pings since `askedAt`. */
   expired(pingsAnswered: boolean): void {
     if (this.#tries < TRIES || !pingsAnswered) this.state = 'probe'
     else {

@@ -10,7 +10,7 @@ const IPV4_HEADER = 20
 const IPV6_HEADER = 40
 /** The header space in every fragment. It fits the largest control header, although a data header is shorter. */
 const HEADER_ROOM = PING_LENGTH
-/** The 576 bytes that every Internet host accepts, minus the largest headers. */
+/** A datagram size that fits any path: the 576 bytes that every Internet host accepts, minus the largest headers. */
 const FAILSAFE_DATAGRAM = 576 - 40 - 28
 const IPV4_DATAGRAM_FIRST = 576 - IPV4_HEADER - UDP_HEADER
 const IPV6_DATAGRAM_FIRST = 1280 - IPV6_HEADER - UDP_HEADER
@@ -27,7 +27,8 @@ export function ipOverhead(family: 4 | 6): number {
 export function dataRoom(datagram: number, security: Overheads): number {
   if (security === undefined) return datagram - HEADER_ROOM
   const room = datagram - security.headroom - security.digest
-  // One byte short of a whole block: padding always adds at least one.
+  // With a block cipher, the plaintext must end one byte before a block boundary, because padding adds at least one
+  // byte.
   const padded = security.block === 0 ? room : room - (room % security.block) - 1
   return padded - HEADER_ROOM
 }

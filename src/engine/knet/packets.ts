@@ -55,7 +55,7 @@ const TIMED = 25
 const OURS = 0x80
 
 const BIG = false
-/** Fields that only their sender interprets are little-endian. */
+/** The byte order (little-endian) of fields that only their sender interprets. */
 const OWN = true
 const MICROSECONDS_PER_SECOND = 1_000_000
 

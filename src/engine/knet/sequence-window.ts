@@ -33,7 +33,10 @@ export class SequenceWindow {
     this.#forget()
   }
 
-  /** Advances the window to this number. Returns false if it was already delivered or is outside the window. */
+  /**
+   * Advances the window to a sequence number. Returns false if that packet was already delivered or is outside the
+   * window.
+   */
   isNew(number: number): boolean {
     if (this.#isFar(number)) return false
     this.moveTo(number)
@@ -58,7 +61,10 @@ export class SequenceWindow {
     return (this.#last - number + NUMBERS) % NUMBERS < count
   }
 
-  /** Makes this number the highest, unless it is already in the window. A distant number clears the window. */
+  /**
+   * Makes a sequence number the highest seen, unless it is already in the window. A jump of a whole window or more
+   * clears the window.
+   */
   moveTo(number: number): void {
     if (this.#last === 0) {
       this.#last = number

@@ -102,7 +102,7 @@ export type OpenFailure = 'size' | 'digest' | 'short' | 'padding'
 export interface PacketSecurity {
   /** A description for the log, such as 'nss/aes256/sha256'. */
   readonly name: string
-  /** Bytes in front of the body: the salt, or 0 without a cipher. */
+  /** The number of bytes before the encrypted body: the length of the salt, or 0 without a cipher. */
   readonly headroom: number
   /** The cipher's block size, or 0 without a cipher. */
   readonly block: number

@@ -67,7 +67,8 @@ export class ClusterNode {
     this.#received = (buf, len) => this.#receive(buf, 0, len, 'myself')
     const exited = new ExitedNodes()
     const totemLog = new TotemLog(output.log, options.addressesOf)
-    // The transports of 1.4 and 2.4 pass on only packets of their own generation.
+    // Logs packets from other protocol versions. Only version 3 needs this: the 1.4 and 2.4 transports filter such
+    // packets out.
     const generations = new GenerationLog(output.log, '3')
     const guess = () => wire.guessSender(this.#lastBuf, this.#lastOff)
     this.layer = new ServiceLayer({

@@ -5,7 +5,10 @@ import type { QuorumService } from '../services/quorum/service.js'
 import type { VotequorumService } from '../services/votequorum/service.js'
 import type { QuorumRules } from '../totem/types.js'
 
-/** Returns undefined if there is no quorum provider, in which case every ring is quorate. */
+/**
+ * Returns the quorum rules for the membership protocol, or undefined without a quorum provider, when every ring is
+ * quorate.
+ */
 export function quorumRulesOf(
   quorum: QuorumService,
   votequorum: VotequorumService | undefined,

@@ -130,7 +130,7 @@ export class Packer {
       this.#appendWhole(total)
     }
     this.stats.sentMessages++
-    // No reference to a caller's buffer outlives the call.
+    // Release the caller's buffers, so that the packer holds no reference to them after the call.
     this.#head = NOTHING
     this.#body = NOTHING
     return true

@@ -86,7 +86,8 @@ export class Reassembly {
     thrownAwayPackets: 0,
     oversizedMessages: 0,
   }
-  // Transitional-phase messages overtake messages that were partly sent before it, so each phase has its own buffers.
+  // Partial messages by sender, with separate buffers for the normal and transitional phases, because transitional
+  // messages overtake partly sent ones.
   readonly #normal = new Map<number, Assembly>()
   readonly #transitional = new Map<number, Assembly>()
   #current = this.#normal
@@ -99,7 +100,9 @@ export class Reassembly {
     this.#receivers = receivers
   }
 
-  /** Resumes the interrupted messages, once all members are at the same point in the total order again. */
+  /**
+   * Switches back to the normal reassembly buffers, once all members are at the same point in the total order again.
+   */
   useNormal(): void {
     this.#current = this.#normal
   }

@@ -23,7 +23,10 @@ export class ActiveRings implements RingAlgorithm {
   /** The last token's sequence number, and the bit mask of rings on which it has arrived. */
   #seq = 0xffffffff
   #seen = 0
-  /** The rings on which the previous token arrived. Only those are waited for. */
+  /**
+   * The bit mask of rings on which the previous token arrived. The current token waits only for copies from those
+   * rings.
+   */
   #awaited = 0
   /** The first copy of the last new token, while it waits for the others. */
   readonly #waiting = new Uint8Array(TOKEN_LENGTH_MAX)
@@ -56,8 +59,8 @@ export class ActiveRings implements RingAlgorithm {
       this.#output.deliver(now, buf, off, len, from)
       return
     }
-    // This is a late copy of an earlier token, or the first token of a new ring, which starts at 0. The node tells them
-    // apart.
+    // A token with a lower sequence number is a late copy of an earlier token, or the first token of a new ring.
+    // Deliver it, because only the node can tell which.
     if (this.#waitsUntil !== NEVER && seqLess(seq, this.#seq)) {
       this.#output.deliver(now, buf, off, len, from)
       return
@@ -72,7 +75,7 @@ export class ActiveRings implements RingAlgorithm {
         this.#heard = 0
       }
     }
-    // Record the number even if it is lower than the last one.
+    // Record the token's sequence number even if it is lower than the previous one.
     this.#seq = seq
     this.#seen |= 1 << ring
     this.#heard |= 1 << ring
@@ -81,7 +84,8 @@ export class ActiveRings implements RingAlgorithm {
       this.#waitsUntil = NEVER
       this.#output.deliver(now, buf, off, len, from)
     } else if (isNew || this.#waitsUntil === NEVER) {
-      // A token that does not look new may be the first of a new ring, arriving on the only working network.
+      // Hold the token until its other copies arrive or the wait expires. Even one that looks old may be the first
+      // token of a new ring, arriving on the only working network.
       for (let i = 0; i < len; i++) this.#waiting[i] = buf[off + i]!
       this.#waitingLength = len
       this.#waitingFrom = from

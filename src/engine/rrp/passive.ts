@@ -5,7 +5,7 @@
 import type { RingStates } from './ring-states.js'
 import type { RingAlgorithm, RingsOutput, RrpParameters } from './types.js'
 
-/** When a counter exceeds this value, all counters are reduced. */
+/** When a ring's count of received packets exceeds this value, the counts of all rings are reduced. */
 const COUNT_MAX = 2 ** 30 - 1
 /**
  * A lagging ring is credited one lost packet for every this many that arrive on it. A few percent of loss therefore
@@ -24,7 +24,8 @@ export class PassiveRings implements RingAlgorithm {
   readonly #tokens: ArrivalCounts
   readonly #mcasts: ArrivalCounts
   readonly #parameters: RrpParameters
-  // The rings last used. They advance before use, so with two rings the first packet is sent on ring 1.
+  // The rings that carried the last token and the last multicast. They advance before use, so with two rings the first
+  // packet is sent on ring 1.
   #lastToken = 0
   #lastMcast = 0
   /** The sequence number of the last token received, and whether it has not been forwarded yet. */

@@ -22,7 +22,9 @@ export class RingStates {
     return (this.working & (1 << ring)) !== 0
   }
 
-  /** The next ring after this one that is not FAULTY, the same one if there is no other; -1 if all are FAULTY. */
+  /**
+   * Returns the next ring after `ring` that is not FAULTY, which may be `ring` itself, or -1 if all rings are FAULTY.
+   */
   after(ring: number): number {
     for (let step = 1; step <= this.rings; step++) {
       const next = (ring + step) % this.rings

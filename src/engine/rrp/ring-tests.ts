@@ -73,7 +73,7 @@ export class RingTests {
       states.tell(now, { kind: tellsEveryRecovery || !states.works(ring) ? 'recovered' : 'enabled', ring })
       if (own) return
     }
-    // Forward the message unchanged, in the activator's byte order.
+    // Forward the message unchanged, in the byte order of the node that started the ring test.
     for (let i = 0; i < RING_TEST_LENGTH; i++) this.#message[i] = buf[off + i]!
     if (own) toActivate(this.#message)
     this.#send(ring)

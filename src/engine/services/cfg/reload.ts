@@ -23,7 +23,7 @@ export const RELOAD_ERROR_MAX = 1024
 /** Keys with these prefixes come from the file, so a reload deletes those that the file lacks, in this order. */
 const OWNED_PREFIXES = ['logging.', 'totem.', 'nodelist.', 'quorum.', 'uidgid.config.', 'nozzle.']
 
-/** Maximum number of changed keys in the log. */
+/** The maximum number of changed keys that one reload logs. */
 export const CHANGES_TOLD_MAX = 20
 /** Keys derived at startup from a nodelist. A reload deletes them without effect, so their removal is not logged. */
 const OF_THE_START = /^totem\.interface\.\d+\.(bindnetaddr|mcastaddr|mcastport)$/
@@ -52,7 +52,8 @@ export function finishReload(read: ConfigurationRead, options: ReloadOptions): C
   map.set(RELOAD_KEY, u8(1))
   const result = accept(read, options)
   map.set(RELOAD_STATUS_KEY, { type: 'i32', value: result })
-  // Votequorum and logging reread their keys when the first flag is cleared; everything else, with the second.
+  // Votequorum and logging reread their keys when RELOAD_TOTEM_KEY is cleared; all other components, when RELOAD_KEY
+  // is.
   map.set(RELOAD_TOTEM_KEY, u8(0))
   map.set(RELOAD_KEY, u8(0))
   return result

@@ -61,7 +61,7 @@ export class CfgService implements Service {
   /** Pending commands, keyed by command number. */
   readonly #ordered = new Map<number, PendingOrder>()
   #orders = 0
-  /** The requests that the reload in progress satisfies; empty if no reload is in progress. */
+  /** The reload requests that will be answered when the current reload finishes; empty if no reload is in progress. */
   #reading: readonly ReloadOrder[] = []
   #waiting: ReloadOrder[] = []
   /** Clients waiting for the log files to be reopened. */

@@ -13,7 +13,7 @@ interface Negotiation {
   readonly flags: number
   /** The votes of the clients that were asked. A client that disconnects counts as agreeing. */
   readonly votes: Map<CfgProgram, Vote>
-  /** The votes of clients that were not asked. */
+  /** Votes on the shutdown from clients that were not asked to vote. */
   readonly others: Map<CfgProgram, Vote>
   /** The voting deadline, which is undefined until the first call to `expire`. */
   deadline: number | undefined

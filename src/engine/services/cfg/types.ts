@@ -55,7 +55,7 @@ export type ConfigurationRead =
   | {
       readonly kind: 'invalid'
       readonly problem: string
-      /** True if the reason is that this host is not in the nodelist. */
+      /** True if the file is invalid because this host is not in the nodelist. */
       readonly unlisted?: boolean
     }
   | {

@@ -70,7 +70,8 @@ class Session {
 
 export class CmapLibrary implements LibraryInterface {
   readonly name = 'cmap'
-  // The map is local, so requests are served during synchronisation: diagnosing why no ring forms must not need a ring.
+  // The map is local, so requests are served during synchronisation. Tools can then diagnose a node whose ring does not
+  // form.
   readonly servesDuringSync = true
   readonly requests: readonly LibraryRequest[]
   readonly #maps: ReadonlyMap<number, ProgramMap>

@@ -230,10 +230,10 @@ export class LiveMap {
   }
 
   /**
-   * Notifies from the full key towards shorter prefixes; trackers of all keys come last. For one name, trackers of the
-   * exact key come first, newest first, then those of the prefix, oldest first; trackers of all keys are notified
-   * newest first (spec: services 7.3). A listener may write keys: those changes are reported before the rest of this
-   * one.
+   * Notifies the trackers of a change: first those of the full key, then those of ever shorter prefixes, and last those
+   * of all keys. For one name, trackers of the exact key come first, newest first, then those of the prefix, oldest
+   * first; trackers of all keys are notified newest first (spec: services 7.3). If a listener writes keys, those
+   * changes are reported before the remaining trackers are notified of this one.
    */
   #tell(change: LiveMapChange): void {
     if (this.#trackers.length === 0) return

@@ -28,7 +28,7 @@ export interface RingStatsOptions {
 }
 
 const COUNTERS_U32 = ['continuous_gather'] as const satisfies readonly (keyof TotemStats)[]
-/** This field is a timestamp, so it is not published as a counter. */
+/** The one field of TotemStats that is a timestamp, and so is not published as a counter. */
 const TIME: keyof TotemStats = 'token_last_received'
 
 export function defineRingStats(map: StatsMap, { ring, now, sendFailures }: RingStatsOptions): void {
@@ -42,7 +42,7 @@ export function defineRingStats(map: StatsMap, { ring, now, sendFailures }: Ring
     u64(stats.token_last_received === 0 ? 0 : Math.max(0, Math.round(now() - stats.token_last_received))),
   )
   map.define('stats.srp.mtt_rx_token', () => u32(ring.meanTokenIntervalMs))
-  // Always 0, because the node's clock does not advance while it holds the token.
+  // The token workload is always 0, because the node's clock does not advance while it holds the token.
   map.define('stats.srp.avg_token_workload', () => u32(0))
   map.define('stats.srp.avg_backlog_calc', () => u32(ring.meanBacklog))
   map.define('stats.srp.continuous_sendmsg_failures', () => u32(sendFailures()))
@@ -51,7 +51,8 @@ export function defineRingStats(map: StatsMap, { ring, now, sendFailures }: Ring
     return { type: 'u8', value: broken ? 1 : 0 }
   })
   map.define('stats.pg.msg_queue_avail', () => u32(Math.max(0, ring.available())))
-  // Always 0, because a client request is handled only when the queue has room for what it may send.
+  // The reserved count is always 0, because a client request is handled only when the send queue has room for its
+  // messages.
   map.define('stats.pg.msg_reserved', () => u32(0))
   map.onClear('totem', () => clearTotemStats(stats))
 }

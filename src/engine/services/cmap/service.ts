@@ -134,7 +134,8 @@ export class CmapService implements Service {
       log('debug', 'CMAP', 'Single node sync -> no action')
       return
     }
-    // Check only on the first join after startup, so that an established member never exits because of a newcomer.
+    // Compare config versions only on the first join after startup, so that an established member never exits because
+    // of a new node.
     if (this.#metOthers) return
     this.#metOthers = true
     if (this.#mine === 0n) {

@@ -22,7 +22,7 @@ interface StatsKey {
 }
 
 interface ExactTracker extends MapTracker {
-  /** The value at the last notification, or when the tracker was added. */
+  /** The tracked key's value at the last notification, or when the tracker was added. */
   told: MapValue | undefined
 }
 

@@ -42,7 +42,7 @@ export interface LocalConnectionHost {
    * resets the handle, which keeps receiving the group's events and cannot join again. Only LocalConnection reads this.
    */
   readonly reusableHandles: boolean
-  /** The local connections that refer to the group of that name. */
+  /** Returns the local connections that refer to the named group. */
   connectionsOf(name: Uint8Array): readonly LocalConnection[]
   obtainGroup(name: Uint8Array): KnownGroup<LocalConnection>
   /** Whether the local process with this pid is a member of the group. */
@@ -141,7 +141,8 @@ export class LocalConnection implements CpgConnection {
     if (this.state === 'unjoined' || this.state === 'leaveStarted') return CsError.NOT_EXIST
     if (this.state === 'joinStarted') return CsError.BUSY
     if (group.length > CPG_MAX_NAME_LENGTH) return CsError.NAME_TOO_LONG
-    // The request names the process that leaves. If that is another one, this connection stays a member.
+    // A leave request names a process. If it names a process other than this connection's, the connection stays a
+    // member.
     this.#writeLeave(group, pid, CpgReason.LEAVE)
     if (!this.#host.port.send(this.#proc, 0, CPG_PROC_LENGTH, NOTHING, 0, 0)) return CsError.TRY_AGAIN
     if (this.#names(group, pid)) this.state = 'leaveStarted'
@@ -227,7 +228,10 @@ export class LocalConnection implements CpgConnection {
     this.state = 'leaveStarted'
   }
 
-  /** Like `expel`, but sends no message, for a removal that every node infers by itself. */
+  /**
+   * Marks the connection as leaving without sending a leave message, for a removal that every node computes
+   * independently.
+   */
   startLeaving(): void {
     this.state = 'leaveStarted'
   }

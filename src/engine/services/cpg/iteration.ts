@@ -1,5 +1,5 @@
-// The order in which tools list the members of all groups (spec: services 2.9). In: records in record order. Out:
-// entries in listing order.
+// Orders the members of all process groups for listing by tools (spec: services 2.9). In: member records, sorted by
+// node id and pid. Out: entries in listing order.
 
 import { sameName } from './groups.js'
 

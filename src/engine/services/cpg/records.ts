@@ -12,13 +12,16 @@ export interface MemberRecord<Listener> {
 }
 
 export class MemberRecords<Listener> {
-  /** All records in insertion order, which orders the records of a single process. */
+  /** All member records in insertion order, which breaks ties between records with the same node id and pid. */
   readonly #inserted = new Set<MemberRecord<Listener>>()
-  /** Each group's records in record order, so that the cost of a join or leave does not depend on other groups. */
+  /**
+   * Each group's records, sorted by node id and pid. With one list per group, the cost of a join or leave does not
+   * depend on other groups.
+   */
   readonly #byGroup = new Map<KnownGroup<Listener>, MemberRecord<Listener>[]>()
   #sorted: readonly MemberRecord<Listener>[] | undefined
 
-  /** All records in record order. The result is valid only until the next change. */
+  /** All member records, sorted by node id and pid. The result is valid only until the next change. */
   get all(): readonly MemberRecord<Listener>[] {
     this.#sorted ??= [...this.#inserted].sort((a, b) => a.nodeId - b.nodeId || a.pid - b.pid)
     return this.#sorted

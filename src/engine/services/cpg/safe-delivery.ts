@@ -17,7 +17,10 @@ export class SafeDelivery implements CpgListener {
   readonly #position: () => number
   readonly #hasEarlyReceipts: boolean
   readonly #kept = new KeptEvents()
-  /** With early receipts, the position of the last replicated record that is not safe yet, or 0. */
+  /**
+   * The position of the last replicated record that not every node has yet, or 0. Used only with early receipts, which
+   * wait for it.
+   */
   #unsafeRecord = 0
   #isCertain = true
   /** True once the listener has been notified that earlier messages may be missing. */
