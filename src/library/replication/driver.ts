@@ -31,7 +31,7 @@ const OPTIMISTIC_STATUS = {
 
 export interface ReplicaDriverOptions<Result> {
   readonly create: (output: ReplicaOutput) => ReplicationAlgorithm<Result>
-  /** A witness has no state and no commands. */
+  /** Set for a witness, which votes but has no state and submits no commands. */
   readonly isWitness?: true
   readonly quorumTimeoutMs?: number | undefined
   /** The replica's directory, which the driver closes. `path` is used in log messages. */
@@ -45,7 +45,7 @@ export interface ReplicaDriverOptions<Result> {
   readonly onDiscarded?: (lost: Discarded) => void
   /** Acknowledged commands are lost, or may be. The message has been logged. */
   readonly onLost?: (message: string) => void
-  /** The same as `commitsInMemory` in the options of the algorithm. */
+  /** True if commits do not wait for disk writes. It must match the option of the same name given to the algorithm. */
   readonly commitsInMemory?: boolean
   /** If set, the replica rejoins and catches up when its event queue overflows. Otherwise it closes. */
   readonly survivesOverflow?: boolean
@@ -56,7 +56,10 @@ export interface ReplicaDriverOptions<Result> {
 export class ReplicaDriver<Result> implements Leaver {
   readonly name: string
   readonly timers: Timers
-  /** The result of `create`. It receives membership changes and timeouts, even after it has a successor. */
+  /**
+   * The algorithm that `create` returned. It receives membership changes and timeouts, even after a successor takes
+   * over.
+   */
   readonly front: ReplicationAlgorithm<Result>
   /** Why the directory cannot be written; undefined while it can. */
   diskError: Error | undefined
@@ -171,7 +174,7 @@ export class ReplicaDriver<Result> implements Leaver {
     await this.#options.directory?.close()
   }
 
-  /** Like `join`, and the replica hands over when the cluster closes. */
+  /** Joins the groups, and registers the replica so that it hands over its state when the cluster handle closes. */
   async joinAsLeaver(): Promise<void> {
     const { departure } = this.#cluster.context
     departure.add(this)
@@ -241,7 +244,9 @@ export class ReplicaDriver<Result> implements Leaver {
     await this.release()
   }
 
-  /** Why the replica is closed. `applied` is for a command that was submitted afterwards. */
+  /**
+   * Returns the error that explains why the replica is closed. Pass `applied` for a command submitted after the close.
+   */
   closeError(applied?: 'no'): Error {
     const error = this.#failure ?? this.#closedError()
     if (applied === undefined || !(error instanceof ClusterError)) return error
@@ -257,7 +262,7 @@ export class ReplicaDriver<Result> implements Leaver {
   async #ended(error: Error | undefined): Promise<void> {
     this.#failure ??= error
     this.#close(this.closeError())
-    // The owner may join again as soon as it is notified.
+    // Leave the presence group first, because the owner may join again as soon as it is notified.
     await this.presence.leave().catch(() => {})
     this.#options.onEnd(this.#failure)
   }
@@ -269,7 +274,10 @@ export class ReplicaDriver<Result> implements Leaver {
     this.release().then(forget, forget)
   }
 
-  /** For example, the state machine threw in `snapshot` or `restore`. The other replicas continue without this one. */
+  /**
+   * Closes the replica after a fatal error, such as an exception in `snapshot` or `restore`. The other replicas
+   * continue.
+   */
   #failed(cause: unknown): void {
     const reason = cause instanceof Error ? cause.message : String(cause)
     const message = `the state machine of the replica '${this.name}' has failed: ${reason}`

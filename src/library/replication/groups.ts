@@ -14,7 +14,7 @@ import { concernsUpgrade } from './upgrade/messages.js'
 const SEND_WINDOW = 64
 const SEND_WINDOW_BYTES = 1 << 20
 
-/** See the fields of ReplicaDriver. */
+/** The part of `ReplicaDriver` to which the groups pass their events. */
 export interface Algorithms {
   readonly front: ReplicationAlgorithm<unknown>
   readonly algorithm: ReplicationAlgorithm<unknown>
@@ -104,7 +104,7 @@ export class ReplicaGroups {
     await this.presence.leave()
   }
 
-  /** The algorithm may have messages to send. */
+  /** Schedules the sending of any messages that the algorithm has queued. */
   wake(): void {
     if (this.#pumping || this.#messages === undefined) return
     this.#pumping = true

@@ -8,7 +8,9 @@ const POLL_MS = 5
 /** The longest wait for a message to pass through the ring, unless the state is at risk. The ring may be broken. */
 const ROTATION_MS = 2000
 
-/** `last`: no other replica has this memory-only state. `timed out`: members still lack the state. */
+/**
+ * The outcome of a handover. `last`: no other replica has this memory-only state. `timed out`: members still lack it.
+ */
 export type HandoverResult = 'done' | 'last' | 'timed out'
 
 export interface HandoverOptions {
@@ -19,7 +21,7 @@ export interface HandoverOptions {
    * voters that lacked the state when the handover began. If none did, all nodes are stopping at once.
    */
   readonly absentMs: number
-  /** Resolves when the ring works. A merge with a restarted node can take seconds. */
+  /** Resolves once a message has passed through the ring. That can take seconds while a restarted node merges. */
   readonly roundTrip: () => Promise<unknown>
 }
 

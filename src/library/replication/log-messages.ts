@@ -30,7 +30,7 @@ export function replicaLogMessages(
 ): ReplicaLogMessages {
   const warn = (words: string): void => cluster.context.log('warning', words)
   const note = (words: string): void => cluster.context.log('notice', words)
-  /** A refused process may join again every second. */
+  /** The last refused process, remembered to avoid repeated warnings: it may rejoin every second. */
   let lastRefused = ''
   return {
     ignored: ({ nodeId, pid }) =>

@@ -35,7 +35,7 @@ export class ReplicaPresence {
     this.#name = name
   }
 
-  /** Undefined until this process has joined. */
+  /** The processes that run a replica; undefined until this process has joined the group. */
   get members(): readonly Member[] | undefined {
     return this.#group?.members
   }

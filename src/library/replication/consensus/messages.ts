@@ -54,13 +54,13 @@ export const GroupMessage = {
   CHUNK: 38,
   READY: 39,
   SYNC: 40,
-  /** A receipt (see JOIN_EARLY_RECEIPTS): it is true whether or not the other nodes receive it. */
+  /** A receipt for a disk write (see JOIN_EARLY_RECEIPTS). It stays valid even if other nodes do not receive it. */
   STORED: 41,
   LEAVE: 42,
   CATCH_UP: 43,
 } as const
 
-/** The type of a COMMAND with `isRecord`. */
+/** The wire type of a COMMAND message that has `isRecord` set. */
 const RECORD = 44
 
 /** Flags in the counter of a transfer. A refusal has the log's feature level in the other bits. */
@@ -104,7 +104,7 @@ export interface StatusReport extends Header {
   readonly asks: boolean
   /** Requests a forced recovery, which continues with the replicas that are present. */
   readonly orders: boolean
-  /** A term is open already; the sender needs the state. */
+  /** True if a term is already open, in which case the report requests a state transfer. */
   readonly inTerm: boolean
   /** The incarnation of the replica whose request this report answers, or 0. */
   readonly answered: number
@@ -131,15 +131,15 @@ export interface StatusReport extends Header {
   readonly hasRestarted: boolean
   /** With `orders`: the sender is in sync and has the cluster's quorum, so nothing is lost. */
   readonly isTakeover: boolean
-  /** See `ReplicaLog.isBecomingDurable`. */
+  /** True while the sender's switch from a memory-only state to a durable one is not known to be committed. */
   readonly isBecomingDurable: boolean
-  /** See `ReplicaLog.isRecovering`. */
+  /** True if the sender's log continues after a possible loss, and nothing is known to be committed since. */
   readonly isRecovering: boolean
   /** True if the sender's directory has replaced a damaged one. */
   readonly isDamaged: boolean
-  /** For a state that follows the cluster's quorum: no minority can have taken over without the sender. */
+  /** True if no minority can have taken over without the sender. Used only with `followsQuorum`. */
   readonly isInSync: boolean
-  /** Present above the base level, and with an unreadable batch. */
+  /** Optional fields, sent only above the base feature level or if the sender's last batch on disk is unreadable. */
   readonly details?: StatusDetails | undefined
 }
 
@@ -147,7 +147,7 @@ export interface StatusDetails {
   /** The feature level of the sender's log. */
   readonly level: number
   readonly restoredAt: number
-  /** See `LogFeatures`. */
+  /** The state's original id, which is kept when the state continues under another id. */
   readonly root: Fingerprint
   /** The term of the last command in the log. */
   readonly written: Term
@@ -165,7 +165,7 @@ export interface OpenMessage extends Header {
   readonly point: LogPoint
   /** The voters of a state that is new or continues under another id; otherwise empty. */
   readonly voters: readonly number[]
-  /** The voting directories of such a state. Empty if it is not durable. */
+  /** The voting directories of a state that is new or continues under another id. Empty if it is not durable. */
   readonly homes: readonly ReplicaId[]
   readonly holders: readonly ReplicaId[]
   /** All replicas in the group. */
@@ -178,7 +178,10 @@ export interface OpenMessage extends Header {
 
 export interface SubmittedCommand extends Header {
   readonly type: typeof GroupMessage.COMMAND
-  /** Only a receipt can commit it, so it may be delivered before it is safe. Receivers do not get this field. */
+  /**
+   * True if the command commits only once replicas report it stored on disk, so it may be delivered before all nodes
+   * have it. Receivers do not get this field.
+   */
   readonly isRecord?: boolean
   readonly number: number
   readonly data: Uint8Array

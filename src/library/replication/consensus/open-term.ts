@@ -46,7 +46,7 @@ export class OpenTerm {
   /** The incoming transfer has entries instead of a snapshot. */
   #isCatchingUp = false
   readonly #giving: Donor
-  /** This replica has noted the members that may have the term's committed entries. */
+  /** True once this replica has recorded which members may have the term's committed entries. */
   #hasNotedCopies = false
   /** The index of the member list for which this replica has proposed an upgrade. */
   #upgraded = -1
@@ -104,7 +104,8 @@ export class OpenTerm {
     const isBeginning = isNew || !sameFingerprint(stateId, memory.log.stateId)
     const hasLog = isNew || ((memory.remembers || isBeginning) && sameLog(memory.log.point, message.point))
     if (isHolder && isBeginning && !this.#fits(homes.length > 0)) return
-    // Create a state only if the others are certain to learn of it. Otherwise its only holder would block the next one.
+    // Create a state only if the other replicas are certain to learn of it. Otherwise its only holder would block the
+    // creation of a later state.
     const isNamed = isHolder && hasLog && /* rule: new-state-must-be-known */ (isCertain || !isBeginning)
     // This replica has the log too, but reported too late to be named as a holder. It must have been a member: for one
     // that has just joined, this may not be the first OPEN of the round.
@@ -180,7 +181,7 @@ export class OpenTerm {
     if (!this.#waitsForDisks) this.commit()
     if (kind === EntryKind.VOTERS || kind === EntryKind.UPGRADE) this.#upgrade()
     if (kind !== EntryKind.MEMBERS) return
-    // The list may be stale, sent by a replica that acted for the holders earlier, so check it again.
+    // The appended member list may be stale, if a previous lowest holder proposed it, so check the members again.
     this.#recorded = undefined
     this.review()
   }
@@ -223,7 +224,7 @@ export class OpenTerm {
       const { kind, from, number } = committed.entry
       if (isSubmitted(kind) && sameReplica(from, self)) pending.committed(number)
       if (committed.index === log.features.levelAt) output.levelChanged?.(log.features.level)
-      // One more entry records on the disks that the switch is committed.
+      // Append one more entry, so that the logs on disk record that the switch to durable storage is committed.
       if (committed.index === log.features.durableAt) pending.addSync()
       // The log of a backup ends at index 1. Do not report its start as a loss: the administrator has just restored it.
       const isRestore = committed.index === 2 && log.features.restoredAt > 0
@@ -233,7 +234,9 @@ export class OpenTerm {
     journal.committed(log.committed)
   }
 
-  /** Any holder that knows the reports of all members proposes a higher feature level, or the switch to disks. */
+  /**
+   * Proposes a higher feature level or the switch to durable storage. Any holder with all members' reports may do so.
+   */
   #upgrade(): void {
     const { group, memory, options, securedLength } = this.#context
     const { log } = memory
@@ -357,7 +360,7 @@ export class OpenTerm {
     if (!sameReplica(target, options.self) || this.#follows || !memory.remembers) return
     if (point.length !== base.length || compareTerms(point.term, base.term) !== 0) return
     if (sameLog(point, base)) this.#expect(sender, counter, true)
-    // With agreed delivery, uncommitted entries may come after a gap. The next request gets a snapshot.
+    // Without safe delivery, uncommitted entries may differ after a message gap. Ask again, which yields a snapshot.
     else if (/* rule: only-committed-entries-diverge */ memory.log.tail.length > 0) this.#context.reportStatus()
     else halt('diverged')
   }
@@ -408,7 +411,8 @@ export class OpenTerm {
     if (given === undefined || !this.#fits(given.log.isDurable)) return undefined
     const { log } = given
     const own = memory.log
-    // The holders start a new round when they hear this replica's next report.
+    // Keep the local log if it outranks the received one. This replica's next status report then triggers a new
+    // election.
     const logs = [reportedLog(own), reportedLog(log)] as const
     if (memory.remembers && (outlasts(...logs) || isOfLaterEra(...logs))) return undefined
     const reason = this.#haltReason(log)

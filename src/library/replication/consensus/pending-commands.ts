@@ -22,7 +22,10 @@ export class PendingCommands {
   /** The commands up to this number are in the log or in flight; later ones are not. */
   #sent = 0
   readonly #commands = new SequenceMap<Pending>()
-  /** Commands that become void once the term's log is known to be committed. */
+  /**
+   * Commands sent before this replica was removed from the group. They are rejected once the new term's log is
+   * committed.
+   */
   #void: readonly number[] = []
   #lastSync = 0
 
@@ -59,8 +62,8 @@ export class PendingCommands {
   }
 
   next(departures: number): PendingCommand | undefined {
-    // Wait for void commands to be refused. The log keeps only the last number, so a later one would mark them
-    // committed.
+    // Send nothing until the outdated commands are rejected. The log keeps only each submitter's last command number,
+    // so a later command would make them appear committed.
     if (this.#void.length > 0) return undefined
     while (this.#sent < this.#last) {
       const number = ++this.#sent
@@ -68,7 +71,7 @@ export class PendingCommands {
       // Skip finished commands: the log of a new state may lack some that were committed in an earlier state.
       if (command === undefined) continue
       command.isSent = true
-      // A sync is never out of date.
+      // A sync stays valid even if this replica is removed from the group, so only commands record the removal count.
       if (command.data !== undefined) command.departures ??= departures
       return { number, data: command.data }
     }

@@ -7,9 +7,12 @@ import type { StatusReport } from './messages.js'
 import { compareTerms, NO_TERM, sameFingerprint } from './term.js'
 
 export interface PrecedenceRules {
-  /** Only the voters must be present for a new state, so a non-voter may return with an earlier one. */
+  /**
+   * True for a coordination service. It creates a state once the voters are present, so a non-voter may return with an
+   * earlier one.
+   */
   readonly isService?: boolean | undefined
-  /** Both sides of a partition may have continued. */
+  /** True if commits follow the cluster's quorum, in which case both sides of a partition may have continued. */
   readonly followsQuorum?: boolean | undefined
 }
 
@@ -105,7 +108,7 @@ export function withoutSuperseded(answers: readonly ReplicaStatus[], rules: Prec
   const winners = remembering.filter(b => !remembering.some(a => supersedes(a, b, answers, rules)))
   // Among the logs of one state, the terms decide.
   const losers = remembering.filter(b => !winners.some(a => sameFingerprint(a.report.stateId, b.report.stateId)))
-  // The rules are not transitive. If they leave nothing, the terms decide.
+  // The precedence rules are not transitive. If they eliminate every state, the terms decide instead.
   if (losers.length === remembering.length) return answers
   return answers.map(status =>
     losers.includes(status) ? { ...status, report: { ...status.report, remembers: false } } : status,

@@ -51,7 +51,10 @@ export function reportedLog(log: ReplicaLog, unreadable?: LogBound): ReportedLog
   }
 }
 
-/** Usually one report. Replicas that predate feature levels need a second one, without details, to send the state. */
+/**
+ * Builds this replica's status report. If it has details at the base feature level, a copy without them is sent first,
+ * so that replicas that predate feature levels can read it and send the state.
+ */
 export function statusReports(
   { memory, options, journal }: ReplicaContext,
   ring: Term,

@@ -39,8 +39,8 @@ export class TermIndex {
   }
 
   /**
-   * How many of the first `length` entries the other log has too. A log that has passed through an older release lacks
-   * the terms before that. Such entries count as equal only if `isSameState`.
+   * Returns how many of this log's first `length` entries the other log also has. A log that has passed through an
+   * older release has no record of its earlier terms; their entries count as equal only if `isSameState`.
    */
   commonLength(length: number, other: TermIndex, otherLength: number, isSameState: boolean): number {
     const [oldest] = other.#starts

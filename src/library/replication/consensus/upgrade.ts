@@ -12,7 +12,7 @@ export function commonLevel(voters: readonly number[], statuses: readonly Replic
   return Math.min(...statuses.map(({ report }) => report.supportedLevel || BASE_LEVEL))
 }
 
-/** One directory of each node that has one. */
+/** Returns the directory ids in the status reports, at most one per node. */
 export function homesOf(statuses: readonly ReplicaStatus[]): readonly ReplicaId[] {
   const homes = new Map<number, ReplicaId>()
   for (const { replica, report } of statuses) {
@@ -25,7 +25,7 @@ export function withoutHome(nodes: readonly number[], homes: readonly ReplicaId[
   return nodes.filter(node => !homes.some(({ nodeId }) => nodeId === node))
 }
 
-/** The directories of a service that may be durable; empty if it must stay in memory. */
+/** Returns the voting directories with which a service can become durable; empty if it must stay in memory. */
 export function durableHomes(
   level: number,
   voters: readonly number[],

@@ -40,7 +40,10 @@ interface ObstacleAdvice {
   readonly isOutOfSync?: boolean
 }
 
-/** A forced recovery can lose writes, so a text offers it only if no replica is left to start or to wait for. */
+/**
+ * Builds the blocking reason for an operator. A forced recovery can lose writes, so the text suggests one only if no
+ * replica is left to start or to wait for.
+ */
 export function toObstacle({ kind, nodes, silent = [] }: Obstacle, advice: ObstacleAdvice): ReplicaObstacle {
   // Nothing is known about the state of a replica that has not answered.
   const unheard = nodes.filter(node => silent.includes(node) || advice.excluded.includes(node))

@@ -75,7 +75,7 @@ export class MachineQueue<Result> {
     return this.#restores > 0
   }
 
-  /** Makes the current state the initial one. */
+  /** Queues a reset of the command count and of incomplete commands, because a new replicated state starts here. */
   begin(): void {
     this.#work.push(() => {
       this.#index = 0

@@ -82,7 +82,10 @@ export interface ReplicaOutput {
   failed(error: unknown): void
   /** A member of the group is not a replica, and is ignored from now on. */
   ignored?(member: Member): void
-  /** A member runs an older release. Either all replicas stay optimistic for it, or it joined too late and waits. */
+  /**
+   * Reports a member of an older release. The replicas keep the optimistic algorithm for it, unless they have already
+   * switched, in which case the member waits (`isWaiting`).
+   */
   outdated?(member: Member, isWaiting: boolean): void
   /** The last older member has left, so commands are now acknowledged when they are committed. */
   upgraded?(): void
@@ -120,20 +123,20 @@ export interface MajorityControl {
   readonly handover: HandoverState
   /** The ring lacks a majority of the voters. */
   readonly isPartitioned: boolean
-  /** This replica has missed events of its group, and joins it again. */
+  /** Tells the algorithm that this replica has missed events of its process group, and is about to rejoin it. */
   missedEvents(): void
   /** Announces that this replica is closing. */
   depart(): void
-  /** True when no member still waits for that announcement. */
+  /** True once no other member still waits for this replica's departure announcement. */
   readonly hasDeparted: boolean
   /**
-   * Returns a test of whether a majority has stored all that is committed now. The test returns undefined while it has
-   * not, and false if it never will.
+   * Returns a function that polls whether a majority has stored every entry committed so far: true once it has,
+   * undefined until then, and false if it never will.
    */
   watchStored(): () => boolean | undefined
 }
 
-/** A replica without its groups and timers. It reports results through callbacks. */
+/** A replication algorithm: the logic of a replica, without process groups or timers. It reports through callbacks. */
 export interface ReplicationAlgorithm<Result> {
   /** The algorithm that has taken over. It gets the commands, and the messages that do not concern an upgrade. */
   readonly successor?: ReplicationAlgorithm<Result> | undefined
@@ -153,9 +156,12 @@ export interface ReplicationAlgorithm<Result> {
   readonly voters?: readonly number[]
   /** The lifecycle operations of the majority algorithm; undefined while the optimistic algorithm runs. */
   readonly control?: MajorityControl | undefined
-  /** A decision of the quorum service, for a state that follows it. */
+  /** Reports whether a ring has the cluster's quorum. Relevant only for a state that uses `followsQuorum`. */
   quorumChanged?(ringSeq: number, isQuorate: boolean): void
-  /** Submits a command. For `placed`, see `submit` of `Replica`. */
+  /**
+   * Submits a command. `placed` may be called before the result, once the command's position in the total order is
+   * fixed.
+   */
   submit(
     command: Uint8Array,
     resolve: (result: Result) => void,

@@ -42,7 +42,7 @@ export class ConfiguredVoters {
 
     if (core.group.speaks(core.options.self)) {
       const missing = core.group.withoutHolder([...voters, ...wanted])
-      // A partial list cannot tell that a voter is no longer configured.
+      // A partial node list does not prove that a voter was removed from the configuration, so keep all current voters.
       const target = lists?.isPartial ? [...new Set([...voters, ...wanted])] : wanted
       for (const next of stepsTowards(target, voters, missing)) {
         const answer = core.changeVoters(next)

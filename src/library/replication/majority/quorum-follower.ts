@@ -11,7 +11,7 @@ import { countVoters, majorityOf } from '../consensus/voters.js'
 
 /** The ring number of a decision that holds for all rings, as in a cluster without a quorum provider. */
 export const ANY_RING = 0
-/** Decisions can arrive before the rings that they are for, because they use another connection. */
+/** The number of quorum decisions kept. A decision uses another connection, so it can arrive before its ring. */
 const DECISIONS_MAX = 16
 
 interface Decision {
@@ -43,7 +43,8 @@ export class QuorumFollower {
   /** Commits are blocked for now, but this replica expects to continue. */
   get isDeciding(): boolean {
     if (!this.#core.memory.isInSync) return false
-    // A minority may be on the losing side, so its lock holders must not wait long for the decision.
+    // A minority may turn out to be inquorate, so it waits only one timeout for the decision before lock holders are
+    // affected.
     return this.#decision === undefined ? !this.#isLate || this.#hasMajority : this.#needsTakeover
   }
 
@@ -60,7 +61,7 @@ export class QuorumFollower {
     if (nodes.some(node => this.#away.has(node) && voters.includes(node))) this.#core.memory.isInSync = false
     this.#away.clear()
     this.#isLate = false
-    // In a ring that was never decided, the other side may have had the quorum.
+    // If no quorum decision arrived for the previous ring, the other partition may have had the quorum.
     // rule: undecided-ring-ends-sync
     if (this.#decision === undefined) this.#core.memory.isInSync = false
     this.#ringSeq = seq
@@ -75,7 +76,7 @@ export class QuorumFollower {
     const { memory, round, hasOpenTerm } = this.#core
     if (!isQuorate && memory.isInSync && (ringSeq === this.#ringSeq || ringSeq === ANY_RING)) {
       memory.isInSync = false
-      // The others still have this replica's report that it is in sync.
+      // Send a new status report, because the other replicas still have one that says this replica is in sync.
       if (round !== undefined && !hasOpenTerm) this.#core.reportStatus()
     }
     this.#core.setQuorate(this.#decision?.isQuorate ?? false)
@@ -92,7 +93,8 @@ export class QuorumFollower {
     const core = this.#core
     const { log } = core.memory
     const { self } = core.options
-    // A takeover that arrives while the ring ends is not followed. With no other holder, nothing is committed in it.
+    // This replica does not follow a takeover term that opens while the ring ends. If it is the only holder, nothing
+    // can be committed in that term, so it is still in sync.
     const isVoid = !core.isCertain && core.group.holders.length === 1 && core.group.isHolder(self)
     const isBehind = core.hasOpenTerm && !core.follows && !isVoid
     if (isExcluded || isBehind || !log.voters.includes(self.nodeId)) this.#core.memory.isInSync = false
@@ -104,7 +106,10 @@ export class QuorumFollower {
     if (core.begin(true)) this.#requested = core.round
   }
 
-  /** A request is void if a member joins before the term opens. */
+  /**
+   * Handles a reply timeout. It allows a new takeover request, because one is lost if a member joins before the term
+   * opens.
+   */
   repliesTimedOut(): void {
     this.#requested = undefined
     this.#isLate = true
@@ -114,7 +119,7 @@ export class QuorumFollower {
     const core = this.#core
     const kind = core.obstacle?.kind
     if (!this.#decision?.isQuorate || (kind !== 'voters' && kind !== 'memory' && kind !== 'damaged')) return false
-    // Voters that are getting the state will complete the majority.
+    // No takeover is needed if the voters that are still receiving the state will complete the majority.
     return !core.follows || !this.#hasMajority
   }
 

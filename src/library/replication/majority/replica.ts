@@ -130,7 +130,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       self: this.#self,
       get configured() {
         const { nodes, voters } = lists()
-        // Only voters block the start of a service.
+        // A service waits only for its voters, not for all configured nodes, before it creates a state.
         return service === undefined || nodes.length === 0 ? nodes : voters
       },
       get voters() {
@@ -384,7 +384,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   get placed(): (() => void) | undefined {
     const placed = this.#submissions.get(this.#taken)?.placed
     if (placed === undefined) return undefined
-    // During an election, a position in the order guarantees nothing.
+    // During an election a command's position in the order is not final, so call `placed` only while active.
     return () => {
       if (this.#state === 'active') placed()
     }
@@ -433,7 +433,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (this.#isClosed) return
     this.#hasRing = true
     this.#ringNodes = nodes
-    // The missing nodes may have joined.
+    // Stop failing calls at once, because the missing nodes may have joined the new ring.
     this.#isWithoutQuorum = false
     this.#quorumFollower?.ringChanged(ring.seq, nodes)
     this.#group.ringChanged(ring, nodes)
@@ -504,7 +504,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#stalledSeconds = 0
   }
 
-  // Decisions of the consensus core, which the state machine gets in order.
+  // Outputs of the consensus core. They reach the state machine in log order.
 
   founded(): void {
     this.#machine.begin()
@@ -623,7 +623,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (this.#isGettingState) return 'waiting'
     // A takeover is hidden from the application, as an election is.
     if (this.#state === 'active' && this.#quorumFollower?.isDeciding) return 'active'
-    // A majority of the voters is in this ring, so no other side can commit. Lock holders must not lose their locks.
+    // Stay active while disks are slow: a majority of the voters is in this ring, so no other partition can commit, and
+    // lock holders must not lose their locks.
     if (this.#state === 'active' && obstacle?.kind === 'disk' && this.#diskTimeouts < SLOW_DISK_TIMEOUTS)
       return 'active'
     if (follows) {

@@ -261,7 +261,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     }
     this.#everyone = everyone
     this.#spoken.clear()
-    // A member that was only partitioned is the same process when it returns, so keep its mark.
+    // A member that was only partitioned returns as the same process, so keep it in the set of silent members.
     for (const member of left) if (member.reason !== 'nodedown') this.#silent.delete(keyOf(member))
     if (this.#phase !== 'joining') {
       for (const member of joined) if (member.reason === 'join') this.#silent.add(keyOf(member))

@@ -1,11 +1,12 @@
-// Damage: a file of a replica lacks something that was on disk. The readers throw it; recovery.ts decides what follows.
+// The error for a replica's file that has lost data that was once on disk. The readers throw it; recovery.ts handles
+// it.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import { NewerBlockError } from './blocks.js'
 import type { StorageFiles } from './files.js'
 
-/** The message starts with the name of the file. */
+/** Reports a damaged or missing file. The error message starts with the file's name. */
 export class Damage extends Error {
   static at(name: string, offset: number): Damage {
     return new Damage(`${name} is damaged at byte ${offset}`)

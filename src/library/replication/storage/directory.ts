@@ -41,7 +41,10 @@ export interface StoredCore {
 }
 
 export interface DirectoryOptions extends RecoveryOptions {
-  /** How long commands wait for others to join their batch (0). Entries of other kinds do not wait. */
+  /**
+   * How long commands wait for more commands to join their batch, in milliseconds (default 0). Other entries do not
+   * wait.
+   */
   readonly batchMs?: number | undefined
 }
 
@@ -57,7 +60,7 @@ interface Turn {
   readonly number: number
   readonly log: number
   readonly length: number
-  /** The core has replaced the log that it found at its start. */
+  /** True if the core has replaced the log that was read from disk at startup. */
   readonly isReplaced: boolean
 }
 
@@ -92,9 +95,12 @@ export class ReplicaDirectory implements ReplicaStorage {
   #waitingBytes = 0
   #committed = 0
   #writing: Promise<void> | undefined
-  /** Runs while commands wait for `batchMs`. */
+  /** The timer that delays a batch of commands by `batchMs`. */
   #delay: NodeJS.Timeout | undefined
-  /** Undefined until the first write: a replica never appends to a file of an earlier start. */
+  /**
+   * The writer of the current log file. Undefined until the first write: files from an earlier run are never appended
+   * to.
+   */
   #writer: LogWriter | undefined
   /** The number of the first log file of this start, and the highest number in use. */
   readonly #startNumber: number
@@ -213,7 +219,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     await this.#writing
     // Wait for the removal of old files.
     await this.#imaging
-    // Without the mark, the next start recovers as after a crash.
+    // If the clean shutdown cannot be recorded, the next start recovers as after a crash.
     await this.#markClosed().catch(() => {})
     await this.#writer?.close()
     await this.#files.unlock()
@@ -242,7 +248,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   }
 
   startImage(log: number, length: number): (image: ReplicaImage) => void {
-    // A rewrite after a disk error has a new number, too, but it is the same log.
+    // A rewrite after a disk error also uses a new log number, but does not replace the log's content.
     if (this.#firstLog + log !== this.#lastLog && !this.#isRewriting) {
       this.#isReplaced = true
       this.#committed = 0
@@ -397,7 +403,8 @@ export class ReplicaDirectory implements ReplicaStorage {
     // rule: only-another-log-resolves
     const resolved = turn.isReplaced ? { unreadable: undefined, isDamaged: false } : {}
     await this.#writeManifest({ state: turn.number, logs, closed: undefined, ...resolved })
-    // Only now does the directory hold all that this replica has acknowledged. Until here, a crash leaves it damaged.
+    // Restore the identity file only now that the directory has every acknowledged entry. After an earlier crash, the
+    // directory counts as damaged.
     if (this.#lacksIdentity) await writeIdentity(this.#files, this.#identity)
     this.#lacksIdentity = false
     this.#logFiles = logs
@@ -432,14 +439,14 @@ export class ReplicaDirectory implements ReplicaStorage {
     }
   }
 
-  // Promises.
+  // Persisting election promises.
 
   async #writePromises(): Promise<void> {
     while (this.#promised !== undefined && !this.#isRemoved) {
       const term = this.#promised
       this.#promised = undefined
       try {
-        // The last process may have been killed before the name of the identity was on disk.
+        // The previous process may have been killed before the identity file's directory entry was synced.
         if (!this.#areNamesSynced) await this.#files.syncNames()
         this.#areNamesSynced = true
         await this.#promiseRecord.write(term)

@@ -62,7 +62,7 @@ export class DirectoryFiles implements StorageFiles {
 
   async lock(): Promise<boolean> {
     const created = await mkdir(this.path, { recursive: true, mode: 0o700 })
-    // The names of new directories have to be on disk, too.
+    // Sync the parents of newly created directories, so that their entries survive a crash.
     if (created !== undefined) {
       for (let at = this.path; at.length >= created.length; at = dirname(at)) await syncDirectory(dirname(at))
     }
@@ -106,7 +106,7 @@ export class DirectoryFiles implements StorageFiles {
     try {
       this.#watcher = watch(this.#at(LOCK), { persistent: false }, check).on('error', check)
     } catch {
-      // Without inotify, the next promise or new file fails instead.
+      // Without inotify, a removal is detected only when the next promise or new file fails to be written.
     }
   }
 
@@ -125,7 +125,10 @@ export class DirectoryFiles implements StorageFiles {
     )
   }
 
-  /** Precedes every change by path: after a move, the path may lead to other files, such as a restored backup. */
+  /**
+   * Throws unless the path still leads to the locked directory. Called before every change by path, because after a
+   * move the path may lead to other files, such as a restored backup.
+   */
   async #checkInPlace(): Promise<void> {
     const { dev, ino } = await stat(this.#at(LOCK))
     // rule: write-only-locked-directory

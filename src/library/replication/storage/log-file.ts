@@ -198,7 +198,8 @@ export function examineTail({ name, bytes, start, lastAt, end }: LogContent): Lo
   if (trailers.some(id => id.start > end)) throw Damage.at(name, end)
   const id = trailers.find(each => each.start === end)
   if (id !== undefined) return { kind: 'unreadable', id }
-  // A completed write would have replaced each of these three.
+  // A completed write would have overwritten all three places checked below: the filler at the batch's start, the
+  // previous batch's trailing identifier, and the filler where its own trailing identifier goes.
   const isFiller = (at: number): boolean => isAll(FILLER, bytes, at, at + BATCH_ID_BYTES)
   if (isFiller(end)) return { kind: 'none' }
   if (trailers.some(each => each.end === end)) return { kind: 'unfinished' }

@@ -60,7 +60,7 @@ export async function migrate(files: StorageFiles, isSynced: boolean): Promise<v
     unreadable: isUnreadable ? { term, length: Number.MAX_SAFE_INTEGER } : undefined,
     isDamaged: false,
   })
-  // A bad copy stays, as evidence for a migration that has to start again. The first regular start repairs it.
+  // Keep a bad copy of the promise, so that a repeated migration detects it too. The first regular start repairs it.
   if (mayLackPromise) return padPromise(files)
   await MirroredRecord.create(files, `${PROMISE_FILE}.new`, PROMISE, promised)
   await files.rename(`${PROMISE_FILE}.new`, PROMISE_FILE)
@@ -76,7 +76,10 @@ async function padPromise(files: StorageFiles): Promise<void> {
   }
 }
 
-/** Each start creates an empty log file, which is removed only when a state file is on disk. */
+/**
+ * Throws Damage if this first log file needs a state file. Each start creates an empty log file, which is removed only
+ * once a state file is on disk.
+ */
 async function checkNeedsNoState(files: StorageFiles, name: string): Promise<void> {
   const start = (await readLog(files, name))?.start
   if (start !== undefined && (!start.isContinued || start.length > 0)) throw Damage.missing('state-N')

@@ -24,7 +24,9 @@ export interface Identity {
   readonly name: string
 }
 
-/** True if a log that ends at `end` is at least as good as one that ends at `bound`. */
+/**
+ * True if a log that ends at `end` has reached `bound`: it has a later term, or the same term and at least that length.
+ */
 export function reaches(end: LogBound, bound: LogBound): boolean {
   return (compareTerms(end.term, bound.term) || end.length - bound.length) >= 0
 }
@@ -36,7 +38,7 @@ export interface Manifest {
   readonly logs: readonly number[]
   /** Set if no write to the last log file can be unfinished. */
   readonly closed: { readonly length: number; readonly committed: number } | undefined
-  /** The bound of a batch that an earlier start could not read. */
+  /** The last term and index of a batch that an earlier start could not read. */
   readonly unreadable: LogBound | undefined
   /** The directory replaced a damaged one, and has not received a state yet. */
   readonly isDamaged: boolean
@@ -54,7 +56,10 @@ export interface BatchId extends LogBound {
 /** The header of a log file. */
 export interface LogStart {
   readonly version: number
-  /** Repeated in each batch identifier, so that the bytes of a command are not mistaken for one. */
+  /**
+   * A per-file value repeated in each batch identifier, so that the bytes of a command are not mistaken for an
+   * identifier.
+   */
   readonly salt: number
   /** The log index that precedes the file's first entry. */
   readonly length: number

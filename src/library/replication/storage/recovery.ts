@@ -98,7 +98,8 @@ async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Pro
   const { promise, manifest, unclosed } = found
   await promise.repair()
   await manifest.repair()
-  // The batch before an unreadable one is on disk, and the evidence must stay until the manifest has the bound.
+  // Do not rewrite the log if its last batch is unreadable: the batch before it is already on disk, and the damaged one
+  // must stay detectable until the manifest records its term and index.
   // rule: rewrite-last-batch
   if (unclosed !== undefined && unclosed.tail.kind !== 'unreadable') await persistLog(files, unclosed.log)
   const listed = new Set(listedFiles(manifest.found))

@@ -64,7 +64,9 @@ export function versionOf(bytes: Uint8Array): number {
   return bytes.length >= 8 && bytes[0] === 0x52 && bytes[1] === 0x4d ? bytes[2]! : 0
 }
 
-/** False for the ordinary traffic of a log, which says nothing about versions once this replica has a log. */
+/**
+ * True if the message may reveal its sender's protocol version to the upgrade logic; false for ordinary log traffic.
+ */
 export function concernsUpgrade(bytes: Uint8Array): boolean {
   if (versionOf(bytes) !== 2) return true
   const type = bytes[3]!

@@ -98,14 +98,14 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#options = options
     const core = this.#createMajority()
     this.#core = core
-    // The directory had a log.
+    // A log was loaded from the directory, so use the majority algorithm from the start.
     if (!core.isBlank) this.#stepAside(core)
   }
 
   #createMajority(inherited?: InheritedState): MajorityReplica<Result> {
     const output = {
       ...this.#options.output,
-      // This class reports such members itself.
+      // UpgradingReplica reports members that are not replicas itself, so drop the inner replica's reports.
       ignored: () => {},
       changed: () => {
         if (!this.#core.awaitsReplies) this.#isOrdered = false
@@ -208,7 +208,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     for (const call of early) call()
   }
 
-  /** Older replicas do not wait for a quorum. */
+  /** The handler of the quorum timeout; undefined in the optimistic phase, in which calls do not wait for a quorum. */
   get quorumTimedOut(): (() => void) | undefined {
     const core = this.#core
     if (!(core instanceof MajorityReplica)) return undefined
@@ -438,7 +438,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
         },
         discarded: lost => output.discarded(lost),
         failed: error => output.failed(error),
-        // A replica of version 2 may have a reason to stay silent.
+        // Do not report a member that uses protocol version 2 as a non-replica merely because it has not replied.
         ignored: member => {
           if (!this.#versions.isNew(member)) output.ignored?.(member)
         },
