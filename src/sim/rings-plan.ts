@@ -28,7 +28,10 @@ export function chooseRings(prng: Prng): RingsPlan {
   return { mode: prng.pick(['passive', 'active']) }
 }
 
-/** The time after a fault within which every ring is in use again. A test packet circulates first, then its result. */
+/**
+ * The time after a fault within which all redundant rings are in use again. Recovery circulates a test packet, then its
+ * result.
+ */
 export function ringsUpMs(totem: TotemParameters): number {
   return 1.5 * plannedRrpParameters(totem).autorecoveryCheckTimeoutMs
 }
@@ -49,7 +52,8 @@ export function faultsOfOneRing(
   for (let count = 1 + prng.int(8); count > 0; count--) {
     const fault = chooseFault(prng, nodes, 'link', scale, RINGS)
     if (fault?.kind !== 'link') break
-    // Add no delay: the membership cannot survive a ring that is slow at every node without failing.
+    // The fault adds no delay, because the membership cannot survive a redundant ring that is slow at every node but
+    // not failed.
     faults.push({ atMs: endMs, fault: { ...fault, extraMs: 0 } })
     endMs += fault.forMs + ringsUpMs(totem) + prng.exponential(totem.tokenTimeoutMs)
   }

@@ -179,7 +179,7 @@ const readRings = object<RingsPlan>({ mode: oneOf<RingsPlan['mode']>(['passive',
 function faultReader(host: Reader<number>, links: number): Reader<Fault> {
   const readSides: Reader<number[][]> = (value, at) => {
     const sides = list(list(host, 1, LARGEST_CLUSTER), 2, LARGEST_CLUSTER)(value, at)
-    // A host on both sides would be partitioned from itself.
+    // Reject a host that is listed on more than one side of the partition.
     distinct(() => sides.flat())(value, at)
     return sides
   }

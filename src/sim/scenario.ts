@@ -120,8 +120,8 @@ export interface Scenario {
 }
 
 /**
- * Between `sinceMs` and the end of the faults, each host installs at most `changes` configurations, all within
- * `withinMs`.
+ * The stability bounds during a fault: between `sinceMs` and the end of the faults, each host installs at most
+ * `changes` configurations, all within `withinMs`.
  */
 export interface RestPlan {
   readonly sinceMs: number
@@ -146,7 +146,7 @@ export interface ScenarioOptions {
   readonly wire?: LegacyName
 }
 
-/** Short timers: a fault and its repair fit into a second. */
+/** Shortened Totem timers, with which a fault and the recovery from it fit into one second. */
 export const SHORT_TIMERS: TotemParameters = {
   ...DEFAULT_TOTEM_PARAMETERS,
   tokenTimeoutMs: 400,
@@ -180,7 +180,7 @@ export function defaultTimers(nodes: number): TotemParameters {
 export const SETTLE_ROUNDS = 6
 const SETTLE_CHANGES = 10
 
-/** Rings that begin here wrap after 512 packets (spec: totem 5). */
+/** An initial message sequence number that wraps around after 512 packets (spec: totem 5). */
 export const NEAR_WRAP = 0xfffffe00
 
 const CLUSTER_SIZES = [1, 2, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 5, 6, 7, 8, 9, 12, 16]
@@ -322,7 +322,9 @@ function chooseNames(prng: Prng, allowed: readonly FaultName[], known: readonly 
 const FAULTS_PER_RUN = 6
 const MISCONFIGURED_RUNS = 0.04
 
-/** Quartz is off by less than 300 ppm; a badly disciplined or virtual clock may be far off. */
+/**
+ * The maximum clock drifts: below 300 ppm for quartz, and much larger for a badly synchronised or virtualised clock.
+ */
 const ORDINARY_DRIFT = 300e-6
 const SEVERE_DRIFT = 0.1
 
@@ -448,7 +450,8 @@ function chooseSlow(prng: Prng, scale: number): Pick<WorkloadPlan, 'slow'> {
     takeMs: prng.pick([50, 500, 3000]) * scale,
     takeEvents: prng.pick([1, 10, 1000]),
     ringBytes: prng.pick([1024, 8192, 65536]),
-    // The limit is often large enough for the whole run, so that no event may be lost however late it is read.
+    // The queue limit is often large enough for the whole run. The slow client must then receive every event, however
+    // late it reads.
     maxQueuedBytes: prng.pick([5000, 100_000, 64 << 20, 64 << 20]),
   }
   return { slow }

@@ -10,7 +10,7 @@ import type { KeyPhase } from './host-configuration.js'
 
 export interface SimNode {
   start(now: number, ringSequence: number): void
-  /** `from` names the sender for log lines. */
+  /** Passes a received datagram to the node. `from` names the sender in log lines. */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void
   expire(now: number): void
   /** The time at which `expire` should be called. A time not in the future means as soon as possible. */

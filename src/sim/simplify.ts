@@ -33,7 +33,7 @@ export const PASSES: readonly Pass[] = [
   { name: 'earlier and shorter', steps: earlierAndShorter },
 ]
 
-// ---- fewer -------------------------------------------------------------------------------------------------------
+// ---- passes that remove faults and hosts ----
 
 /** Removes ranges of entries, from the largest down to single entries. */
 function* fewer(
@@ -75,8 +75,8 @@ function* fewerHosts(scenario: Scenario): Steps {
 }
 
 /**
- * Proposes the scenario without a range of hosts. Triggers count state entries on all hosts, so lower counts are
- * proposed too.
+ * Yields smaller scenarios from which the hosts with index `from` to `to - 1` are removed. A fault that is triggered by
+ * the nth entry into a Totem state counts entries on all hosts, so variants with a lower n are yielded too.
  */
 export function* withoutHosts(scenario: Scenario, from: number, to: number): Iterable<Scenario> {
   const left = scenario.nodeIds.length - (to - from)
@@ -125,7 +125,7 @@ function withTriggers(scenario: Scenario, count: (nth: number) => number): Scena
   return { ...scenario, faults }
 }
 
-// ---- simpler -----------------------------------------------------------------------------------------------------
+// ---- passes that simplify settings ----
 
 /** Applies each change in turn to the last kept scenario, skipping changes that return undefined. */
 function* each(scenario: Scenario, changes: Iterable<(current: Scenario) => Scenario | undefined>): Steps {
@@ -141,7 +141,7 @@ function simplerEngine(scenario: Scenario): Steps {
   return each(scenario, [current => (current.engine === 'ring' ? undefined : { ...current, engine: 'ring' })])
 }
 
-/** Proposes plain datagrams, or else fewer links (dropping the last ones) and uniform link settings. */
+/** Yields scenarios with a simpler transport: plain datagrams, or else fewer links and uniform link settings. */
 function* simplerTransport(scenario: Scenario): Steps {
   if (scenario.rings !== undefined) {
     const { rings: _, ...plain } = scenario
@@ -182,7 +182,10 @@ function onLinks(faults: readonly ScheduledFault[], links: number): ScheduledFau
   return faults.filter(({ fault }) => !('link' in fault) || fault.link < links)
 }
 
-/** Proposes the short timers, first with all other times scaled to match, then alone. */
+/**
+ * Yields the scenario with the short Totem timers: first with all other times scaled to match, then with those
+ * unchanged.
+ */
 function* shortTimers(scenario: Scenario): Steps {
   const { usesDeathNotices, removesDeadDaemons, removesSilentHosts } = scenario.totem
   const short = { ...SHORT_TIMERS, usesDeathNotices, removesDeadDaemons, removesSilentHosts }
@@ -293,7 +296,7 @@ function* lessWork(scenario: Scenario): Steps {
 /** A message length that holds little more than the message's counter. */
 const SHORT_LENGTH = 16
 
-// ---- earlier and shorter -----------------------------------------------------------------------------------------
+// ---- passes that make faults earlier and shorter ----
 
 function* earlierAndShorter(scenario: Scenario): Steps {
   let current = yield* lower(
@@ -369,7 +372,7 @@ function* simplerFault(scenario: Scenario, index: number): Steps {
 }
 
 /**
- * Lowers one number for as long as proposals are kept: first to the minimum, then by large steps, then to a rounder
+ * Reduces one numeric field while the scenario still fails. Tries the minimum first, then large steps, then a rounder
  * value.
  */
 function* lower(

@@ -117,7 +117,9 @@ export class Simulation implements FaultTarget, HostEvents {
   #unsettled = false
   /** For each host, the number of regular configurations installed since the faults ended. */
   readonly #changes: number[]
-  /** For each host, the number of regular configurations that count towards the scenario's `rest` limit. */
+  /**
+   * For each host, the number of regular configurations installed during a fault, which `scenario.rest` limits (L5).
+   */
   readonly #changesUnderFault: number[]
 
   constructor(scenario: Scenario, options: SimulationOptions) {
@@ -420,10 +422,13 @@ export class Simulation implements FaultTarget, HostEvents {
     carryOut(this, now, scheduled.fault)
   }
 
-  /** Schedules the short L1 check for the failure of one node in a stable cluster. */
+  /**
+   * Schedules a check that the survivors form a new ring within the fast detection bound of L1, after one node of a
+   * stable cluster fails.
+   */
   #expectNotice(now: number, fault: Fault): void {
     const running = this.hosts.filter(host => host.state === 'running')
-    // A new ring needs its first probes to learn which hosts respond.
+    // Fast failure detection applies only after a new ring's first probes have shown which hosts respond.
     const isCalm = this.#isWhole() && now - this.#lastInstallMs > 2 * PROBE_MS
     const boundMs = this.#notice.faultComes(now, fault, isCalm ? running.map(host => host.index) : undefined)
     if (boundMs === undefined) return

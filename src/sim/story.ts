@@ -31,12 +31,12 @@ export interface StoryDetail {
 
 export type LineTeller = (now: number, nodeId: number, text: string, kind: StoryKind) => void
 
-/** A stretch ends after IDLE_MS without packets, and lasts at most STRETCH_MS. */
+/** A node's activity summary ends after IDLE_MS without packets, and covers at most STRETCH_MS. */
 const IDLE_MS = 1000
 const STRETCH_MS = 5000
 /** The maximum number of missing packets listed by number. */
 const NAMED_SEQS = 6
-/** Levels that are never left out. */
+/** The log levels that are included even at the lowest detail setting. */
 const GRAVE: readonly LogLevel[] = ['emerg', 'alert', 'crit', 'error', 'warning']
 
 export class Narrator {
@@ -194,7 +194,7 @@ export class Narrator {
 class Stretch {
   readonly #since: number
   #last: number
-  /** The ring of the stretch's packets, or undefined if there were none. */
+  /** The ring of the summarised packets, or undefined if there were none. */
   ring: RingIdentity | undefined
   held = 0
   resent = 0
@@ -235,7 +235,7 @@ class Stretch {
     for (const seq of seqs) this.#requested.add(seq)
   }
 
-  /** Whether the stretch had no retransmit requests, token retransmissions or rejected datagrams. */
+  /** Whether the summarised period had no retransmit requests, token retransmissions or rejected datagrams. */
   get isSmooth(): boolean {
     return this.resent + this.#visits + this.refused === 0
   }

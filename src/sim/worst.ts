@@ -2,9 +2,9 @@
 // the worst value applies; when the last one ends, the normal value returns. Must not depend on what the values mean.
 
 export class Worst {
-  /** The effective value of each place. */
+  /** The effective value for each host or pair of hosts. */
   readonly current: Float64Array
-  /** The number of active overrides, over all places. */
+  /** The total number of overrides by active faults. */
   inForce = 0
   readonly #normal: number
   readonly #worse: (a: number, b: number) => number

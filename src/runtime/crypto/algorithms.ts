@@ -1,5 +1,5 @@
-// Ciphers and digests by their names in the configuration, and the choice of the library that works with them: OpenSSL
-// called directly, as this runs for every packet on the ring, or node:crypto where that cannot be.
+// Maps the configured cipher and digest names to algorithms, and selects the implementation. OpenSSL is called directly
+// for speed, because this runs for every packet on the ring; node:crypto is the fallback.
 
 import { Buffer } from 'node:buffer'
 import { openSsl } from '../../base/sys/openssl.js'

@@ -77,7 +77,10 @@ export function createCompression(options: CompressionOptions): PacketCompressio
   return new Compression(options)
 }
 
-/** Why this host cannot compress with this model, if so. Tries a missing library again: it may be installed by now. */
+/**
+ * Returns the reason why this host cannot compress with the model, or undefined if it can. Retries loading a missing
+ * library, which may have been installed since.
+ */
 export function compressionProblem(name: string): string | undefined {
   const model = MODELS.find(candidate => candidate.name === name)
   if (model === undefined) return `unknown compression model '${name}'`
@@ -149,7 +152,10 @@ class Compression implements PacketCompression {
     return written > 0 ? written : -2
   }
 
-  /** Whether there is a level that works: zlib's 0, the default of the configuration, only copies. */
+  /**
+   * Tests the configured compression level and falls back to the model's default. Returns false if neither compresses.
+   * With zlib, for example, the configuration's default level 0 only copies the data.
+   */
   #findLevel(model: Model): boolean {
     const zeros = new Uint8Array(TEST_BYTES)
     if (this.compress(zeros, 0, TEST_BYTES) > 0) return true

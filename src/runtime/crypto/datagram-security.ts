@@ -1,9 +1,10 @@
-// The security of rings of corosync 1.x and 2.x, which covers whole datagrams and has to be the same on all nodes.
+// The packet security interface for corosync 1.x and 2.x rings. It covers whole datagrams, and all nodes must use the
+// same settings.
 
 import type { OpenFailure, PacketSecurity } from '../../engine/knet/types.js'
 
 /**
- * Why a datagram was not opened, and what the C engines log about it:
+ * The reason why a datagram was rejected, and the corresponding log line of the C engines:
  * - 'mark', 2.x only: "Unsupported incoming packet (probably sent by ...). Rejecting"
  * - 'size': "Received message is too short...  ignoring N."
  * - others: "Received message has invalid digest... ignoring."

@@ -1,5 +1,6 @@
-// HMAC under one key by OpenSSL, on a context that is made once. The OpenSSL of Node.js is called through its short,
-// older interface. The host's is called through EVP_MAC, because only that computes the HMAC inside a FIPS module.
+// Computes HMACs with one key in OpenSSL, reusing one context. The OpenSSL in Node.js is called through the older
+// HMAC_* functions. The host's OpenSSL is called through EVP_MAC, because only that computes the HMAC inside a FIPS
+// module.
 
 import { Buffer } from 'node:buffer'
 import type { HostOpenSsl, ProviderFunctions } from '../../base/sys/host-openssl.js'
@@ -12,7 +13,7 @@ export interface Hmac {
   digest(from: number, length: number, to: number): void
 }
 
-/** OpenSSL wipes a key when its context is freed. */
+/** Frees the OpenSSL context of a garbage-collected HMAC, which also wipes its key. */
 const abandoned = new FinalizationRegistry<() => void>(free => free())
 
 /**
@@ -57,7 +58,10 @@ export class HostHmac implements Hmac {
   /** Keeps the memory at `#keyAddress` alive. */
   readonly #key: Buffer
   readonly #keyAddress: number
-  /** The parameters at first, then the length of each digest, which is not read. */
+  /**
+   * Scratch memory. It holds the digest parameters during setup, and later receives the unused output length of each
+   * digest.
+   */
   readonly #scratch: NativeMemory
 
   /** Prepares an HMAC context for the key in the host's OpenSSL. Throws UnavailableAlgorithmError. */
@@ -85,7 +89,7 @@ export class HostHmac implements Hmac {
   }
 }
 
-/** The list of parameters that selects this digest, followed by the texts that it points to. */
+/** Builds the OSSL_PARAM list that selects this digest, followed by the strings that the list points to. */
 function digestParameters(hash: string): NativeMemory {
   const textsAt = 2 * PARAM.bytes
   const texts = Buffer.from(`${DIGEST_PARAM}${hash}\0`)

@@ -31,12 +31,15 @@ export function hostPrimitives(
   try {
     return new OpenSslPrimitives(library, cipher && { ...cipher, algorithm }, hmac, digestBytes, copy)
   } finally {
-    // The cipher contexts hold references of their own.
+    // The cipher can be released here, because the cipher contexts hold their own references to it.
     library.EVP_CIPHER_free(algorithm)
   }
 }
 
-/** Throws UnavailableAlgorithmError if the policy leaves no random generator. */
+/**
+ * Creates a salt source on the host's OpenSSL. Throws UnavailableAlgorithmError if its policy allows no random
+ * generator.
+ */
 export function hostSalts({ library, context }: HostOpenSsl): SaltSource {
   const fill = (bytes: Uint8Array): number => library.RAND_bytes_ex(context, addressOf(bytes), bytes.length, 0)
   if (fill(new Uint8Array(SALT_BYTES)) !== 1) throw forbiddenByHost('any random generator')

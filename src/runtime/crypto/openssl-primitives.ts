@@ -1,5 +1,6 @@
-// Ciphers and digests by OpenSSL itself, on contexts that are made once per key: a packet costs five short calls and no
-// object. Addresses are numbers; nothing is kept of the caller's bytes.
+// Ciphers and digests through direct OpenSSL calls, on contexts that are created once per key. A packet takes five
+// short calls and allocates no objects. Memory addresses are passed as numbers, and no reference to the caller's buffer
+// is kept.
 
 import type { Buffer } from 'node:buffer'
 import { addressOf, NativeMemory } from '../../base/sys/native.js'
@@ -9,7 +10,7 @@ import { type Cipher, must, type Primitives, UnavailableAlgorithmError } from '.
 import { SALT_BYTES } from './salts.js'
 
 export interface LoadedCipher extends Cipher {
-  /** The library's EVP_CIPHER; 0 if it has none. */
+  /** The address of OpenSSL's EVP_CIPHER for this cipher, or 0 if the library does not provide it. */
   readonly algorithm: number
 }
 

@@ -1,4 +1,4 @@
-// The security of knet's packets (spec: knet 8), by the names of the configuration.
+// Creates knet's packet encryption and authentication (spec: knet 8) from the configured algorithm names.
 
 import { hostOpenSsl } from '../../base/sys/host-openssl.js'
 import type { PacketSecurity } from '../../engine/knet/types.js'
@@ -32,7 +32,8 @@ export function createPacketSecurity(options: PacketSecurityOptions): PacketSecu
   if (digest === undefined || (algorithm === undefined && cipher !== 'none')) {
     throw new UnavailableAlgorithmError(`${cipher} with ${hash}`)
   }
-  // Made in any case, so that a policy for Node.js (nodejs_conf, --enable-fips) applies in addition to the host's.
+  // Always create the algorithms in the OpenSSL of Node.js too, so that its policy (nodejs_conf, --enable-fips) applies
+  // in addition to the host's.
   const builtIn = createPrimitives(algorithm, hash, key, direct)
   const host = model === 'openssl' && direct !== false ? hostOpenSsl() : undefined
   const primitives = host === undefined ? builtIn : hostPrimitives(host, algorithm, hash, digest, key)

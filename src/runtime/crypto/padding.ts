@@ -1,4 +1,4 @@
-// Padding to whole blocks of a cipher (PKCS#7): its bytes say how many there are, so it is never empty.
+// PKCS#7 padding to whole cipher blocks. Each padding byte holds the padding length, and there is always at least one.
 
 export function pad(bytes: Uint8Array, at: number, count: number): void {
   for (let i = 0; i < count; i++) bytes[at + i] = count

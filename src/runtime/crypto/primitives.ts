@@ -25,7 +25,7 @@ export interface Primitives {
 }
 
 interface Unavailability extends ErrorOptions {
-  /** The message, if the reason is not the OpenSSL of Node.js. */
+  /** Replaces the default error message, which says that the OpenSSL in Node.js lacks the algorithm. */
   readonly reason?: string
   readonly help?: string
 }
@@ -51,8 +51,8 @@ export function forbiddenByHost(algorithm: string): UnavailableAlgorithmError {
 }
 
 /**
- * Checks the result of an OpenSSL call that fails only without memory. To continue would leave the digest of another
- * packet where this one's belongs.
+ * Throws if an OpenSSL call failed, which happens only when memory runs out. Continuing would leave another packet's
+ * digest in place of this packet's.
  */
 export function must(result: number): void {
   if (result !== 1) throw new Error('OpenSSL failed')

@@ -1,10 +1,10 @@
-// Salts: sixteen random bytes in front of every encrypted packet. A call to the system for each would cost more than
-// encrypting a small packet, so they are fetched by the hundred, and each is used once.
+// Generates the 16 random salt bytes that precede every encrypted packet. Calling the random generator for each salt
+// would cost more than encrypting a small packet, so salts are fetched in batches. Each is used once.
 
 import { randomFillSync } from 'node:crypto'
 
 export const SALT_BYTES = 16
-/** Salts per call to the system. */
+/** The number of salts fetched with one call to the random generator. */
 const POOL_SALTS = 256
 
 /** Writes a salt at `off`. */

@@ -21,9 +21,9 @@ const BLOCK = 16
 const NSS_KEY_BYTES = 32
 
 export interface Security1xOptions {
-  /** totem.crypto_accept: 'new' lets AES in. With 'old', this node does not send it either. */
+  /** totem.crypto_accept: 'new' also accepts AES packets. With 'old', this node neither accepts nor sends them. */
   readonly accept: 'old' | 'new'
-  /** totem.crypto_type: what this node sends. */
+  /** totem.crypto_type: the encryption that this node uses for outgoing packets. */
   readonly type: 'sober' | 'nss'
   /** The authkey, 128 bytes; copied. */
   readonly key: Uint8Array
@@ -34,8 +34,8 @@ export interface Security1xOptions {
 }
 
 /**
- * Corosync 1.x takes `headroom` off the MTU for this, also with AES, whose packets are longer. Throws
- * UnavailableAlgorithmError.
+ * Creates the packet security of a corosync 1.x ring. Corosync 1.x subtracts `headroom` from the MTU, even with AES,
+ * whose packets are longer than that allows. Throws UnavailableAlgorithmError.
  */
 export function createSecurity1x(options: Security1xOptions): DatagramSecurity {
   if (options.key.length !== AUTHKEY_BYTES) throw new RangeError(`a key of ${options.key.length} bytes`)

@@ -25,7 +25,10 @@ export interface Security2xOptions {
   readonly direct?: boolean
 }
 
-/** Corosync 2.x takes `headroom + 2 * block + digest` off the MTU for this. Throws UnavailableAlgorithmError. */
+/**
+ * Creates the packet security of a corosync 2.x ring. Corosync 2.x subtracts `headroom + 2 * block + digest` from the
+ * MTU for it. Throws UnavailableAlgorithmError.
+ */
 export function createSecurity2x({ cipher, hash, key, salts, direct }: Security2xOptions): DatagramSecurity {
   const known =
     Object.hasOwn(CIPHERS, cipher) && (hash === 'none' ? cipher === 'none' : Object.hasOwn(DIGEST_BYTES, hash))

@@ -1,5 +1,5 @@
-// The memory in which SOBER-128 works on one packet, and the ways in and out of it. Every packet has a key of its own
-// for its digest, HMAC-SHA1. C functions do this without making objects; node:crypto serves where they are missing.
+// Copies one packet into and out of the SOBER-128 cipher's memory, and computes its HMAC-SHA1 digest, whose key differs
+// for every packet. Uses C functions, which allocate no objects, and falls back to node:crypto if they are unavailable.
 
 import { createHmac } from 'node:crypto'
 import { addressOf } from '../../base/sys/native.js'
@@ -21,7 +21,7 @@ export interface SoberWorkspace {
   sign(key: number, length: number, bytes: Uint8Array, off: number): void
 }
 
-/** Room that a workspace takes in front of the message. */
+/** The bytes that a workspace reserves in the cipher's memory before the message. */
 export const WORKSPACE_BYTES = 2 * SHA_CTX_BYTES + 3 * BLOCK
 
 const KEY_WORDS = 4

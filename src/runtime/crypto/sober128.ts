@@ -1,9 +1,9 @@
-// The stream cipher SOBER-128, by which corosync 1.x encrypts packets and derives their keys (spec: legacy 24). In:
+// The SOBER-128 stream cipher, with which corosync 1.x encrypts packets and derives their keys (spec: legacy 24). In:
 // keys and salts. Out: bytes XORed with the keystream. All of them are in the memory of a WebAssembly module, whose
-// functions this file writes.
+// code this file generates.
 //
-// The shift register is seventeen variables. A step does not move their values: it is written out with other variables
-// than the step before, and after seventeen steps the first ones have their turn again.
+// The shift register is held in seventeen variables. Steps are unrolled and do not move the values: each step uses the
+// variables rotated by one position, so the assignment repeats after seventeen steps.
 
 import { UnavailableAlgorithmError } from './primitives.js'
 import { SALT_BYTES } from './salts.js'
@@ -34,7 +34,7 @@ const FIRST_CONSTANT = 0x6996c53a
 // Offsets of the lookup tables in the module's memory.
 const SUBSTITUTIONS = 0
 const MULTIPLES = 1024
-/** The state before any key. */
+/** The offset of the initial cipher state, before any key is loaded. */
 const BLANK = 2048
 /** Where the caller's part of the memory begins. */
 export const SOBER_FREE = 4096
@@ -53,14 +53,14 @@ export interface Sober128 {
   stream(state: number, salt: number, at: number, end: number): void
 }
 
-// Variables of all functions: up to four parameters, then these.
+// The WebAssembly local variables of every generated function. Indexes 0 to 3 are reserved for parameters.
 const CONSTANT: Local = 4
 const SPARE: Local = 5
 const FOUND: Local = 6
 const FIRST: Local = 7
 const LOCALS = FIRST + REGISTER
 
-/** The variable that is at this place of the register after that many steps. */
+/** The local variable that holds position `index` of the shift register after `steps` steps. */
 function place(steps: number, index: number): Local {
   return FIRST + ((steps + index) % REGISTER)
 }
@@ -156,7 +156,7 @@ function stream(): WasmFunction {
   }
 }
 
-/** Products of a byte in GF(2^8), four in a word. */
+/** Multiplies a byte by four constants in GF(2^8), and packs the products into one word. */
 function multiples(value: number): number {
   const product = (factor: number) => {
     let result = 0
@@ -168,7 +168,7 @@ function multiples(value: number): number {
   return (product(0xd0) << 24) | (product(0x2b) << 16) | (product(0x43) << 8) | product(0x67)
 }
 
-/** `end`: where the caller's part of the memory ends. Throws UnavailableAlgorithmError. */
+/** Creates the cipher, with a memory of at least `end` bytes. Throws UnavailableAlgorithmError. */
 export function createSober128(end: number): Sober128 {
   if (!('WebAssembly' in globalThis)) {
     throw new UnavailableAlgorithmError('SOBER-128', {

@@ -3,7 +3,7 @@
 
 export type Code = readonly number[]
 
-/** The number of a parameter or, after those, of a local variable. */
+/** The index of a WebAssembly local: the parameters come first, then the local variables. */
 export type Local = number
 
 export const i32 = (value: number): Code => [0x41, ...signed(value | 0)]
@@ -29,7 +29,7 @@ export const store = (address: Code, value: Code, offset = 0): Code => [
   ...unsigned(offset),
 ]
 
-/** Runs until `breakIf`, which has to be in the body itself. */
+/** A loop that runs until a `breakIf` fires. The `breakIf` must be directly in the body, not in a nested block. */
 export const repeat = (body: readonly Code[]): Code => [
   ...[0x02, 0x40, 0x03, 0x40],
   ...body.flat(),
@@ -55,7 +55,10 @@ interface Runtime {
 
 const PAGE_BYTES = 65536
 
-/** The functions by their names, and the memory that they share, of at least that many bytes. */
+/**
+ * Builds and instantiates a module. Returns its functions by name and their shared memory of at least `memoryBytes`
+ * bytes.
+ */
 export function instantiate(functions: readonly WasmFunction[], memoryBytes: number): Instance['exports'] {
   const pages = Math.ceil(memoryBytes / PAGE_BYTES)
   const integers = (count: number) => vector(new Array<Code>(count).fill([0x7f]))

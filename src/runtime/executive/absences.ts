@@ -15,7 +15,7 @@ import type { LoopWorker } from './loop.js'
 import type { RingTransport } from './transport/transport.js'
 
 const CHECK_MS = 5000
-/** Nodes that start together find each other within this time. */
+/** The grace period before a missing node is reported. Nodes that start together find each other within this time. */
 export const PATIENCE_MS = 15_000
 /** The interval between probes of a silent node's host. */
 const ASK_MS = 60_000
@@ -97,7 +97,7 @@ export class Absences implements LoopWorker {
       this.#tell(nodeId, refusals, heard)
       return false
     }
-    // The kernel of its host says that no daemon is running.
+    // An unreachable port means that no daemon runs on the node's host, so no probe is needed.
     const stopped = readings.some(link => link.down === 'unreachable')
     if (stopped || this.#formerMembers.has(nodeId) || now < absence.askAt) return false
     absence.askAt = now + ASK_MS
@@ -107,7 +107,8 @@ export class Absences implements LoopWorker {
   #tell(nodeId: number, refusals: readonly Refusal[], heard: number): void {
     const { transport, map, log } = this.#options
     const mtu = this.#options.mtu()
-    // During a stall, the node may be part of the ring being formed. The MTU watch reports a stall that lasts.
+    // While the ring is stalled, the node may belong to the ring being formed, so do not report it. MtuWatch reports
+    // lasting stalls.
     if (mtu.stall !== undefined && refusals.length === 0 && !mtu.paths.some(path => path.nodeId === nodeId)) return
     const links = transport.readings().filter(link => link.nodeId === nodeId)
     const { summary } = explainAbsence({

@@ -17,8 +17,8 @@ import { hostAddresses } from '../net/host-addresses.js'
 import type { PreparedNotice } from './death-notice.js'
 
 /**
- * The last complete line counts, and an empty one cancels. Paths and the secret are in the environment: other users
- * cannot read it, and `pkill -f corosync` does not match it.
+ * The companion's shell script. It uses the last complete input line as the notice, and an empty line cancels it. Paths
+ * and the secret are in the environment, which other users cannot read and `pkill -f corosync` does not match.
  */
 const COMPANION =
   'while read -r line; do NOTICE=$line; done; [ -n "$NOTICE" ] && export NOTICE && exec "$NODE" "$SENDER"'

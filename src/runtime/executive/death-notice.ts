@@ -20,7 +20,10 @@ export interface NoticeRoute {
   readonly to: readonly string[]
 }
 
-/** Passed as JSON. After a package upgrade, a newer sender reads what an older daemon wrote: only add fields. */
+/**
+ * The instructions for the process that sends the death notice, passed as JSON. Only add fields: after a package
+ * upgrade, a newer sender reads what an older daemon wrote.
+ */
 export interface PreparedNotice {
   readonly pid: number
   /** The death notice datagram, in hexadecimal. */

@@ -115,13 +115,13 @@ export class ExecutiveThread implements ExecutiveHandle {
     signalEventFd(this.#wakerFd)
   }
 
-  /** Hands over the mailbox of a member. */
+  /** Passes the shared-memory mailbox of a new in-process group member to the executive. */
   addMember(memory: SharedArrayBuffer): void {
     if (this.#ended) return
     this.#post({ type: 'member', memory })
   }
 
-  /** Hands over larger rings for a mailbox. */
+  /** Passes the memory with a mailbox's enlarged ring buffers to the executive. */
   growMember(id: number, memory: SharedArrayBuffer): void {
     this.#post({ type: 'memberGrown', id, memory })
   }
@@ -244,7 +244,8 @@ export class ExecutiveThread implements ExecutiveHandle {
     // Release the pending Atomics.waitAsync promise.
     Atomics.notify(this.#words, SharedWord.TO_MAIN)
     const end: ExecutiveEnd = this.#lastWord ?? { kind: 'died', error: this.#error, exitCode }
-    // A daemon that failed is about to exit, and needs its notice. A process with an embedded node may keep running.
+    // Keep the death notice only for a daemon that failed, which is about to exit. A process with an embedded node may
+    // keep running.
     if (end.kind === 'left' || !this.#isDaemon) this.#deathNotice.keep(undefined)
     if (end.kind === 'left') this.#recording?.end('left', end.reason)
     else if (end.kind === 'killed') this.#recording?.end('failed', end.reason)

@@ -62,13 +62,16 @@ function policyWarnings({ crypto, legacyWire, wire }: Configuration): ConfigWarn
   return warning(`${OUTSIDE}: ${conflict}. ${remedy}`)
 }
 
-/** OpenSSL does not have SOBER-128, so that only its digest can be tried. */
+/** The algorithms to test for a legacy ring. OpenSSL lacks SOBER-128, so only the digest is tested for that cipher. */
 function legacyAlgorithms(security: LegacySecurity): Algorithms {
   if (security.wire === '2.4') return security
   return { cipher: security.cipher === 'nss' ? 'aes256' : 'none', hash: 'sha1', key: security.key }
 }
 
-/** Undefined if the host has no policy that these algorithms, in the OpenSSL of Node.js, would bypass. */
+/**
+ * Describes how using these algorithms in the OpenSSL of Node.js would bypass the host's crypto policy. Undefined if it
+ * would not.
+ */
 function conflictWithPolicy({ cipher, hash, key }: Algorithms): string | undefined {
   if (isHostInFipsMode()) return 'the host is in FIPS mode, but its FIPS module is not used'
   const host = hostOpenSsl()

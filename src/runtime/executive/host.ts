@@ -10,8 +10,8 @@ import { hostAddresses } from '../net/host-addresses.js'
 import { addressesOfName, nameOfAddress } from './name-service.js'
 
 /**
- * How long to wait for names that only help to find this host in the nodelist, when an address of the list is known to
- * be its own. They matter only if the two disagree.
+ * How long to wait for name lookups that only help to find this host in the nodelist, once a listed address is known to
+ * be local. The lookups matter only if they identify a different node than that address.
  */
 const IDENTITY_GRACE_MS = 1000
 /** The timeout for a lookup in the user or group database. */

@@ -60,7 +60,7 @@ function ringConfig(
   const group = broadcast ? BROADCAST_ADDRESS : mcastAddress
   return {
     transport: transport === 'udpu' ? 'udpu' : 'udp',
-    // The address identifies the node, so it never changes.
+    // Bind to exactly this address and never change it, because legacy rings identify a node by its address.
     bindAddress: localAddress,
     bindExact: true,
     port: mcastPort,
@@ -76,7 +76,10 @@ function othersOf(addresses: readonly string[], { localAddress }: LinkConfigurat
   return addresses.flatMap((address, i) => (address === localAddress ? [] : [{ nodeId: i + 1, addresses: [address] }]))
 }
 
-/** The generation object of a node on these rings. It knows the listed nodes, and learns others from their messages. */
+/**
+ * Creates the node's wire codec for a 1.4 or 2.4 ring. It knows the listed nodes, and learns others from their
+ * messages.
+ */
 export function createRingsGeneration(
   { wire, nodeId, members, rings }: RingsTransportConfig,
   clearHighBit: boolean,
@@ -84,7 +87,7 @@ export function createRingsGeneration(
   const own = rings.map(({ bindAddress }) => bytesOf(bindAddress))
   const rule = wire === '1.4' ? 'little-endian' : 'big-endian'
   const generated = rings.map(({ bindAddress }) => generateNodeId(bindAddress, rule, clearHighBit))
-  // A second ring has a node id of its own where ids are made from addresses.
+  // If node ids are derived from addresses, the node has a separate id on the second ring.
   const secondNodeId = generated[0] === nodeId ? generated[1] : undefined
   const generation = createLegacyGeneration({
     name: wire,

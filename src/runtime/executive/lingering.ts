@@ -9,9 +9,14 @@ import { availableParallelism } from 'node:os'
 const LINGER_MS = 0.2
 /** Maximum waits per token visit: enough to release one lock and request the next. */
 const ROUNDS_MAX = 2
-/** A successful wait earns one credit, up to this limit; a wasted wait costs two. */
+/**
+ * The limit of the credit that decides whether to hold the token for a client. A successful wait earns one; a wasted
+ * wait costs two.
+ */
 const CREDIT_MAX = 16
-/** When the credit runs out, waits are skipped with exponential backoff, up to this many. */
+/**
+ * The maximum number of waits that are skipped, with exponential backoff, when waiting for clients has not paid off.
+ */
 const SKIPPED_MAX = 256
 
 export interface LingeringOptions {

@@ -34,7 +34,7 @@ import type { MailboxBell, MailboxBells } from './mailbox-bell.js'
 
 /** Unread bytes that an in-process member may have beyond its mailbox's ring before it is disconnected. */
 export const DEFAULT_MAX_QUEUED_BYTES = 64 << 20
-/** Accounted for each queued event besides its bytes. */
+/** The overhead in bytes that each queued event counts towards the queue limit, in addition to its payload. */
 const QUEUED_EVENT_OVERHEAD = 128
 /**
  * Messages submitted while the token is held are certain to be sent with it up to this total size, including headers.
@@ -62,7 +62,10 @@ interface SendAnswer {
 
 const EMPTY = new Uint8Array(0)
 
-/** The space left in the next outgoing packet, if messages are certain to be sent in it. */
+/**
+ * The bytes of messages that can still be submitted with the guarantee that they are sent during the current token
+ * visit.
+ */
 interface LeavingRoom {
   bytes: number
 }
@@ -81,10 +84,13 @@ class LocalMember implements CpgListener {
   readonly #leaving: LeavingRoom
   readonly #queue = new Fifo<QueuedEvent>()
   #queuedBytes = 0
-  /** The bytes by which the event ring can still grow. That much of the queue counts as part of the ring. */
+  /**
+   * The difference between the maximum and the current size of the mailbox's event ring buffer. Queued events up to
+   * this many bytes do not count towards the queue limit.
+   */
   #ungrownBytes: number
   readonly #answers = new Fifo<SendAnswer>()
-  /** How far the event at the front of the queue has been written. */
+  /** The bytes of the first queued event that have already been written to the ring buffer. */
   #written = 0
   #pid = 0
   /**
@@ -126,12 +132,12 @@ class LocalMember implements CpgListener {
     return this.#ended && !this.#closed
   }
 
-  /** Nothing remains to be done for this member. */
+  /** True once the member's connection is closed and all its queued events have been written to the mailbox. */
   get finished(): boolean {
     return this.#closed && this.#queue.length === 0
   }
 
-  /** Switches to the rings in a larger memory. The user's thread has already moved to the new request ring. */
+  /** Switches to the larger ring buffers in `memory`. The user's thread already writes to the new request buffer. */
   grow(memory: SharedMemory): void {
     const { requestRing, eventRing, ringDataBytes } = mailboxLayoutOf(memory)
     this.#requests.follow(memory, requestRing, ringDataBytes)
@@ -310,7 +316,10 @@ class LocalMember implements CpgListener {
     this.#flush()
   }
 
-  /** Ends the membership after the events that the largest ring would hold. */
+  /**
+   * Disconnects a member whose queue overflowed. It still gets the events that would fit a ring buffer of the maximum
+   * size.
+   */
   #disconnect(): void {
     this.#ended = true
     let room = this.#ungrownBytes
@@ -319,7 +328,7 @@ class LocalMember implements CpgListener {
       room -= event.bytes.length + QUEUED_EVENT_OVERHEAD
       if (room >= 0) this.#queue.push(event)
     }
-    // Readers accept the short message although a longer one is unfinished before it.
+    // Abandon a partly written event if it was dropped. The reader accepts DISCONNECTED after such an incomplete event.
     if (this.#queue.length === 0) this.#written = 0
     this.#queue.push({ kind: EventKind.DISCONNECTED, a: 0, b: 0, c: 0, bytes: EMPTY })
   }
@@ -367,7 +376,9 @@ export class LocalMembers {
   readonly #maxQueuedBytes: number
   readonly #members = new Set<LocalMember>()
   readonly #byId = new Map<number, LocalMember>()
-  /** Members with requests, refused ones included, and former members whose connection is still open. */
+  /**
+   * The members to serve next: those with new or deferred requests, and former members whose connection is still open.
+   */
   #due: LocalMember[] = []
   readonly #changed: LocalMember[] = []
   readonly #leaving: LeavingRoom = { bytes: 0 }
@@ -396,7 +407,7 @@ export class LocalMembers {
     this.service()
   }
 
-  /** Takes larger rings for a mailbox. To be followed by `service`. */
+  /** Switches a mailbox to larger ring buffers. The caller must call `service` afterwards. */
   grow(id: number, memory: SharedMemory): void {
     const member = this.#byId.get(id)
     if (member === undefined) return
@@ -428,7 +439,8 @@ export class LocalMembers {
       } else if (refused === undefined) refused = member
       else this.#makeDue(member)
     }
-    // The first refused member got the room that the ring had left, so it is the last one next time.
+    // For fairness, serve the first deferred member last next time: it has just used the remaining space in the send
+    // queue.
     if (refused !== undefined) this.#makeDue(refused)
     const isAnswered = this.notify()
     if (finished !== undefined) for (const member of finished) this.#release(member)

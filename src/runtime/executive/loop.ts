@@ -110,7 +110,10 @@ export class RingLoop implements TransportEnvironment {
     this.#handlers.delete(tag)
   }
 
-  /** A descriptor by which other threads wake this loop (`signalEventFd`); `handler` runs in the loop. */
+  /**
+   * Creates an eventfd through which other threads wake this loop with `signalEventFd`. `handler` runs in the loop's
+   * thread.
+   */
   addWaker(handler: (now: number) => void): number {
     const fd = openEventFd()
     this.#wakers.add(fd)
@@ -126,8 +129,9 @@ export class RingLoop implements TransportEnvironment {
   }
 
   /**
-   * One turn: waits for at most `maxWaitMs` (never over EPOLL_WAIT_MAX_MS), then does what there is to do, a bounded
-   * amount of it. False when it found nothing. Throws when the ring cannot be reached or its state cannot be kept.
+   * Runs one loop iteration: waits for events for at most `maxWaitMs` (capped at EPOLL_WAIT_MAX_MS), then does a
+   * bounded amount of work. Returns false if there was none. Throws if the ring is unreachable or its state cannot be
+   * persisted.
    */
   turn(maxWaitMs: number): boolean {
     const node = this.#node
@@ -136,7 +140,7 @@ export class RingLoop implements TransportEnvironment {
     let began = this.clock()
     if (this.transport.nextDeadline() <= began) {
       this.transport.expire(began)
-      // Pings carry their time, and would wait here for as long as the loop does.
+      // Send pings before the loop sleeps. They carry a timestamp, so any delay here would count as network latency.
       this.transport.flush()
       began = this.clock()
     }

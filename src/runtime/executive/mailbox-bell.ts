@@ -4,9 +4,9 @@
 
 import type { SharedMemory } from './mailbox.js'
 
-/** A power of two. With more changed mailboxes than this, the reader looks at all of them. */
+/** The capacity of the queue of mailbox ids, a power of two. If it overflows, the reader scans all mailboxes. */
 export const BELL_IDS_MAX = 4096
-/** The two positions are on cache lines of their own. */
+/** Word indexes in the shared memory. The head and the tail are on separate cache lines. */
 const HEAD = 0
 const OVERFLOWED = 1
 const TAIL = 16

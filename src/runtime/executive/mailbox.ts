@@ -25,7 +25,7 @@ export const MAILBOX_WORDS = CONTROL_BYTES / 4
 const NODES_BYTES = PROCESSOR_COUNT_MAX * 4
 
 export const MailboxWord = {
-  /** Requests performed, modulo 2^32. */
+  /** The number of requests that the executive has performed, modulo 2^32. */
   COMPLETED: 0,
   /**
    * The result code of the last failed request; reset to 0 once the user's thread has seen it. Set before COMPLETED
@@ -45,8 +45,8 @@ export const MailboxWord = {
   /** The executive will not touch the mailbox again: its memory can serve another member. */
   RELEASED: 7,
   /**
-   * The number of messages sent with ANSWERED that are acknowledged, modulo 2^32: every node has them, or they are in
-   * doubt.
+   * The number of messages sent with the ANSWERED flag whose outcome is known, modulo 2^32. The outcome is either that
+   * every node has the message, or that some nodes may lack it (see DOUBTFUL).
    */
   ANSWERED: 8,
   /**
@@ -58,21 +58,30 @@ export const MailboxWord = {
   DOUBTFUL_AT: 10,
   /** The number of nodes that may lack the messages in doubt. */
   DOUBTFUL_NODES: 11,
-  /** The value of COMPLETED after the last HASTY message that is sent immediately. Set before COMPLETED counts it. */
+  /**
+   * The value of COMPLETED after the last message with the HASTY flag that was sent immediately. Set before COMPLETED
+   * counts that message.
+   */
   LEAVING: 12,
-  /** Set by the executive when it adds this mailbox to the bell (mailbox-bell.ts); cleared by the user's side. */
+  /**
+   * Set by the executive when it queues this mailbox's id for the user's thread (mailbox-bell.ts). Cleared by that
+   * thread.
+   */
   CHANGED: 13,
-  /** Set by the user's thread when it adds this mailbox to the bell; cleared by the executive. */
+  /** Set by the user's thread when it queues this mailbox's id for the executive. Cleared by the executive. */
   REQUESTED: 14,
   /** How often the executive has moved to a larger event ring. */
   MOVES: 15,
-  /** The id of the mailbox in the bell queues. Set before the mailbox is handed over. */
+  /** The id of the mailbox in the queues of changed mailboxes. Set before the mailbox is passed to the executive. */
   ID: 16,
-  /** The size to which the rings may grow; 0 if they do not. Set before it is handed over. */
+  /**
+   * The size to which the ring buffers may grow, or 0 if they do not grow. Set before the mailbox is passed to the
+   * executive.
+   */
   LARGEST_RING: 17,
 } as const
 
-/** Added to `a` of MCAST and PARTIAL: the sender wants to know when every node has the message. */
+/** A flag in field `a` of MCAST and PARTIAL requests: notify the sender when every node has the message. */
 export const ANSWERED = 0x100
 
 /**
@@ -115,7 +124,10 @@ export const EventKind = {
    * ring with this one.
    */
   UNCERTAIN: 8,
-  /** After UNCERTAIN: earlier messages may be missing from here on. */
+  /**
+   * Safe delivery, after an UNCERTAIN event: messages that precede the following events in the total order may be
+   * missing.
+   */
   TORN: 9,
 } as const
 
@@ -123,11 +135,11 @@ export const EventKind = {
 export const MAX_RECORD_BYTES = 2 << 20
 
 /**
- * The maximum ring size. A piece holds up to a quarter of the ring; four pieces of ordinary size keep both threads
- * busy.
+ * The maximum size of a mailbox's ring buffer. A message fragment takes up to a quarter of it, and four fragments of
+ * ordinary size keep both threads busy.
  */
 export const MAILBOX_RING_BYTES_MAX = 1 << 20
-/** Enough for a group that carries a few short messages at a time. */
+/** The minimum size of a mailbox's ring buffer, which is enough for a group with a few short messages in flight. */
 export const MAILBOX_RING_BYTES_MIN = 4 << 10
 
 export interface MailboxLayout {
@@ -146,7 +158,7 @@ export function mailboxLayout(ringDataBytes: number): MailboxLayout {
   return { doubtfulNodes, requestRing, eventRing, ringDataBytes, totalBytes: eventRing + ringBytes(ringDataBytes) }
 }
 
-/** The layout of a mailbox that the other side has made. */
+/** Derives the layout of a mailbox that the other thread allocated from the size of its memory. */
 export function mailboxLayoutOf(memory: SharedMemory): MailboxLayout {
   for (let size = 1024; size <= MAX_RING_BYTES; size *= 2) {
     const layout = mailboxLayout(size)
@@ -155,7 +167,7 @@ export function mailboxLayoutOf(memory: SharedMemory): MailboxLayout {
   throw new RangeError(`a mailbox of ${memory.byteLength} bytes`)
 }
 
-/** Prepares a used memory for another member. */
+/** Resets a used mailbox, so that another member can reuse its memory. */
 export function clearMailbox(memory: SharedMemory): void {
   const { requestRing, eventRing } = mailboxLayoutOf(memory)
   new Uint8Array(memory, 0, requestRing).fill(0)

@@ -31,7 +31,7 @@ export class MainThreadPort implements MainThread {
     this.#port.postMessage(message)
   }
 
-  /** Hands over the messages that have come since the last time. */
+  /** Calls `handle` for each message that the main thread has sent since the last call. */
   take(handle: (message: ToExecutive) => void): void {
     clearEventFd(this.wakerFd)
     Atomics.store(this.#words, SharedWord.TO_EXECUTIVE, 0)

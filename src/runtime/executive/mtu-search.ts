@@ -3,19 +3,21 @@
 // large only after its companions got many replies. In: replies. Out: the next pair of probes, and finally a result. No
 // I/O.
 
-/** IP size of the first companion: every path carries it. */
+/** The initial IP size of the control probe that accompanies each test probe. Every path carries this size. */
 export const SMALL_PROBE_BYTES = 96
 /**
- * The number of companion replies that prove a size too large. At any rate of random loss, the chance of a false proof
- * is 1 in 2^16.
+ * A size is proven too large once this many control probes got a reply while it got none. At any rate of random loss,
+ * the chance of a false proof is 1 in 2^16.
  */
 const PROOF_ANSWERS = 16
-/** The number of companion replies needed at intermediate sizes, where the final proof corrects any mistake. */
+/** The number of control probe replies needed to reject an intermediate size. The final proof corrects any mistake. */
 const STEP_ANSWERS = 2
 /** The search gives up after this many rounds in a row without any answer. */
 const SILENT_ROUNDS_MAX = 30
 
-/** `mtu`: the largest IP packet that passes, if that is less than the size in question. */
+/**
+ * The result of an MTU search. `mtu` is the largest IP packet that passes, if that is less than the size under test.
+ */
 export type MtuResult = { readonly mtu: number } | 'passes' | 'unanswered'
 
 export interface ProbePair {
@@ -24,7 +26,7 @@ export interface ProbePair {
 }
 
 export class MtuSearch {
-  /** Undefined while the search runs. */
+  /** The outcome of the MTU search, or undefined while it is running. */
   result: MtuResult | undefined
   readonly #fullBytes: number
   #good = SMALL_PROBE_BYTES

@@ -19,9 +19,15 @@ import type { RingTransport } from './transport/transport.js'
 
 /** Services synchronise within this time on a ring that delivers messages. */
 const SYNC_MS = 3000
-/** Token visits with a request for the same message, and no loss of the token in between, that make a stall. */
+/**
+ * The ring counts as stalled after this many token visits that request the same message, without a token loss in
+ * between.
+ */
 const STALL_REQUESTS = 6
-/** The number of requests, and their minimum duration, after which a stall is reported without a measurement. */
+/**
+ * The number of retransmit requests, and their minimum duration, after which a stall is reported without an MTU
+ * measurement.
+ */
 const LASTING_REQUESTS = 24
 const LASTING_MS = 2000
 /** Maximum number of messages whose retransmit requests are counted; a token holds at most 30 requests. */
@@ -63,7 +69,7 @@ interface Search {
 export class MtuWatch implements LoopWorker {
   readonly #options: MtuWatchOptions
   readonly #members = new Set<number>()
-  /** How often, and since when, each message was requested. */
+  /** For each message sequence number, how often and since when its retransmission has been requested. */
   readonly #requests = new Map<number, { count: number; readonly since: number }>()
   #stall: MtuReport['stall']
   #stallEndsAt = Number.POSITIVE_INFINITY
@@ -90,7 +96,7 @@ export class MtuWatch implements LoopWorker {
         this.#requested(now, event.seqs)
         break
       case 'tokenResent':
-        // Small packets are lost too.
+        // The token is small, so its loss does not indicate an MTU problem. Restart the count of retransmit requests.
         this.#requests.clear()
         return
       case 'recoveryEntered':
@@ -106,7 +112,8 @@ export class MtuWatch implements LoopWorker {
         for (const nodeId of event.joined) this.#members.add(nodeId)
         return
       case 'gatherEntered':
-        // The commit token of a large ring is a large packet, and so are its joins.
+        // These failures may indicate an MTU problem, because the commit token and the joins of a large ring are large
+        // packets.
         if (event.reason === 'tokenLostInCommit' || event.reason === 'failedToReceive') this.#suspect(now)
         break
       case 'messageOverdue':
@@ -200,7 +207,7 @@ export class MtuWatch implements LoopWorker {
     return this.#options.setup.tuning.transport === 'knet' && !isSet
   }
 
-  /** By how much IP packets exceed totem.netmtu when RECOVERY wraps a full frame. */
+  /** The bytes by which IP packets exceed totem.netmtu when a full frame is encapsulated during recovery. */
   get #recoveryExcessBytes(): number {
     const { setup, map, ring } = this.#options
     const wire = map.getString('runtime.totem.wire')
@@ -263,7 +270,10 @@ export class MtuWatch implements LoopWorker {
     this.#warn(now)
   }
 
-  /** Random loss can also make three probes of knet vanish, so a new finding needs a link that loses no pings. */
+  /**
+   * Reads the MTU black holes that knet detected. Random loss can also drop three of its probes, so a new finding
+   * counts only on a link that loses no pings.
+   */
   #readLinks(now: number): void {
     this.#linksAt = now + LINKS_MS
     if (!this.#adapts) return

@@ -19,10 +19,11 @@ const UNKNOWN = 2
 
 /** Resolves a name to its addresses, in resolver order; empty if it is unknown or the lookup times out. */
 export async function addressesOfName(name: string, limits: Limits = {}): Promise<readonly string[]> {
-  // Old versions of getent do not know the option. Without it they leave out families that this host has no address of.
+  // Retry without --no-addrconfig for old versions of getent, which then omit address families that this host does not
+  // use.
   for (const options of [['--no-addrconfig'], []]) {
     const lines = await getent([...options, 'ahosts', '--', name], limits)
-    // Each address comes once per type of socket, a link-local one with its interface.
+    // getent lists each address once per socket type, and appends the interface to link-local addresses. Remove both.
     if (lines !== undefined) return [...new Set(lines.map(([address = '']) => address.replace(/%.*/, '')))]
   }
   const found = await bounded(lookup(name, { all: true, verbatim: true }), limits)

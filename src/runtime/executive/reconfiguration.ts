@@ -26,7 +26,7 @@ import type { RingTransport } from './transport/transport.js'
 
 const TOTEM_PREFIX = 'totem.'
 const LOGGING_PREFIX = 'logging.'
-/** The C daemon's reason why a link cannot change. */
+/** The C daemon's error message for an attempt to reconfigure an existing link. */
 const RECREATE =
   'Cannot configure new interface definitions: To reconfigure an interface it must be deleted and recreated. A working interface needs to be available to corosync at all times'
 
@@ -80,9 +80,9 @@ export interface ReconfigurationOptions {
 }
 
 interface Parting {
-  /** The listed nodes that the transport has now, beside the removed ones. */
+  /** The nodes of the new nodelist that the transport already knows while the removed nodes are still connected. */
   readonly present: readonly TransportMember[]
-  /** All listed nodes. */
+  /** All nodes of the new nodelist. */
   readonly members: readonly TransportMember[]
   readonly until: number
 }
@@ -189,16 +189,17 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
     const { transport, clock, map, facts, ordered } = this.#options
     this.#fileNumbers = this.#totemNumbers()
     const members = configuration.nodes
-    // Without a list membership is open: nodes are learned as they join.
+    // Without a nodelist, any node may join, and the transport learns its address at that point.
     if (members.length === 0) return
     const before = this.#members
     this.#members = new Map(members.map(member => [member.nodeId, member.addresses]))
     const leaving = [...before].filter(([nodeId]) => !this.#members.has(nodeId))
     for (const [nodeId] of leaving) ordered({ kind: 'removed', nodeId })
-    // New nodes are reached at the ports of this file.
+    // Apply the new settings first, so that added nodes are contacted at the ports of the new configuration.
     const tuning = tune(map, facts)
     if (tuning.ok) transport.tune(tuning)
-    // A transport has room for one full ring. If old and new nodes exceed it, the new ones wait until the old are gone.
+    // A transport holds at most PROCESSOR_COUNT_MAX nodes. If old and new nodes exceed that, add the new ones after the
+    // old are gone.
     const fits = members.length + leaving.length <= PROCESSOR_COUNT_MAX
     const present = fits ? members : members.filter(({ nodeId }) => before.has(nodeId))
     transport.setMembers([...present, ...leaving.map(([nodeId, addresses]) => ({ nodeId, addresses }))])

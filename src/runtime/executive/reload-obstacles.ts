@@ -11,10 +11,13 @@ import { compressionProblem } from '../crypto/compression.js'
 import { createPacketSecurity } from '../crypto/packet-security.js'
 import { UnavailableAlgorithmError } from '../crypto/primitives.js'
 
-/** Warnings about a value that knet rejects have libknet's wording. The others are advice on values that it accepts. */
+/**
+ * Matches the warnings, in libknet's wording, about values that knet rejects. Other warnings are advice on accepted
+ * values.
+ */
 const REJECTED_VALUE = /^knet_\w+ failed: [^.]*\. (.*?)(?:, which is used instead)?\.(?: |$)/
 
-/** Why packets cannot be encrypted with these keys on this host, if so. */
+/** Returns the reason why this host cannot encrypt packets with these keys, or undefined if it can. */
 export function cryptoObstacle(keys: PacketKeys): string | undefined {
   try {
     createPacketSecurity(keys)
@@ -25,7 +28,7 @@ export function cryptoObstacle(keys: PacketKeys): string | undefined {
   }
 }
 
-/** Why knet cannot use the new links, link timers, MTU or compression, if so. */
+/** Returns the reason why knet cannot use the new links, link timers, MTU or compression, or undefined if it can. */
 export function knetObstacle(map: ReadableMap, next: ValidConfiguration, facts: TuningFacts): string | undefined {
   const nextMap = mapOf(next)
   const after = knetOf(nextMap, facts)

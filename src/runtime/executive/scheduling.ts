@@ -13,7 +13,7 @@ const NICE_LOWEST = 19
 /** The priority that the engine asks for: the top of SCHED_RR. */
 const ROUND_ROBIN_PRIORITY = 99
 
-/** The system calls, each for the calling thread: undefined, or the failure. */
+/** The scheduling system calls. Each applies to the calling thread, and returns its failure or undefined on success. */
 export interface SchedulingCalls {
   setRoundRobin(): SystemCallFailure | undefined
   setNice(nice: number): SystemCallFailure | undefined
@@ -59,8 +59,9 @@ function describe(failure: SystemCallFailure): string {
 }
 
 /**
- * Version 1 of the control groups has a budget of realtime per group; version 2 has the file of the root group alone.
- * The file `tasks` of version 1 would move one thread, and the executive is not the main thread.
+ * Moves the process to the root cgroup, because cgroup v1 limits realtime CPU time per group. With cgroup v2, the root
+ * group is the mount point itself. Writes `cgroup.procs`: the v1 file `tasks` would move only one thread, and the
+ * executive is not the main thread.
  */
 export function moveToRootCgroup(pid: number, mount = '/sys/fs/cgroup'): boolean {
   const group = existsSync(`${mount}/cpu/cpu.rt_runtime_us`) ? `${mount}/cpu` : mount

@@ -15,7 +15,7 @@ export type StallReport =
   | { readonly kind: 'resumed'; readonly afterMs: number }
 
 export interface Stall {
-  /** When it was noticed, in the caller's clock. */
+  /** The time at which the stall was detected, on the caller's clock. */
   readonly at: number
   /** The stall's duration when it was detected, or its total duration once it is over. */
   forMs: number

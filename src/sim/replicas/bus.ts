@@ -49,9 +49,12 @@ const WINDOW = 4
 class BusDelivery {
   readonly isSafe: boolean
   readonly #host: BusHost
-  /** All messages before this one have been delivered. */
+  /** The number of the ring's messages that have been delivered, which is also the index of the next one. */
   told = 0
-  /** The position after the last delivered record message. */
+  /**
+   * The index after the last delivered message of kind 'record'. A receipt is delivered once all nodes have received up
+   * to here.
+   */
   recorded = 0
   #group: readonly BusProgram[] = []
 
@@ -121,7 +124,7 @@ export class BusHost {
   queue: Ordered[] = []
   ringSeq = 1
   readonly received = new Set<number>()
-  /** All messages before this one have been received. */
+  /** The number of the ring's messages that this node has received without a gap. */
   whole = 0
   readonly safe = new BusDelivery(this, true)
   readonly agreed = new BusDelivery(this, false)

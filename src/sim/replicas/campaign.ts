@@ -6,7 +6,7 @@ import { runOperatorHistory } from './operator/run.js'
 import { runReplicaHistory } from './run.js'
 
 export interface HistoryKind {
-  /** The events that a history may contain. */
+  /** The names of the coverage events that a history of this kind can report. */
   readonly sights: readonly string[]
   run(seed: number, tell?: (line: string) => void): HistoryOutcome
 }

@@ -35,7 +35,7 @@ export class SimDirectory implements ReplicaStorage {
   readonly home: ReplicaId
   #promised: Term = NO_TERM
   #current: StoredLogFiles = { log: 0, image: undefined, entries: [], length: 0 }
-  /** The entries that follow an image that is not yet written. */
+  /** The log entries appended after a state image whose write has not completed yet. */
   #next: StoredLogFiles | undefined
   #lastStart: Write | undefined
   #promises: Term[] = []
@@ -102,7 +102,7 @@ export class SimDirectory implements ReplicaStorage {
     this.#next = undefined
   }
 
-  /** Completes `count` pending writes and, if `withPromises` is set, all pending promises. */
+  /** Completes `count` pending writes and, if `withPromises` is set, all pending writes of promised terms. */
   write(count: number, withPromises = count > 0): void {
     const writes = this.#writes.splice(0, count)
     if (writes.length > 0) this.#lastBatch = writes.length - 1 - writes.findLastIndex(({ kind }) => kind !== 'entry')
@@ -148,7 +148,7 @@ export class SimDirectory implements ReplicaStorage {
     if (log === this.#current.log) this.#reader?.stored(log, length)
   }
 
-  // The implementation of ReplicaStorage.
+  // ---- ReplicaStorage ----
 
   promise(term: Term): void {
     this.#promises.push(term)

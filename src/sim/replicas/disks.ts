@@ -10,13 +10,15 @@ import { SimDirectory } from './disk.js'
 
 /** The storage modes. With `files`, replicas write to disk but do not wait for the writes. */
 const KINDS = ['no disks', 'no disks', 'files', 'durable', 'durable'] as const
-/** The probabilities that a replica restarts in a different directory. The seed selects one. */
+/**
+ * The possible probabilities that a restarting replica loses its data directory and gets another. The seed selects one.
+ */
 const LOSS_RATES = [0, 0, 0.05, 0.3] as const
 /**
- * The only node that loses directories, and may then run several replicas. Two such nodes would be a majority of three.
+ * The only node that may lose data directories and run several replicas. Two such nodes would be a majority of three.
  */
 const CARELESS_NODE = 2
-/** The probabilities that a disk makes progress in a replica's turn. */
+/** The possible probabilities that a disk completes writes in one simulation turn. */
 const SPEEDS = [0.9, 0.3] as const
 const WRITES_AT_ONCE = 10
 /** The probabilities per disk turn of a failure and of a repair. */

@@ -147,8 +147,8 @@ export class CommitJudge {
   }
 
   /**
-   * Starts a new state. It may continue an earlier one, after a forced recovery or if nothing more of that one
-   * survives.
+   * Starts a history with a new state id. It may continue an earlier history after a forced recovery, or if no later
+   * part of that history survives.
    */
   #begin({ name, stateId, content }: JudgedReplica, index: number): void {
     if (this.#isOrdered) {

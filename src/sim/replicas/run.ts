@@ -93,7 +93,7 @@ class ReplicaHistory {
   readonly #deliveries: readonly SimDelivery[]
   /** The nodes whose first process is a witness. */
   readonly #witnesses: readonly number[]
-  /** Addresses that were used before. */
+  /** The process addresses (node id and pid) that replicas have used so far in this history. */
   readonly #used = new Set<string>()
   /** If true, the replicas that hold the state are killed before they can transfer it. */
   #areHoldersDoomed = false
@@ -410,7 +410,7 @@ class ReplicaHistory {
   #isMemoryLost(): boolean {
     const holders = this.#programs.filter(({ remembers }) => remembers)
     if (this.#disks.kind === 'durable') return holders.some(({ core }) => this.#disks.areLost(core, this.#programs))
-    // Only witnesses know of the last term.
+    // A forced recovery is also needed if only witnesses, which hold no state, know the latest term.
     const termOf = ({ core }: CommittingProgram) => core.memory.log.point.term
     const isLatest = (program: CommittingProgram) =>
       holders.every(other => compareTerms(termOf(program), termOf(other)) >= 0)

@@ -3,7 +3,7 @@
 
 import type { Traffic, TrafficRow } from './page/data.js'
 
-/** About the time between two packets of a busy ring. */
+/** The initial bucket width, which is about the time between two packets of a busy ring. */
 export const NARROWEST_MS = 0.25
 /** Marks a bucket that has packets of more than one ring. */
 const SEVERAL_RINGS = -1
@@ -13,7 +13,7 @@ export class TrafficCounter {
   #bucketMs = NARROWEST_MS
   #rows: TrafficRow[] = []
 
-  /** `limit`: greatest number of rows that are kept. */
+  /** `limit` is the maximum number of non-empty time buckets that are kept. */
   constructor(limit: number) {
     this.#limit = limit
   }

@@ -147,7 +147,7 @@ export class ModelNode {
     }
   }
 
-  // Lifecycle.
+  // ---- lifecycle ----
 
   /** Starts the node and sends its initial node info. */
   start(): void {
@@ -179,7 +179,7 @@ export class ModelNode {
     if (settings.expected !== expected) this.#output.send({ kind: 'expected', of: this.id, votes: settings.expected })
   }
 
-  // Rings.
+  // Starts synchronisation on a new ring with the given members.
 
   begin(members: readonly number[], now: number): void {
     const own = this.#own
@@ -221,7 +221,7 @@ export class ModelNode {
     this.#synchronising = false
   }
 
-  // Messages.
+  // Handles a votequorum message from node `by`.
 
   receive(by: number, message: Message): void {
     const own = this.#own
@@ -313,7 +313,7 @@ export class ModelNode {
     this.#output.send({ kind: 'device', votes: this.#deviceVotes })
   }
 
-  // Counting.
+  // Whether expected votes are tracked, as with `expected_votes_tracking` or `allow_downscale`.
 
   get #tracking(): boolean {
     return this.#start.expectedVotesTracking === true || this.#start.allowDownscale === true
@@ -395,7 +395,7 @@ export class ModelNode {
     return first >= 0 && !tieBreaker.slice(0, first).some(id => this.#before.includes(id))
   }
 
-  // Requests.
+  // ---- client requests ----
 
   /**
    * Handles a request and returns its result. For a registration, which completes asynchronously, returns the eventual
@@ -470,7 +470,7 @@ export class ModelNode {
     }
   }
 
-  // Time.
+  // The time at which the next timer expires: the last man standing window or the quorum device's poll timeout.
 
   get deadline(): number {
     return Math.min(this.#windowAt, this.#pollBy)

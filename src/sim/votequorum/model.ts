@@ -11,7 +11,9 @@ interface Ring {
   /** The members that have sent their synchronisation messages, and those that have finished synchronising. */
   readonly shared: Set<number>
   readonly ended: Set<number>
-  /** The number of members that will send theirs. It is less than all if the ring is abandoned early. */
+  /**
+   * The number of members that will send their synchronisation messages. Fewer than all if the ring is replaced early.
+   */
   readonly sharing: number
   done: boolean
 }

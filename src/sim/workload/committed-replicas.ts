@@ -22,7 +22,7 @@ const SYNCED_READS = 0.1
 const LOCAL_READS = 0.1
 /** The interval at which a replica's timeouts fire. */
 const PATIENCE_MS = 500
-/** The number of intervals after which commands stop waiting for quorum. */
+/** The number of timeout intervals (PATIENCE_MS) after which commands stop waiting for quorum. */
 const QUORUM_PATIENCE = 6
 
 class CommittedReplica implements CpgListener, SimReplica {
@@ -187,7 +187,7 @@ class CommittedReplica implements CpgListener, SimReplica {
     })
   }
 
-  // Group events.
+  // Passes a delivered group message to the replica's core.
 
   deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
     if (!this.#lives()) return
@@ -252,7 +252,10 @@ export class CommittedReplicas implements ReplicaKind<CommittedReplica> {
     return new ReplicaDisk(this.#context, host, this.#directories[host.index]!, diskMs)
   }
 
-  /** Requires two consecutive idle checks, because a replica still announces its last disk write to the others. */
+  /**
+   * Whether the replicas are idle. Two consecutive calls must find them so, because a replica still announces its last
+   * disk write.
+   */
   isDrained(living: readonly CommittedReplica[]): boolean {
     const wasAtRest = this.#isAtRest
     const isIdle = living.every(({ waiting, isStored }) => waiting === 0 && isStored)

@@ -12,7 +12,9 @@ import type { Workload, WorkloadContext } from './types.js'
 /** The delay before retrying a request that returned TRY_AGAIN. */
 const RETRY_MS = 15
 const FIRST_PID = 1000
-/** Big messages come early in the run, while there are faults. */
+/**
+ * The probability that a send is a large message. It is high enough that they are sent early, while faults are active.
+ */
 const BIG_MESSAGE_CHANCE = 0.02
 const SHORTEST_BIG = 64 * 1024
 

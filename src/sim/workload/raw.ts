@@ -11,7 +11,7 @@ export class RawWorkload implements Workload {
   accepted = 0
   readonly #context: WorkloadContext
   readonly #bytes = new Uint8Array(BUFFER_LENGTH)
-  /** Per host: packets accepted by the running incarnation. */
+  /** For each host, the number of packets that its running node has accepted for sending. */
   readonly #acceptedOf: number[]
   #stopped = false
 

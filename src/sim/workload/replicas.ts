@@ -38,7 +38,7 @@ export class ReplicaWorkload<Replica extends SimReplica> implements Workload {
   readonly #context: WorkloadContext
   readonly #plan: ReplicaPlan
   readonly #kind: ReplicaKind<Replica>
-  /** Per host: its replica, open or about to be replaced. */
+  /** The replica of each host, which is either running or about to be replaced. */
   readonly #replicas: (Replica | undefined)[]
   #nextPid = FIRST_PID
   #churn = true

@@ -243,7 +243,10 @@ export class SlowProgram {
 /** The daemon's side of the channels on one node, and its clients. */
 interface Served {
   readonly members: LocalMembers
-  /** The last client is the running one. Earlier ones were disconnected, which some members may not have seen yet. */
+  /**
+   * The node's slow clients. The last one is running; earlier ones were disconnected, which some members may not have
+   * seen yet.
+   */
   programs: SlowProgram[]
 }
 

@@ -1,5 +1,5 @@
-// The interfaces of this host, for transports that are bound to some of them. In: notifications of the kernel. Out:
-// lists of addresses, and whether there is a new one to look at.
+// Watches this host's network interfaces for the transports that bind to them. In: kernel notifications. Out: the
+// current addresses, and a flag that they have changed.
 
 import { SysError } from '../../../base/sys/errno.js'
 import { Epoll } from '../../../base/sys/layout.js'

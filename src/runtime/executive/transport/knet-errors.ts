@@ -49,7 +49,9 @@ export class KnetErrors {
     return earlier
   }
 
-  /** The MTU that the kernel named last when it refused a datagram itself; 0 for none. */
+  /**
+   * Returns and clears the MTU that the local kernel reported when it last rejected a datagram as too large; 0 if none.
+   */
   takeLocalMtu(): number {
     const mtu = this.#localMtu
     this.#localMtu = 0

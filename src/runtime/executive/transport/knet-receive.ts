@@ -22,7 +22,7 @@ export interface KnetReceiverOptions {
   readonly errors: KnetErrors
   readonly stats: TransportStats
   readonly host: TransportEnvironment
-  /** Death notices are not knet packets: their sender has no key. */
+  /** Receives death notices. They bypass knet, because the process that sends them has no encryption key. */
   readonly deathNotice: (now: number, buf: Uint8Array, off: number) => void
   /** Whether input is paused, so that reading must stop. */
   readonly holding: () => boolean

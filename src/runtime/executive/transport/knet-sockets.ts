@@ -25,7 +25,7 @@ export interface KnetSocketsOptions {
 
 export interface KnetSocket {
   readonly fd: number
-  /** Numbers of the links that use it. */
+  /** The numbers of the knet links that use this socket. */
   links: readonly number[]
 }
 
@@ -37,7 +37,7 @@ interface Place {
 }
 
 export class KnetSockets {
-  /** Descriptor by path; -1 where there is none. */
+  /** The socket descriptor of each path, or -1 if the path has no socket. */
   readonly fds = new Int32Array(KNET_PATHS_MAX).fill(-1)
   readonly #options: KnetSocketsOptions
   #places: ReadonlyMap<string, Place> = new Map()
@@ -52,7 +52,7 @@ export class KnetSockets {
     return this.#nextTry
   }
 
-  /** Datagrams that the receive buffers had no room for. */
+  /** The number of datagrams that the kernel dropped because the receive buffers were full. */
   get dropped(): number {
     return [...this.#places.values()].reduce((sum, { socket }) => sum + (socket?.dropped ?? 0), 0)
   }
@@ -151,7 +151,7 @@ export class KnetSockets {
     log('debug', 'TOTEM', `Receive buffer of the ring socket granted=${granted}`)
     socket.keepErrors()
     if (socket.family === 4) {
-      // The address need not be there yet: links come up when it is.
+      // Allow binding to an address that is not configured yet. Its links come up once the address appears.
       socket.setInt(SOL_IP, SocketOption.IP_FREEBIND, 1)
       socket.setInt(SOL_IP, SocketOption.IP_MTU_DISCOVER, PMTUDISC_PROBE)
       socket.trySetInt(SOL_IP, SocketOption.IP_TOS, typeOfService === 0 ? LOW_DELAY : typeOfService)

@@ -37,7 +37,7 @@ const FIELDS: readonly Field[] = [
   ),
   ...KINDS.flatMap(kind => [counter(`tx_${kind}_errors`, u32), counter(`tx_${kind}_retries`, u32)]),
   total('tx_total_errors', kind => `tx_${kind}_errors`),
-  // The C daemon shows the retries of sending under this name.
+  // Despite its name, this key counts send retries, as in the C daemon.
   total('rx_total_retries', kind => `tx_${kind}_retries`),
   counter('latency_min', u32),
   counter('latency_max', u32),
@@ -53,7 +53,7 @@ const FIELDS: readonly Field[] = [
 export class KnetStats {
   readonly #map: StatsMap
   readonly #endpoint: Pick<KnetEndpointApi, 'hosts' | 'host'>
-  /** Prefixes of the links whose keys are there. */
+  /** The key prefixes of the links that are currently in the statistics map. */
   #shown: ReadonlySet<string> = new Set()
 
   constructor(map: StatsMap, endpoint: Pick<KnetEndpointApi, 'hosts' | 'host' | 'stats' | 'clearStats'>) {

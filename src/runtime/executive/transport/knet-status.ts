@@ -62,7 +62,7 @@ export class KnetStatus implements LinkStatusSource {
     const [sources, destinations] = [addressesOf(nodeId), addressesOf(host.nodeId)]
     const links: (NodeLinkStatus | undefined)[] = []
     for (const { link, enabled, connected, mtu } of host.links) {
-      // The loopback link is number 0 whatever links there are.
+      // The loopback link is always number 0, so report this node's first configured address for it.
       const place = host.nodeId === nodeId ? sources.findIndex(address => address !== '') : link
       links[link] = {
         enabled,

@@ -43,10 +43,10 @@ export interface PathFailures {
    * itself failed.
    */
   takeErrors(fd: number): boolean
-  /** The MTU that the kernel named last when it refused a datagram of this socket; 0 for none. */
+  /** Returns the MTU that the local kernel reported when it last rejected a datagram as too large; 0 if none. */
   takeLocalMtu(): number
   sendFailed(path: number, errno: number, kind: SentKind): void
-  /** The kernel had no room, and the datagram waits. */
+  /** Called when a datagram is queued for a retry because the kernel's send buffer was full. */
   sendRetried(path: number, kind: SentKind): void
 }
 
@@ -56,7 +56,7 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
   readonly arenas: readonly NativeMemory[]
   readonly #options: KnetTransmitterOptions
   readonly #runs: SendRuns
-  /** The paths of each run. */
+  /** The destination paths of each queued run of datagrams. */
   readonly #paths: (readonly number[])[] = new Array(RUNS_MAX).fill([])
   readonly #kinds: SentKind[] = new Array(RUNS_MAX).fill('data')
   protected readonly sender: QueuedSender
@@ -142,7 +142,7 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
     return failures.takeLocalMtu() || 'too big'
   }
 
-  /** The one path of a run if it is among `paths`, or -1. */
+  /** Returns the destination path of a run of datagrams if it has only one and that is in `paths`; otherwise -1. */
   #onlyPath(run: number, paths: readonly number[]): number {
     const next = this.#paths[run]!
     return next.length === 1 && paths.includes(next[0]!) ? next[0]! : -1

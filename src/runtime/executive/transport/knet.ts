@@ -34,7 +34,8 @@ import type { ListedRefusal, MeasuredLink, RingTransport, TransportEnvironment, 
 /** Maximum receive calls to drain a socket after a pause: enough to empty its buffer, but bounded during a flood. */
 const DISCARD_ROUNDS_MAX = 512
 /**
- * How long input waits for a configuration, in ms: longer than reading files takes, shorter than links take to go down.
+ * The maximum time for which input is paused while a configuration is read, in ms. It is longer than reading the files
+ * takes, and shorter than the time after which links go down.
  */
 const HOLD_MAX_MS = 100
 
@@ -183,7 +184,7 @@ export class KnetTransport implements RingTransport {
     if (this.#discarding) this.#discard()
     if (this.#errors.hasNews) this.#errors.tell(now, this.endpoint)
     if (now >= this.#heldUntil) this.releaseInput()
-    // The interface of a link-local address may be there by now.
+    // Retry the sockets that could not be opened: the interface of a link-local address may have appeared.
     if (now >= this.#sockets.nextTry()) this.#arrange(now)
     this.endpoint.expire(now)
   }

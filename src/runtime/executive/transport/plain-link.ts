@@ -88,7 +88,7 @@ export class PlainLink {
     return this.#sockets?.receiveRoom ?? 0
   }
 
-  /** Datagrams that the receive buffer had no room for. */
+  /** The number of datagrams that the kernel dropped because the receive buffer was full. */
   get dropped(): number {
     return (this.#sockets?.group ?? this.#sockets?.token)?.dropped ?? 0
   }

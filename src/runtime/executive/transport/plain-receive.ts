@@ -56,7 +56,7 @@ export interface ReceiverOptions {
 }
 
 export class Receiver {
-  /** Looks at packets of unlisted senders, which never reach the node. */
+  /** Detects and logs the wire generation of packets from unlisted senders, which are not passed to the node. */
   generations: GenerationLog | undefined
   readonly #options: ReceiverOptions
   #blockUnlisted: boolean
@@ -75,7 +75,7 @@ export class Receiver {
   #message = 0
   #messages = 0
   #offset = 0
-  /** Tokens read that wait for the multicast socket to be emptied. */
+  /** The number of tokens that have been read but are deferred until the multicast socket is drained. */
   #waitingTokens = 0
   #discardings = 0
   #strangers = 0
@@ -115,7 +115,8 @@ export class Receiver {
     this.#tokens ??= new ReceiveBatch(TOKEN_BATCH_MESSAGES)
     host.addFd(sockets.group.fd, Epoll.IN, () => this.#readGroup())
     if (errors === undefined) return
-    // Errors share the receive buffer with stray datagrams. Reading also clears an error that found no room there.
+    // Queued errors share the sending socket's receive buffer with stray datagrams, so drain both. Reading also clears
+    // a pending error that did not fit in the buffer.
     host.addFd(sockets.sender.fd, Epoll.IN, () => {
       errors.take(sockets.sender.fd)
       this.#drop(sockets.sender.fd)

@@ -11,12 +11,13 @@ import type { TransportStats } from '../../net/stats.js'
 import { isFull, RunSender } from './run-sender.js'
 
 /**
- * How long datagrams are sent one by one after the transmit queue was full, and after a retransmit request. A traffic
- * shaper that splits a run drops the part that does not fit and reports success; a single datagram is always reported.
+ * How long datagrams are sent individually instead of in segmented batches: after the transmit queue was full, and
+ * after a retransmit request. A traffic shaper that splits a batch drops the excess and reports success, whereas a
+ * dropped single datagram is always reported.
  */
 export const SINGLY_AFTER_FULL_MS = 10_000
 export const SINGLY_AFTER_LOSS_MS = 1000
-/** How long a node that stops waits for its backlog, which ends with the leave message. */
+/** How long a stopping node waits for its unsent datagrams, the last of which is its leave message. */
 const FINISH_MS = 2000
 
 interface Run extends WaitingRun {
@@ -38,7 +39,7 @@ export interface QueuedSenderOptions {
   /** Whether a send failed because of an earlier datagram, and can be retried. */
   readonly mayRetry: (fd: number, errno: number) => boolean
   readonly failed: (path: number, errno: number, datagrams: number, kind: SentKind) => void
-  /** The kernel had no room, and the datagram waits. */
+  /** Called when a datagram is queued for a retry because the kernel's send buffer was full. */
   readonly delayed?: (path: number, kind: SentKind) => void
 }
 
@@ -55,7 +56,7 @@ export class QueuedSender {
   #copy = new Uint8Array(0)
   #copyStart = -1
   #singlyUntil = 0
-  /** Why the kernel last had no room. */
+  /** The errno of the last send that failed because a kernel buffer or queue was full. */
   #fullErrno: number = Errno.ENOBUFS
 
   constructor(options: QueuedSenderOptions) {
@@ -91,7 +92,7 @@ export class QueuedSender {
     this.#sender.forget()
   }
 
-  /** A member of the ring requests lost messages. */
+  /** Called when a ring member requests a retransmission. Datagrams are then sent individually for a while. */
   lossReported(): void {
     this.#sendSinglyFor(SINGLY_AFTER_LOSS_MS)
   }
@@ -121,8 +122,8 @@ export class QueuedSender {
   }
 
   /**
-   * Sends an MTU probe; 0, or the number of the error. It waits if there is no room: if probes were lost while pings
-   * get through, a busy link would look like one with a small MTU.
+   * Sends an MTU probe, and returns 0 or the errno. The probe is queued if the kernel's buffer is full: if probes were
+   * lost while pings get through, a busy link would look like one with a small MTU.
    */
   probe(fd: number, path: number, start: number, length: number): number {
     const errno = this.#sender.send(fd, path, start, length, 0)
@@ -143,7 +144,10 @@ export class QueuedSender {
     }
   }
 
-  /** Returns the bytes that were sent or have failed. */
+  /**
+   * Sends a run of datagrams immediately. Returns the bytes that need no retry, because they were sent or failed
+   * permanently.
+   */
   #sendNow(path: number, start: number, length: number, segment: number, datagrams: number, kind: SentKind): number {
     const { fdOf, stats } = this.#options
     const fd = fdOf(path)
@@ -174,17 +178,17 @@ export abstract class QueuedTransmitter {
   /** Sends what was collected, and from the backlog if that is due. */
   abstract flush(): void
 
-  /** When `flush` has to be called for datagrams that wait; Infinity while none does. */
+  /** The time at which `flush` must be called to retry queued datagrams, or Infinity if there are none. */
   get retryAt(): number {
     return this.sender.retryAt
   }
 
-  /** A member of the ring requests lost messages. */
+  /** Called when a ring member requests a retransmission. */
   lossReported(): void {
     this.sender.lossReported()
   }
 
-  /** The last flush; it blocks for a short time while datagrams wait. */
+  /** Flushes for the last time before closing, and blocks briefly until the queued datagrams are sent. */
   finish(): void {
     this.flush()
     this.sender.finish()

@@ -27,11 +27,11 @@ export interface RingEnvelopeOptions {
 }
 
 export class RingEnvelope {
-  /** Where `seal` has left the packet. */
+  /** The buffer, offset and length of the packet that the last `seal` produced. */
   bytes: Uint8Array = new Uint8Array(0)
   off = 0
   length = 0
-  /** Where `open` has found the message. */
+  /** The offset and length of the message that the last `open` extracted. */
   readonly opened = { off: 0, length: 0 }
   readonly #generations: GenerationLog
   readonly #options: RingEnvelopeOptions
@@ -39,7 +39,7 @@ export class RingEnvelope {
   /** Datagrams that were refused, by the generation that probably sent them. */
   readonly #refused = new Map<string, number>()
   #stats: StatsMap | undefined
-  /** Senders, and when they may be named in the log again. */
+  /** For each sender of rejected datagrams, the earliest time at which it may be logged again. */
   readonly #named = new Map<string, number>()
 
   constructor(options: RingEnvelopeOptions) {
@@ -47,7 +47,10 @@ export class RingEnvelope {
     this.#generations = new GenerationLog(options.log, options.wire)
   }
 
-  /** The packet is valid until the next call, and where there is no security only as long as `buf`. */
+  /**
+   * Encrypts and signs a packet into `bytes`. The result is valid until the next call. Without security, it refers to
+   * `buf` itself.
+   */
   seal(buf: Uint8Array, off: number, len: number): void {
     const { security } = this.#options
     if (security === undefined) {

@@ -59,9 +59,9 @@ export class OperatedCluster {
   readonly judge: OperatorJudge
   readonly nodes: readonly OperatedNode[]
   readonly tell: (line: string) => void
-  /** The configuration file of all nodes. */
+  /** The nodes and voters listed in the configuration file, which is the same on all nodes. */
   lists: NodeLists
-  /** Whether clients write and read. */
+  /** True while the simulated clients submit writes and reads. */
   hasLoad = true
   turns = 0
   /** The number of handovers that timed out. */
@@ -101,7 +101,7 @@ export class OperatedCluster {
     return this.nodes.flatMap(({ process }) => process ?? [])
   }
 
-  // Operator actions and faults.
+  // ---- operator actions and faults ----
 
   /** Gives a stopped node an empty or restored directory, if the plan has one for it. */
   replaceDisk(node: OperatedNode, restored?: RestoredLog): void {
@@ -112,7 +112,8 @@ export class OperatedCluster {
     const { host } = node
     if (host.isUp) return
     host.isUp = true
-    // Ring numbers are stored beside the replica's directory.
+    // An embedded node stores its ring sequence number beside the replica's directory, so without a disk it restarts at
+    // 1.
     if (this.plan.isEmbedded && node.disk === undefined) host.ringSeq = 1
     node.aloneUntil = this.turns + this.#prng.int(MERGE_TURNS)
     this.#mustReform = true
@@ -195,7 +196,7 @@ export class OperatedCluster {
     process?.write(`write ${++this.#writes}`, done)
   }
 
-  // Advancing time.
+  // Advances the whole cluster by one simulation turn.
 
   turn(): void {
     this.turns++
@@ -244,7 +245,8 @@ export class OperatedCluster {
     for (const hosts of groups) {
       const ids = hosts.map(({ nodeId }) => nodeId).join(' ')
       this.tell(`a ring of ${ids}${this.#quorum?.isQuorate(hosts[0]!) ? ', quorate' : ''}`)
-      // Make every node see this ring. No rule protects a node that misses a whole ring and is quorate in the next.
+      // Make every node see this ring: the protocol gives no guarantee if a node misses a ring entirely and is quorate
+      // in the next.
       if (this.#quorum !== undefined) for (const host of hosts) host.receive(0)
     }
     // The device's vote may also move to a ring that has not changed.
@@ -291,7 +293,8 @@ export class OperatedCluster {
   }
 
   #failed(node: OperatedNode, { name, failure }: ServiceProcess): void {
-    // The feature level switch does not wait for an old non-voter. The operator upgrades it afterwards.
+    // An old-release non-voter may fail: the cluster raises its feature level without it, and the operator upgrades it
+    // later.
     const isLeftBehind = node.isOld && !node.isUnwelcome && !this.lists.voters.includes(node.id)
     if (!node.isUnwelcome && !isLeftBehind) throw new CommitViolation(`${name} stops with an error: ${failure}`)
     this.tell(`${name} is refused: ${failure}`)

@@ -54,9 +54,9 @@ export class OperatorJudge {
   violation: string | undefined
   readonly #tell: (line: string) => void
   readonly #excuses = new Set<Excuse>()
-  /** The last acknowledged write of each branch, since the replicas last agreed. */
+  /** The last acknowledged write on each diverging branch of the history, since the replicas last converged. */
   #acknowledged: readonly StateNode[] = []
-  /** The last state of each branch that was reported to be on disk. */
+  /** For each diverging branch of the history, the last state that was reported to be on disk. */
   #stored: readonly StateNode[] = []
   #losses = 0
 
@@ -169,7 +169,7 @@ export class OperatorJudge {
   }
 }
 
-/** Keeps one state for each branch. */
+/** Adds a state to a list that keeps only the latest state of each branch of the history. */
 function withTip(tips: readonly StateNode[], state: StateNode): readonly StateNode[] {
   const others = tips.filter(tip => eventsMissingIn(state, tip).length > 0)
   return others.some(tip => eventsMissingIn(tip, state).length === 0) ? others : [...others, state]

@@ -36,7 +36,8 @@ export type DiskFactory = (prng: Prng, restored?: RestoredLog) => NodeDisk
 const DISK_SPEEDS = [1, 0.7, 0.25] as const
 const BATCH_MAX = 10
 /**
- * The probability that a write also stores pending promises. They are in a separate file and may lag behind entries.
+ * The probability that a write also stores the promised terms. They are in a separate file and may lag behind log
+ * entries.
  */
 const PROMISE_RATE = 0.5
 /** The probability that the log is compacted in a turn. */
@@ -55,7 +56,7 @@ class ModelDisk implements NodeDisk {
   #core: AttachedCore | undefined
   #wasClosedCleanly = false
   #isDamaged = false
-  /** The last entry of the batch that was lost, and the image that it followed. */
+  /** The last log entry of a write batch that damage made unreadable, and the state image that preceded the batch. */
   #unreadable: { readonly last: StoredEntry; readonly image: ReplicaImage | undefined } | undefined
 
   constructor(prng: Prng, restored: RestoredLog | undefined) {

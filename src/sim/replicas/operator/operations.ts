@@ -31,7 +31,8 @@ export function* cleanRollingRestart(operator: Operator): Turns {
   cluster.judge.sights.add('clean rolling restart')
   // Without a quorum provider, a node that has just started is quorate on its own.
   if (cluster.plan.quorum === 'both sides') cluster.judge.excuse('merge')
-  // A voter that has taken over restarts alone, and does not wait for a non-voter that holds its lock state.
+  // A voter that was running without a majority can restart alone, without waiting for a non-voter that holds the
+  // in-memory lock state. Locks may then be lost.
   const mayRestartAlone = cluster.plan.quorum !== undefined && cluster.voters.length < cluster.nodes.length
   if (mayRestartAlone && cluster.plan.commitsInMemory && operator.isDurable) cluster.judge.excuse('locks')
   const { timeouts } = cluster
@@ -73,7 +74,7 @@ export function* restartOfAll(operator: Operator): Turns {
   const how = prng.pick(['stop', 'kill', 'power cut'] as const)
   cluster.tell(`a restart of all nodes: ${how}`)
   excuseCrashes(operator)
-  // No replica is left that could block a new state.
+  // All replicas exit, so none can block the creation of a new state, and no forced recovery may be needed.
   operator.mayForce = false
   yield* operator.pause()
   if (how === 'stop') {
@@ -130,7 +131,7 @@ export function* flappingNetwork(operator: Operator): Turns {
     yield* operator.pause()
     if (prng.chance(0.5)) yield* operator.wait(TURNS_PER_SECOND / 3)
     if (prng.chance(plan.quorum === undefined ? 0.2 : 0.4)) {
-      // The quorum device's vote moves, and nodes restart from their disks.
+      // Crash and restart a random subset of the nodes. They reload their disks, and the quorum device's vote may move.
       const victims = nodes.filter(() => prng.chance(0.5))
       for (const node of victims) prng.chance(0.5) ? cluster.cutPower(node) : cluster.kill(node)
       if (prng.chance(0.3)) cluster.partition()
@@ -198,7 +199,10 @@ function* damage(operator: Operator, node: OperatedNode): Turns {
   operator.hasLostDisk = true
 }
 
-/** Half of an even number of voters get empty directories. The other half has every write. */
+/**
+ * Replaces the data directories of half of an even number of voters with empty ones. The other half still has every
+ * write.
+ */
 export function* lossOfHalfTheDisks(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { voters } = cluster
@@ -238,7 +242,7 @@ export function* damageAfterWrites(operator: Operator): Turns {
   yield* damage(operator, victim)
   cluster.hasLoad = true
   for (let visits = prng.int(3); visits > 0; visits--) {
-    // The node starts to catch up, and is interrupted.
+    // Interrupt the damaged node's catch-up with a power cut.
     yield* operator.start([victim])
     yield* operator.pause()
     cluster.cutPower(victim)
@@ -363,14 +367,15 @@ export function* backupAndRestore(operator: Operator): Turns {
   const oldDisks = nodes.map(({ disk }) => disk)
   for (const node of nodes) cluster.cutPower(node)
   judge.restoredFrom(state)
-  // Locks report another recovery if their first term is interrupted.
+  // The lock service reports one more recovery if its first term after the restore is interrupted, so permit that
+  // report.
   if (cluster.plan.commitsInMemory) judge.excuse('locks')
   const restored = restoredImage(snapshotOf(state), cluster.turns)
   const first = prng.pick(cluster.voters)
   const isEverywhere = prng.chance(0.5)
   cluster.tell(`it is restored on ${isEverywhere ? 'all nodes' : `node ${first.id}`}`)
   for (const node of nodes) cluster.replaceDisk(node, isEverywhere || node === first ? restored : undefined)
-  // New machines have no ring numbers.
+  // Sometimes restore onto new machines, which have no stored ring sequence number.
   if (prng.chance(0.5)) for (const { host } of nodes) host.ringSeq = 1
   if (!cluster.plan.isEmbedded) for (const node of nodes) cluster.startDaemon(node)
   for (const node of prng.shuffled(nodes)) {
@@ -412,11 +417,12 @@ export function* failover(operator: Operator): Turns {
     if (plan.quorum === 'device')
       throw new CommitViolation(`node ${victim.id} continues after a restart without a record`)
   }
-  // A majority writes no takeover record, and for locks the record may not have reached the disk.
+  // The rest tests the record that a voter writes when it continues without a majority. Skip it with more than two
+  // voters, which write no such record, and for locks, where the record may not have reached the disk.
   if (cluster.voters.length > 2 || plan.commitsInMemory || prng.chance(0.5)) return
   cluster.cutPower(victim)
   yield* operator.start(survivors)
-  // An unreadable last batch may block the survivors.
+  // The survivors must accept writes again, unless the power cut damaged the last write batch in one of their logs.
   if (!(yield* operator.tryWrites(survivors, 4 * TURNS_PER_SECOND))) {
     if (!survivors.some(({ process }) => process?.replica.obstacle?.kind === 'damaged')) {
       yield* operator.expectWrites(survivors)
@@ -435,8 +441,8 @@ export function* restartOfVoters(operator: Operator): Turns {
   const isPartitioned = prng.chance(0.7)
   if (isPartitioned) cluster.partition(voters)
   yield* operator.pause()
-  // Keep the disks of a restored cluster. Its state is never replaced, which is how nodes of the old cluster are
-  // rejected.
+  // Keep the disks of a cluster that was restored from a backup. Such a cluster never adopts another state, which is
+  // how it rejects nodes from before the restore.
   const isRestored = cluster.processes.some(({ replica }) => replica.status.restoredAt > 0)
   const areDisksNew = operator.isDurable && isPartitioned && !isRestored && prng.chance(0.4)
   if (areDisksNew) {

@@ -1,4 +1,4 @@
-// The cluster that an operator works on, chosen by the seed.
+// Chooses, from the seed, the configuration of the cluster on which administrative operations are simulated.
 
 import type { Prng } from '../../prng.js'
 import type { QuorumKind } from './quorum.js'
@@ -15,7 +15,7 @@ export interface ClusterPlan {
   readonly setup: Setup
   readonly nodes: readonly number[]
   readonly voters: readonly number[]
-  /** Nodes that have a directory, at feature level 2. */
+  /** The nodes that have a data directory once they run at feature level 2. */
   readonly onDisk: readonly number[]
   /** If true, a node stops together with its replica. Otherwise its daemon stays in the ring. */
   readonly isEmbedded: boolean
@@ -43,7 +43,7 @@ export function planCluster(prng: Prng, setup: Setup): ClusterPlan {
     .shuffled(nodes)
     .slice(0, count)
     .sort((a, b) => a - b)
-  // With one voter that has no directory, the state stays in memory only.
+  // If even one voter has no data directory, the replicated state is kept in memory only.
   const diskless = setup === 'memory' ? (prng.chance(0.7) ? nodes : [prng.pick(voters)]) : []
   const hasVariants = setup === 'upgrade' || quorum !== undefined
   const isInMemory = hasVariants && prng.chance(0.25)

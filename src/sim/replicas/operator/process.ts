@@ -130,7 +130,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     }
   }
 
-  // Client calls.
+  // ---- client calls ----
 
   /** Submits a write. `done` receives whether it was acknowledged. */
   write(words: string, done: (isAcknowledged: boolean) => void = () => {}): void {
@@ -177,7 +177,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     return !this.isOld && this.replica.status.isDurable
   }
 
-  // The driver.
+  // Takes the next group event from the inbox and passes it to the replica, as the real driver does.
 
   handleEvent(): void {
     const event = this.inbox.shift()

@@ -7,7 +7,7 @@ import type { BusHost } from '../bus.js'
 
 export type QuorumKind = 'device' | 'both sides'
 
-/** False while the node has not noticed that others have left its ring. */
+/** Whether all members of the node's ring are still on it. False if one has left and the node has not noticed yet. */
 export function isInWholeRing({ ring }: BusHost): boolean {
   return ring?.hosts.every(other => other.ring === ring) ?? false
 }

@@ -50,11 +50,11 @@ const OPERATIONS: Readonly<Record<Setup, readonly Procedure[]>> = {
 }
 
 export interface OperatorOptions {
-  /** Gets a line for everything that happens to a node, and for each write that is committed. */
+  /** Receives a log line for every event on a node and for each committed write. */
   readonly tell?: ((line: string) => void) | undefined
   /** Overrides for the cluster plan. The seed determines the rest. */
   readonly plan?: Partial<ClusterPlan>
-  /** Runs instead of random operations, on a cluster whose nodes have not started yet. */
+  /** A fixed procedure that replaces the random operations. It gets a cluster whose nodes have not started yet. */
   readonly script?: Procedure
   readonly createDisk?: DiskFactory
 }
@@ -104,7 +104,8 @@ export function* operatorHistory(seed: number, options: OperatorOptions = {}): T
 function* operate(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { setup } = cluster.plan
-  // Nodes without a vote never block a start. The old release waits for them.
+  // Sometimes start only the voters, which must not wait for non-voters. Skipped for upgrades, because the old release
+  // does wait.
   if (setup !== 'upgrade' && prng.chance(0.5)) {
     yield* operator.start(cluster.voters)
     yield* operator.expectWrites(cluster.voters)

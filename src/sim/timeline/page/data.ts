@@ -48,7 +48,7 @@ export type PhaseKind =
   /** The ring is installed, the services are being synchronised. */
   | 'synchronising'
   | 'operational'
-  /** Stands for all phases beyond the per-lane limit. */
+  /** A placeholder for all of a node's phases beyond the limit on phases per node. */
   | 'more'
 
 export interface Phase {

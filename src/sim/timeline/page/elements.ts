@@ -34,7 +34,7 @@ export function set(element: Element, attributes: Attributes): void {
   }
 }
 
-/** The children of one group, by key. */
+/** The child elements of one SVG group, stored by key so that a redraw can reuse them. */
 export class Layer {
   readonly #parent: SVGElement
   readonly #children = new Map<string, SVGElement>()

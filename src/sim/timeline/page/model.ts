@@ -17,7 +17,7 @@ export interface Item {
 
 export interface Description {
   readonly title: string
-  /** Ring whose colour stands beside the title; -1 for none. */
+  /** The index of the ring whose colour is shown beside the title, or -1 for none. */
   readonly ring: number
   readonly rows: readonly (readonly [string, string])[]
   readonly text: string

@@ -7,7 +7,7 @@ import type { Scale } from './scale.js'
 
 const HEIGHT = 44
 const FAULT_HEIGHT = 6
-/** Phases that would be narrower are not drawn here. */
+/** The minimum width of a phase in the overview, in px. Narrower phases are not drawn. */
 const LEAST_PX = 0.4
 
 export class Overview {
