@@ -11,7 +11,7 @@ import { ChannelTable } from '../saforum/evt/state.js'
 import { LckTable } from '../saforum/lck/state.js'
 import { MsgTable } from '../saforum/msg/state.js'
 
-/** No client observes these state machines. */
+/** A no-op listener, because no client observes the state machines during a restore. */
 const ignore = (): void => {}
 
 const MACHINES = new Map<string, () => OwnedMachine<unknown>>([
@@ -39,8 +39,8 @@ const MACHINES = new Map<string, () => OwnedMachine<unknown>>([
 export const RESTORED_SERVICES: readonly string[] = [...MACHINES.keys()]
 
 /**
- * A service that the backup lacks (`saved` is undefined) starts empty. Tokens, versions and ids continue above
- * `floorMicros`. Throws a RangeError for a snapshot that the state machine cannot read.
+ * Builds a service's state for a restored cluster. A service missing from the backup (`saved` is undefined) starts
+ * empty. New tokens, versions and ids are above `floorMicros`. Throws a RangeError for an unreadable snapshot.
  */
 export function restoredState(service: string, saved: Uint8Array | undefined, floorMicros: number): Uint8Array {
   const create = MACHINES.get(service)!

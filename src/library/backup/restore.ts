@@ -73,7 +73,10 @@ async function checkEmpty(directory: string): Promise<void> {
   throw new BackupError(CsError.EXIST, `cannot restore into ${directory}: it is not empty; ${advice}`)
 }
 
-/** The rename fails if a node has started to use `directory` in the meantime. */
+/**
+ * Fills a temporary folder and renames it to `directory`. This fails if a node has started to use `directory`
+ * meanwhile.
+ */
 async function replaceEmptyFolder(directory: string, fill: (folder: string) => Promise<void>): Promise<void> {
   const target = await realpath(directory).catch(() => directory)
   const created = await mkdir(dirname(target), { recursive: true, mode: 0o700 })

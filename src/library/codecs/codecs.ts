@@ -45,7 +45,7 @@ export const U64: FieldCodec<bigint> = {
   },
   read: fields => BigInt(fields.u32()) | (BigInt(fields.u32()) << 32n),
 }
-/** A u32. Any value but 0 decodes as true. */
+/** A boolean encoded as a u32. Any value but 0 decodes as true. */
 export const FLAG: FieldCodec<boolean> = {
   minBytes: 4,
   write: (fields, value) => fields.u32(value ? 1 : 0),
@@ -217,14 +217,14 @@ export function versioned<Value>(version: number, subject: string, codec: FieldC
   return prefixed(version, codec, found => `${subject} are of version ${found}, not ${version}`)
 }
 
-/** The result may be a view of a pooled block: copy it to retain it. */
+/** Encodes a value. The result may be a view of a pooled block: copy it to retain it. */
 export function encodeWith<Value>(codec: FieldCodec<Value>, value: NoInfer<Value>): Uint8Array {
   const fields = new FieldWriter()
   codec.write(fields, value)
   return fields.finish()
 }
 
-/** Throws a RangeError for malformed input. */
+/** Decodes a value. Throws a RangeError for malformed input. */
 export function decodeWith<Value>(codec: FieldCodec<Value>, bytes: Uint8Array): Value {
   const fields = new FieldReader(bytes)
   const value = codec.read(fields)
@@ -232,7 +232,7 @@ export function decodeWith<Value>(codec: FieldCodec<Value>, bytes: Uint8Array): 
   return value
 }
 
-/** Returns undefined for malformed input. */
+/** Like `decodeWith`, but returns undefined for malformed input. */
 export function tryDecodeWith<Value>(codec: FieldCodec<Value>, bytes: Uint8Array): Value | undefined {
   try {
     return decodeWith(codec, bytes)

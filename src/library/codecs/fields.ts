@@ -138,7 +138,9 @@ export class FieldReader {
     return [this.u32(), this.u32()]
   }
 
-  /** `minBytes`, the smallest size of an element, limits the allocation that a corrupt count can cause. */
+  /**
+   * Reads a counted list. `minBytes`, the smallest element size, limits the allocation that a corrupt count can cause.
+   */
   list<T>(minBytes: number, read: () => T): T[] {
     const count = this.u32()
     if (count * minBytes > this.#bytes.length - this.#at) this.#isMalformed = true

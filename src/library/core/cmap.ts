@@ -253,7 +253,10 @@ export class ConfigurationMap {
   }
 }
 
-/** The daemon checks only the names of new keys, so names that do not fit the request are rejected here. */
+/**
+ * Validates a key name in the client, because the daemon checks only new keys and a long name would not fit the
+ * request.
+ */
 function checkKey(key: string): void {
   checkText('key', key)
   if (key.length > CMAP_KEY_LENGTH_MAX || !isKeyName(key))

@@ -6,7 +6,9 @@ import type { ClusterHandle } from './handle.js'
 import { readMemberIds, SEEN_NODES } from './member-list.js'
 import { NODE_LIST, type NodeKeys, readNodeKeys } from './node-keys.js'
 
-/** A new object is created only when the lists change, so callers can compare by identity. */
+/**
+ * The configured nodes and voters. A new object is created only when they change, so callers can compare by identity.
+ */
 export interface NodeLists {
   readonly nodes: readonly number[]
   /** The nodes that vote on coordination services. */
@@ -21,7 +23,7 @@ export class ConfiguredNodes {
   #source: SharedStateSetup['list'] | undefined
   #loading: Promise<void> | undefined
   #isStale = false
-  /** Deferred actions, by their purpose. */
+  /** Actions that wait until this node is a voter, keyed by purpose. */
   readonly #waiting = new Map<string, () => void>()
 
   private constructor(cluster: ClusterHandle) {
@@ -84,7 +86,7 @@ export class ConfiguredNodes {
     this.#loading = undefined
   }
 
-  /** A reload may happen between two keys, so this repeats until two consecutive reads are equal. */
+  /** Reads the lists until two consecutive reads are equal, because a configuration reload may happen during a read. */
   async #read(): Promise<void> {
     let before: string | undefined = ''
     for (;;) {
@@ -102,7 +104,7 @@ export class ConfiguredNodes {
     this.#waiting.clear()
   }
 
-  /** Undefined if the file lists no nodes, or if a node has no id. */
+  /** Reads the lists once. Returns undefined if the configuration lists no nodes, or if a node has no id. */
   async #readOnce(): Promise<NodeLists | undefined> {
     const nodes = await readNodeKeys(this.#cluster.cmap)
     // During a reload the nodelist may be empty for a moment.

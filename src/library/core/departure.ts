@@ -14,7 +14,10 @@ export const HAND_OVER_MS = 8000
  */
 const ABSENT_MS = 1000
 
-/** On a signal, this fraction of the time limit is reserved for the exclusive states, which are small and go last. */
+/**
+ * On a signal, this fraction of the time limit is reserved for exclusive state such as locks, which is handed over
+ * last.
+ */
 const EXCLUSIVE_SHARE = 1 / 16
 
 /** At most this fraction of the time limit is spent on withdrawing pending requests. */

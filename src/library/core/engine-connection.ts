@@ -21,7 +21,7 @@ export type EngineKind = 'native' | 'dgram' | 'daemon' | 'agent'
 export interface EngineConnection {
   readonly engine: EngineKind
   readonly nodeId: number
-  /** Node ids of the configuration, this one included. */
+  /** The ids of all configured nodes, including this one. */
   readonly configuredNodeIds: readonly number[]
   /** Opens connections to the node's services. */
   readonly services: ServiceAccess

@@ -60,7 +60,7 @@ export interface SendOptions {
 const JOIN_CHECKS = { onEvent: checkFunction, onEnd: checkFunction, onMissed: checkFunction, delivery: checkDelivery }
 const SEND_CHECKS = { safe: checkBoolean }
 
-/** An option for replicas only. See JOIN_EARLY_RECEIPTS. */
+/** An internal join option that only replicas use. It sets the JOIN_EARLY_RECEIPTS flag. */
 export const EARLY_RECEIPTS: unique symbol = Symbol('early receipts')
 
 const SAFE_LIMIT = 'this daemon (C corosync or an older corosync-ts) does not support safe delivery'
@@ -93,7 +93,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   #scheduled = false
   /** The number of safe sends that are waiting for confirmation from all nodes. */
   #safeSends = 0
-  /** The application has called `leave`. */
+  /** True if the application has called `leave`. */
   #left = false
   /** Wakes the iterator, or a pending `join` or `leave`. */
   #wake: (() => void)[] = []
@@ -256,7 +256,8 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
       this.#finish(failure)
       throw failure
     }
-    // The ring event follows the next membership change of any group, so it can precede this group's.
+    // The initial ring event is sent after the next membership change of any group, so it may arrive before this
+    // group's first membership event.
     let ring: RingEvent | undefined
     while (this.#state === 'joining') {
       const event = this.#read()

@@ -102,7 +102,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     this.#directory = new GroupDirectory(services)
   }
 
-  /** `error` is undefined if the application has closed the cluster. */
+  /** Closes the service clients. `error` is the reason, or undefined if the application has closed the cluster. */
   #closeServices(error: Error | undefined): void {
     const reason = error === undefined || error instanceof ClusterError ? error : new ConnectionLostError(error.message)
     for (const service of [...this.#clientsBesideQuorum, this.quorum]) service.close(reason)
@@ -129,12 +129,12 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     return this.#engine.nodeId
   }
 
-  /** Node ids of the configuration. */
+  /** The ids of all configured nodes. */
   get nodes(): readonly number[] {
     return this.#engine.configuredNodeIds
   }
 
-  /** Node ids of the ring, ascending. */
+  /** The node ids of the current ring's members, in ascending order. */
   get members(): readonly number[] {
     return this.#ring.members
   }

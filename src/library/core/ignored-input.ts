@@ -24,7 +24,7 @@ const reported = {
   COROSYNC_SURPLUS_ARGUMENT: new Set<string>(),
 }
 
-/** `key` identifies the mistake. `describe` is called only if the mistake is reported. */
+/** Warns once per `key`, or throws in strict mode. `describe` builds the message, and is called only when needed. */
 export function reportIgnored(
   code: keyof typeof reported,
   key: string,

@@ -41,7 +41,7 @@ export interface MemberConnection {
   mcastSafely(bytes: Uint8Array): Promise<SendAnswer>
   /** Calls `act`, and may pass its requests to the node as one batch. */
   together?(act: () => void): void
-  /** The node has released the membership; events may remain. */
+  /** True once the node has released the membership. Unread events may remain. */
   readonly ended: boolean
   /** Why the connection was lost, if a result code is not specific enough. */
   readonly lostBy?: Error | undefined

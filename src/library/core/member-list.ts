@@ -7,7 +7,7 @@ import { U32_MAX } from './arguments.js'
 import type { ClusterHandle } from './handle.js'
 import { readKeyGroups } from './node-keys.js'
 
-/** The keys of every node that has been in a ring with this one since it started. */
+/** The prefix of the cmap keys that describe every node that has been in a ring with this one since it started. */
 export const SEEN_NODES = 'runtime.members.'
 
 export interface MemberIds {

@@ -16,7 +16,7 @@ const SYNONYMS: Readonly<Record<string, RegExp>> = {
   id: /^(job|dedup|idempotency)(id|key)$/,
 }
 
-/** Longer names are compared by their start only. */
+/** Only this many leading characters of an option name are compared. */
 const COMPARED_MAX = 64
 
 function plain(name: string): string {
@@ -33,7 +33,7 @@ export interface NearestOption {
   readonly isLikely: boolean
 }
 
-/** Undefined only if there are no valid options. */
+/** Returns the valid option that is closest to an unknown name, or undefined if there are no valid options. */
 export function nearestOption(unknown: string, valid: readonly string[]): NearestOption | undefined {
   const given = plain(unknown)
   const stem = withoutUnit(given)

@@ -8,7 +8,7 @@ import { nearestOption } from './nearest-option.js'
 /** A warning lists the valid options only if there are at most this many. */
 const LISTED_MAX = 12
 
-/** For an option that accepts any value, or that is checked where it is used. */
+/** A no-op check, for an option that accepts any value or is validated where it is used. */
 export function unchecked(): void {}
 
 /** A check for each option. The compiler rejects a list that lacks one. */
@@ -36,7 +36,7 @@ export function checkOptions<Options extends object>(
   }
 }
 
-/** The first half of `checkOptions`, for a caller that reports unknown options itself. */
+/** Validates the known options only, for a caller that reports unknown options itself. */
 export function checkKnownOptions<Options extends object>(
   options: Options,
   checks: OptionChecks<NoInfer<Options>>,

@@ -26,7 +26,7 @@ import type { RingId } from './quorum.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'
 
-/** `none`: the quorum device has no state. */
+/** The state of a node in votequorum. `none` is reported for the quorum device, which has no state. */
 export type VoterState = 'member' | 'dead' | 'leaving' | 'none'
 
 export interface VoteInfo {
@@ -42,7 +42,7 @@ export interface VoteInfo {
   /** The number of votes needed for quorum. */
   readonly quorum: number
   readonly quorate: boolean
-  /** Settings of the node that replies. */
+  /** This and the following flags are the votequorum settings of the node that answers the query. */
   readonly twoNode: boolean
   readonly waitForAll: boolean
   readonly lastManStanding: boolean

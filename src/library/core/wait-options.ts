@@ -9,7 +9,7 @@ export interface WaitOptions {
   readonly signal?: AbortSignal
 }
 
-/** The longest timer of Node.js, 24 days. */
+/** The longest delay that a Node.js timer supports, about 24 days. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 export const WAIT_CHECKS = { waitMs: checkAmount, signal: checkSignal }
@@ -37,7 +37,7 @@ export async function settledWithin(ms: number, work: Promise<unknown>): Promise
   clearTimeout(timer)
 }
 
-/** Rejects with the signal's reason if that aborts first. */
+/** Resolves with the result of `work`, or rejects with the signal's reason if the signal aborts first. */
 export async function unlessAborted<Value>(signal: AbortSignal, work: Promise<Value>): Promise<Value> {
   let stop = () => {}
   const aborted = new Promise<never>((_, reject) => {

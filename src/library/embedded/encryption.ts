@@ -21,10 +21,12 @@ export type EncryptionOptions =
 
 /** The size of an AES-256 key. A key that is shorter than knet needs is expanded. */
 const GIVEN_BYTES_MIN = 32
-/** Part of the wire format: nodes with different values derive different keys. */
+/** The HKDF label for expanding short keys. It must not change: nodes with different labels derive different keys. */
 const EXPANSION_LABEL = 'corosync-ts ring key'
 
-/** The key file of a configuration with `encryption.key`. This keeps the key out of the configuration map. */
+/**
+ * The placeholder key file name used with `encryption.key`, so that the key itself stays out of the configuration map.
+ */
 export const GIVEN_KEY_PATH = '(encryption.key)'
 
 const USAGE = 'encryption must be { key }, { keyFile } or false'
@@ -40,7 +42,7 @@ export function checkEncryption(value: unknown, strictness: Strictness): Encrypt
   const options = value as EncryptionOptions
   const { key, keyFile } = options
   const hasKey = (key ?? keyFile ?? undefined) !== undefined
-  // Without a key, a misspelled field is the cause of the error.
+  // If no key is given, treat unknown fields as errors, because a misspelled field is the likely cause.
   const checks = { key: unchecked, keyFile: (_: string, path: unknown) => checkText('encryption.keyFile', path) }
   checkOptions(options, checks, "startNode's encryption", hasKey ? strictness : { isStrict: true })
   if (!hasKey) throw new ArgumentError(`${USAGE}, but both key and keyFile are missing`)

@@ -20,7 +20,7 @@ export interface InlineConnectionOptions {
   readonly maxQueuedBytes?: number
   /** Called after the node has served its members, because its deadlines may have changed. */
   readonly served?: () => void
-  /** Members are about to be notified of their events. */
+  /** Called just before group members are notified of their events. */
   readonly notified?: (() => void) | undefined
   /** Leaves the ring and stops the node; resolves when that is done. */
   readonly stop: () => Promise<void>

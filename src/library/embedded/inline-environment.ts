@@ -11,7 +11,10 @@ export interface InlineEnds {
   leave(reason: string): void
 }
 
-/** `cfg` is a getter, because the service and its environment depend on each other. */
+/**
+ * Creates the cfg service's environment. `cfg` is a getter, because the service and its environment depend on each
+ * other.
+ */
 export function inlineEnvironment(ends: InlineEnds, cfg: () => CfgService): CfgEnvironment {
   return {
     links: NO_LINKS,

@@ -17,7 +17,7 @@ export interface InlineDriver extends Pick<NodeOptions, 'output' | 'observer'> {
   now(): number
   /** Called after the library has called the node, because its deadlines may have changed. */
   wake(): void
-  /** Members of groups are about to be notified of their events. */
+  /** Called just before group members are notified of their events. */
   readonly notified?: () => void
   /** True once the node has stopped; it is not called any more. */
   isOver(): boolean

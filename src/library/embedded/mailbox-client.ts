@@ -28,14 +28,14 @@ import { OpenSends, type SendAnswer } from '../core/open-sends.js'
 export const WAITING_MAX = 65_536
 const MAX_WAITING_BYTES = 256 << 20
 
-/** Full rings are replaced by ones that are at least this many times as large. */
+/** A full ring buffer is replaced by one that is at least this many times as large. */
 const GROWTH = 4
 
-/** The executive, in this thread or another one. */
+/** The client's interface to the executive (the node's event loop), which runs in this thread or another one. */
 export interface MailboxExecutive {
-  /** Memory that the executive can reach. All bytes outside the data of its rings are zero. */
+  /** Allocates memory shared with the executive. All bytes outside the data areas of its ring buffers are zero. */
   allocate(bytes: number): SharedMemory
-  /** Hands over larger rings for a mailbox, and wakes the executive. */
+  /** Passes larger ring buffers for a mailbox to the executive, and wakes it. */
   growMember(id: number, memory: SharedMemory): void
   /** Wakes the executive, unless a wake-up is already pending. */
   ring(): void
@@ -50,8 +50,8 @@ interface Request {
 }
 
 /**
- * A message of several pieces. It has exclusive use of the mailbox until every piece is performed, so that it can
- * restart.
+ * The progress of a fragmented message. It has exclusive use of the mailbox until all fragments are processed, so that
+ * it can be restarted.
  */
 interface LargeMessage {
   sentBytes: number
@@ -60,9 +60,9 @@ interface LargeMessage {
 }
 
 export class MailboxClient {
-  /** The mailbox's first memory, which holds the control words. */
+  /** The mailbox's first memory block, which holds the control words. */
   readonly memory: SharedMemory
-  /** All memories of the mailbox: the first one, then those with larger rings. */
+  /** All memory blocks of the mailbox: the first one, then those with larger ring buffers. */
   readonly memories: SharedMemory[]
   readonly #id: number
   readonly #executive: MailboxExecutive
@@ -71,9 +71,9 @@ export class MailboxClient {
   readonly #doubtfulNodes: Uint32Array
   readonly #requests: RingWriter
   readonly #events: RingReader
-  /** The size of each ring of the last memory. */
+  /** The size of each ring buffer in the newest memory block. */
   #ringBytes = MAILBOX_RING_BYTES_MIN
-  /** The index of the newest memory that the event reader knows of. */
+  /** The index of the newest memory block that the event reader has switched to. */
   #followed = 0
   /** The requests that are not in the request ring yet. The first may be partly written. */
   readonly #waiting = new Fifo<Request>()
@@ -178,12 +178,15 @@ export class MailboxClient {
   #offerSpace(): void {
     if (this.#control[MailboxWord.EVENT_SPACE_WANTED] === 0 || this.#events.used > this.#ringBytes / 2) return
     if (Atomics.exchange(this.#control, MailboxWord.EVENT_SPACE_WANTED, 0) === 0) return
-    // Until the reader has followed, the ring that was full may be an earlier one.
+    // Grow only if the reader has switched to the newest ring buffer; otherwise the full buffer may be an older one.
     if (this.#followed === this.memories.length - 1) this.#grow(0)
     this.#ring()
   }
 
-  /** Lets the event reader follow the executive to larger rings. False if there are none. */
+  /**
+   * Switches the event reader to the larger ring buffers that the executive has moved to. Returns false if there are
+   * none.
+   */
   #follow(): boolean {
     if (this.#followed === this.memories.length - 1) return false
     for (const moves = Atomics.load(this.#control, MailboxWord.MOVES); this.#followed < moves; ) {
@@ -194,7 +197,7 @@ export class MailboxClient {
     return true
   }
 
-  /** Moves to larger rings, in which a message of this length travels in one piece if any ring allows that. */
+  /** Switches to larger ring buffers, big enough for a message of `length` bytes if the maximum size allows that. */
   #grow(length: number): boolean {
     if (this.#ringBytes === MAILBOX_RING_BYTES_MAX || this.#refusal !== undefined) return false
     let bytes = GROWTH * this.#ringBytes
@@ -270,7 +273,8 @@ export class MailboxClient {
     const doubtfulAt = Atomics.load(this.#control, MailboxWord.DOUBTFUL_AT)
     const messages = (answered - this.#answered) | 0
     this.#answered = answered
-    // No acknowledgement is counted after doubtful messages, which may have been added since the count was read.
+    // Messages with unconfirmed delivery (DOUBTFUL) are always the last ones acknowledged. If the counts do not match,
+    // they were added after `answered` was read, and are not part of this batch.
     if (doubtful === 0 || answered !== ((doubtfulAt + doubtful) | 0)) {
       this.#openSends.answer(messages, [])
       return
@@ -345,7 +349,7 @@ export class MailboxClient {
         },
       })
     }
-    // A piece that is in the ring only in part is never performed: the next record takes its place.
+    // After a failure, abandon a partly written fragment. It is never processed, and the next record replaces it.
     if (large.failure !== undefined) this.#progress = 0
     if (large.performedBytes < large.sentBytes) return false
     this.#large = undefined

@@ -34,7 +34,10 @@ export class MailboxPool {
     this.#closed.add(memories)
   }
 
-  /** The executive releases mailboxes in about the order in which they were closed. */
+  /**
+   * Moves the memory of closed mailboxes to the free lists. It stops at the first one still in use, because the
+   * executive releases them in roughly the order of closing.
+   */
   #collect(): void {
     for (const memories of this.#closed) {
       if (Atomics.load(new Int32Array(memories[0]!, 0, MAILBOX_WORDS), MailboxWord.RELEASED) === 0) return

@@ -19,7 +19,7 @@ const MAY_ASK_FOR_ENCRYPTION =
 const ON_OR_PATH = /^(true|on|yes|1|enabled?|required)$|^\.{0,2}\//i
 /** The maximum nesting depth to search. `config.nodes[0].security.secauth` is at the limit. */
 const DEPTH_MAX = 5
-/** Shorter text cannot be the key of a ring. */
+/** The minimum length of a ring encryption key given as text. */
 const KEY_LENGTH_MIN = 127
 
 interface Field {
@@ -40,7 +40,10 @@ export interface MisplacedEncryption {
   readonly paths: readonly string[]
 }
 
-/** `configuration` is undefined if it is invalid: a misplaced field is then a likely cause. */
+/**
+ * Finds misplaced encryption settings. `configuration` is undefined if it is invalid, which a misplaced field may have
+ * caused.
+ */
 export function findMisplacedEncryption(
   options: { readonly config: unknown },
   configuration: Configuration | undefined,
@@ -104,7 +107,7 @@ function pathOf(object: object, path: string, name: string): string {
   return path === '' ? name : `${path}.${name}`
 }
 
-/** Includes inherited fields and the keys of a Map, which the configuration does not take over. */
+/** Lists an object's field names, including inherited fields and Map keys, both of which the configuration ignores. */
 function namesOf(object: object): string[] {
   if (object instanceof Map) return [...object.keys()].filter(name => typeof name === 'string')
   const names = new Set<string>(SETTINGS.filter(name => name in object))
@@ -121,7 +124,7 @@ function readField(object: object, name: string): unknown {
   }
 }
 
-/** False for instances of classes, such as loggers, sockets and buffers. */
+/** True for arrays and plain objects; false for class instances such as loggers, sockets and buffers. */
 function isData(value: object): boolean {
   return Array.isArray(value) || [null, Object.prototype].includes(Object.getPrototypeOf(value))
 }
@@ -156,8 +159,8 @@ function meaningOf(name: string, value: unknown, scope: Scope): Field['meaning']
 }
 
 /**
- * `transport`, `key` and `keyfile` are common names, for example in the settings of an HTTPS server. Only a value that
- * the setting could take counts.
+ * True if the value is plausible for this ring setting. The name alone is not enough: `transport`, `key` and `keyfile`
+ * are common, for example in the settings of an HTTPS server.
  */
 function isAboutRing(setting: Setting, value: unknown, scope: Scope): boolean {
   switch (setting) {
@@ -180,7 +183,9 @@ function isWordOf(setting: Setting, value: unknown): boolean {
   return words.includes(textOf(value).toLowerCase())
 }
 
-/** A key in PEM format is meant for TLS. */
+/**
+ * True if the value could be a ring encryption key: it is long enough, and is not in PEM format, which indicates TLS.
+ */
 function isRingKey(value: unknown): boolean {
   const text = textOf(value)
   return text.length >= KEY_LENGTH_MIN && !text.includes('-----BEGIN ')

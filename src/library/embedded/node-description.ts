@@ -122,7 +122,7 @@ function checkSetting(name: string, value: unknown): void {
   if (!['number', 'string', 'boolean'].includes(typeof value)) throw wrongArgument(name, 'a number or text', value)
 }
 
-/** Errors never show a value: it may be the encryption key. */
+/** Formats a section as `key: value` lines. Errors never show a value, because it may be the encryption key. */
 function entries(place: string, section: Readonly<Record<string, string | number>>): string[] {
   return Object.entries(section).map(([key, value]) => {
     const fault = KEY.test(key) ? valueFault(String(value)) : 'a name may contain only a-z, 0-9 and underscores'
@@ -131,7 +131,7 @@ function entries(place: string, section: Readonly<Record<string, string | number
   })
 }
 
-/** A value must not end the line or open a section. */
+/** Returns why a value is invalid in corosync.conf, for example because it would end the line or open a section. */
 function valueFault(value: string): string | undefined {
   if (value === '') return 'its value is empty'
   if (/[\n\r]/.test(value)) return 'its value contains a line break'

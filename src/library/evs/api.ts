@@ -243,7 +243,10 @@ export class OpenGroups implements AsyncIterable<OpenGroupEvent> {
     connection.join(keys)
   }
 
-  /** Rejects with NOT_EXIST at the first group that is not joined; those before it are left. */
+  /**
+   * Leaves the groups in order. Rejects with NOT_EXIST at the first one that is not joined, after leaving the earlier
+   * ones.
+   */
   async leave(groups: readonly Bytes[]): Promise<void> {
     const keys = keysOf(groups)
     const { connection } = await this.#open()

@@ -44,7 +44,7 @@ const GROUP_KEY = mapped(VIEW, {
 })
 const MESSAGE: FieldCodec<EvsMessage> = prefixed(MAGIC, recordOf({ groups: listOf(GROUP_KEY), data: REST }))
 
-/** Trailing zeros are ignored. Returns undefined for a key that is too long. */
+/** Converts a group name to its key, ignoring trailing zero bytes. Returns undefined if the name is too long. */
 export function groupKeyOf(bytes: Uint8Array): string | undefined {
   return bytes.length > EVS_KEY_BYTES ? undefined : String.fromCharCode(...bytes).replace(/\0+$/, '')
 }
@@ -53,7 +53,9 @@ export function encodeEvsMessage(message: EvsMessage): Uint8Array {
   return encodeWith(MESSAGE, message)
 }
 
-/** The data is a view of `bytes`. Returns undefined for any other message, since any process may send to a group. */
+/**
+ * Decodes an EVS message; its data is a view of `bytes`. Returns undefined for other data, which any process may send.
+ */
 export function decodeEvsMessage(bytes: Uint8Array): EvsMessage | undefined {
   return tryDecodeWith(MESSAGE, bytes)
 }
@@ -71,7 +73,7 @@ export class JoinedGroups {
     for (const key of keys) this.#joins.set(key, (this.#joins.get(key) ?? 0) + 1)
   }
 
-  /** Stops at the first key that is not joined, and returns it. */
+  /** Leaves the groups in order. Stops at the first key that is not joined, and returns it. */
   leave(keys: readonly string[]): string | undefined {
     for (const key of keys) {
       const joins = this.#joins.get(key)

@@ -33,7 +33,7 @@ type ThingKind = 'node' | 'unit' | 'component' | 'instance' | 'assignment' | 'ad
 
 type AmfCause = Omit<AmfEvent, 'number' | 'at'>
 
-/** The key of the assignment of an instance to a unit. */
+/** Returns the history key for the assignment of a service instance to a unit. */
 export function assignmentKey(unitDn: string, instanceDn: string): string {
   return `${unitDn} ${instanceDn}`
 }
@@ -54,7 +54,7 @@ export function causesOf(scene: Scene, command: AmfCommand, { nodeId }: AmfOwner
   if (name === undefined) return []
   if (command.isDone)
     return [{ what: 'fenced', name, reason: `by node id ${nodeId}, because ${fenceCause(scene, name)}` }]
-  // Repeated failures would push all other events out of the history.
+  // Record only the first failed fence attempt, because repeated ones would push all other events out of the history.
   return scene.state.nodes.get(name)!.fenceFailure ? [] : [{ what: 'fence_failed', name, reason: command.reason }]
 }
 
@@ -76,8 +76,8 @@ function causeOf(scene: Scene, command: AmfCommand): AmfCause | undefined {
 }
 
 /**
- * `at`: ms since 1970; if undefined, the next command with a timestamp supplies it. Returns true if a new fact needs
- * one.
+ * Updates the history's facts and events. `at` is the time in ms since 1970; if undefined, the next command with a
+ * timestamp supplies it. Returns true if a new fact is still missing its timestamp.
  */
 export function recordHistory(scene: Scene, at: number | undefined, causes: readonly AmfCause[] = []): boolean {
   const { facts, events } = scene.state
@@ -134,7 +134,7 @@ function* factsOf(scene: Scene): Generator<readonly [kind: ThingKind, key: strin
 export function isDoneNow({ catalog, state }: Scene, part: PartState): boolean {
   if (state.nodes.get(catalog.units.get(part.unit)!.nodeDn)!.owner === undefined) return false
   if (state.components.get(part.component)!.presence === 'instantiated') return true
-  // A component that runs only while it is active is a standby without running.
+  // A component that runs only while it is active counts as a standby even though it is not running.
   return part.state === 'standby' && !catalog.components.get(part.component)!.isPreinstantiable
 }
 

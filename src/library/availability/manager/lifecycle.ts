@@ -14,7 +14,7 @@ export class Lifecycle {
     this.#giveUpNode = giveUpNode
   }
 
-  /** Units of the group whose components should run: those that run already come first, then the preferred ones. */
+  /** Selects the group's units that should run: first those that are already running, then others by preference. */
   wantedUnits(groupDn: string): ReadonlySet<CatalogUnit> {
     const { units, group } = this.#scene.catalog.groups.get(groupDn)!
     const fit = units.filter(unit => this.#scene.isFit(unit))

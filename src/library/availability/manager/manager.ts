@@ -133,7 +133,7 @@ export class AmfManager {
     return this.#scene?.state
   }
 
-  /** For the agent's questions about the state. It is static so that it is not part of the public API. */
+  /** Gives the agent access to the manager's state queries. It is static so that it is not part of the public API. */
   static sceneOf(manager: AmfManager): Scene | undefined {
     return manager.#scene
   }
@@ -160,7 +160,7 @@ export class AmfManager {
     return answer
   }
 
-  /** True for a command that leaves nothing worth keeping, so that the side with active work wins a merge. */
+  /** True if the command need not survive a merge. Such commands do not count, so the side with active work wins. */
   isBookkeeping(bytes: Uint8Array): boolean {
     const command = parseCommand(bytes)
     if (command.do === 'alive') return command.isBusy !== true
@@ -187,8 +187,8 @@ export class AmfManager {
   }
 
   /**
-   * After a stop of all nodes, units have the startup timeout again before work is assigned, so that it does not all go
-   * to the first node. The administrative states and the plans stay.
+   * Called after a full cluster restart. Restarts the startup timeout, so that not all work is assigned to the first
+   * node that returns. Administrative states and assignment plans are kept.
    */
   restarted(): boolean {
     const scene = this.#scene

@@ -22,7 +22,7 @@ export interface AgentFacts {
 
 export interface JoinRequest extends AgentFacts {
   readonly node: string
-  /** Components of an earlier agent may still be running. */
+  /** True if components started by an earlier agent may still be running. */
   readonly isUnsure?: boolean
   /**
    * The name of the guard, which stops the components if the agent cannot. Later agents on the host check if it has
@@ -53,7 +53,7 @@ export class NodeAgents {
     if (node.owner !== undefined && !isSameOwner(owner, node.owner)) {
       return `process ${node.owner.pid} on node ${node.owner.nodeId} is the agent of ${nodeDn}`
     }
-    // The result of the fence would release what this agent starts.
+    // Refuse the join during a fence, because the fence's result would release the work that this agent starts.
     // rule: no-join-during-fence
     if (node.fencer !== undefined) return `${nodeDn} is being fenced`
     const isSure = request.isUnsure !== true && node.lastNodeId === owner.nodeId
@@ -61,7 +61,7 @@ export class NodeAgents {
       return `what the last agent of ${nodeDn} has started may still run`
     }
     const failed = scene.hasFailoverRules ? (request.failed ?? []).map(({ component }) => component) : []
-    // No other node can have taken over without a fence, which would have changed the boot id.
+    // An unchanged boot id means that the node was not fenced, so no other node can have taken over its work.
     const keepsPrecedence =
       mayBeSplit(scene) && isSure && request.bootId !== undefined && request.bootId === node.bootId
     this.#release(nodeDn, failed, keepsPrecedence)
@@ -75,14 +75,17 @@ export class NodeAgents {
     return undefined
   }
 
-  /** A node that was known to be down may have returned on the other side, fenced this one, and taken over. */
+  /**
+   * Treats absent nodes as lost again: one that was known to be down may have returned on the other side of a
+   * partition, fenced the rebooted node, and taken over.
+   */
   #doubtAbsentNodes(): void {
     for (const [nodeDn, node] of this.#scene.state.nodes) {
       if (node.owner === undefined && !node.isUnconfirmed) this.#scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
     }
   }
 
-  /** A new model may accept split brain, or have no fence agent for a node any more. */
+  /** Re-evaluates unconfirmed nodes, because the new model may accept split brain or drop a node's fence agent. */
   modelChanged(): void {
     for (const [nodeDn, { isUnconfirmed }] of this.#scene.state.nodes) if (isUnconfirmed) this.leaseExpired(nodeDn)
   }
@@ -96,7 +99,10 @@ export class NodeAgents {
     }
   }
 
-  /** A heartbeat restarts the node's timer. False if the sender is the agent of no node. */
+  /**
+   * Applies a heartbeat, which restarts the node's lease timer. Returns false if the sender is not the agent of any
+   * node.
+   */
   alive(facts: AgentFacts, owner: AmfOwner): boolean {
     const scene = this.#scene
     const own = this.#nodesOf(owner)
@@ -125,7 +131,7 @@ export class NodeAgents {
       if (owners.some(owner => isSameOwner(owner, node.fencer))) dropClaim(scene, nodeDn)
       if (!owners.some(owner => isSameOwner(owner, node.owner))) continue
       node.owner = undefined
-      // A node that could continue alone may have renewed its lease where this side has not seen it.
+      // Without majority quorum, the departed node may have renewed its lease on the other side, so restart its timer.
       // rule: follower-counts-from-departure
       if (quorumRuleOf(scene) !== 'majority') scene.stopTimer(lostTimer(nodeDn))
       // If the timer is already running, it keeps counting from the node's last heartbeat.

@@ -14,8 +14,8 @@ export function olderSnapshot(state: AmfState | undefined): Uint8Array {
 }
 
 /**
- * An agent obeys whatever its copy decides, and the older rules would start work that has to wait. So it applies a
- * heartbeat in place of its own command: that decides nothing, and succeeds if the agent has joined.
+ * True if older clients get a heartbeat in place of this command. An older agent acts on its local copy of the state,
+ * whose older rules would start work too early. A heartbeat causes no decisions, and succeeds if the agent has joined.
  */
 export function needsSubstitute(command: AmfCommand['do'] | undefined): boolean {
   return OF_AGENTS.includes(command)

@@ -47,7 +47,7 @@ export class ErrorHandling {
     return isRestart ? (component.isRestarted ? 'component_restart' : 'component_failover') : wanted
   }
 
-  /** `depth`: 0 for all units, 1 for those of the same application. */
+  /** Returns all units of the cluster (`depth` 0), or those of the given unit's application (`depth` 1). */
   #unitsAround(unit: CatalogUnit, depth: number): readonly CatalogUnit[] {
     return [...this.#scene.catalog.units.values()].filter(each => each.around[depth] === unit.around[depth])
   }

@@ -33,7 +33,7 @@ export function underNextModel(state: AmfState, next: AmfModel): AmfState {
   const fresh = createAmfState(next, catalog)
   const ended = endingGroups(state.model, next)
   const names = new Set([...catalog.lockable, ...catalog.components.keys()])
-  /** `dn` may name a stopped group itself, or an entity inside it. */
+  /** True if the entity exists in the new model, and is neither a stopped group nor inside one. */
   const goesOn = (dn: string) => names.has(dn) && ![...ended].some(group => dn === group || dn.endsWith(`,${group}`))
   const keep = <Value>(to: Map<string, Value>, from: ReadonlyMap<string, Value>, isKept = goesOn) => {
     for (const [key, value] of from) if (isKept(key)) to.set(key, value)

@@ -147,7 +147,9 @@ export class Scene {
     this.isChanged = true
   }
 
-  /** A component that is restarted keeps its work. Plain programs that depend on it are stopped with it. */
+  /**
+   * Orders a component to stop or restart; a restart keeps its work. Plain programs that depend on it are stopped too.
+   */
   stop(
     component: CatalogComponent,
     presence: 'restarting' | 'terminating',

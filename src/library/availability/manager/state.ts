@@ -29,7 +29,10 @@ export function isSameOwner(owner: AmfOwner, other: AmfOwner | undefined): boole
   return owner.nodeId === other?.nodeId && owner.pid === other.pid
 }
 
-/** The first feature level with fencing, retries and the stop order. Optional fields of the state begin with it. */
+/**
+ * The feature level that introduced fencing, retries and ordered stops. The state's optional fields exist from this
+ * level on.
+ */
 export const FAILOVER_LEVEL = 4
 
 /**
@@ -124,7 +127,7 @@ export interface TimerState {
 /** The externally visible state of an entity, and when it began. */
 export interface AmfFact {
   readonly state: string
-  /** In ms since 1970, by a node's clock. Undefined until a command supplies a timestamp. */
+  /** When the state began, in ms since 1970 by a node's clock. Undefined until a command supplies a timestamp. */
   since: number | undefined
 }
 
@@ -158,7 +161,7 @@ export type AmfEventKind =
 export interface AmfEvent {
   /** The event's sequence number, which is higher than that of all earlier events. */
   readonly number: number
-  /** In ms since 1970, by a node's clock. Undefined until a command supplies a timestamp. */
+  /** When the event occurred, in ms since 1970 by a node's clock. Undefined until a command supplies a timestamp. */
   at: number | undefined
   readonly what: AmfEventKind
   /** The distinguished name of the entity. */
@@ -175,7 +178,8 @@ export interface AmfState {
   /** True once work is being assigned. Before that, units have the startup timeout in which to start. */
   isStarted: boolean
   /**
-   * Set by a stop of all nodes: the next model that is loaded replaces the stored one, so that an edited file counts.
+   * Set after a full cluster restart. The next loaded model then replaces the stored one, so edits to the file take
+   * effect.
    */
   awaitsModel?: true
   /** The last number given to an order, a timer or an event. */

@@ -1,4 +1,4 @@
-// How long the parts of the availability manager wait for each other.
+// Timeouts for the graceful shutdown of an availability manager agent.
 
 import type { Catalog } from './catalog.js'
 

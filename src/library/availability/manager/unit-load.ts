@@ -6,7 +6,7 @@ import { isPreinstantiable } from './catalog.js'
 
 export type HaRole = 'active' | 'standby'
 
-/** One component of the unit does one part of the instance. */
+/** The assignment of one part of a service instance to one component of the unit. */
 export interface PartAssignment {
   readonly component: string
   readonly part: string
