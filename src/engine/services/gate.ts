@@ -7,7 +7,10 @@ import { readS32 } from '../../base/wire/cursor.js'
 import { RESPONSE_HEADER_LENGTH, writeResponseHeader } from '../../base/wire/service.js'
 import type { Client, LibraryInterface } from './library.js'
 
-/** The most that a cluster message can exceed its request in size, because their headers and name fields differ. */
+/**
+ * The maximum number of bytes by which a cluster message can exceed the client request that caused it, because their
+ * headers and name fields differ.
+ */
 const MESSAGE_GROWTH = 256
 
 export interface GatePort {
@@ -25,8 +28,8 @@ export interface GatePort {
 }
 
 /**
- * `later` means that the caller must retry. `invalid` means that an error was returned, or a silent request was
- * dropped.
+ * The result of dispatching a request. `later` means that the caller must retry. `invalid` means that an error was
+ * returned, or that a request without a response was dropped.
  */
 export type GateResult = 'handled' | 'later' | 'invalid'
 

@@ -27,7 +27,7 @@ export interface TableStats {
 
 export class ServiceTable {
   readonly stats: TableStats = { malformed: 0, unknownService: 0, unknownFunction: 0, short: 0 }
-  /** Services with timers. */
+  /** The services that have timers. */
   readonly #timed: Service[] = []
   /** The services that are notified of the ring's safe position. */
   readonly #cautious: Service[] = []

@@ -45,7 +45,7 @@ export interface SyncOutput {
   readonly log: LogSink
 }
 
-/** No-op steps for a service that only other nodes have. */
+/** No-op synchronisation steps, for a service that other nodes have but this node lacks. */
 const ABSENT: SyncSteps = {
   init() {},
   process: () => true,
@@ -95,7 +95,7 @@ export class Synchronisation {
   #fixed = false
   /** True if every member's build message announced support for large CPG groups. */
   #longLists = true
-  /** The next opening message, which is pending because the queue was full. */
+  /** The next message that starts the synchronisation, if it could not be sent yet because the queue was full. */
   #unsent: Opening = 'nothing'
   /** True once the current service has sent its state, and only the barrier message remains. */
   #shareSent = false
@@ -158,7 +158,7 @@ export class Synchronisation {
     }
   }
 
-  /** Called after each token has left. */
+  /** Continues the synchronisation each time this node has forwarded the token. */
   tokenSent(): void {
     if (this.#state === 'process') this.#process()
     else if (this.#unsent !== 'nothing') this.#open()
@@ -179,7 +179,8 @@ export class Synchronisation {
     const type = checkSyncMessage(buf, off, len, little, layout)
     if (type === SyncMessage.serviceBuild && readServiceBuild(buf, off, len, little, this.#build, layout)) {
       if (!this.#isCurrent(this.#build.ring, origin, 'service build')) return
-      // A node in the same mode sends its service list only after the fixed list's last barrier, so this one differs.
+      // A node in the same compatibility mode sends its service list only after the fixed list's last barrier. An
+      // earlier list shows that the sender's mode differs.
       if (this.#fixed) this.#reportStranger(origin)
       else this.#buildFrom(origin)
     } else if (type !== -1 && readBarrier(buf, off, len, little, this.#barrier, layout)) {
@@ -244,7 +245,8 @@ export class Synchronisation {
   }
 
   #barrierFrom(origin: number): void {
-    // In total order no barrier can come before the last build message.
+    // Reject a barrier message that arrives before the last service list, which total order makes impossible for a
+    // correct node.
     if (this.#state === 'build') {
       this.stats.rejectedMessages++
       return
@@ -313,7 +315,8 @@ export class Synchronisation {
   #process(): void {
     const step = this.#steps[this.#index]
     if (!this.#shareSent) this.#shareSent = step === undefined || step.service.sync.process(this.#longLists)
-    // Do not request the token here: a full queue keeps it moving, and a service waiting for something else must not.
+    // Do not request the token here. A full queue keeps the token circulating anyway, and a service that waits for
+    // another event must not keep the ring busy.
     if (this.#shareSent && this.#sendRingId(SyncMessage.barrier)) this.#state = 'barrier'
   }
 
@@ -336,7 +339,7 @@ export class Synchronisation {
     this.#unsent = 'nothing'
   }
 
-  /** Sends as many of the pending opening messages as fit in the queue. */
+  /** Sends the pending messages that start a synchronisation, as far as the queue has room. */
   #open(): void {
     if (this.#unsent === 'determine' && this.#sendRingId(SyncMessage.determine)) this.#unsent = 'barrier'
     if (this.#unsent === 'barrier' && this.#sendRingId(SyncMessage.barrier)) this.#unsent = 'nothing'

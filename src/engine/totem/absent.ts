@@ -76,8 +76,8 @@ export class Absent {
   }
 
   /**
-   * Whether a non-member's merge detect addressed to `whom` asks this node to start. If both wait for each other, one
-   * must.
+   * Whether a non-member's merge detect, addressed to `whom`, asks this node to start a merge. If two nodes wait for
+   * each other, one of them must start.
    */
   isAsked(processor: Processor, whom: Processor, self: Processor, members: readonly Processor[], now: number): boolean {
     const why = this.#grounds.get(processor)

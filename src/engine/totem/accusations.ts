@@ -10,7 +10,7 @@ import type { RingEnvironment } from './environment.js'
 const UPHELD_JOINS = 3
 
 interface LastJoin {
-  /** The join's number in arrival order. */
+  /** The position of this join message among all received joins, in arrival order. */
   readonly number: number
   readonly at: number
   readonly hasNotes: boolean

@@ -40,9 +40,12 @@ export class AdaptiveWindow {
   #ceilingUntil = Number.NEGATIVE_INFINITY
   #wasLosing = false
   #wasSlow = false
-  /** The shortest rotation of this ring: its latency without any queue. */
+  /** The shortest token rotation time seen on this ring, which is its latency without queueing. */
   #baseRotationMs = Number.POSITIVE_INFINITY
-  /** The time of the last visit; undefined before the first, and while the token may be held. */
+  /**
+   * The time of the last token visit; undefined before the first visit, and while the ring is idle and may hold the
+   * token.
+   */
   #visitedAt: number | undefined
   /** The token's seq at the end of the last visit, and of the one before. */
   #lastSeq: number | undefined
@@ -58,8 +61,8 @@ export class AdaptiveWindow {
   /** Adjusts the window to the rotation that ends with this token. */
   visitBegins(now: number, token: TokenMarks, { netMtu, tokenRetransmitMs }: WindowTuning): void {
     const rotationMs = this.#visitedAt === undefined ? undefined : now - this.#visitedAt
-    // A message can arrive just behind its token, but not two rotations later. A retransmit request would come only
-    // after `miss_count_const` rotations.
+    // Treat a message as lost if it is still missing two rotations after it was sent. A retransmit request would reveal
+    // the loss only after `miss_count_const` rotations.
     const lostMessage = this.#earlierSeq !== undefined && seqLess(token.aru, this.#earlierSeq)
     const lostToken = rotationMs !== undefined && rotationMs >= tokenRetransmitMs && token.fcc > 0
     if (lostMessage || lostToken) this.#backOff(now, rotationMs ?? 0, lostToken)
@@ -85,7 +88,8 @@ export class AdaptiveWindow {
       const pauseMs = Math.min(Math.max(PAUSE_ROTATIONS * rotationMs, PAUSE_MIN_MS), PAUSE_MAX_MS)
       this.#ceilingUntil = Math.max(this.#ceilingUntil, now + pauseMs)
     } else if (isNew || lostToken) {
-      // The network loses packets at the configured window, too, so a long pause would not prevent anything.
+      // The network loses packets even at the configured window, so capping the window for longer would not prevent
+      // loss.
       this.#ceilingUntil = now + PAUSE_MIN_MS
     }
   }
@@ -94,7 +98,8 @@ export class AdaptiveWindow {
     const baseMs = Math.min(this.#baseRotationMs, rotationMs)
     this.#baseRotationMs = baseMs
     if (messages < visitShare(this.#min)) return
-    // Between distant sites a larger window helps at lower rates, too: until it doubles the time of a rotation.
+    // A rotation is slow if its queueing delay exceeds both the base latency and the transmission time on a fast
+    // network. Between distant sites, the window can thus grow until it doubles the rotation time.
     const isSlow = rotationMs - baseMs > Math.max(baseMs, (messages * netMtu) / FAST_BYTES_PER_MS)
     // A single slow rotation is usually just a process waiting for a CPU.
     if (isSlow && this.#wasSlow) this.#halve()

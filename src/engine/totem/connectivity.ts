@@ -39,7 +39,7 @@ export class Connectivity {
   readonly #late = new Set<Processor>()
   /** The evidence for each processor that this node or another declared failed before any timeout. */
   readonly #evidence = new Map<Processor, Evidence>()
-  /** The set of nodes in whose favour this node has excluded itself. */
+  /** The nodes that this node lets form a ring without it; empty unless it has excluded itself. */
   #yieldsTo: readonly Processor[] = []
   #yieldedAt = 0
   /** The paths that were broken when processors were declared failed. */
@@ -154,7 +154,9 @@ export class Connectivity {
     return largestSet(alive, broken, this.#votes(alive))
   }
 
-  /** Whether the choice of the set depends on more than its size. */
+  /**
+   * Whether unequal votes or a tie-breaker, and not only the number of nodes, decide which set of nodes forms the ring.
+   */
   votesDecide(proc: Iterable<Processor>): boolean {
     const alive = this.#alive(proc)
     const votes = this.#votes(alive)
@@ -165,7 +167,7 @@ export class Connectivity {
    * Returns the vote weights, or undefined if any live node ignores votes, because all nodes must choose the same set.
    */
   #votes(alive: readonly Processor[]): Votes | undefined {
-    // Notes exist on the wire of 3.x only, where a processor is its node id.
+    // Processor ids can serve as node ids here: join notes exist only in the 3.x protocol, where the two are the same.
     return alive.some(processor => this.#ignoringVotes.has(processor)) ? undefined : this.#environment.quorumRules()
   }
 
@@ -196,7 +198,10 @@ export class Connectivity {
     return isWaiting && this.#yieldsTo.some(processor => this.#joins.get(processor)?.refusesMe === false)
   }
 
-  /** A node in COMMIT sends no joins, and ignores those of older rings, until its token times out. */
+  /**
+   * How long a node in COMMIT may stay unresponsive: it sends no joins, and ignores those of older rings, until its
+   * token times out.
+   */
   get #commitMs(): number {
     const { tokenTimeoutMs, joinMs } = this.#environment.timers.parameters
     return tokenTimeoutMs + 2 * joinMs

@@ -42,7 +42,8 @@ export class DeathNotices {
   ringInstalled(): void {
     for (const [processor, announcement] of this.#announcements) {
       if (!this.#membership.members.includes(processor)) this.#announcements.delete(processor)
-      // The member may have restarted while all its joins were lost.
+      // Discard the hash of a member that sent no join in this membership change: it may have restarted while all its
+      // joins were lost.
       else if (announcement.at < (this.#changeBeganAt ?? 0)) forgetHash(announcement)
     }
     this.#changeBeganAt = undefined
@@ -51,7 +52,10 @@ export class DeathNotices {
     this.updateRecipients()
   }
 
-  /** Other daemons would log the notice as a damaged packet, so only members that announced a hash get it. */
+  /**
+   * Updates the recipients of this node's death notice. Only members that announced a hash get it, because other
+   * daemons would log it as a damaged packet.
+   */
   updateRecipients(): void {
     const { lower, timers } = this.#environment
     const membership = this.#membership
@@ -64,7 +68,7 @@ export class DeathNotices {
     return hash === undefined ? notes : { ...notes, deathNotice: { hash, isNotified: this.#isNotified } }
   }
 
-  /** Call this after the membership protocol has processed the join. */
+  /** Records the death notice information in a join. Call this after the membership protocol has processed the join. */
   joinCame(join: Join): void {
     const { systemFrom: sender, notes, ringSeq } = join
     const membership = this.#membership
@@ -84,7 +88,8 @@ export class DeathNotices {
     const membership = this.#membership
     const { timers, event, wire } = this.#environment
     const announcement = this.#announcements.get(processor)
-    // A notice is sent several times, and may arrive after the removal.
+    // Ignore a notice for a node without a known hash: notices are sent several times, and may arrive after the node
+    // was removed.
     if (announcement?.hash === undefined) return true
     if (!sameHash(hash, announcement.hash)) return false
     if (announcement.hasExited || !timers.parameters.usesDeathNotices || !membership.expects(processor)) return true

@@ -69,8 +69,8 @@ export type TotemEvent =
       /** The sender of the join. */
       readonly by: number
       /**
-       * `holdsMe`: the sender lists this node as failed. `names`: a member listed these nodes. `leaves`: the sender is
-       * leaving.
+       * Why the nodes were marked as failed. `holdsMe`: the sender lists this node as failed. `names`: a member listed
+       * these nodes. `leaves`: the sender is leaving.
        */
       readonly because: 'holdsMe' | 'names' | 'leaves'
     }

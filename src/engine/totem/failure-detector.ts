@@ -18,7 +18,10 @@ export const PROBE_MS = 100
 /** The interval at which a suspect is probed and re-evaluated. */
 const EXAMINE_MS = 20
 
-/** Two refusals are required, because one may come from a daemon that was just binding its socket. */
+/**
+ * The number of ICMP refusals needed to declare a daemon dead. A single one may date from just before the daemon bound
+ * its socket.
+ */
 const REFUSALS_NEEDED = 2
 /**
  * The time that a suspect has to respond after the first probe: five probe intervals, or two rotations of a slow ring.
@@ -46,11 +49,14 @@ interface Peer {
   /** The earliest time from which silence is counted; Infinity while the node is not monitored. */
   watchedSince: number
   hostAskedAt: number
-  /** The number of refusals since the peer was last heard, and the times of the first and last of them. */
+  /**
+   * The number of ICMP refusals from the peer's host since the peer was last heard, and the times of the first and last
+   * of them.
+   */
   refusals: number
   refusedSince: number
   refusedAt: number
-  /** The time of the first probe after those refusals; Infinity while the peer is not being probed. */
+  /** When the peer was first probed after its host refused datagrams; Infinity while the peer is not being probed. */
   askedSince: number
   /** The time of the peer's last probe reply, which may have come through a relay. */
   answeredAt: number
@@ -71,7 +77,10 @@ export class FailureDetector {
   readonly #peers = new Map<Processor, Peer>()
   readonly #relays = new Relays()
   #lastVisit = Number.NEGATIVE_INFINITY
-  /** Every member was alive after this time, because a token that left here then has come back. */
+  /**
+   * The last time at which all members are known to have been alive: this node then sent a token that has since
+   * completed a rotation.
+   */
   #allAliveAt = Number.NEGATIVE_INFINITY
 
   /** `rotationMs` returns the token rotation time, or 0 if it is unknown. */
@@ -213,7 +222,7 @@ export class FailureDetector {
     return isOpen
   }
 
-  /** A firewall that rejects this node may let another one through. */
+  /** Probes a suspect through other nodes, because a firewall that rejects this node's packets may accept theirs. */
   #askThroughRelays(suspect: Processor): void {
     const membership = this.#membership
     const others = membership
@@ -268,7 +277,8 @@ export class FailureDetector {
       const aliveAt = Math.max(signs.heardAt(nodeId), hostAt, this.#allAliveAt)
       hearsOthers ||= now - aliveAt < SEND_TOKEN_MS
       const silentMs = now - Math.max(aliveAt, peer.watchedSince)
-      // A C daemon does not answer probes, and a firewall may drop echo requests. In GATHER every daemon sends joins.
+      // Silence counts only if the peer is expected to respond. A C daemon does not answer probes, and a firewall may
+      // drop echo requests, but in GATHER every daemon sends joins.
       const answers =
         peer.watches || signs.ping !== undefined || Number.isFinite(hostAt) || this.#membership.state === 'gather'
       if (answers ? silentMs >= ASK_HOST_MS : now - peer.hostAskedAt >= SILENT_MS) {

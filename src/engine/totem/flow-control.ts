@@ -55,7 +55,8 @@ export class FlowControl {
   begin({ windowSize, maxMessages, windowOffer }: FlowLimits, agreedWindow: number, members: number): void {
     this.#agreedWindow = windowOffer === 0 || agreedWindow < windowSize ? 0 : agreedWindow
     this.#adaptive = this.#agreedWindow === 0 ? undefined : new AdaptiveWindow(windowSize, agreedWindow)
-    // Each member's share when all are sending. The fcc that a member sees includes its own last visit, hence the + 1.
+    // Guarantee each member an equal share of the configured window. The token's message count (fcc) includes the
+    // member's own last visit, hence the + 1.
     this.#guaranteed = Math.max(1, Math.floor(windowSize / (members + 1)))
     this.#windowSize = windowSize
     this.#maxMessages = maxMessages
@@ -79,8 +80,9 @@ export class FlowControl {
     if (this.#adaptive === undefined) return share > 0 ? Math.min(this.#maxMessages, share) : this.#maxMessages
     const { size } = this.#adaptive
     let room = size - token.fcc
-    // A backlog whose share of the configured window rounds to 0 is not limited. Its share of a larger window would be
-    // one or two messages per visit, and a client beside a flood would wait longer than on a ring of C nodes.
+    // Do not limit a sender whose backlog is so small that its share of the configured window rounds to 0. Its share of
+    // a larger window would be one or two messages per visit, so a client that competes with a heavy sender would wait
+    // longer than on a ring of C nodes.
     if (share > 0) room = Math.min(room, this.#shareOf(size, token))
     return Math.min(visitShare(size), Math.max(room, this.#guaranteed))
   }

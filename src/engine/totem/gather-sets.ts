@@ -56,9 +56,9 @@ export class GatherSets {
   readonly #heard = new Map<Processor, { readonly ringSeq: number; readonly failed: readonly Processor[] }>()
   /** Processors that have sent a join in this round. */
   readonly #answering = new Set<Processor>()
-  /** Processors that have sent something else in this round, when they should have answered a join. */
+  /** Processors that sent another kind of message in this round, when they should have replied with a join. */
   readonly #unanswering = new Set<Processor>()
-  /** True once `startAgainFor` has reset the sets in this round. */
+  /** True once this round's sets have been reset because they did not fit in one join message (see `startAgainFor`). */
   #startedAgain = false
 
   /** `compare` defines the ring order, which is the same on all nodes. */
@@ -67,7 +67,7 @@ export class GatherSets {
     this.#compare = compare
   }
 
-  /** The reason for each processor in `failed`, except this node. */
+  /** The reason why each processor in `failed`, except this node, was marked as failed. */
   get grounds(): ReadonlyMap<Processor, Grounds> {
     return this.#grounds
   }
@@ -90,7 +90,10 @@ export class GatherSets {
     this.#nobodyFailed()
   }
 
-  /** Marks refusals as possibly stale after an agreed ring failed to form. They still count. */
+  /**
+   * Marks the records of nodes that refused this node's side as possibly stale, after an agreed ring failed to form.
+   * They stay in effect.
+   */
   carryGrounds(): void {
     for (const [processor, grounds] of this.#grounds)
       if (grounds.kind === 'refuses') this.#grounds.set(processor, { ...grounds, carried: true })
@@ -343,7 +346,8 @@ export class GatherSets {
   }
 
   /**
-   * Keeps the first reason, because a processor that reports the same failure later may have learned it from this node.
+   * Marks a processor as failed. The first reason is kept, because a node that reports the same failure later may have
+   * learned it from this node.
    */
   #fail(processor: Processor, grounds: Grounds): void {
     if (this.failed.has(processor)) return

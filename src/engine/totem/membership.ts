@@ -111,7 +111,10 @@ export class Membership {
    * 13.5).
    */
   #lostRings = 0
-  /** The deadline used by `#awaitsLastToken`. Undefined until an early join arrives during this RECOVERY. */
+  /**
+   * The time until which joins from C daemons that have already installed the ring are ignored; see `#awaitsLastToken`.
+   * Undefined until such a join arrives in this RECOVERY.
+   */
   #lastTokenDueAt: number | undefined
 
   constructor(environment: RingEnvironment, ordering: Ordering, watcher: MembershipWatcher) {
@@ -160,7 +163,7 @@ export class Membership {
     return (this.#state === 'recovery' ? this.#newMemberIds : this.#memberIds).includes(nodeId)
   }
 
-  /** In GATHER: the processors with which a ring is to be formed, this one included. */
+  /** In GATHER, returns the candidate members of the next ring, including this node. */
   candidates(): Processor[] {
     return this.#sets.candidates()
   }
@@ -296,9 +299,9 @@ export class Membership {
   }
 
   /**
-   * A C daemon that has just installed the ring reacts to an absent node at once, and its join can overtake the token
-   * that lets this node install the ring too. This node would then count as having left. So it ignores such joins for
-   * half an interval; they are repeated.
+   * Whether to ignore a join until the last RECOVERY token arrives. A C daemon that has just installed the ring reacts
+   * to an absent node at once, and its join can overtake the token that lets this node install the ring too. This node
+   * would then count as having left. Such joins are ignored for half a join interval; the sender repeats them.
    */
   #awaitsLastToken({ notes, failedList }: Join): boolean {
     const { timers, wire } = this.#environment
@@ -370,7 +373,7 @@ export class Membership {
     const { timers, stats } = this.#environment
     stats.consensus_timeouts++
     if (this.#sets.agreed()) {
-      // Only the commit token of the representative is missing. Wait for it like for any token.
+      // All nodes agree, but the representative's commit token has not arrived. Wait for it for one token timeout.
       this.#sets.resetConsensus()
       timers.startToken()
       return
@@ -391,7 +394,10 @@ export class Membership {
     else if (this.#verdicts.failSilentHosts(processors)) this.#announceVerdict('hostSilent')
   }
 
-  /** A C daemon learns the verdict from the first join, and counts the second as this node's agreement. */
+  /**
+   * Sends two joins after nodes were declared failed. A C daemon learns of the failure from the first, and counts the
+   * second as this node's agreement.
+   */
   #announceVerdict(reason: GatherReason): void {
     this.enterGather(reason)
     this.announceJoin()
@@ -606,7 +612,10 @@ export class Membership {
     this.#outsiders.tokenReceived()
   }
 
-  /** The order of these steps is what makes the configuration changes virtually synchronous (spec: totem 4.6). */
+  /**
+   * Installs the new ring. The order of these steps makes the configuration changes virtually synchronous (spec: totem
+   * 4.6).
+   */
   #install(): void {
     const { timers, stats, event, observer, wire, upper, invariant } = this.#environment
     const { log, outbox } = this.#ordering

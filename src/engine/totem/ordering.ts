@@ -93,12 +93,13 @@ export class Ordering {
     stats.mcast_retx += retransmitted
     // rule: count-retransmissions
     allowed -= retransmitted
-    // The C engine would have spent its allowance on these. New messages in their place keep the token circling at full
-    // speed, and a member behind an MTU black hole would reach fail_recv_const within seconds.
+    // Charge skipped retransmissions to the allowance, as the C engine would have sent them. New messages in their
+    // place would keep the token circulating at full speed, and a member behind an MTU black hole would reach
+    // fail_recv_const within seconds.
     allowed = Math.max(0, allowed - skipped)
     requestMissing(token, ring, log.queue, log.aru, missCountConst)
     if (cancelTokenHoldOnRetransmit && hold.isHeld && (token.retransmitCount > 0 || retransmitted > 0)) hold.end()
-    // A member is catching up. Holding the token would let it have only one visit's packets per hold time.
+    // Do not hold the token while a member is catching up: it would receive only one visit's packets per hold time.
     if (!hold.forwards && token.aruAddr !== 0 && token.aru !== this.history.previousAru) hold.end()
 
     allowed = this.#flow.limitToWindow(allowed, log.lastReleased, token)

@@ -13,7 +13,7 @@ export class PauseDetector {
     this.#lastBeat = now
   }
 
-  /** Forgets the gaps so far. */
+  /** Restarts pause detection at `now`, discarding any pause measured so far. */
   restart(now: number): void {
     this.#gap = 0
     this.#lastBeat = now

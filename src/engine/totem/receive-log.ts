@@ -86,7 +86,7 @@ export class ReceiveLog {
     return this.#regular
   }
 
-  /** Stores a multicast, unless it is here already or outside the window. */
+  /** Stores a multicast, unless it is a duplicate or its sequence number is outside the queue's window. */
   add(header: McastHeader, foreign: boolean, buf: Uint8Array, off: number, len: number): void {
     const queue = this.queue
     if (queue.inRange(header.seq) && !queue.has(header.seq)) {
@@ -112,8 +112,8 @@ export class ReceiveLog {
   }
 
   /**
-   * Releases the messages that every member has had for two visits (by the arus of this token and the last) and that
-   * are delivered here. Returns false if there are none.
+   * Frees the messages that this node has delivered and that every member has had for two token visits, according to
+   * the aru of this token and the previous one. Returns false if there are none.
    */
   release(tokenAru: number, lastAru: number): boolean {
     let upTo = tokenAru

@@ -18,7 +18,7 @@ import { SORT_QUEUE_SIZE, type SortQueue } from './sort-queue.js'
 /** The maximum number of old messages that a processor may have to retransmit, which is the size of its sort queue. */
 export const RETRANS_QUEUE_SIZE = SORT_QUEUE_SIZE
 
-/** Visits in a row at which every member must have every message before a processor installs the ring. */
+/** A processor installs the ring after this many consecutive token visits at which every member has every message. */
 // rule: rotations-to-install
 const ROTATIONS_TO_INSTALL = 2
 

@@ -51,7 +51,7 @@ export class Served {
 }
 
 /**
- * Sends the requested messages that are here again, byte for byte. Returns how many were sent, at most `allowed`.
+ * Retransmits, byte for byte, the requested messages that this node has. Returns how many were sent, at most `allowed`.
  * Requests that no member can serve are removed, or they would fill the list for as long as the ring exists. These are
  * requests for another ring, for a number that was not sent yet, and for a message that all members have released.
  */

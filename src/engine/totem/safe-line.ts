@@ -15,7 +15,10 @@ export class SafeLine {
   position = 0
   #sentAru = 0
 
-  /** Restarts the line for a new ring. All messages up to `seq` have been delivered, and `seq` is at `position`. */
+  /**
+   * Resets the safe sequence number for a new ring. All messages up to `seq` have been delivered, and `seq` is at
+   * `position` in the total order.
+   */
   ringInstalled(seq: number, position: number): void {
     this.seq = seq
     this.position = position
@@ -39,7 +42,7 @@ export class SafeLine {
     this.#sentAru = aru
   }
 
-  /** Returns the position of a message at or above the safe line. */
+  /** Converts a sequence number at or above the last safe one to its position in the total order. */
   positionOf(seq: number): number {
     return this.position + ((seq - this.seq) >>> 0)
   }

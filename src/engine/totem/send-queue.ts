@@ -26,7 +26,7 @@ export class SendQueue {
     this.#length++
   }
 
-  /** The frame that `shift` would take. */
+  /** Returns the oldest frame without removing it, or null if the queue is empty. */
   peek(): Frame | null {
     return this.#frames[this.#first] as Frame | null
   }

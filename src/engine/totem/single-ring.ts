@@ -45,7 +45,10 @@ import {
  * waits for its own message the time of a few system calls.
  */
 const EARLY_DELIVERIES_MAX = 2
-/** A message that is still missing after this many visits is reported. By default it was requested seven times. */
+/**
+ * A message that is still missing after this many token visits is reported. With default settings, its retransmission
+ * has been requested seven times by then.
+ */
 const OVERDUE_VISITS = 12
 
 /** Preallocated events without a payload, some of which occur on every idle rotation. */
@@ -117,7 +120,7 @@ export class SingleRing {
     const { headersPerFrame, hasTrailingBytes } = wire.behaviour
     this.#headersPerFrame = headersPerFrame
     this.#hasTrailingBytes = hasTrailingBytes
-    // Room for a full frame inside a recovery wrapper. In 3.x that is as long as the net MTU.
+    // Each frame has room for a full message inside a recovery wrapper. In 3.x, that equals the net MTU.
     this.pool = new FramePool(parameters.netMtu + (2 - headersPerFrame) * wire.mcastHeaderLength)
     this.#nodeId = nodeId
     this.#wire = wire
@@ -502,7 +505,8 @@ export class SingleRing {
   #isOfThisRing(token: OrfToken): boolean {
     const { state, ring } = this.#membership
     if (state === 'gather' || state === 'commit' || !sameRingId(token.ring, ring)) return false
-    // Nodes that have lost their ring-id files can form a ring under the id of one that still runs elsewhere.
+    // Accept tokens only from members. Nodes that have lost their ring id files can form a ring with the same id as one
+    // that still runs elsewhere.
     if (this.#membership.hasMember(token.nodeId)) return true
     this.#drop()
     return false
@@ -630,9 +634,9 @@ export class SingleRing {
   }
 
   /**
-   * Wrappers are sent in RECOVERY only, ordinary messages only on a ring that every member has installed. Late ones are
-   * stored in GATHER, too. After a failed attempt to form the next ring they are not, because `ring` is the one that
-   * was to be formed.
+   * Whether a multicast of this kind is valid in the current state. Recovery wrappers are sent only in RECOVERY, and
+   * ordinary messages only on a ring that every member has installed. Late ordinary messages are also stored in GATHER,
+   * but not after a failed attempt to form the next ring, because `ring` then refers to that failed ring.
    */
   #isExpected(wrapper: boolean): boolean {
     return wrapper ? this.state === 'recovery' : this.#membership.isInstalled

@@ -82,7 +82,10 @@ export class TimerTable {
   }
 }
 
-/** The timers with their intervals. All of them count from the time that the driver gave with its last call. */
+/**
+ * The ring's timers and their configured intervals. Every interval starts at `now`, the time of the driver's current
+ * call.
+ */
 export class RingTimers extends TimerTable {
   /** The time of the driver's current call, in ms. */
   now = 0

@@ -7,7 +7,10 @@ import { SORT_QUEUE_SIZE } from './sort-queue.js'
 
 /** The token number that precedes a ring's first token, number 0. */
 const BEFORE_FIRST = 0xffffffff
-/** No single rotation raises the sequence number this much, so a token that does cannot belong to this ring. */
+/**
+ * The limit on how far the token's sequence number can advance in one rotation. A token that advances this far cannot
+ * belong to this ring.
+ */
 const SEQ_STEP_MAX = 2 * SORT_QUEUE_SIZE
 /**
  * RECOVERY counts as stalled after this many visits in which every member has every message and none sends, but the

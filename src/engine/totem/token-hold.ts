@@ -17,8 +17,8 @@ export class TokenHold {
   }
 
   /**
-   * Must be called for every token of the ring, including duplicates. Returns whether any message was sent since the
-   * last.
+   * Counts idle token visits. Call it for every token of the ring, including duplicates. Returns whether any message
+   * was sent since the previous token.
    */
   noteSeq(seq: number): boolean {
     const quiet = seq === this.#lastSeq

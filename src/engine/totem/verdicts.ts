@@ -30,7 +30,7 @@ export interface VerdictParts {
 export class Verdicts {
   readonly #environment: RingEnvironment
   readonly #parts: VerdictParts
-  /** The remaining time by which the current round may be extended. */
+  /** The remaining time, in ms, by which the current consensus round may be extended. */
   #spareMs = 0
 
   constructor(environment: RingEnvironment, parts: VerdictParts) {
@@ -129,8 +129,8 @@ export class Verdicts {
   }
 
   /**
-   * Returns the largest set for judging a join. A C daemon that repeats its failed list may displace one node of that
-   * set, but not two.
+   * Returns the largest fully connected set of nodes, used to evaluate a join's failed list. A C daemon that repeats
+   * its failed list may displace one node of that set, but not two.
    */
   #largestSetAgainst({ systemFrom, failedList }: Join): readonly Processor[] {
     const { sets, accusations, connectivity } = this.#parts

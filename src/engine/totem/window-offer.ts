@@ -1,6 +1,6 @@
-// How the members of a ring agree on a larger window than C nodes have. Each writes its offer into the commit token as
-// it passes: the number of members that have offered, and the smallest offer. The field is `retrans_flg`, where the C
-// engine writes 0 and never looks (spec: totem 2.7). So a ring with a C node in it keeps the configured window.
+// Negotiates a larger flow control window than C nodes use. Each member updates the commit token with the number of
+// members that have made an offer, and the smallest offer. Both are stored in `retrans_flg`, which the C engine sets to
+// 0 and never reads (spec: totem 2.7). A ring that includes a C node therefore keeps the configured window.
 
 import type { CommitToken } from '../../base/wire/generation.js'
 import type { TotemParameters } from './parameters.js'
@@ -33,7 +33,7 @@ export function offerWindow(token: CommitToken, offer: number): void {
   token.retransFlag = (window << MEMBER_BITS) | ((members + 1) & MEMBERS_MASK)
 }
 
-/** The window of the ring that a complete token forms; 0 if the members have not agreed on one. */
+/** Returns the flow control window agreed in a completed commit token, or 0 if the members have not agreed on one. */
 export function agreedWindow(token: CommitToken): number {
   if ((token.retransFlag & MEMBERS_MASK) !== token.members.length) return 0
   return (token.retransFlag >>> MEMBER_BITS) & WINDOW_MASK

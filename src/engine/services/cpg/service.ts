@@ -99,7 +99,7 @@ export class CpgService implements Service, LocalConnectionHost {
   readonly #records = new MemberRecords<LocalConnection>()
   /** All local connections. Iterate over a copy, because event handlers may open and close connections. */
   readonly #connections = new Set<LocalConnection>()
-  /** Connections with safe delivery or safe sends, by serial. */
+  /** The connections that use safe delivery or acknowledged sends, keyed by connection serial number. */
   readonly #careful = new Map<number, LocalConnection>()
   /** Connections that get the current configuration after the next membership event. */
   readonly #unconfigured = new Set<LocalConnection>()
@@ -173,7 +173,7 @@ export class CpgService implements Service, LocalConnectionHost {
     return connection
   }
 
-  /** Returns a group's members in record order, or an empty list for an unknown group. */
+  /** Returns a group's members, sorted by node id and pid, or an empty list for an unknown group. */
   members(name: Uint8Array): readonly CpgAddress[] {
     const group = this.#groups.find(name, 0, name.length)
     return group === null ? [] : this.membersOf(group)
@@ -308,7 +308,10 @@ export class CpgService implements Service, LocalConnectionHost {
     if (group !== null) this.#processLeft(group, origin, message.pid, reasonOf(message.reason))
   }
 
-  /** Sends the event even if the member is unknown; its record, if any, is removed after the event. */
+  /**
+   * Sends a leave event even if the process is not a known member. Its member record, if any, is removed after the
+   * event.
+   */
   #processLeft(group: LocalGroup, nodeId: number, pid: number, reason: CpgReasonCode): void {
     this.#sendChange(group, [{ nodeId, pid, reason }], [])
     const record = this.#records.find(nodeId, pid, group)
@@ -321,7 +324,8 @@ export class CpgService implements Service, LocalConnectionHost {
 
   #mcast(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const message = this.#multicast
-    // Clients cannot receive longer messages. C daemons send them through zero copy, but do not deliver them either.
+    // Drop messages that are malformed or too long for clients to receive. C daemons can send such long messages
+    // through zero copy, but do not deliver them either.
     if (!readCpgMcast(buf, off, len, little, message) || message.dataLength > CPG_MAX_DELIVERY_LENGTH) {
       this.stats.malformed++
       return
@@ -451,7 +455,7 @@ export class CpgService implements Service, LocalConnectionHost {
   }
 
   #insertStored(): void {
-    // Process the entries in reverse order of arrival. Clients can observe this order in the events.
+    // Process the join list entries in reverse order of arrival. Clients can observe this order in membership events.
     const added: LocalRecord[] = []
     for (const entry of this.#stored.toReversed()) {
       if (entry.nodeId === this.port.nodeId) continue
@@ -468,7 +472,8 @@ export class CpgService implements Service, LocalConnectionHost {
   }
 
   /**
-   * Returns the local members beyond the C engine's group size limit. Every node counts in record order, so all agree.
+   * Returns the local members beyond the C engine's group size limit. Every node counts members in order of node id and
+   * pid, so all nodes agree.
    */
   #tooMany(): ReadonlySet<LocalRecord> {
     const tooMany = new Set<LocalRecord>()

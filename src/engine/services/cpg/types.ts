@@ -61,11 +61,14 @@ export interface CpgListener {
   membershipChanged(change: CpgMembershipChange): void
   ringChanged(ring: RingIdentity, members: readonly number[]): void
   /**
-   * With safe delivery: other nodes may lack the events from here until the next ring. `nodes` is the transitional
-   * membership.
+   * Called with safe delivery when the ring is lost: other nodes may lack the events delivered from now until the next
+   * ring. `nodes` is the transitional membership.
    */
   uncertain?(nodes: readonly number[]): void
-  /** With safe delivery, after `uncertain`: messages from here until the next ring may follow gaps. */
+  /**
+   * Called with safe delivery, after `uncertain`: from now until the next ring, messages may be missing between those
+   * that are delivered.
+   */
   torn?(): void
   /**
    * Acknowledges the oldest `messages` multicasts that were sent with `answered`. Every node has them, except possibly
@@ -96,7 +99,7 @@ export interface CpgConnection {
     len: number,
     answered?: boolean,
   ): CsErrorCode
-  /** Member records of the group, in record order. */
+  /** Returns the group's members, sorted by node id and pid. */
   membership(): readonly CpgAddress[]
   /** Closes the connection. The process leaves its group with reason PROCDOWN. */
   close(): void

@@ -25,7 +25,7 @@ export interface MonServiceOptions {
 
 interface Kind {
   readonly name: string
-  /** The key's value before the first sample. */
+  /** The value of the resource's cmap key before the first sample. */
   readonly none: MapValue
   read(readings: HostReadings): MapValue & { readonly value: number }
 }

@@ -46,7 +46,7 @@ export class QuorumLibrary implements LibraryInterface {
   readonly requests: readonly LibraryRequest[]
   readonly #state: QuorumState
   readonly #programs = new Map<Client, Program>()
-  /** The trackers, newest first. The array is replaced as a whole. */
+  /** The clients that track quorum changes, newest first. The array is copied on write. */
   #trackers: readonly Program[] = []
   readonly #bytes = new Uint8Array(QUORUM_MESSAGE_MAX)
 

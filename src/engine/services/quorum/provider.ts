@@ -25,7 +25,7 @@ export class QuorumConfigurationError extends Error {
   }
 }
 
-/** Throws QuorumConfigurationError if the name is unknown. */
+/** Returns the quorum provider with this name. Throws QuorumConfigurationError if the name is unknown. */
 export function quorumProvider(name: string, log: LogSink): QuorumProvider {
   if (name !== '') log('notice', 'QUORUM', `Using quorum provider ${name}`)
   const provider = PROVIDERS.get(name)

@@ -188,7 +188,8 @@ export class Device {
   }
 
   #ownRegistration(name: string): void {
-    // The registration that is rebroadcast in each synchronisation also arrives here, and is ignored.
+    // Ignore the message unless a local registration is pending: the device's registration is also rebroadcast in every
+    // synchronisation.
     const pending = this.#pending
     if (this.registered || pending === undefined) return
     this.#pending = undefined

@@ -62,7 +62,7 @@ export class VotequorumLibrary implements LibraryInterface {
   readonly requests: readonly LibraryRequest[]
   readonly #host: VotequorumHost
   readonly #programs = new Map<Client, Program>()
-  /** The trackers, newest first. The array is replaced as a whole. */
+  /** The clients that track votequorum changes, newest first. The array is copied on write. */
   #trackers: readonly Program[] = []
   readonly #bytes = new Uint8Array(VOTEQUORUM_IPC_MAX)
 

@@ -54,7 +54,7 @@ const CANCEL_KEY = 'quorum.cancel_wait_for_all'
 
 /** Persistent storage for the highest expected votes ever seen. */
 export interface TrackingStore {
-  /** The stored value; 0 at the first start. */
+  /** The stored highest expected votes; 0 at the first start. */
   readonly barrier: number
   write(barrier: number): void
 }
@@ -89,7 +89,7 @@ export class VotequorumService implements Service {
   #ring: RingIdentity = NO_RING
   /** When last_man_standing lowers the expected votes to the current membership; Infinity if that is not scheduled. */
   #windowDeadline = Number.POSITIVE_INFINITY
-  /** The number of this synchronisation's messages that have been sent. */
+  /** The number of messages that this node has sent in the current synchronisation. */
   #sharesSent = 0
   /** True once all of this node's synchronisation messages are queued, ahead of its barrier. */
   #shareComplete = true
@@ -207,7 +207,8 @@ export class VotequorumService implements Service {
       this.#tracked(expected),
       `program ${pid} of node ${state.us.nodeId}`,
     )
-    // The requester sees the new value at once; the other nodes, and the quorum, follow with the message.
+    // Apply the expected votes locally, so that the requester sees them immediately. Other nodes and the quorum change
+    // when the message is delivered.
     state.setExpectedOfMembers(expected)
     this.#sendReconfigure(state.us.nodeId, expected, ReconfigureParam.EXPECTED_VOTES)
     return CsError.OK
@@ -274,7 +275,10 @@ export class VotequorumService implements Service {
     return writeNodeInfo(info, this.#bytes, 0, this.#options.port.littleEndian)
   }
 
-  /** Sends a message as part of the synchronisation if this node's part is still open, or else after it completes. */
+  /**
+   * Sends a message within the synchronisation if this node is still sending its state, or else once the
+   * synchronisation completes.
+   */
   #send(length: number): void {
     const { port } = this.#options
     if (this.state.synchronising && !this.#shareComplete && port.sendInSync(this.#bytes, 0, length)) return

@@ -45,7 +45,7 @@ export interface VoteSettings {
 
 export type SettingsResult =
   | { readonly ok: true; readonly settings: VoteSettings }
-  /** `error` uses the C daemon's wording. */
+  /** The settings are invalid. `error` gives the reason in the C daemon's wording. */
   | { readonly ok: false; readonly error: string }
 
 /** The inputs to `readSettings` besides the map. */
@@ -172,7 +172,8 @@ export function readSettings(map: LiveMap, context: SettingsContext): SettingsRe
     deviceVotes = nodes.count - 1
     expected = nodes.count + deviceVotes
   }
-  // The C daemon replaces the configured value with the stored one. Its manual describes a minimum, which is also safe.
+  // Use the stored highest expected votes as a minimum, as the C daemon's manual describes. That daemon actually
+  // replaces the configured value with the stored one.
   if (features.tracking) expected = Math.max(expected, context.trackingBarrier)
   log(
     'debug',

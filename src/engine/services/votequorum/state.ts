@@ -75,7 +75,10 @@ export class VoteState {
     return undefined
   }
 
-  /** Whether another node can be added. A full list drops the record of a dead node for it. */
+  /**
+   * Makes room for another node record, evicting a dead node's record if the list is full. Returns false if there is no
+   * room.
+   */
   makeRoom(): boolean {
     if (this.nodes.length < VOTEQUORUM_NODES_MAX) return true
     const dead = this.nodes.findIndex(node => node.state === NodeState.DEAD)
@@ -94,7 +97,7 @@ export class VoteState {
     return node
   }
 
-  /** Votes of a known node, or of the device; undefined for any other. */
+  /** Returns the votes of a node or of the quorum device, or undefined for an unknown node id. */
   votesOf(nodeId: number): number | undefined {
     return nodeId === QDEVICE_NODE_ID ? this.deviceVotes : this.find(nodeId)?.votes
   }
@@ -169,7 +172,10 @@ export class VoteState {
     return { quorum, total }
   }
 
-  /** Predicts the decision for a ring of these nodes. A quorum device counts if it votes on all of them now. */
+  /**
+   * Predicts whether a ring of these nodes would be quorate. The quorum device's votes count if it currently votes for
+   * all of them.
+   */
   wouldHaveQuorum(nodeIds: readonly number[], votesOf: (nodeId: number) => number): boolean {
     const cast = nodeIds.every(nodeId => ((this.find(nodeId)?.flags ?? 0) & NodeFlag.QDEVICE_CAST_VOTE) !== 0)
     const total = nodeIds.reduce((sum, nodeId) => sum + votesOf(nodeId), cast ? this.deviceVotes : 0)

@@ -221,7 +221,8 @@ export class Votequorum7Service implements Service {
     this.#readMap()
     const { us } = this.state
     const wanted = { votes: us.votes, expected: us.expected }
-    // Keep the old values for now. The new ones take effect when their messages are delivered, as on the other nodes.
+    // Keep the old votes and expected votes for now. The new values take effect when their messages are delivered, as
+    // on the other nodes.
     us.votes = votes
     us.expected = expected
     if (wanted.votes !== votes) {

@@ -29,7 +29,10 @@ export interface YkdOptions {
   readonly report: (view: QuorumView) => void
 }
 
-/** Every member counts as one vote, and half of them is enough: there is no tie breaker. */
+/**
+ * The divisor for the majority test. Every member has one vote, and half of the members suffice: there is no
+ * tie-breaker.
+ */
 const HALF = 2
 
 export class Ykd {
@@ -90,7 +93,10 @@ export class Ykd {
     }
   }
 
-  /** Sends the pending message after a token visit: an attempt, as C nodes do, or one that did not fit in the queue. */
+  /**
+   * Sends the pending message after a token visit. It is an attempt message, which C nodes also send at this point, or
+   * a message that did not fit in the queue.
+   */
   tokenSent(): void {
     if (this.#unsent > 0) this.#send(this.#unsent)
   }
