@@ -37,10 +37,13 @@ export interface MainThreadTasks {
 
 /** Receives the executive's reports. Called on the main thread. */
 export interface ExecutiveListener {
-  /** Omitted by applications that embed the engine, which then has no files and leaves without waiting. */
+  /**
+   * The tasks that the executive delegates. An application that embeds the engine omits them; the engine then uses no
+   * configuration or log files, and leaves the ring without waiting for the main thread.
+   */
   readonly tasks?: MainThreadTasks
   log(record: LogRecord): void
-  /** A synchronisation was completed: the node provides its services. Once per membership. */
+  /** Called once per membership, when the services have synchronised and are available. */
   synchronized(): void
   /** The membership has changed, and why. */
   membershipExplained?(record: MembershipRecord): void
@@ -57,7 +60,8 @@ export interface ExecutiveHandle {
   /** Asks the executive to leave the ring gracefully; `ended` follows. Idempotent. */
   leave(): void
   /**
-   * For `exit` handlers: sets the stop flag, wakes it, waits at most `timeoutMs` blocking; true when it has stopped.
+   * Stops the executive synchronously, for `exit` handlers. Blocks for at most `timeoutMs`, and returns true if it has
+   * stopped.
    */
   stopNow(timeoutMs: number): boolean
 }

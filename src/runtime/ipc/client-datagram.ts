@@ -138,7 +138,7 @@ export class DatagramClientTransport implements ClientTransport {
   #take(fd: number, buffer: SocketBuffer, counter: number): ShownMessage | undefined {
     const { bytes, view } = buffer.memory
     const length = buffer.receive(fd, bytes.length)
-    // The socket reports that its peer has gone; the end of the stream will report it as well.
+    // Ignore a receive error. If the daemon has gone, the closing of the stream socket reports that too.
     if (length < 0) return undefined
     this.#count(counter, -1)
     if (length < RequestHeader.bytes || length > bytes.length) {

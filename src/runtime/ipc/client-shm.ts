@@ -17,7 +17,7 @@ const REFERENCES_CONNECTED = 2
 const REFERENCES_WORD = RingHeader.refCount >> 2
 const LEVEL_WORD = RingHeader.level >> 2
 const WORD_SIZE_WORD = RingHeader.wordSize >> 2
-/** The smallest header file that other libqb processes leave. */
+/** The minimum size of a ring buffer's header file, as created by libqb. */
 const HEADER_MIN_BYTES = 8248
 
 /** Notifies the server of a new request. */
@@ -129,7 +129,7 @@ export class ShmClientTransport implements ClientTransport {
     if (wordSize * 4 !== place.dataBytes) throw new IpcError(Errno.EBADMSG, `${headerPath} has ${wordSize} words`)
     const dataPath = getString(bytes, place.header + RingHeader.dataPath)
     withFile(dataPath, place.dataBytes, fd => {
-      // A page that the file system has no room for cannot be written later.
+      // Allocate the file's pages now, because a later write to a page that the file system has no room for would fail.
       const failure = native().posix_fallocate(fd, 0, place.dataBytes)
       if (failure !== 0) throw sysError(failure, 'posix_fallocate')
       this.#slot.map(place.data, place.dataBytes, fd)
@@ -151,7 +151,10 @@ class ShownRing implements ShownMessage {
     this.buf = ring.bytes
   }
 
-  /** Throws IpcError when the ring is broken. */
+  /**
+   * Returns the next message, if any, waiting at most `waitUs` microseconds. Throws IpcError if the ring buffer is
+   * corrupt.
+   */
   take(waitUs: number): this | undefined {
     const found = waitUs === 0 ? this.#ring.next() : this.#ring.nextWithin(waitUs)
     if (found === 'none') return undefined

@@ -20,7 +20,7 @@ const MAX_MESSAGE = 1 << 20
 const MAX_MESSAGE_LIMIT = 16 << 20
 
 export interface StreamOwner {
-  /** Bytes have arrived; their number has no meaning. */
+  /** Called when the server has sent notification bytes. Their number has no meaning. */
   bytes(): void
   /** Called when the server has closed the connection. */
   closed(error: IpcError): void

@@ -37,6 +37,9 @@ export interface ClientTransport {
   /** The oldest event, if there is one. */
   takeEvent(): ShownMessage | undefined
   releaseEvent(): void
-  /** Releases everything. `serverGone`: the server will not remove the files of the connection. */
+  /**
+   * Releases the transport's resources. If `serverGone` is set, the server will not remove the connection's files, so
+   * the client does.
+   */
   close(serverGone: boolean): void
 }

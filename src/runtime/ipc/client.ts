@@ -58,7 +58,7 @@ const REQUEST_BYTES_PER_TURN = 256 << 10
 const EVENTS_PER_TURN = 256
 const EVENT_BYTES_PER_TURN = 4 << 20
 /**
- * A server that closed the connection may be about to exit: how often, and at what interval, its process is checked.
+ * The number and interval of checks whether a server that closed the connection has exited, since it may be about to.
  */
 const GONE_LOOKS = 4
 const GONE_LOOK_MS = 10

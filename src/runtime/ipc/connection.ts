@@ -16,14 +16,16 @@ import { newStatistics } from './statistics.js'
 import type { Credentials, IpcConnection, IpcLoop, IpcOwner, IpcStatistics } from './types.js'
 
 /**
- * The kernel reports when a client has read bytes, and a libqb client reads an event before its byte. Other clients may
- * use the opposite order, so a full endpoint is also retried on a timer (spec: ipc 13.4).
+ * The bounds of the timer that retries events for a full endpoint (spec: ipc 13.4). The usual trigger is that the
+ * client has read notification bytes, which works because libqb reads an event before its byte. Other clients may use
+ * the opposite order.
  */
 const RETRY_MIN_MS = 1
 const RETRY_MAX_MS = 20
 /**
- * The kernel reports bytes as read when all of one call have been. While events wait for room, bytes are therefore sent
- * in at most this many calls instead of one, so that the report comes before the endpoint is empty.
+ * While events are queued, notification bytes are split over at most this many send calls. The kernel signals a read
+ * only once all bytes of one call are consumed, so splitting makes the signal come before the client has run out of
+ * events.
  */
 const CALLS_WHILE_WAITING = 4
 /**
@@ -39,25 +41,25 @@ const REFUSE_AT = 1 / 2
 const ACCEPT_BELOW = 7 / 16
 const NOTHING = new Uint8Array(0)
 
-/** The server, as a connection uses it. */
+/** The interface of the IPC server that a connection uses. */
 export interface ConnectionOwner {
   readonly loop: IpcLoop
   readonly owner: IpcOwner
-  /** Maximum size of the waiting events of a connection that has this many bytes of them now. */
+  /** Returns the limit on a connection's queued event bytes, given the bytes that it has queued now. */
   eventAllowance(waitingBytes: number): number
-  /** Counts waiting events, of all connections. */
+  /** Adjusts the server's total of queued event bytes over all connections. */
   countWaiting(bytes: number): void
   /** Called when the client's multicasts are first refused because it has too many unread events. */
   refusing(connection: Connection, bytes: number): void
   /** False once this turn's write budget is used up; remaining events wait for the next turn. */
   readonly mayWrite: boolean
-  /** Counts the bytes of a shared or waiting event. */
+  /** Charges the bytes of a shared or queued event to the write budget of this loop iteration. */
   written(bytes: number): void
   /** Called after a response was sent to the client. */
   answered(connection: Connection): void
   /** Called after the client was notified of events. */
   announced(connection: Connection): void
-  /** The connection may have requests. */
+  /** Called when the connection may have requests to read. */
   ready(connection: Connection): void
   /** Called when the connection has events to announce. */
   owing(connection: Connection): void
@@ -91,7 +93,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
   readonly #fd: number
   readonly #endpoint: IpcEndpoint
   readonly #events = new EventQueue()
-  /** Bytes of `#events` that the host has counted. */
+  /** The queued event bytes of this connection that are included in the server's total. */
   #countedBytes = 0
   /** True if there may be requests. Stays set while the service's rate forbids reading them. */
   #hasRequests = false
@@ -109,7 +111,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
   #watching = false
   /** True while the client's multicasts are refused until it reads its events. */
   #refusing = false
-  /** True if the server was notified of the refusal since events began to queue. */
+  /** True if the server has been notified, since events began to queue, that this client's multicasts are refused. */
   #refusalTold = false
   #retryAt = Number.POSITIVE_INFINITY
   #retryMs = 0
@@ -158,7 +160,8 @@ export class Connection implements IpcConnection, ExpectedProgram {
 
   respond(buf: Uint8Array, off: number, len: number): void {
     if (!this.#open) return
-    // A client may check for events only once, as soon as it has its response.
+    // Announce pending events before the response, because a client may check for events only once, right after the
+    // response.
     this.#host.announce(this.pid)
     if (!this.#open) return
     const result = this.#endpoint.respond(buf, off, len)
@@ -167,7 +170,8 @@ export class Connection implements IpcConnection, ExpectedProgram {
       this.#host.answered(this)
     } else if (result === 'failed') this.#end(this.#endpoint.fault)
     else {
-      // A lost response would shift every later one. A client that waits for each response never gets here.
+      // Close the connection: dropping a response would mismatch all later ones. This cannot happen to a client that
+      // waits for each response.
       this.statistics.sendRetries++
       this.#end('does not read its responses')
     }

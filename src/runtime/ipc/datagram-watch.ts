@@ -42,7 +42,7 @@ class Helper {
     const data: WatchWorkerData = { epoll: this.#poll.fd, words: this.#words.buffer as SharedArrayBuffer }
     this.#worker = new Worker(new URL('./datagram-watch-worker.js', import.meta.url), { workerData: data })
     this.#worker.on('message', (tag: number) => {
-      // From now on the stream sockets of the connections keep the process alive.
+      // Once the watcher thread has started, only the connections' stream sockets need to keep the process alive.
       if (tag === WAKE_TAG) this.#worker.unref()
       else this.#watches.get(tag)?.()
     })

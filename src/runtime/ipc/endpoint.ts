@@ -30,13 +30,13 @@ export interface IpcEndpoint {
   readonly len: number
   /** A descriptor that becomes readable for requests, besides the stream; -1 if there is none. */
   readonly requestFd: number
-  /** The descriptor that events leave by, writable when there is room for more; -1 if they do not need one. */
+  /** The descriptor on which events are sent, writable when there is room for more; -1 if the transport needs none. */
   readonly eventFd: number
   /** Whether each event is announced by a byte on the stream. */
   readonly notifiesByStream: boolean
   /** Whether shared memory indicates a pending request. Makes no system call. */
   readonly hasRequest: boolean
-  /** True: there is a request. False: there is none, or the endpoint is broken (see `fault`). */
+  /** Exposes the next request. Returns false if there is none, or if the endpoint is broken (see `fault`). */
   next(): boolean
   reclaim(): void
   /** Instead of `reclaim`: makes `next` show the same request again. */
@@ -58,8 +58,8 @@ export interface IpcEndpoint {
 }
 
 /**
- * The error number, negated, of a call of node:fs or of base/sys/ that failed, or ENOMEM if JavaScript has no memory
- * for a buffer. Any other error is thrown on.
+ * Returns the negated errno of a failed node:fs or base/sys/ call, or -ENOMEM if a buffer could not be allocated.
+ * Rethrows any other error.
  */
 export function negativeErrno(error: unknown): number {
   if (error instanceof RangeError) return -Errno.ENOMEM

@@ -18,6 +18,6 @@ export function asIpcError(error: unknown, what: string): IpcError {
   if (error instanceof IpcError) return error
   const message = `${what}: ${error instanceof Error ? error.message : String(error)}`
   const errno = (error as { errno?: unknown }).errno
-  // Errors of node's own calls have the number negated.
+  // Node.js reports errno as a negative number.
   return new IpcError(typeof errno === 'number' ? Math.abs(errno) : Errno.EIO, message, { cause: error })
 }

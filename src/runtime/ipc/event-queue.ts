@@ -13,8 +13,8 @@ import { copyBytes } from '../../base/wire/copy.js'
  */
 const BLOCK_BYTES = 1 << 16
 /**
- * Blocks of a very long queue are larger, so that it has about this many: each is a mapping of its own, and the kernel
- * allows a process 65 530 by default.
+ * A very long queue uses larger blocks, so that it has about this many. Each block is a separate memory mapping, and
+ * the kernel allows a process 65 530 by default.
  */
 const BLOCKS = 256
 const FIRST_BLOCK_BYTES = 1 << 10
@@ -23,10 +23,10 @@ const PREFIX_BYTES = 4
 /** A length value that marks a shared event, which is taken from the list of shared events. */
 const SHARED = 0xffffffff
 
-/** Large blocks kept for later: the kernel needs far more time for new memory than a copy of an event does. */
+/** The total size of the large blocks kept for reuse. Allocating new memory takes far longer than copying an event. */
 const SPARE_BYTES_MAX = 4 << 20
 
-/** Part of Node.js 20, but not of the types of ES2023. */
+/** A resizable ArrayBuffer, which Node.js 20 supports but the ES2023 type definitions lack. */
 type ResizableBuffer = ArrayBuffer & { resize(bytes: number): void }
 const createResizable = ArrayBuffer as unknown as new (
   bytes: number,
@@ -38,7 +38,7 @@ interface Block {
   readonly view: DataView
   /** Set for a large block: the buffer that can be released to the system. */
   readonly buffer: ResizableBuffer | undefined
-  /** Bytes written. */
+  /** The number of bytes written to this block. */
   filled: number
 }
 
@@ -100,7 +100,9 @@ export class EventQueue {
     this.length++
   }
 
-  /** An event whose bytes never change: kept, not copied. It counts in full in every queue that has it. */
+  /**
+   * Queues an immutable event by reference, without copying it. Its full size counts towards every queue that holds it.
+   */
   pushShared(event: Uint8Array): void {
     const block = this.#blockFor(PREFIX_BYTES)
     block.view.setUint32(block.filled, SHARED)

@@ -84,7 +84,7 @@ export class Handshakes {
     const length = this.#receiver.receive(fd)
     if (isRetry(length)) return
     const { bytes, pid, uid, gid } = this.#receiver
-    // Not a request of libqb, so there is no valid response either.
+    // Close without a response if the bytes are not a libqb connection request, since no valid response exists.
     const maxMessage = decodeConnectionRequest(bytes, length)
     if (maxMessage === undefined || pid < 0) {
       this.#close(fd)

@@ -6,7 +6,9 @@ import type { UnixAddress } from '../../base/sys/unix-socket.js'
 
 /** If this file exists, every client on the host looks for sockets in the file system. */
 export const FORCE_FILESYSTEM_FILE = '/etc/libqb/force-filesystem-sockets'
-/** Debian builds libqb with the first directory, its authors with the second. */
+/**
+ * The directories for sockets in the file system: Debian's build of libqb uses the first, upstream libqb the second.
+ */
 const DEBIAN_SOCKET_DIRECTORY = '/tmp'
 const SOCKET_DIRECTORY = '/var/run'
 const DEBIAN_MARK = '/etc/debian_version'

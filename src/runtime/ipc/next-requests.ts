@@ -10,8 +10,8 @@ export const AWAIT_MS = 0.03
 /** After this time, the loop polls its descriptors however many requests arrive, because the token may be waiting. */
 export const STAY_MS = 0.05
 /**
- * The last part of each period passes without waiting, so that the thread sleeps now and then: Linux stops threads of
- * realtime priority that run for 95 % of a second.
+ * The thread busy-waits for requests only in the first AWAITING_MS of each period, so that it sleeps now and then.
+ * Linux throttles realtime threads that run for 95 % of a second.
  */
 const PERIOD_MS = 100
 const AWAITING_MS = 80
@@ -82,8 +82,8 @@ export class NextRequests<Program extends ExpectedProgram> {
   }
 
   /**
-   * Spins briefly for requests before the thread sleeps; `serve` handles those that arrive. Returns true if one did; if
-   * it got no response, the ring has work.
+   * Spins briefly for requests before the thread sleeps, and passes them to `serve`. Returns true if one arrived. A
+   * request that got no immediate response has left work for the ring.
    */
   await(clock: () => number, serve: (now: number) => void): boolean {
     let came = false

@@ -25,10 +25,10 @@ const FILE_MODE = 0o600
 export class PrivateDirectory {
   readonly path: string
   readonly #identity: string
-  /** Names of files, in the order of their making. */
+  /** The names of the files in the directory, in creation order. */
   readonly #files: string[] = []
 
-  /** `start`: path up to six random characters. Throws the error of node:fs. */
+  /** Creates the directory, whose path is `start` followed by six random characters. Throws a node:fs error. */
   constructor(start: string) {
     this.path = mkdtempSync(start)
     try {

@@ -31,9 +31,9 @@ const SKIP = 0
 
 /** Smallest data area; a power of two, as every size is. */
 export const MIN_RING_BYTES = 1024
-/** Positions are compared as 32-bit differences. */
+/** The maximum ring buffer size, limited because positions are compared as 32-bit differences. */
 export const MAX_RING_BYTES = 1 << 30
-/** Assembly space of up to this size is kept for the next long message. */
+/** A reassembly buffer of up to this size is kept for the next long message. */
 const KEPT_ASSEMBLY_BYTES = 1 << 20
 
 export function ringBytes(dataBytes: number): number {
@@ -64,7 +64,7 @@ export class RingWriter {
     this.moveTo(memory, offset, dataBytes)
   }
 
-  /** Continues in another, empty ring, even in the middle of a message. */
+  /** Switches the writer to another, empty ring buffer. This is allowed in the middle of a message. */
   moveTo(memory: ArrayBuffer | SharedArrayBuffer, offset: number, dataBytes: number): void {
     ringBytes(dataBytes)
     this.#control = new Int32Array(memory, offset, CONTROL_BYTES / 4)
@@ -117,7 +117,10 @@ export class RingWriter {
     return Atomics.load(this.#control, HEAD_WORD) === Atomics.load(this.#control, TAIL_WORD)
   }
 
-  /** The offset of `size` bytes in one piece, or -1. A tail of the ring that is too short is skipped. */
+  /**
+   * Returns the offset of `size` contiguous free bytes, or -1 if there is no room. Skips the end of the buffer if it is
+   * too short.
+   */
   #claim(size: number): number {
     const head = Atomics.load(this.#control, HEAD_WORD) >>> 0
     const tail = Atomics.load(this.#control, TAIL_WORD) >>> 0
@@ -168,7 +171,7 @@ export class RingReader {
     this.#moveTo(memory, offset, dataBytes)
   }
 
-  /** To be called after the writer has moved to that ring. The earlier ones are read to their ends first. */
+  /** Registers the ring buffer to which the writer has switched. The reader drains the earlier buffers first. */
   follow(memory: ArrayBuffer | SharedArrayBuffer, offset: number, dataBytes: number): void {
     this.#following.push([memory, offset, dataBytes])
   }

@@ -88,7 +88,7 @@ export class IpcServer implements ConnectionOwner {
   readonly #descriptorLimit = descriptorLimit() - RESERVED_DESCRIPTORS
   #ready: Connection[] = []
   #owing: Connection[] = []
-  /** Emptied lists, to be used again. */
+  /** Empty arrays that are reused for the connection lists, to avoid allocations. */
   #spareReady: Connection[] = []
   #spareOwing: Connection[] = []
   /** The connections with events that wait for room. */
@@ -101,7 +101,7 @@ export class IpcServer implements ConnectionOwner {
   #mayWriteBytes: number
   #lastSerial = 0
   #closedCount = 0
-  /** Bytes of all events that wait. */
+  /** The total bytes of queued events over all connections. */
   #waitingBytes = 0
   #refusing = false
   #acceptAt = Number.POSITIVE_INFINITY
@@ -193,7 +193,7 @@ export class IpcServer implements ConnectionOwner {
     const worked = this.#ready.length > 0 || this.#owing.length > 0 || this.#ended.length > 0
     this.#takeRequests()
     this.#sendOutput(now)
-    // Once all services are closed there may be no further turn.
+    // Once all services are closed, release every ended connection now, because the loop may not run again.
     this.#reap(this.#services.size === 0 ? this.#ended.length : RELEASES_PER_TURN)
     this.#working = false
     this.#mayWriteBytes = this.#writtenBytesPerTurn
@@ -442,7 +442,7 @@ export class IpcServer implements ConnectionOwner {
     this.owner.connected(connection)
   }
 
-  /** Descriptors are numbered densely, so the newest one says how many are in use. */
+  /** Whether too few descriptors are left. They are numbered densely, so the newest one shows how many are in use. */
   #lacksDescriptors(newest: number): boolean {
     const left = this.#descriptorLimit - newest
     const refusing = this.#refusing ? left <= 2 : left <= 1

@@ -7,7 +7,7 @@ import { closeSync, constants, fstatSync, openSync, unlinkSync } from 'node:fs'
 import { pageSize, roundToPages, sharedArena } from '../../base/sys/arena.js'
 import type { Credentials } from './types.js'
 
-/** The names that libcpg chooses. */
+/** The paths that libcpg uses for zero-copy files. */
 const PATH = /^(?:\/dev\/shm|(?:\/var)?\/run)\/corosync_zerocopy-[A-Za-z0-9]{6}$/
 /**
  * Maximum number of buffers across all clients. The kernel limits a process to 65530 mappings by default, and
@@ -44,7 +44,7 @@ export function openSharedFile(path: string, length: number, program: Credential
 }
 
 function mapFile(fd: number, length: number): SharedFile {
-  // Few different sizes, so that the arena can use each again.
+  // Round the size up to a power of two, so that the arena can reuse its slots.
   let size = pageSize()
   while (size < length) size *= 2
   const arena = sharedArena()

@@ -40,8 +40,8 @@ export class ShmEndpoint implements IpcEndpoint {
   readonly #levelWord: number
   #fault: string | undefined
   /**
-   * The arena's count of unclaimed faults before the current request. Faults of other connections since then are
-   * claimed by them.
+   * The count of unattributed memory faults (SIGBUS) before the current request. Other connections subtract their own
+   * faults, so any increase belongs to this one.
    */
   #faultsBefore = 0
 
@@ -170,7 +170,10 @@ export class ShmEndpoint implements IpcEndpoint {
     return result === 'full' ? 'full' : 'sent'
   }
 
-  /** Attributes the faults since `before` to this connection's files. */
+  /**
+   * Attributes the memory faults (SIGBUS) since the count `before` to this connection, whose client must have truncated
+   * its files.
+   */
   #claimFaults(before: number): void {
     const found = this.#arena.unclaimedFaults - before
     if (found === 0) return

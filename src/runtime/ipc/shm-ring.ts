@@ -142,7 +142,7 @@ export class ShmRingReader {
   reclaim(): void {
     const words = this.#words
     const at = this.#dataWord + this.#read
-    // Cleared before the position is published: a fast writer may be here again at once.
+    // Clear the chunk header before publishing the read position, because the writer may reuse the space immediately.
     words[at] = 0
     Atomics.store(words, at + 1, ChunkMagic.DEAD)
     this.#read = (this.#read + this.#shownWords) % this.#wordSize

@@ -215,7 +215,9 @@ export class SocketEndpoint implements IpcEndpoint {
     return this.fault === undefined ? 'sent' : 'failed'
   }
 
-  /** These counters show libqb's tools how many messages are in transit. Here they are a hint, no more. */
+  /**
+   * Updates a counter that shows libqb's tools how many messages are in transit. This server uses it only as a hint.
+   */
   #count(word: number, change: number): void {
     const before = this.#arena.unclaimedFaults
     Atomics.add(this.#control.words, word, change)

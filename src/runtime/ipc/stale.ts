@@ -83,7 +83,10 @@ function isOfDead(found: string, server: number): boolean {
   return now !== undefined && now !== started
 }
 
-/** The mark in the header of a ring; empty when there is none. */
+/**
+ * Reads the identity of the creating daemon (see `daemonMark`) from a ring buffer's header file; empty if there is
+ * none.
+ */
 function readMark(path: string): string {
   try {
     // The directory belongs to a client, so its contents are untrusted.

@@ -23,7 +23,7 @@ export interface IpcConnection extends Credentials {
   respond(buf: Uint8Array, off: number, len: number): void
   /** Sends a copy of an event of two parts. Events are queued in order while the client does not read. */
   notify(head: Uint8Array, headOff: number, headLen: number, body: Uint8Array, bodyOff: number, bodyLen: number): void
-  /** An event whose bytes never change again. Connections that have to wait share it instead of copying it. */
+  /** Sends an immutable event. Connections that must queue it keep a reference instead of a copy. */
   notifyShared(event: Uint8Array): void
   /**
    * Maps the first `length` bytes of a file that the client created for sharing, and unlinks it. Returns undefined on

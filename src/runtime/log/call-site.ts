@@ -8,9 +8,9 @@ import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { CallSite } from './record.js'
 
-/** Enough to get past the functions that only pass a line on. */
+/** The number of stack frames captured, enough to get past the logging wrappers. */
 const FRAMES_MAX = 5
-/** The modules whose functions pass lines on. */
+/** The logging wrappers, whose stack frames are skipped when finding the origin of a log line. */
 const FORWARDERS: readonly string[] = ['log-rate-limit.js', 'log-budget.js']
 
 /** Source maps by the name of a program in dist/programs/; undefined if it has no readable map. */
@@ -44,13 +44,16 @@ export function originOf(callers: readonly CallSite[]): CallSite | undefined {
   return site?.name === '' ? { ...site, name: 'anonymous' } : site
 }
 
-/** Adapters that add a level or a subsystem are named `log`, or are nameless and called by their own module. */
+/**
+ * Whether a stack frame is a logging wrapper. Wrappers that add a level or a subsystem are named `log`, or are
+ * anonymous and called from their own module.
+ */
 function passesOn({ file, name }: CallSite, caller: CallSite | undefined): boolean {
   if (FORWARDERS.includes(file) || name === 'log') return true
   return name === '' && caller !== undefined && (caller.file === file || FORWARDERS.includes(caller.file))
 }
 
-/** A program whose modules are joined into one file appears in stacks without a folder. */
+/** Maps a stack frame of a bundled program to its original module. Such frames have a file name without a directory. */
 function inModule(site: CallSite): CallSite {
   const file = basename(site.file)
   const entry = file === site.file ? sourceMapOf(file)?.findEntry(site.line - 1, site.column - 1) : undefined

@@ -13,9 +13,9 @@ import { levelRank } from './settings.js'
 export interface LogFilterState {
   readonly otherwise: number
   readonly ranks: Readonly<Record<string, number>>
-  /** The flight recorder keeps what no destination takes. */
+  /** True if the flight recorder also needs the records that no log destination accepts. */
   readonly recorded?: boolean
-  /** Lines show the file or the function that wrote them. */
+  /** True if log lines include the file or the function that wrote them. */
   readonly showsOrigin?: boolean
 }
 

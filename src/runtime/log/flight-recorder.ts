@@ -20,7 +20,10 @@ import type { LogRecord } from './record.js'
 import { levelRank } from './settings.js'
 import { subsystemTag } from './subsystem-tags.js'
 
-/** Some 30 000 records, several hundred changes of membership. Memory is taken up as it fills, and so is the file. */
+/**
+ * The size of the flight recorder: about 30 000 records, or several hundred membership changes. Memory and disk space
+ * are used only as it fills.
+ */
 export const FLIGHT_RING_BYTES = 4 << 20
 /** Old records are evicted in batches, because each eviction must first update the read position in the file. */
 const ROOM_WORDS_MIN = 4096
@@ -52,7 +55,7 @@ export class FlightRecorder {
   #read = 0
   #fd: number | undefined
   #owner: FlightFileOwner | undefined
-  /** Runs while the file does not exist or lacks records, because it could not be written. */
+  /** The retry timer, which is set while a write failure has left the file missing or incomplete. */
   #retry: NodeJS.Timeout | undefined
 
   constructor(ringBytes: number = FLIGHT_RING_BYTES) {
@@ -222,7 +225,7 @@ export class FlightRecorder {
         writeWhole(fd, NOTHING, 0, NOTHING.length, FlightHeader.bytes + place * 4)
       }
     } catch {
-      // The header of the file still says where the records end.
+      // Ignore the error: the file's header still records where the valid records end.
     }
   }
 
@@ -248,7 +251,7 @@ export class FlightRecorder {
   }
 }
 
-/** On a disk that is nearly full, a write may end early. The next one then fails, and says why. */
+/** Writes all the bytes. On a nearly full disk a write may be short; the next one then throws the actual error. */
 function writeWhole(fd: number, bytes: Uint8Array, from: number, length: number, at: number): void {
   for (let done = 0; done < length; ) done += writeSync(fd, bytes, from + done, length - done, at + done)
 }

@@ -13,7 +13,7 @@ export function levelOf({ priority }: FlightRecord): LogLevel {
   return LOG_LEVELS[priority] ?? 'trace'
 }
 
-/** `notice  Nov 20 11:37:15.541 main(1397):8: text` */
+/** Formats a record as qb-blackbox does: `notice  Nov 20 11:37:15.541 main(1397):8: text`. */
 export function flightLine(record: FlightRecord): string {
   const { timeMs, source, line, tag, message } = record
   const text = `${source}(${line}):${tag}: ${message}`

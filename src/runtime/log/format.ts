@@ -76,7 +76,7 @@ export function printable(message: string): string {
 function originText({ callers }: LogRecord, { fileLine, functionName }: LineStyle): string {
   const origin = callers !== undefined && (fileLine || functionName) ? originOf(callers) : undefined
   if (origin === undefined) return ''
-  // Accessors are named `get x`, and the origin is one word.
+  // Replace spaces, as in the accessor name `get x`, so that the origin stays one word.
   const name = origin.name.replaceAll(' ', '_')
   if (!fileLine) return `${name} `
   return functionName ? `${origin.file}:${name}:${origin.line} ` : `${origin.file}:${origin.line} `
@@ -115,7 +115,7 @@ export function fileLine(record: LogRecord, style: LineStyle, speaker: Speaker):
   return cutLine(time === '' ? `${who}${leveled(record, style)}` : `${time} ${who} ${leveled(record, style)}`)
 }
 
-/** Syslog knows no trace: debug goes out as info, trace as debug. */
+/** Maps a log level to a syslog severity. Syslog has no trace level, so debug is sent as info, and trace as debug. */
 function syslogSeverity(level: LogLevel): number {
   return level === 'debug' ? levelRank('info') : level === 'trace' ? levelRank('debug') : levelRank(level)
 }
@@ -136,7 +136,7 @@ export function syslogEnvelope(
 }
 
 export function syslogLine(record: LogRecord, style: LineStyle, facility: string, pid: number): string {
-  // The format of the terminal with time and level taken out; the blanks around them stay.
+  // Syslog gets the terminal format without the time and the level, but with the spaces that surround them.
   const text = `${style.timestamp === 'off' ? ' ' : '  '}${tagged(record, style)}`
   return syslogEnvelope(record.timeMs, record.level, facility, pid, cutLine(text))
 }

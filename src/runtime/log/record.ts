@@ -17,6 +17,6 @@ export interface LogRecord {
   readonly level: LogLevel
   readonly subsystem: Subsystem
   readonly message: string
-  /** The top of the stack that wrote it; only with `logging.fileline` or `logging.function_name`. */
+  /** The top stack frames of the logging call. Present only with `logging.fileline` or `logging.function_name`. */
   readonly callers?: readonly CallSite[]
 }

@@ -7,7 +7,7 @@ import { captureCallers } from './call-site.js'
 import type { LogFilter } from './filter.js'
 import type { LogRecord } from './record.js'
 
-/** About two megabytes of the longest lines. */
+/** The maximum number of log lines queued for the main thread, about two megabytes at the maximum line length. */
 export const LINES_WAITING_MAX = 4096
 /**
  * With more records queued than this, those needed only by the flight recorder are dropped, to leave room for others.
@@ -21,7 +21,9 @@ export class RemoteLog {
   readonly #post: (record: LogRecord) => void
   #lost = 0
 
-  /** `post` sends to the main thread, which takes one off `waiting` for each record that reaches it. */
+  /**
+   * `post` sends a record to the main thread, which decrements the shared counter `waiting` for each one it receives.
+   */
   constructor(filter: LogFilter, waiting: Int32Array, now: () => number, post: (record: LogRecord) => void) {
     this.#filter = filter
     this.#waiting = waiting

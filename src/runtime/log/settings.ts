@@ -20,7 +20,7 @@ export const SYSLOG_FACILITIES = [
   'ftp',
 ] as const
 
-/** The number of a facility; that of `daemon` for a word that names none. */
+/** Returns the number of a syslog facility. An unknown name is treated as `daemon`. */
 export function facilityNumber(facility: string): number {
   const local = /^local([0-7])$/.exec(facility)
   if (local !== null) return 16 + Number(local[1])

@@ -5,7 +5,7 @@
 import { closeSync, openSync, writeSync } from 'node:fs'
 import { errorNumber, errorText } from '../../engine/config/errors.js'
 
-/** Mode before the umask, as in the engine. */
+/** The permissions of a new log file before the umask is applied, as in the C engine. */
 const LOG_FILE_MODE = 0o666
 const STDERR = 2
 

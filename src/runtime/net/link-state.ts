@@ -30,7 +30,10 @@ export interface LinkActions {
 export interface LinkOptions {
   readonly bind: IpAddress
   readonly bindExact: boolean
-  /** udp starts alone when its interface is missing, udpu does not start at all (as the C engine). */
+  /**
+   * Whether the node may start while its interface is missing. As in the C engine, udp starts alone and udpu does not
+   * start.
+   */
   readonly mayStartDown: boolean
   readonly downcheckMs: number
 }
@@ -38,8 +41,8 @@ export interface LinkOptions {
 export type LinkStateName = 'starting' | 'up' | 'down' | 'failed'
 
 /**
- * The interface address to use: the very address wins, then the one in use if it still matches, then the first whose
- * network contains `bind`. Interfaces that are down do not count.
+ * Selects the interface address to bind. An exact match wins, then the current address if it still matches, then the
+ * first whose network contains `bind`. Interfaces that are down are ignored.
  */
 export function selectAddress(
   list: readonly InterfaceAddress[],

@@ -78,8 +78,8 @@ export class AddressBook {
   }
 
   /**
-   * A join message of `nodeId` came from this socket address. A full book forgets the node it learned first: a stream
-   * of invented node ids must not keep real ones out for good.
+   * Learns the address of `nodeId` from the source of its join message. A full address book evicts the oldest learned
+   * node, so that forged node ids cannot keep real nodes out permanently.
    */
   learn(nodeId: number, sockaddr: Uint8Array, off: number): void {
     const at = sockaddrAddressOffset(sockaddr, off)

@@ -6,8 +6,9 @@
 /** The kernel does not signal when an interface has room again, so it is polled. */
 export const SEND_RETRY_MS = 1
 /**
- * A path that takes nothing for this long is blocked. The kernel reports a full queue for some other faults, too: an
- * interface without carrier, an egress filter, a virtual interface whose peer has a smaller MTU.
+ * A path counts as blocked if the kernel accepts no datagram for it for this long. The kernel also reports a full queue
+ * for other faults: an interface without carrier, an egress filter, or a virtual interface whose peer has a smaller
+ * MTU.
  */
 export const STALL_MS = 250
 /** Bytes that may wait for one path: more than a default window of the largest frames. The excess is dropped. */
@@ -35,7 +36,9 @@ export class SendBacklog<Run extends WaitingRun> {
   /** When `retry` has work to do; Infinity while nothing waits. */
   retryAt = Number.POSITIVE_INFINITY
   readonly #output: BacklogOutput<Run>
-  /** One queue for all paths, because the token must not overtake the messages that it counts. */
+  /**
+   * The queued datagrams of all paths, in one queue, because the token must not overtake the messages sent before it.
+   */
   readonly #ordered: Run[] = []
   #urgent: { readonly run: Run; readonly expiresAt: number }[] = []
   readonly #waitingBytes = new Map<number, number>()
@@ -98,7 +101,8 @@ export class SendBacklog<Run extends WaitingRun> {
   }
 
   #retryOrdered(now: number): void {
-    // One stall finds all blocked paths, because those of one interface fail together.
+    // After one stall timeout, mark every path that still fails as blocked, because the paths of one interface fail
+    // together.
     let isStalled = false
     let done = 0
     for (let run = this.#ordered[0]; run !== undefined; run = this.#ordered[done]) {

@@ -124,7 +124,7 @@ export class SegmentationMemory {
     if (sizes.size < REFUSALS_MAX) sizes.add(segment)
   }
 
-  /** The route or the interface changed: try again. */
+  /** Clears the recorded refusals after a route or interface change, so that segmentation is tried again. */
   forget(): void {
     this.#refused.clear()
   }

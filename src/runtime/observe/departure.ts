@@ -22,9 +22,9 @@ export type Departure =
   | 'parted'
   /** The departed node's packets arrive here, but it does not receive this node's. */
   | 'deaf'
-  /** The network between it and this node loses too much. */
+  /** The network between the departed node and this node loses too many packets. */
   | 'lossy'
-  /** The network of this node loses too much, to every other node. */
+  /** This node's own network loses too many packets to every other node. */
   | 'ownLoss'
   /** The node's messages did not arrive here, although the token did. */
   | 'unreceived'
@@ -40,14 +40,14 @@ export type Departure =
   | 'turned'
   /** On a transport without link measurements: the node's host responds, but its daemon does not. */
   | 'gone'
-  /** Like `gone`, and another node uses its id. */
+  /** The node's host responds but its daemon does not, as with `gone`, and another node uses its node id. */
   | 'doubled'
 
 /** A pause of at least this share of the token timeout counts as the cause of a lost token. */
 const PAUSE_SHARE = 0.5
 /**
- * From this share of lost pings, in thousandths, the network is the cause. With fewer, about a tenth of all packets is
- * lost, and a token that is sent up to five times survives that.
+ * The ping loss, in thousandths, from which the network is reported as the cause. It corresponds to a loss of about a
+ * tenth of all packets; below that, a token that is sent up to five times still gets through.
  */
 const LOSS_BLAMED = 200
 
@@ -102,7 +102,7 @@ export function orderOf({ orders }: MembershipRecord, nodeId: number): Order | u
   return orders?.find(order => order.nodeId === nodeId)
 }
 
-/** Packets of another listed node that uses the id of this one. */
+/** Finds the rejected packets of another listed node that uses `nodeId` as its own id. */
 export function doubleOf({ refusals }: MembershipRecord, nodeId: number): Refusal | undefined {
   return refusals.find(refusal => refusal.nodeId === nodeId && (refusal.listedAs ?? nodeId) !== nodeId)
 }
@@ -115,7 +115,7 @@ export function refusalOf({ grounds }: MembershipRecord, nodeId: number): number
 export interface Loss {
   /** Nodes to which every link loses too many pings. */
   readonly nodes: readonly number[]
-  /** The highest loss among them, in thousandths. */
+  /** The highest ping loss among the affected nodes, in thousandths. */
   readonly most: number
   /** True if all of several other nodes are affected, so the fault is at this node. */
   readonly own: boolean

@@ -13,7 +13,7 @@ export interface JoiningFacts {
   readonly name: string
   /** From the nodelist, by link number; '' if the node has no address on that link. */
   readonly addresses: readonly string[]
-  /** Counters of the last 1.6 s. */
+  /** The state of each link to the node, with its ping counts over the last 1.6 s. */
   readonly links: readonly {
     readonly link: number
     readonly connected: boolean

@@ -132,7 +132,7 @@ function departed(record: MembershipRecord, how: Departure, who: readonly number
     case 'barred':
       return `${nodes(who)} ${barredWords(record, who)}`
     case 'silent':
-      // At first it is unknown whether the hosts answer.
+      // Until the hosts have been probed, report only that the nodes are unreachable.
       if (record.hostsAnswering === undefined) return `${nodes(who)} ${who.length === 1 ? 'is' : 'are'} unreachable`
       break
   }
@@ -174,7 +174,8 @@ export function formingSentence({ members, lastingMs, state, attempts }: Forming
 function noChange(record: MembershipRecord): string {
   if (pausedTooLong(record)) return `this node was paused for ${seconds(record.standstillMs)}`
   if (lossOf(record).nodes.length > 0) return lossWords(record)
-  // The texts of the other kinds need node names after them.
+  // Use the first recorded cause that names no nodes, because the texts of the others are incomplete without node
+  // names.
   const first = record.grounds.find(ground => ground.nodes === undefined)
   return first === undefined || tokenLost(record) ? 'the token was lost in the network' : GROUNDS[first.kind]
 }
@@ -192,7 +193,7 @@ export function membershipEvidence(record: MembershipRecord): string[] {
     lines.push(`this node had been paused for up to ${seconds(earlierStandstillMs)} in the minute before`)
   }
   if (retransmitsAsked > 0) lines.push(`${retransmitsAsked} retransmissions were requested in the minute before`)
-  // Whether a link works shows only after some pings.
+  // Judge a link only if the membership change lasted long enough for several pings.
   const watched = tookMs >= token.timeoutMs / 2
   lines.push(...grounds.map(groundLine), ...cutLines(record), ...record.links.map(link => linkLine(link, watched)))
   for (const nodeId of record.hostsAnswering ?? []) lines.push(`the host of node ${nodeId} answers`)

@@ -20,8 +20,8 @@ export interface MtuReport {
   /** The largest value of `key` that fits all `paths`; absent if there are none. */
   readonly fits?: number
   /**
-   * The same messages are requested again and again, although the token is not lost. `lasting`: for too long to be
-   * chance. Absent while messages are delivered.
+   * Set if the same messages are requested repeatedly although the token is not lost. 'lasting' means that this has
+   * gone on for too long to be random loss. Absent while messages are delivered.
    */
   readonly stall?: 'recent' | 'lasting'
   /** Echo requests of the size of the ring's packets got replies during the stall. */
@@ -30,7 +30,7 @@ export interface MtuReport {
 
 /** The smallest value that totem.netmtu takes. knet carries no data on a smaller path either. */
 export const MTU_MIN = 576
-/** The sentence names this many nodes, to fit a log line; the details have all. */
+/** The maximum number of nodes named in the summary, so that it fits a log line. The details list all of them. */
 const NODES_NAMED = 8
 
 /** Explains an MTU problem; undefined if nothing points to one. */

@@ -32,7 +32,7 @@ export interface VoteFacts {
     readonly autoTieBreaker: boolean
     readonly allowDownscale: boolean
   }
-  /** wait_for_all: this part needs every expected vote, or a node that is already quorate. */
+  /** True while wait_for_all blocks this partition: it needs every expected vote, or a node that is already quorate. */
   readonly waiting: boolean
   /** auto_tie_breaker: the half with the first present node of this list wins. Empty before the first majority. */
   readonly deciding: readonly number[]
@@ -156,7 +156,7 @@ function whatWouldBreakTheTie(facts: QuorumFacts): string[] {
   return [`${halfIs} here, but enough only with ${anyOf(first < 0 ? deciding : deciding.slice(0, first), facts)}`]
 }
 
-/** The node whose half stays quorate if this part is divided. */
+/** The tie-breaker node, whose half stays quorate if this partition splits evenly. */
 function decidingNode(facts: QuorumFacts): number | undefined {
   return facts.votes?.deciding.find(nodeId => isHere(nodeId, facts))
 }
@@ -178,7 +178,7 @@ function areOf(count: number): string {
   return count === 1 ? 'is' : 'are'
 }
 
-/** Reports a device that does not vote for this part, even if its votes are not needed now. */
+/** Reports a quorum device that does not vote for this partition, even if its votes are not needed now. */
 function deviceLines({ votes }: QuorumFacts): string[] {
   const device = votes?.device
   if (device === undefined || device.castsVote) return []

@@ -108,7 +108,10 @@ export function timerData(facts: TimerFacts): object {
 interface Timer {
   readonly name: string
   readonly effectiveMs: number
-  /** `map`: set, but the daemon does not report whether in the file or at run time. */
+  /**
+   * Where the timer's value comes from. 'map' means that it is set, but the daemon does not report whether in the file
+   * or at run time.
+   */
   readonly source: 'file' | 'run time' | 'map' | 'derived' | 'default'
   /** The value in the map. */
   readonly configuredMs?: number | undefined

@@ -20,9 +20,9 @@ import {
 export const RECORDS_MAX = 16
 /** Maximum number of steps recorded for one change; a ring that cannot form would add steps for ever. */
 const GROUNDS_MAX = 24
-/** Steps that decide which node is lost are recorded up to this number. */
+/** The higher limit on recorded steps that applies to those which show why a node was lost. */
 const EVIDENCE_MAX = 2 * GROUNDS_MAX
-/** A record includes trouble of this time before the change. */
+/** A record includes the pauses and retransmissions that occurred within this time before the membership change. */
 const WINDOW_MS = 60_000
 /** Maximum number of recent pauses kept. */
 const STANDSTILLS_MAX = 16
@@ -94,7 +94,7 @@ export class MembershipJournal {
     switch (event.kind) {
       case 'gatherEntered':
         {
-          // The loss of the token is already recorded.
+          // Do not add a second step if the token loss that caused this gather is already recorded.
           const told = event.reason === 'tokenLostInOperational' && this.#change?.grounds.at(-1)?.kind === 'tokenLost'
           const change = told ? this.#change! : this.#add(now, { kind: event.reason })
           change.attempts++
@@ -140,7 +140,7 @@ export class MembershipJournal {
         break
       case 'pauseDetected':
         this.stoodStill(now, event.gapMs)
-        // The event may have no consequences, so it does not start a change.
+        // A pause may have no consequences, so it is recorded only if a membership change is already in progress.
         if (this.#change !== undefined) this.#add(now, { kind: 'pause', ms: Math.round(event.gapMs) })
         break
       case 'retransmitList':
@@ -231,7 +231,7 @@ export class MembershipJournal {
     const { members, tokenTimeoutMs } = ring()
     const after = ringOf(event.ring, members)
     const orders = this.#takeOrders(now, event.left, event.joined)
-    // A pause that ended earlier did not cause the loss of this token.
+    // Only a pause that ended within one token timeout before the change was noticed can have caused the token loss.
     const near = change.noticedAt - tokenTimeoutMs
     const time = timeOfDay()
     const record: MembershipRecord = {

@@ -31,7 +31,10 @@ export interface Ground {
     | 'hostRefuses'
     /** Node `by` has seen that the hosts of these nodes answer nothing. */
     | 'hostUnanswering'
-    /** This node withdrew from the ring in favour of the others, because it receives nothing from these nodes. */
+    /**
+     * This node withdrew from the ring so that the others can stay together, because it receives nothing from the nodes
+     * in `nodes`.
+     */
     | 'yielded'
     /** This node waited `ms` longer for consensus, because it had been paused, or its socket had overflowed. */
     | 'waitedAfterPause'
@@ -112,7 +115,7 @@ export interface FormingRing {
   readonly lastingMs: number
   /** The state of the ring protocol: finding members, agreeing on them, exchanging messages of the last ring. */
   readonly state: 'gather' | 'commit' | 'recovery'
-  /** Number of attempts to form a ring since then. */
+  /** The number of attempts to form a ring since the last one stopped working. */
   readonly attempts: number
   /** The first steps of the attempt to form the ring. */
   readonly grounds: readonly Ground[]
@@ -120,7 +123,7 @@ export interface FormingRing {
 
 export interface MembershipRecord {
   readonly schema: typeof MEMBERSHIP_SCHEMA
-  /** Counted from 1 since the start of the node. */
+  /** The sequence number of this membership change, counted from 1 since the node started. */
   readonly number: number
   /** When the new ring was formed: ms since 1970. */
   readonly time: number
@@ -130,7 +133,7 @@ export interface MembershipRecord {
   readonly after: RingMembers
   readonly joined: readonly number[]
   readonly left: readonly number[]
-  /** The nodes of `left` that did not announce it. */
+  /** The departed nodes that did not announce their departure. */
   readonly unannounced: readonly number[]
   /** Time without a working ring, ms: from the last token, or the first sign of trouble, until this ring formed. */
   readonly tookMs: number
@@ -142,7 +145,7 @@ export interface MembershipRecord {
   }
   /** The longest pause of this node when the change began, ms; 0 if none is worth reporting. */
   readonly standstillMs: number
-  /** The longest pause in the minute before that, ms. */
+  /** The longest earlier pause of this node, in the minute before the change, in ms. */
   readonly earlierStandstillMs: number
   /** Retransmissions that were requested in the minute before. */
   readonly retransmitsAsked: number
@@ -168,7 +171,7 @@ const TEXT_MAX = 16_000
 export function shortenedRecord(record: MembershipRecord): MembershipRecord {
   const fits = (shorter: MembershipRecord) => JSON.stringify(shorter).length <= TEXT_MAX
   if (fits(record)) return record
-  // The links to lost nodes show why they were lost.
+  // Keep only the links to nodes that left unannounced, because they show why those nodes were lost.
   const links = record.links.filter(({ nodeId }) => record.unannounced.includes(nodeId))
   const refusals = record.unannounced.flatMap(nodeId => refusalsOf(nodeId, record.refusals))
   const grounds = record.grounds.filter(

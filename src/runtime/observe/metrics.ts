@@ -205,7 +205,8 @@ function quorumMetrics(out: Writer, { quorum }: NodeSnapshot): void {
 }
 
 function exporterMetrics(out: Writer, { quorum, nodes, nodeId, links, rings, ring, members }: NodeSnapshot): void {
-  // Links to a node that is switched off are down, too, and no fault of the network.
+  // Count only links to current members: links to a node that is switched off are also down, but are not a network
+  // fault.
   const down = new Set(links.filter(link => !link.connected && members.includes(link.nodeId)).map(({ link }) => link))
   for (const { number, faulty } of rings ?? []) if (faulty) down.add(number)
   out.gauge('ha_cluster_corosync_quorate', 'Whether or not the cluster is quorate', quorum.quorate ? 1 : 0)

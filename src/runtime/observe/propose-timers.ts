@@ -10,7 +10,7 @@ export interface Watchdog {
 }
 
 export interface ProposalFacts extends TimerFacts {
-  /** Nodes that the token passes. They are more than `nodes` where token_coefficient does not count them. */
+  /** The number of nodes on the ring. It exceeds `nodes` if token_coefficient does not count all of them. */
   readonly ringNodes: number
   readonly watchdog: Watchdog | undefined
 }
@@ -47,7 +47,7 @@ export interface TimerProposal {
   readonly warnings: readonly string[]
   /** Missing if the bounds contradict each other. */
   readonly settings?: ProposedSettings
-  /** Why there are no settings, and what would help. */
+  /** Why no settings could be proposed, and what would resolve the conflict. */
   readonly conflict?: string
   readonly notes: readonly string[]
 }
@@ -58,9 +58,15 @@ const CONSENSUS_PER_TOKEN = 1.2
  * recover, and for the time since the watchdog was last fed.
  */
 const WATCHDOG_SHARE = 0.75
-/** A quiet network gets the default token of corosync 3, and the coefficient of new Proxmox VE clusters. */
+/**
+ * The values proposed for a healthy network: corosync 3's default token timeout, and the coefficient of new Proxmox VE
+ * clusters.
+ */
 const USUAL = { tokenMs: 3000, coefficientMs: 125 }
-/** A watchdog can push a proposal down to the default token of corosync 2, plus 20 rotations at 1 ms for each node. */
+/**
+ * The lowest values proposed to satisfy a watchdog: corosync 2's default token timeout, plus 20 rotations at 1 ms per
+ * node.
+ */
 const MINIMUM = { tokenMs: 1000, coefficientMs: 20 }
 /** The daemon refuses a shorter totem.token_retransmit. */
 const RETRANSMIT_MIN_MS = 30
@@ -147,7 +153,10 @@ function lowerBounds(facts: ProposalFacts): Bound[] {
   return bounds
 }
 
-/** A host that was suspended is no reason for a timeout of minutes. With a watchdog, such a pause is a conflict. */
+/**
+ * Whether a measured pause is too long to size the timeout by, as after a suspended host. Always false with a watchdog,
+ * where such a pause is reported as a conflict.
+ */
 function isPauseTooLong({ standstillMs, watchdog }: ProposalFacts): boolean {
   return watchdog === undefined && standstillMs / STALL_SHARE > TOKEN_ADVISED_MAX
 }
@@ -163,7 +172,10 @@ function tokensForSettings(facts: ProposalFacts): Record<string, number> {
   }
 }
 
-/** The proposal takes effect with a reload, which discards the values that were set at run time. */
+/**
+ * A setting's value in the file, if known. The file is preferred because a proposal takes effect with a reload, which
+ * discards values set at run time.
+ */
 function configured({ file, given }: ProposalFacts, name: string): number | undefined {
   return (file ?? given)[name]
 }
@@ -225,7 +237,10 @@ function settingsWithin(facts: ProposalFacts, leastMs: number, mostMs: number): 
   return { totem, lines: Object.entries(totem).map(([key, value]) => `${key}: ${value}`), tokenMs, consensusMs }
 }
 
-/** Where the coefficient does not count the nodes, totem.token takes the whole timeout. */
+/**
+ * Splits the timeout into totem.token and totem.token_coefficient. If the coefficient does not count the nodes,
+ * totem.token holds the whole timeout.
+ */
 function tokenKeys(facts: ProposalFacts, tokenMs: number, coefficient: number): TotemSettings {
   const { wire, nodes, ringNodes } = facts
   if (wire === '1.4' && !configured(facts, 'token_coefficient')) return { token: tokenMs }

@@ -5,8 +5,8 @@ import type { Refusal, RefusalCause } from './membership-record.js'
 import { sentence } from './words.js'
 
 /**
- * The rejected packets that this node sent: those from its address, with any node id, and those with its id from an
- * address that is not in the nodelist.
+ * The rejected packets that came from node `nodeId`: those from its address, with any node id, and those with its id
+ * from an address that is not in the nodelist.
  */
 export function refusalsOf(nodeId: number, refusals: readonly Refusal[]): Refusal[] {
   return refusals.filter(refusal => (refusal.listedAs ?? refusal.nodeId) === nodeId)

@@ -15,7 +15,7 @@ export const DEFAULT_RECORDING_BYTES = 4 << 20
 /** The maximum event size. Even a configuration with the maximum of 384 nodes is far smaller. */
 const MAX_EVENT_BYTES = 16 << 10
 
-// An event: kind | a, b, c | bytes
+// The kinds of recorded event. Each event has a kind, three numbers (a, b, c) and a byte payload.
 const Kind = {
   /** A gap in the recording; a: the number of lost events. */
   GAP: 1,
@@ -116,7 +116,7 @@ export class RecordedEvents {
   readonly #ring: RingReader
   readonly #started: number
 
-  /** `started`: as in the header of the recording; times count from it. */
+  /** `started` is the start time in the recording's header. Event times are relative to it. */
   constructor(memory: SharedArrayBuffer, started: number) {
     this.#ring = new RingReader(memory, 0, dataBytesOf(memory), MAX_EVENT_BYTES)
     this.#started = started

@@ -35,7 +35,7 @@ export interface EndEvent extends Timed {
 export interface ConfigurationEvent extends Timed {
   readonly event: 'transitional' | 'regular'
   readonly ring: RingIdentity
-  /** The regular configuration before; null for the first of all. */
+  /** The ring of the previous regular configuration, or null for the first configuration. */
   readonly previous: RingIdentity | null
   readonly members: readonly number[]
 }
@@ -79,7 +79,7 @@ export interface RecordedReason {
   readonly member: MemberName
   readonly reason: ReasonName
 }
-/** This member's message with that counter was accepted. */
+/** Records that this member's message with the given counter was accepted for sending. */
 export interface SentEvent extends Timed {
   readonly event: 'sent'
   readonly counter: number

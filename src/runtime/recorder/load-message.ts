@@ -1,10 +1,11 @@
-// The messages that recorders send: a mark and a counter, by which every recorder knows them again, and a body.
+// The test messages that recorders send: a marker and a counter, by which every recorder identifies them, followed by a
+// body.
 //   +0 mark u32 | +4 counter u32 | body; little endian
 
 const MARK = 0x52544331
 export const LOAD_HEADER_BYTES = 8
 
-/** `bytes`: at least LOAD_HEADER_BYTES. */
+/** Creates a test message with a total length of `bytes`, which must be at least LOAD_HEADER_BYTES. */
 export function createLoadMessage(counter: number, bytes: number): Uint8Array {
   const buf = new Uint8Array(bytes)
   const view = new DataView(buf.buffer)
@@ -14,7 +15,7 @@ export function createLoadMessage(counter: number, bytes: number): Uint8Array {
   return buf
 }
 
-/** A size from the header alone up to `most`, spread over that range, the same for the same counter. */
+/** Derives a pseudo-random message size from the counter, between the header length and `most`. */
 export function loadMessageBytes(counter: number, most: number): number {
   return LOAD_HEADER_BYTES + ((Math.imul(counter, 0x9e3779b1) >>> 0) % (most - LOAD_HEADER_BYTES + 1))
 }

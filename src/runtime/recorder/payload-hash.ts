@@ -1,6 +1,6 @@
 // The hash that identifies a payload, in simulated runs and in recordings of real ones. It is not cryptographic.
 
-/** 32 bits over a byte range, its length included. */
+/** Computes a 32-bit hash of a byte range and its length. */
 export function hashBytes(buf: Uint8Array, off: number, len: number): number {
   let hash = 0x811c9dc5 ^ len
   const end = off + len

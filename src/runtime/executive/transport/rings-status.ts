@@ -29,7 +29,10 @@ export class RingsStatus implements LinkStatusSource {
     return this.#options.rings().map(({ address, status }) => ({ name: address, status }))
   }
 
-  /** Single nodes are not measured: a member is connected on each ring that is not FAULTY. */
+  /**
+   * Reports a node's status. Connectivity is not measured per node, so a member counts as connected on every ring that
+   * is not FAULTY.
+   */
   nodeStatus(nodeId: number): NodeStatus {
     const { rings, addressesOf, ring } = this.#options
     const { members, frameRoom } = ring()

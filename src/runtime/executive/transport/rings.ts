@@ -49,7 +49,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
   readonly #refusals = new Refusals()
   #node: DrivenNode | undefined
   #ringSequence = 0
-  /** The other rings are being emptied before a token. */
+  /** True while the rings' pending messages are being read, before a token is processed. */
   #draining = false
   #discardings = 0
 

@@ -19,18 +19,24 @@ export interface RunSenderOptions {
   readonly sent: (place: number, size: number) => void
   /** Whether a failure was about a datagram sent earlier, and this one can be tried again. */
   readonly mayRetry: (fd: number, errno: number) => boolean
-  /** The kernel has no room for a datagram of this size. True: it will be sent later. False: it has failed. */
+  /**
+   * Called when the kernel has no room for a datagram of this size. Returns true if it will be sent later, false if it
+   * has failed.
+   */
   readonly waits: (place: number, errno: number, size: number) => boolean
 }
 
-/** Each failure may hide another about an earlier datagram; beyond this many the datagram is given up. */
+/** The maximum send attempts per datagram. A send is retried if its error concerned an earlier datagram. */
 const TRIES_MAX = 3
 /**
- * With more than this in the transmit queue, the link is the bottleneck and offload gains nothing. It can also lose
- * data there: a traffic shaper drops the part of a run that does not fit its queue, and reports success.
+ * With more bytes than this in the transmit queue, the link is the bottleneck and segmentation offload gains nothing.
+ * It can also lose data: a traffic shaper drops the part of a batch that does not fit its queue, and reports success.
  */
 export const LONG_QUEUE_BYTES = 256 << 10
-/** The queue is measured once per this many bytes of runs, because each measurement is a system call. */
+/**
+ * The transmit queue's length is measured once per this many bytes sent in batches, because each measurement is a
+ * system call.
+ */
 export const QUEUE_CHECK_BYTES = 128 << 10
 
 /** The transmit queue of the interface is full (ENOBUFS), or the buffer of the socket is (EAGAIN). */

@@ -37,7 +37,7 @@ export interface TransportEnvironment {
 export type TransportTuning = Extract<Tuning, { readonly ok: true }>
 
 export interface ListedRefusal extends KnetRefusal {
-  /** The node that has this address in the list. */
+  /** The id of the node that has the sender's address in the nodelist, if any. */
   readonly listedAs: number | undefined
   /** True if the packets were accepted despite the problem; see Refusal. */
   readonly accepted?: boolean
@@ -45,7 +45,7 @@ export interface ListedRefusal extends KnetRefusal {
 
 /** A link's measurements. `loss` is used to explain membership changes, so it excludes outages. */
 export interface MeasuredLink extends LinkReading {
-  /** The loss shown to users and monitoring, which is 1000 while the link is down. */
+  /** The ping loss in thousandths, as shown to users and monitoring. It is 1000 while the link is down. */
   readonly shownLoss: number
   /** The link drops IP packets above this size without an ICMP error; 0 or absent if it is not known to. */
   readonly blackHoleMtu?: number
@@ -57,7 +57,10 @@ export interface RingTransport extends NodeNetwork {
   readonly linkState: LinkStateName
   /** The datagram buffers, which are accessed at every turn. */
   readonly arenas: readonly NativeMemory[]
-  /** Where this node's death notice goes. Absent on the wires of 1.4 and 2.4, which have none. */
+  /**
+   * The ports and addresses to which this node's death notice is sent. Absent on wires 1.4 and 2.4, which have no death
+   * notices.
+   */
   readonly noticeLinks?: NoticeLinks
   /** The node to drive. The transport starts it, at the next `expire` or when its interface is there. */
   attach(node: DrivenNode, ringSequence: number): void
@@ -68,8 +71,8 @@ export interface RingTransport extends NodeNetwork {
   flush(): void
 
   /**
-   * Does what is due; called at the start of a turn when something is. Throws TransportError when the ring cannot be
-   * reached.
+   * Runs the transport's expired timers, at the start of a loop iteration. Throws TransportError if the ring is
+   * unreachable.
    */
   expire(now: number): void
   /** When `expire` must be called next; in the past if something is due. */
@@ -92,7 +95,7 @@ export interface RingTransport extends NodeNetwork {
   addressesOf(nodeId: number): readonly string[]
   /** The link status for clients. `ring` is a function, because the ring may not exist yet. */
   linkStatus(ring: () => RingView): LinkStatusSource
-  /** Redundant rings of older generations; undefined where there are links instead. */
+  /** The state of the redundant rings of wires 1.4 and 2.4. Undefined for the transports of 3.x. */
   rings(): readonly RingReading[] | undefined
   /** The link measurements that explain membership changes; empty if links are not measured. */
   readings(): readonly MeasuredLink[]
