@@ -22,7 +22,7 @@ export const RECORDS_MAX = 16
 const GROUNDS_MAX = 24
 /** The higher limit on recorded steps that applies to those which show why a node was lost. */
 const EVIDENCE_MAX = 2 * GROUNDS_MAX
-/** A record includes the pauses and retransmissions that occurred within this time before the membership change. */
+/** A record includes the pauses, retransmissions and administrative actions from this long before the change. */
 const WINDOW_MS = 60_000
 /** Maximum number of recent pauses kept. */
 const STANDSTILLS_MAX = 16
