@@ -19,10 +19,10 @@ interface Service {
   readonly replica: AnyServiceReplica
 }
 
-/** Returns the cluster's instance without starting it. */
+/** Returns the cluster's instance of a service without starting it. */
 type LoadService = (cluster: ClusterHandle) => Service | Promise<Service>
 
-/** Clients of a daemon load these only if they use them. */
+/** The lazily loaded service modules, which a client of a daemon imports only if it uses them. */
 const MODULES = {
   amf: () => import('./availability/agent/manager-service.js'),
   ckpt: () => import('./saforum/ckpt/replica.js'),
@@ -31,7 +31,7 @@ const MODULES = {
   msg: () => import('./saforum/msg/replica.js'),
 }
 
-/** The names are part of group names and paths, so they cannot change. */
+/** The services by name. The names are part of group names and paths, so they cannot change. */
 const SERVICES = new Map<string, LoadService>([
   ['locks', lockServiceOf],
   ['maps', mapServiceOf],

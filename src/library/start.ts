@@ -95,7 +95,7 @@ export class ConfigurationError extends ClusterError {
   }
 }
 
-/** The file name in the positions of errors in a description. */
+/** The placeholder file name in error positions when the configuration is a description instead of a file. */
 const DESCRIPTION_FILE = '(description)'
 
 /** Starts a node; resolves when it is on a ring and groups can be joined. See also `ready` of the cluster. */
@@ -136,9 +136,9 @@ export async function startNode(options: StartOptions): Promise<Cluster> {
   return cluster
 }
 
-/** The parts of the paths of a node's service directories. */
+/** The values from which the paths of a node's service directories are built. */
 export interface ServicesPlace {
-  /** Undefined if state is kept in memory only. */
+  /** The state directory, or undefined if state is kept in memory only. */
   readonly stateDir: string | undefined
   readonly clusterName: string
   readonly nodeId: number
@@ -151,7 +151,7 @@ export function servicesPlace(configuration: Configuration, options: StartOption
     map.getString('totem.cluster_name'),
     map.getNumber('totem.interface.0.mcastport', 'u16'),
   )
-  // The process may change its working directory later.
+  // Make the path absolute, because the process may change its working directory later.
   return { stateDir: stateDir === undefined ? undefined : resolvePath(stateDir), clusterName, nodeId }
 }
 
@@ -285,7 +285,7 @@ function warnOfClearText(configuration: Configuration, options: StartOptions, lo
   if (message !== undefined) alert(options, log, message)
 }
 
-/** Without a log, the message becomes a process warning. */
+/** Logs a warning, or emits it as a process warning if the `log` option is not set. */
 function alert(options: StartOptions, log: (record: LogRecord) => void, message: string): void {
   if (typeof options.log === 'function') log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   else process.emitWarning(printable(message))

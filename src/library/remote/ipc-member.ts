@@ -59,11 +59,11 @@ const RETRY_MAX_MS = 20
 /** A message up to this length fits into the queue of a C daemon, unless it follows a longer one. */
 const SHORT_BYTES = 16 << 10
 /**
- * These groups only show which processes are replicas of a built-in service. With full-sized connections, the
- * coordination server would fill the 64 MiB of /dev/shm that a container has by default.
+ * The prefix of roster groups, which only list the replicas of a built-in service. They use small connection buffers:
+ * full-sized ones would make the coordination server fill a container's default 64 MiB of /dev/shm.
  */
 const ROSTER_PREFIX = `replicas of ${SHARED_GROUP_PREFIX}`
-/** Holds a membership event with thousands of members. */
+/** The maximum message size on a roster group's connection; enough for a membership event with thousands of members. */
 const ROSTER_MESSAGE_BYTES = 128 << 10
 /** The timeout of the finalize request to the daemon. */
 const FINALIZE_MS = 1000
@@ -125,7 +125,7 @@ export class IpcMemberConnection implements MemberConnection {
         lost: error => this.#lost(error),
       })
     } catch (error) {
-      // Report the error as the reason for the end, because a code alone would not say enough.
+      // End the membership with the error itself, because the returned code does not describe the cause.
       this.#end(error as Error)
       return error instanceof ClusterError ? error.number : CsError.LIBRARY
     }
@@ -214,8 +214,9 @@ export class IpcMemberConnection implements MemberConnection {
   }
 
   /**
-   * A C daemon switches flow control off after a membership change, even if its queue is full. It notices that at the
-   * next request, and drops it if it is a message (spec: ipc 13.3). So a request that has a response goes first.
+   * Sends a message only when a C daemon's queue has room. After a membership change, that daemon turns flow control
+   * off even if its queue is full. It notices this at the next request, and drops the request if it is a message (spec:
+   * ipc 13.3). So a harmless query is sent first.
    */
   async #sendWhenRoom(bytes: Uint8Array, guarantee: number): Promise<CsErrorCode> {
     do {

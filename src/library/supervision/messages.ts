@@ -23,7 +23,7 @@ export type SupervisedRequest =
 /** A message from the child. The response to a request has the same `id`. */
 export type SupervisedMessage = (SupervisedRequest & { readonly id: number }) | { readonly call: 'alive' | 'failed' }
 
-/** The answer to `hello`. */
+/** The supervision settings that the supervisor sends in response to the child's `hello` request. */
 export interface SupervisedTerms {
   /** The instance number, which starts at 1 and increases with each restart. */
   readonly instance: number
@@ -42,7 +42,7 @@ export function markedMessage(message: SupervisedMessage | SupervisorAnswer): ob
   return { mark: MARK, ...message }
 }
 
-/** Returns undefined for the application's own messages. */
+/** Returns a child's supervision message, or undefined if the message belongs to the application. */
 export function supervisedMessage(message: unknown): SupervisedMessage | undefined {
   return isMarked(message) && 'call' in message ? (message as SupervisedMessage) : undefined
 }

@@ -112,7 +112,7 @@ export class ProcessRecovery {
     return needsQuorum ? this.#condemn('quorum', now) : []
   }
 
-  /** The process asks to be watched. */
+  /** Called when the process requests to be watched. */
   register(now: number): RecoveryAction[] {
     if (this.#phase === 'watched') return [{ do: 'watch' }]
     if (this.#phase !== 'starting' && this.#phase !== 'unwatched') return []

@@ -167,7 +167,7 @@ export type saAmfCompCategoryT = number
 export const SA_AMF_2N_REDUNDANCY_MODEL = 1
 export const SA_AMF_NPM_REDUNDANCY_MODEL = 2
 export const SA_AMF_N_WAY_REDUNDANCY_MODEL = 3
-/** The misspelling is that of the C header. */
+/** REDUNDACY is misspelled as in the C header. */
 export const SA_AMF_N_WAY_ACTIVE_REDUNDACY_MODEL = 4
 export const SA_AMF_NO_REDUNDANCY_MODEL = 5
 export type saAmfRedundancyModelT = 1 | 2 | 3 | 4 | 5

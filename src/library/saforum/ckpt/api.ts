@@ -120,7 +120,7 @@ export function saCkptCheckpointOpen(
   })
 }
 
-/** The callback receives the result, including errors for invalid parameters. */
+/** Opens a checkpoint asynchronously. The callback receives the result, including errors for invalid parameters. */
 export function saCkptCheckpointOpenAsync(
   ckptHandle: SaCkptHandleT,
   invocation: SaInvocationT,
@@ -146,7 +146,7 @@ export function saCkptCheckpointClose(checkpointHandle: SaCkptCheckpointHandleT)
   })
 }
 
-/** Frees the name immediately. Clients that have the checkpoint open can keep using it. */
+/** Unlinks a checkpoint, which frees its name immediately. Clients that have it open can keep using it. */
 export function saCkptCheckpointUnlink(
   ckptHandle: SaCkptHandleT,
   checkpointName: SaNameT,
@@ -178,7 +178,7 @@ export function saCkptActiveReplicaSet(checkpointHandle: SaCkptCheckpointHandleT
   return write(checkpointHandle, () => ({ kind: 'activate' }))
 }
 
-/** On a partitioned node, this returns the local status, which may be stale. */
+/** Returns the checkpoint's status. A partitioned node returns its local status, which may be stale. */
 export function saCkptCheckpointStatusGet(
   checkpointHandle: SaCkptCheckpointHandleT,
 ): Promise<{ rc: SaAisErrorT; checkpointStatus?: SaCkptCheckpointDescriptorT }> {
@@ -190,7 +190,7 @@ export function saCkptCheckpointStatusGet(
   })
 }
 
-/** The result's `sectionId` is the generated id, if one was requested. */
+/** Creates a section. The result's `sectionId` is the generated id, if one was requested. */
 export function saCkptSectionCreate(
   checkpointHandle: SaCkptCheckpointHandleT,
   sectionCreationAttributes: SaCkptSectionCreationAttributesT,
@@ -218,7 +218,7 @@ export function saCkptSectionDelete(
   })
 }
 
-/** The section is deleted at `expirationTime`, or slightly later. */
+/** Sets a section's expiration time. The section is deleted at that time, or slightly later. */
 export function saCkptSectionExpirationTimeSet(
   checkpointHandle: SaCkptCheckpointHandleT,
   sectionId: SaCkptSectionIdT,

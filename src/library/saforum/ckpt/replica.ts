@@ -15,7 +15,9 @@ import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointComm
 import { type CheckpointAnswer, type CheckpointDeadline, CheckpointTable } from './state.js'
 
 const SERVICE = 'sa checkpoints'
-/** The process that set a deadline expires it. Others wait this much longer, in case it is gone. */
+/**
+ * The process that set a deadline submits its expiry. Other processes wait this much longer, then do so in its place.
+ */
 const OWNER_FIRST_MS = 250
 /** How long calls wait during a membership change before they fail with TRY_AGAIN. */
 const INTERRUPTION_MS = 500
@@ -85,7 +87,7 @@ export class CheckpointState {
     return this.replica.open()
   }
 
-  /** The caller must close `opening`, even if the open is refused or fails. */
+  /** Starts opening a checkpoint. The caller must close `opening`, even if the open is refused or fails. */
   open(
     name: string,
     attributes: CheckpointAttributes | undefined,

@@ -42,7 +42,7 @@ export class CheckpointSections {
   /** The counter for generated section ids. */
   generated = 0
 
-  /** `total` counts the sections of all checkpoints, for the size limit of the service. */
+  /** `total` is the shared byte count of all checkpoints, which is used for the service's size limit. */
   constructor(limits: CheckpointAttributes, total: { bytes: number }) {
     this.#total = total
     this.#limits = limits

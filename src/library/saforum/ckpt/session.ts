@@ -65,7 +65,7 @@ export interface SectionIteration {
 export class OpenCheckpoint {
   readonly iterations = new Set<SaCkptSectionIterationHandleT>()
   readonly session: CheckpointSession
-  /** The number of this opening in the replicated state. */
+  /** The number that identifies this open handle in the replicated state. */
   readonly opening: number
   readonly #id: number
   readonly #flags: number
@@ -135,7 +135,7 @@ export class OpenCheckpoint {
   }
 }
 
-/** Throws NOT_EXIST without an active replica. */
+/** Returns the checkpoint. Throws NOT_EXIST if it is collocated and has no active replica. */
 export function usableCheckpoint(checkpoint: SharedCheckpoint): SharedCheckpoint {
   if (!isUsable(checkpoint)) throw new SaError(SA_AIS_ERR_NOT_EXIST)
   return checkpoint

@@ -34,7 +34,7 @@ export interface CheckpointDeadline extends Ticket {
 export interface CheckpointDeadlineOutput {
   began(deadline: CheckpointDeadline): void
   ended(deadline: CheckpointDeadline): void
-  /** The state continues with these replicas after a stop of all nodes. */
+  /** Called after a full cluster restart, with the replicas that restored the state. */
   restarted?(replicas: readonly Owner[]): void
 }
 
@@ -103,7 +103,7 @@ export class CheckpointTable {
   readonly #named = new Map<string, Checkpoint>()
   readonly #openings = new TicketBook<Opening>()
   readonly #deadlines = new Map<number, CheckpointDeadline>()
-  /** The last number of a checkpoint or deadline. */
+  /** The most recent number assigned to a checkpoint or deadline. */
   #last = 0
 
   constructor(output: CheckpointDeadlineOutput) {
@@ -187,7 +187,7 @@ export class CheckpointTable {
     return false
   }
 
-  /** Below feature level 3: the time of day in microseconds from which the deadline counts, if that is known. */
+  /** Returns the deadline's start time in wall-clock microseconds, if it is known. Used below feature level 3. */
   sinceOf({ number, checkpoint, section, ttlMs }: CheckpointDeadline): number | undefined {
     if (section === undefined) return this.retainedSince.get(number)
     const end = this.#checkpoints.get(checkpoint)?.sections.find(section)?.expirationTime

@@ -22,7 +22,7 @@ export const SA_CKPT_CHECKPOINT_READ = 0x1
 export const SA_CKPT_CHECKPOINT_WRITE = 0x2
 export const SA_CKPT_CHECKPOINT_CREATE = 0x4
 
-/** The only section of a checkpoint with `maxSections` 1. */
+/** The id of the default section, which is the only section of a checkpoint with `maxSections` 1. */
 export const SA_CKPT_DEFAULT_SECTION_ID: SaCkptSectionIdT = new Uint8Array()
 /** Pass this to `saCkptSectionCreate` to have the service generate an id. */
 export const SA_CKPT_GENERATED_SECTION_ID: SaCkptSectionIdT = new Uint8Array()

@@ -273,7 +273,7 @@ export function saClmClusterTrackStop(clmHandle: SaClmHandleT): Promise<{ rc: Sa
   })
 }
 
-/** `nodeId`: the id of a member, or SA_CLM_LOCAL_NODE_ID. */
+/** Returns information about a member node. `nodeId` may be SA_CLM_LOCAL_NODE_ID. */
 export function saClmClusterNodeGet(
   clmHandle: SaClmHandleT,
   nodeId: SaClmNodeIdT,
@@ -285,7 +285,7 @@ export function saClmClusterNodeGet(
   })
 }
 
-/** The callback gets the node, or the error. */
+/** Like `saClmClusterNodeGet`, but passes the node or the error to `saClmClusterNodeGetCallback`. */
 export function saClmClusterNodeGetAsync(
   clmHandle: SaClmHandleT,
   invocation: SaInvocationT,

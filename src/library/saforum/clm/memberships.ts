@@ -72,7 +72,7 @@ export class Memberships implements Closable {
     return this.error !== undefined
   }
 
-  /** Throws when the connection to the cluster is lost. */
+  /** The current membership view. Throws if the connection to the cluster is lost. */
   get view(): DescribedView {
     if (this.error !== undefined) throw this.error
     return this.#view!

@@ -17,13 +17,13 @@ import { ownerKey } from '../../coordination/state/tickets.js'
 
 export interface ClmNodeRecord {
   readonly nodeId: number
-  /** Wall-clock time in seconds; 0 until a process on the node has announced it. */
+  /** The node's boot time in wall-clock seconds; 0 until a process on the node has announced it. */
   readonly bootTime: number
   /** The view in which the node most recently became a member. */
   readonly initialView: number
 }
 
-/** Sent by each process after a ring change, and when another process joins. */
+/** A process's view of the membership. Each process sends one after a ring change, and when another process joins. */
 export interface ClmAnnouncement {
   readonly ring: ClmRing
   /** The boot time of the sender's node. */
@@ -66,14 +66,14 @@ export function encodeClmAnnouncement(announcement: ClmAnnouncement): Uint8Array
   return encodeWith(ANNOUNCEMENT, announcement)
 }
 
-/** Returns undefined for any other message, since any process may send to a group. */
+/** Decodes an announcement. Returns undefined for other data, which any process may send to the group. */
 export function decodeClmAnnouncement(bytes: Uint8Array): ClmAnnouncement | undefined {
   return tryDecodeWith(ANNOUNCEMENT, bytes)
 }
 
 /**
- * When partitions merge, the largest one counts as the cluster and the nodes of the others join it. Every process picks
- * the same partition, because all receive the same announcements.
+ * Agrees on the membership view by exchanging announcements. When partitions merge, the largest counts as the cluster
+ * and the others join it. Every process picks the same one, because all receive the same announcements.
  */
 export class MembershipExchange {
   readonly #bootTime: number
@@ -217,7 +217,7 @@ export function changesBetween(
   return [...changes, ...[...old.values()].map((node): NodeChange => ({ node, change: 'left' }))]
 }
 
-/** Ignores the boot time, which may become known later. */
+/** Compares two nodes, ignoring the boot time, which may become known later. */
 function isSameNode(a: DescribedNode, b: DescribedNode): boolean {
   return a.name === b.name && a.address === b.address && a.initialView === b.initialView
 }

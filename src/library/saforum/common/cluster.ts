@@ -26,10 +26,13 @@ export function saUseCluster(cluster: ClusterHandle | undefined): void {
   chosen = cluster
 }
 
-/** Closes the connection that was kept open only for its state. */
+/** Closes the daemon connection that has no users and is kept open only because this process holds replicated state. */
 let closeUnused: (() => Promise<void>) | undefined
 
-/** Call `release` once. `hasState` is true if the service's state must outlive its handles. Rejects like `connect`. */
+/**
+ * Acquires the cluster for an SA Forum service; call `release` once. `hasState`: the service's state must outlive its
+ * handles. Rejects with the same errors as `connect`.
+ */
 export async function acquireCluster(
   hasState = false,
 ): Promise<{ readonly cluster: ClusterHandle; release(): Promise<void> }> {

@@ -1,5 +1,5 @@
-// Measures the retention times of one service in this process. In: items whose retention has begun or ended. Out: those
-// whose time has passed. An item without a deadline in service time counts from when it was added.
+// Runs the retention timers of one service in this process. In: items whose retention has begun or ended. Out: expiry
+// commands. An item without a deadline on the replicated service clock is timed from when it was added here.
 
 import { type Expiring, ExpiryWatch } from '../../coordination/backend/expiry.js'
 import type { ServiceReplica } from '../../coordination/backend/service-replica.js'
@@ -44,7 +44,7 @@ export class RetentionWatch<Item extends Expiring> {
       ttlMs: item.ttlMs,
       renewals: 0,
       addedAt: timers.now(),
-      // The start may become known later.
+      // A getter, because the start of the retention time may become known only later.
       get expiresAt(): number | undefined {
         // rule: retention-travels-with-state
         return machine.starts.expiresAt(id, this.ttlMs)
@@ -78,8 +78,9 @@ export class RetentionWatch<Item extends Expiring> {
   }
 
   /**
-   * Deletes what expired before this process got the state, for example while all nodes were down. The first call of an
-   * application would otherwise be faster than the timer. Resolves at once after the first time. Rejects like a read.
+   * Deletes items that expired before this process received the state, for example while all nodes were down. Otherwise
+   * the application's first call could see them before the timer fires. Runs only once. Rejects with the errors of a
+   * read.
    */
   catchUp(): Promise<void> {
     this.#caughtUp ??= this.#deleteExpired().catch(error => {
@@ -92,7 +93,7 @@ export class RetentionWatch<Item extends Expiring> {
   async #deleteExpired(): Promise<void> {
     await this.#replica.sync()
     const expired = [...this.#watched.keys()].filter(item => this.hasExpired(item))
-    // The timer repeats a command that fails.
+    // Ignore errors, because the expiry timer retries the command.
     // rule: first-call-sees-nothing-expired
     if (expired.length > 0) await this.#replica.submit(this.#expireCommand(expired)).catch(() => {})
   }

@@ -70,12 +70,12 @@ export async function resultWith<Out extends { readonly rc: SaAisErrorT }>(
 /** Maps an exception to an SA Forum error code. Corosync's codes have the same numbers. */
 export function codeOf(error: unknown): SaAisErrorT {
   if (error instanceof SaError) return error.rc
-  // Not BAD_HANDLE, because the handle can still be finalized.
+  // Report a closed cluster as LIBRARY instead of BAD_HANDLE, because the handle can still be finalized.
   if (error instanceof ClosedError) return SA_AIS_ERR_LIBRARY
   // In the SA Forum API, QUEUE_FULL refers to a message queue, so report TRY_AGAIN.
   if (error instanceof QueueFullError) return SA_AIS_ERR_TRY_AGAIN
   if (error instanceof ClusterError) {
-    // The code alone would blame the arguments of the call.
+    // Emit the message as a warning, because the code alone would suggest that the call's arguments are wrong.
     if (error.number === SA_AIS_ERR_INVALID_PARAM) warn(`SA_AIS_ERR_INVALID_PARAM: ${error.message}`)
     return error.number
   }
@@ -133,7 +133,7 @@ export interface SaCallback {
   readonly run: () => void
 }
 
-/** One initialization of a service. */
+/** A client session, which lasts from the initialization of a service until it is finalized. */
 export class SaSession {
   readonly #callbacks = new WaitQueue<SaCallback>()
   #isOver = false

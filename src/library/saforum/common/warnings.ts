@@ -2,7 +2,7 @@
 
 import { escapeControls } from '../../../base/printable.js'
 
-/** A client that retries a call in a loop gets one warning in this time. */
+/** The same warning is emitted at most once in this interval, even if a client retries a call in a loop. */
 const REPEAT_MS = 60_000
 
 const recent = new Set<string>()

@@ -24,7 +24,7 @@ export const CS_DISPATCH_ONE = 1
 export const CS_DISPATCH_ALL = 2
 export const CS_DISPATCH_BLOCKING = 3
 
-/** A name of up to 32 bytes. */
+/** The name of an open group, of up to 32 bytes. */
 export type EvsGroupT = Bytes
 
 export interface EvsRingIdT {

@@ -42,7 +42,7 @@ export interface EventContent {
   readonly data: Uint8Array
 }
 
-/** `number` is the lower half of `id`. */
+/** A published event. Its `number` is the lower 32 bits of `id`. */
 export interface ServiceEvent extends EventContent, Ticket {
   readonly id: bigint
   readonly channel: number
@@ -58,7 +58,7 @@ export interface OpenedChannel {
   readonly name: string
 }
 
-/** Unlike U64, the high half comes first. */
+/** A 64-bit integer with the high 32 bits first, unlike U64. */
 const LONG = mapped(recordOf({ high: U32, low: U32 }), {
   encode: (value: bigint) => ({ high: Number(value >> 32n), low: Number(value & 0xffff_ffffn) }),
   decode: ({ high, low }) => (BigInt(high) << 32n) | BigInt(low),
@@ -80,7 +80,10 @@ const CONTENT_FIELDS = {
   data: VIEW,
 }
 const PUBLISH = recordOf({ channel: U53, content: recordOf(CONTENT_FIELDS) })
-/** The event outlives the command. Its patterns and data are views of a single copy. */
+/**
+ * Decodes a publish command from a copy, because the event outlives the command. Patterns and data are views of that
+ * copy.
+ */
 const COPIED_PUBLISH: typeof PUBLISH = { ...PUBLISH, read: fields => decodeWith(PUBLISH, fields.rest().slice()) }
 const OPENED_CHANNEL = recordOf({ number: U53, channel: U53, name: TEXT })
 
@@ -107,7 +110,7 @@ export const RETAINED_EVENT: FieldCodec<ServiceEvent> = mapped(
   },
 )
 
-/** `clock` is the owner's wall-clock time in microseconds. */
+/** Encodes a command that opens a channel. `clock` is the sender's wall-clock time in microseconds. */
 export function openChannelCommand(number: number, name: string, canCreate: boolean, clock: number): Uint8Array {
   return encodeWith(COMMAND, { kind: 'open', number, canCreate, clock, name })
 }

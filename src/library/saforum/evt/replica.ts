@@ -76,7 +76,10 @@ export class EvtState {
     this.#overdue = new RetentionWatch(this.replica, expireEventsCommand)
   }
 
-  /** Resolves with undefined if there is no such channel. Otherwise call `use` immediately, or `close`. */
+  /**
+   * Opens a channel, or resolves with undefined if it does not exist. The caller must call `use` or `close`
+   * immediately.
+   */
   async open(name: string, canCreate: boolean): Promise<OpenedChannel | undefined> {
     const number = ++this.#last
     try {
@@ -107,7 +110,7 @@ export class EvtState {
     await this.#update()
   }
 
-  /** Resolves with false if there is no such channel. */
+  /** Unlinks a channel. Resolves with false if it does not exist. */
   async unlink(name: string): Promise<boolean> {
     return (await this.#submit(unlinkChannelCommand(name))).isDone
   }
@@ -120,7 +123,7 @@ export class EvtState {
     return event
   }
 
-  /** Resolves with false if no such event is retained. */
+  /** Stops retaining an event. Resolves with false if no such event is retained. */
   async clear(channel: number, id: bigint): Promise<boolean> {
     return (await this.#submit(clearEventCommand(channel, id))).isDone
   }

@@ -35,13 +35,13 @@ export interface EvtAnswer {
 }
 
 export interface ChannelOutput {
-  /** Also called for a retained event that this node missed and learns from a snapshot. */
+  /** Called for each published event, including a retained one that this node missed and learns from a snapshot. */
   published(event: ServiceEvent): void
   /** A retained event was deleted. */
   forgotten(event: ServiceEvent): void
   /** The owner closed the handle or left. */
   closed(open: Ticket): void
-  /** The state continues with these replicas after a stop of all nodes. */
+  /** Called after a full cluster restart, with the replicas that restored the state. */
   restarted?(replicas: readonly Owner[]): void
 }
 
@@ -59,7 +59,7 @@ interface ChannelOpen extends Ticket {
 
 type CommandOf<Kind extends EvtCommand['kind']> = Extract<EvtCommand, { readonly kind: Kind }>
 
-/** Lower ids are reserved. */
+/** Event ids up to this value are reserved, and are never assigned to published events. */
 const LAST_RESERVED_ID = 1000
 const MAX_EVENT_NUMBER = 2 ** 32 - 1
 

@@ -61,8 +61,8 @@ export interface SaEvtEventAttributes {
   readonly priority: SaEvtEventPriorityT
   readonly retentionTime: SaTimeT
   readonly publisherName: SaNameT
-  /** SA_TIME_UNKNOWN for an event that was not received. */
+  /** When the event was published; SA_TIME_UNKNOWN for an event that was allocated locally instead of received. */
   readonly publishTime: SaTimeT
-  /** SA_EVT_EVENTID_NONE for an event that was not received. */
+  /** The event's id; SA_EVT_EVENTID_NONE for an event that was allocated locally instead of received. */
   readonly eventId: SaEvtEventIdT
 }

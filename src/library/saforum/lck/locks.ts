@@ -105,7 +105,8 @@ function closesCycle(request: LckLock): boolean {
     if (next.isExclusive && next !== request) lookedAt.set(resource, next.order)
     for (const blocker of blockersOf(next)) {
       if (blocker === next.open.connection) {
-        // Waiting for oneself is no deadlock with a waiter callback, in which the client can release its lock.
+        // A session that waits for its own lock is not deadlocked if it has a waiter callback, where it can release the
+        // lock.
         if (next === request && !connection.hasCallback) return true
       } else if (blocker === connection) return true
       else if (!seen.has(blocker)) {

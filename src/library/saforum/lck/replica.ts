@@ -34,7 +34,7 @@ const PARTITIONED_MS = 10_000
 /** The retry delay after the cleanup commands have failed. */
 const RETRY_MS = 100
 
-/** One initialization of the service. */
+/** One client session of the lock service, created by `saLckInitialize`. */
 export interface LckUser {
   readonly connection: number
   readonly opened: Set<OpenedLck>
@@ -268,7 +268,8 @@ export class LckState extends Claims<WantedLck, LckLock> {
       try {
         return await this.replica.submit(command)
       } catch (error) {
-        // Without a majority, the next attempt is refused.
+        // Retry if the outcome is unknown or the command was outdated. Without a majority, the retry is refused and the
+        // loop ends.
         if (!(error instanceof ResultUnknownError || error instanceof CommandOutdatedError)) throw errorOf(error)
       }
     }
@@ -356,7 +357,7 @@ function openCommand({ number, name, user }: OpenedLck, isCreating: boolean): Ui
   return openLckCommand({ number, name, connection, isCreating, hasCallback: blocked !== undefined })
 }
 
-/** The caller may retry, because the library undoes a command whose result is unknown. */
+/** Maps an unknown outcome to TRY_AGAIN. A retry is safe, because the library undoes such a command. */
 function errorOf(error: unknown): unknown {
   return error instanceof ResultUnknownError ? new SaError(SA_AIS_ERR_TRY_AGAIN) : error
 }

@@ -135,14 +135,15 @@ export class LckTable {
     return this.#locks.stakeOf(owner, ({ isGranted }) => isGranted) === 'leased' ? 'leased' : this.#opens.stakeOf(owner)
   }
 
-  /** A new cluster starts without locks, orphans included. */
+  /** Prepares the state for a restore from backup: drops all locks, including orphans. */
   prepareRestore(): void {
     // rule: restore-drops-sa-locks
     this.restore(encodeWith(SNAPSHOT, { order: this.#order, resources: [] }))
   }
 
   /**
-   * Drops waiting requests. Holders stay until their owners leave, so that their orphans reveal the interrupted work.
+   * Drops all waiting requests. Held locks stay until their owners leave, so that orphan locks still signal interrupted
+   * work.
    */
   #dropWaiting(): void {
     for (const lock of [...this.#contended].flatMap(({ waiting }) => [...waiting])) this.#deleteLock(lock)

@@ -156,7 +156,7 @@ export function saMsgQueueClose(queueHandle: SaMsgQueueHandleT): SaResult {
   })
 }
 
-/** On a partitioned node, this returns the local status, which may be stale. */
+/** Returns a queue's status. A partitioned node returns its local status, which may be stale. */
 export function saMsgQueueStatusGet(
   msgHandle: SaMsgHandleT,
   queueName: SaNameT,
@@ -189,7 +189,7 @@ export function saMsgQueueRetentionTimeSet(queueHandle: SaMsgQueueHandleT, reten
   })
 }
 
-/** Frees the name immediately. A client that has the queue open can use it until it closes it. */
+/** Unlinks a queue, which frees its name immediately. A client that has it open can use it until it closes it. */
 export function saMsgQueueUnlink(msgHandle: SaMsgHandleT, queueName: SaNameT): SaResult {
   return orderOfMsg(msgHandle, [queueName], { kind: 'unlink', name: queueName })
 }

@@ -18,7 +18,7 @@ const RETRY_MS = 100
 
 export interface MsgShared {
   submit(command: Uint8Array): Promise<MsgAnswer>
-  /** Resolves when the queues are deleted whose retention time passed before this process got the state. */
+  /** Resolves after deleting the queues whose retention time elapsed before this process received the state. */
   catchUp(): Promise<void>
   /** Resolves when this node has applied every command that was acknowledged before. */
   sync(): Promise<unknown>
@@ -269,7 +269,7 @@ export class MsgCalls {
   async #flush(): Promise<void> {
     clearTimeout(this.#flushing)
     this.#flushing = undefined
-    // `activeChanged` tries again.
+    // While the replica is inactive, skip the flush. `activeChanged` repeats it later.
     if (!this.#isActive) return
     const [requests, connections] = [[...this.#requests], [...this.#connections]]
     if (requests.length + connections.length + this.#taken.size === 0) return

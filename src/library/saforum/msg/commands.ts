@@ -42,7 +42,7 @@ export type MsgPolicy = (typeof MSG_POLICIES)[number]
 
 const OUTCOMES = [
   'done',
-  /** The result follows later. */
+  /** The request is pending, and its result follows later. */
   'waiting',
   /** The owner left in the meantime and lost its state; the command was not applied. */
   'outdated',
@@ -128,11 +128,11 @@ const BODY = variantOf({
 export type MsgBody = Decoded<typeof BODY>
 
 const HEADER = recordOf({
-  /** 0 if the result need not be stored for a retry. */
+  /** The request number; 0 if the result need not be stored for a retry. */
   number: U53,
   /** The owner's epoch as known to the owner; 0 if it has none yet. */
   epoch: U53,
-  /** The requesting client of the owner. */
+  /** The number of the client session, within the sending process, that made the request. */
   connection: U53,
   /** The owner's wall-clock time in microseconds. */
   clock: U53,
@@ -143,7 +143,7 @@ export type MsgHeader = Decoded<typeof HEADER>
 
 const COMMAND = recordOf({ header: HEADER, body: BODY })
 
-/** A discarded `get` only means that its message is delivered again. */
+/** The commands that count as bookkeeping. This includes `get`, because discarding one only redelivers its message. */
 const isBookkeepingBody = BODY.hasKind('open', 'get', 'cancel', 'expire', 'abandon', 'expireQueues')
 
 export function isMsgBookkeeping(command: Uint8Array): boolean {

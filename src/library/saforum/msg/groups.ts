@@ -68,7 +68,7 @@ export function routeToGroup(
   return false
 }
 
-/** Returns false if the queue is not a member. If it was next in the round robin, its successor is. */
+/** Removes a queue from the group, and adjusts the round-robin positions. Returns false if it is not a member. */
 function removeMember(group: MsgGroup, queue: MsgQueue): boolean {
   const { members, nextOn } = group
   const at = members.indexOf(queue)

@@ -96,7 +96,7 @@ export function saMsgMessageSend(
   })
 }
 
-/** The result is reported only by callback, and only with SA_MSG_MESSAGE_DELIVERED_ACK. */
+/** Sends a message without waiting. The result is reported by callback, and only with SA_MSG_MESSAGE_DELIVERED_ACK. */
 export function saMsgMessageSendAsync(
   msgHandle: SaMsgHandleT,
   invocation: SaInvocationT,
@@ -178,7 +178,7 @@ export function saMsgMessageSendReceive(
   })
 }
 
-/** `senderId`: the id that `saMsgMessageGet` returned with the original message. */
+/** Replies to a message. `senderId` is the id that `saMsgMessageGet` returned with it. */
 export function saMsgMessageReply(
   msgHandle: SaMsgHandleT,
   replyMessage: SaMsgMessageT,

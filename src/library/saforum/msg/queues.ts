@@ -86,7 +86,7 @@ export interface MsgQueue {
 
 const NANOSECONDS_PER_MS = 1_000_000n
 
-/** Counted for each message: its fixed fields, and a sender name of the greatest length. */
+/** The bytes charged per message in addition to its data: its fixed fields, and a sender name of maximum length. */
 export const MESSAGE_OVERHEAD_BYTES = ITEM_BYTES + 256
 
 const AREA = recordOf({

@@ -39,7 +39,7 @@ import { MSG_CLIENT, MSG_REQUEST, type MsgClient, type MsgRequest, MsgRequests }
 export interface MsgOutput extends FlowOutput, GroupOutput {
   /** Called when a queue is opened, closed or deleted. */
   queueChanged(queue: MsgQueue): void
-  /** The state continues with these replicas after a stop of all nodes. */
+  /** Called after a full cluster restart, with the replicas that restored the state. */
   restarted?(replicas: readonly Owner[]): void
 }
 
@@ -67,12 +67,12 @@ const SNAPSHOT = versioned(
 
 export class MsgTable {
   readonly isBookkeeping = isMsgBookkeeping
-  /** Counts the messages in queues. Queues and groups have limits of their own. */
+  /** The total size of all queued messages. Queues and groups are not counted, because they have their own limits. */
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
   /** The start of each closed queue's retention time, keyed by queue id. */
   readonly starts = new RetentionStarts()
   readonly retainedSince = this.starts.since
-  /** Each queue's part of `stored`. */
+  /** The bytes that each queue contributes to `stored`. */
   readonly #storedBytes = new Map<MsgQueue, number>()
   readonly #output: MsgOutput
   readonly #queues = new Map<number, MsgQueue>()
@@ -182,7 +182,7 @@ export class MsgTable {
     return copies * (MESSAGE_OVERHEAD_BYTES + body.content.data.length)
   }
 
-  /** To be called when the queue's messages have changed, or the queue has gone. */
+  /** Updates the stored size. Call it after the queue's messages have changed, or the queue was deleted. */
   #countStored(queue: MsgQueue): void {
     this.stored.bytes -= this.#storedBytes.get(queue) ?? 0
     if (!this.#queues.has(queue.id)) this.#storedBytes.delete(queue)

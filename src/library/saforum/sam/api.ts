@@ -50,7 +50,10 @@ function registered(...states: Registration['state'][]): Registration {
   throw new ClusterError(CsError.BAD_HANDLE, 'the call does not suit the state of the library')
 }
 
-/** `time_interval` in ms; 0 if no health checks are expected. Connects to the daemon if the policy needs it. */
+/**
+ * Initializes the library, and connects to the daemon if the policy needs it. `time_interval` is the health check
+ * interval in ms; 0 for no health checks.
+ */
 export function sam_initialize(time_interval: number, recovery_policy: number): Result {
   return resultOf(async () => {
     checkWhole('time_interval', time_interval, -INT_MAX - 1, INT_MAX)
