@@ -36,7 +36,10 @@ export function withBackupPause<Result>(
 ): Required<StateMachine<Result | Promise<Result>, GivenSnapshot>> & ServiceMachine {
   /** The end of the pause; 0 when there is none. */
   let until = 0
-  /** This process takes the backup, so its state must stay at the marker even if the replica stops being active. */
+  /**
+   * True if this process is taking the backup. Its state must then stay at the marker even if the replica becomes
+   * inactive.
+   */
   let isInitiator = false
 
   function afterPause<Value>(call: () => Value): Value | Promise<Value> {

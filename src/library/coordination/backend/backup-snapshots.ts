@@ -23,7 +23,7 @@ import { BACKUP_PAUSE_MAX_MS, backupMarker } from './backup-pause.js'
 import type { AnyServiceReplica } from './service-replica.js'
 
 const FIRST_PAUSE_MS = 25
-/** The last five attempts have the longest pause. */
+/** The number of backup attempts. The pause doubles each time, so the last five use the longest one. */
 const ATTEMPTS = 11
 /** The part of a pause in which the markers must be committed. The rest allows for clocks that run at other rates. */
 const USABLE_PART = 0.9
@@ -72,8 +72,9 @@ async function syncService({ service, replica }: Omit<RunningService, 'driver'>)
 }
 
 /**
- * With two voters, every commit needs this node. So the survivor can back up the services that follow the cluster's
- * quorum, although the unused ones wait for a majority.
+ * True if the service is certain to be unused although it has no quorum: with two voters, every commit needs this node.
+ * The surviving node can therefore back up the services that follow the cluster's quorum while the unused ones wait for
+ * a majority.
  */
 function isProvablyUnused({ driver, self }: AnyServiceReplica): boolean {
   const { state, index, voters = [] } = driver?.algorithm ?? {}
@@ -90,7 +91,10 @@ function pausingDriver(service: string, { driver }: AnyServiceReplica): ReplicaD
   throw new ClusterError(CsError.NOT_SUPPORTED, `no consistent backup can be taken, because ${reason}`)
 }
 
-/** Undefined if the pause was too short, a membership change interrupted a marker, or an unused service was used. */
+/**
+ * Submits the backup markers and takes the snapshots. Resolves with undefined if the pause was too short, a membership
+ * change interrupted a marker, or an unused service received a command.
+ */
 async function snapshotsAtMarkers(
   running: readonly RunningService[],
   pauseMs: number,

@@ -15,9 +15,9 @@ export class Claim<Request extends ClaimRequest, Held> {
   readonly mayWait: boolean
   /** `asking`: the request is not in the replicated state yet. `confirming`: granted, but the lease needs renewal. */
   state: 'asking' | 'waiting' | 'confirming' | 'held' | 'over' = 'asking'
-  /** Why its last request was refused, if it will be repeated. */
+  /** Why the claim's last request was refused, if it will be retried. */
   refusal: string | undefined
-  /** Its record in the replicated state, once it is granted. */
+  /** The claim's record in the replicated state, once it is granted. */
   ticket: Held | undefined
   /** Fires when the time to live expires. */
   timer: Timer | undefined

@@ -50,7 +50,10 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
 
   /** Submits the request. Resolves with false if nothing is available and the request was not queued. */
   protected abstract ask(claim: Claim<Request, Held>): Promise<boolean>
-  /** Submits the release of these claims. See `submit` of `Replica` for `placed`. */
+  /**
+   * Submits the release of these claims. `placed` may be called before the commit, once the release is in the total
+   * order.
+   */
   protected abstract free(numbers: readonly number[], placed: () => void): Promise<void>
   protected abstract isGranted(ticket: Held): boolean
   /** For error messages: "the lock 'a'". */
@@ -58,7 +61,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   /** For error messages: "the lock 'a' was not free", and who holds it. */
   protected abstract unavailable(request: Request): readonly [text: string, reason?: string]
 
-  /** Created at its first use, when the subclass has its replica. */
+  /** The lease under which this process holds its claims. Created lazily, because it needs the subclass's replica. */
   protected get lease(): Lease {
     this.#lease ??= new Lease(this.replica.cluster, {
       heartbeat: () => this.replica.heartbeat(),
@@ -106,14 +109,20 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     }
   }
 
-  /** Resolves when other clients can acquire the claim. If this node is partitioned, they need no release. */
+  /**
+   * Releases a held claim, and resolves when other clients can acquire it. If this node is partitioned, the other nodes
+   * free the claim without this release.
+   */
   async release(claim: Claim<Request, Held>): Promise<void> {
     if (claim.state !== 'held') return
     claim.close()
     await this.#abandon(claim.number)
   }
 
-  /** `complete` removes the claim from the replicated state. If it fails, the claim is released. */
+  /**
+   * Ends a claim by running `complete`, which removes it from the replicated state. If that fails, the claim is
+   * released.
+   */
   async finish<Result>(claim: Claim<Request, Held>, complete: () => Promise<Result>): Promise<Result> {
     claim.close()
     try {
@@ -166,8 +175,8 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   }
 
   /**
-   * The replica became inactive before it closed, and the other nodes know that this process has left. Claims made
-   * since then, for example in reaction to a loss, belong to the next replica or fail by themselves.
+   * Fails pending claims after the replica has closed. Claims made since it became inactive, for example in reaction to
+   * a loss, are kept: they go to the next replica or fail on their own.
    */
   closed(error: Error): void {
     for (const claim of this.#claims.values()) {
@@ -182,7 +191,8 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
 
   async #request(claim: Claim<Request, Held>): Promise<void> {
     claim.state = 'asking'
-    // After a signal, an error could terminate the process before its handover. After `close`, the request fails below.
+    // Leave the request pending during a shutdown by signal: an error could terminate the process before its handover.
+    // After `close`, the request fails below.
     if (this.#isWithdrawn && !this.replica.cluster.context.departure.isClosed) return
     try {
       const sentAt = this.replica.timers.now()
@@ -232,7 +242,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     else if (this.isGranted(ticket) && this.isActive) this.#granted(claim, ticket, isConfirmed)
   }
 
-  /** The application gets a grant only with a lease that the other nodes will wait for. */
+  /** Passes a grant to the application, first renewing the lease or time to live if it is not fresh. */
   #granted(claim: Claim<Request, Held>, ticket: Held, isConfirmed: boolean): void {
     const { lease } = this
     const { ttlMs } = claim.request
@@ -321,8 +331,8 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const numbers = [...this.#abandoned]
     this.#abandoned.clear()
     if (numbers.length === 0) return
-    // It is enough that the release is ordered. Only the loss of this node undoes that, and then everything is
-    // released.
+    // Resolve once the release is in the total order. Only the loss of this node can undo that, which releases all its
+    // claims anyway.
     await new Promise<void>(resolve => {
       this.free(numbers, resolve).then(resolve, () => {
         // Without a quorum, `activeChanged` retries.

@@ -38,7 +38,7 @@ export class ClientFeed implements StateFollower {
   #reminder: Timer | undefined
   /** The state identity that was last sent to the client. */
   #identity: StateIdentity | undefined
-  /** Defined while the client is skipped: the replies that follow its next snapshot. */
+  /** Replies held back until the client's next snapshot. Defined only while updates to a slow client are suspended. */
   #delayed: ServerFrame[] | undefined
 
   constructor(options: ClientFeedOptions) {

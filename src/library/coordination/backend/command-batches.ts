@@ -35,7 +35,7 @@ export class CommandBatches {
     return this.#hiddenCommands
   }
 
-  /** The batch is sent when it is full, or after the microtasks that are already queued. */
+  /** Adds a command to the batch, which is sent when it is full or after the microtasks that are already queued. */
   add(command: Uint8Array): Promise<unknown> {
     return new Promise((resolve, reject) => {
       this.#hiddenCommands++
@@ -45,7 +45,10 @@ export class CommandBatches {
     })
   }
 
-  /** Must be called before anything else is submitted, or that would overtake the commands here. */
+  /**
+   * Sends the current batch. Call it before submitting anything else, which would otherwise overtake the batched
+   * commands.
+   */
   flush(): void {
     const calls = this.#calls
     if (calls.length === 0) return

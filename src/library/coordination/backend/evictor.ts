@@ -70,7 +70,7 @@ export class Evictor implements MachineObserver {
       this.heard(event.nodeId)
       return
     }
-    // A ring with a majority may have formed elsewhere.
+    // Restart the lease wait after being in a minority: a majority elsewhere may have confirmed leases meanwhile.
     if (this.#wasInMinority) this.#restoredAt = this.#driver.timers.now()
     this.#wasInMinority = !this.#hasMajority
     if (event.type === 'membership') {
@@ -86,7 +86,10 @@ export class Evictor implements MachineObserver {
     this.review()
   }
 
-  /** To be called when the replica's state has changed. Never rejects. */
+  /**
+   * Evicts absent replicas that are due, and schedules the next check. Call it when the replica's state changes. Never
+   * rejects.
+   */
   async review(): Promise<void> {
     const isRunning = this.#run !== 'idle'
     this.#run = 'again'

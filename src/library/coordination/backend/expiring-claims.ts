@@ -26,7 +26,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
   /** A ticket of any client was granted or removed. Undefined if the whole state was replaced. */
   protected changed(_ticket: Held | undefined): void {}
 
-  /** Created at its first use, when the subclass has its replica. */
+  /** The watch that expires other clients' claims. Created lazily, because it needs the subclass's replica. */
   get #expiry(): ExpiryWatch<Held> {
     const { replica } = this
     const expire = (tickets: readonly Held[]): unknown =>

@@ -14,7 +14,9 @@ export interface Expiring {
   readonly renewals: number
 }
 
-/** Renewals are noticed by polling, and count from then. */
+/**
+ * The longest interval between sweeps. A renewal is noticed only at a sweep, and a local time to live restarts then.
+ */
 const SWEEP_MS = 1000
 /** An expired item that is still present after this time is reported again. */
 const AGAIN_MS = 5000
@@ -67,8 +69,8 @@ export class ExpiryWatch<Item extends Expiring> {
   }
 
   /**
-   * Shortens each item's time by what has passed since `sinceOf`, a time of day in microseconds, unless that is
-   * unknown. Resolves when the items whose time has passed have been handled.
+   * Counts the downtime of a cluster against each item's time to live. `sinceOf` returns the item's start as wall-clock
+   * microseconds, or undefined if unknown. Resolves when the expired items have been handled.
    */
   async countDowntime(sinceOf: (item: Item) => number | undefined): Promise<void> {
     // The state machine that reports the restart must finish its work before any command is submitted.
@@ -103,7 +105,7 @@ export class ExpiryWatch<Item extends Expiring> {
     this.#timer = this.#timers.after(Math.max(1, Math.ceil(next - now)), () => this.#sweep()).unref()
   }
 
-  /** Returns the results of `expired`. */
+  /** Reports expired items in batches and schedules the next sweep. Returns the results of the `expired` callback. */
   #sweep(): readonly unknown[] {
     const now = this.#timers.now()
     const micros = this.#serviceTime()

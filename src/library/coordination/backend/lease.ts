@@ -29,7 +29,7 @@ export class LeaseLength {
   #ms = SLACK_MS
   #readAt = Number.NEGATIVE_INFINITY
   #isGiven = false
-  /** The length before it was last shortened, and until when a holder may still use that. */
+  /** The lease duration before it was last shortened, and the time until which a holder may still rely on it. */
   #former = { ms: 0, until: 0 }
 
   static of(cluster: ClusterHandle): LeaseLength {
@@ -86,7 +86,7 @@ export class Lease {
   readonly #holder: LeaseHolder
   /** When the last confirmed request or heartbeat was sent. */
   #confirmedAt = Number.NEGATIVE_INFINITY
-  /** After a stall, the lease lasts at least until then. */
+  /** The end of the grace period that extends the lease after the event loop was blocked. */
   #graceUntil = Number.NEGATIVE_INFINITY
   #unansweredTicks = 0
   #renewing: Promise<void> | undefined
@@ -155,10 +155,11 @@ export class Lease {
     if (!this.#holder.isNeeded()) return
     const now = this.#timers.now()
     const stallMs = Math.min(now - dueAt, this.#length.ms)
-    // The process could not renew the lease. It first asks whether it still holds its locks.
+    // The event loop was blocked, so the lease could not be renewed. Extend it long enough for a heartbeat to check it.
     // rule: stall-extends-lease
     if (stallMs > STALL_MS && this.#unansweredTicks < REPLY_TICKS) {
-      // A process that runs again before its lease ends must still abort before the others stop waiting.
+      // If the process resumes before its lease ends, cap the extension: it must give up its locks before other nodes
+      // evict it.
       const limit = now < this.#end ? this.#end + LEASE_MARGIN_MS / 2 : Number.POSITIVE_INFINITY
       this.#graceUntil = Math.max(this.#graceUntil, Math.min(now + stallMs, limit))
     }

@@ -43,7 +43,7 @@ export interface LocalReplicaOptions
   extends Required<Pick<ReplicaDriverOptions<unknown>, 'onChange' | 'onEnd' | 'onLost' | 'isInUse'>> {
   readonly service: string
   readonly machine: ConnectedMachine<unknown>
-  /** Commands are committed on this node, and the service has not been stopped. */
+  /** Returns true while commands are committed on this node and the service has not been stopped. */
   readonly isActive: () => boolean
   /** Reports whether the start now waits for the daemon, or for the directory. */
   readonly awaitsDaemon: (isWaiting: boolean) => void
@@ -52,7 +52,7 @@ export interface LocalReplicaOptions
 export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly driver: ReplicaDriver<unknown>
   readonly #machine: ConnectedMachine<unknown>
-  /** Undefined for a service without a time. */
+  /** Keeps the replicated service time. Undefined for a service that does not use one. */
   readonly #time: TimeKeeper | undefined
   readonly #lease: LeaseLength
   readonly #batches: CommandBatches
@@ -82,7 +82,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const running = (): readonly Member[] | undefined => replica?.driver.presence.members
     const { followsQuorum, majorityUpToLevel } = voters
     const setup = {
-      // With one quorate side, every acknowledged command must survive a merge.
+      // Mark bookkeeping commands only if both sides of a partition can continue. Otherwise every acknowledged command
+      // must survive a merge.
       machine: voters.canSplit ? { ...paused, isBookkeeping } : paused,
       quorum: 'majority',
       configured: voters.configured,
@@ -130,7 +131,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     this.#machine = machine
     this.#lease = LeaseLength.of(cluster)
     this.#batches = new CommandBatches((batch, resolve, reject) => {
-      // The clock was known when the commands were added, in this turn of the event loop.
+      // The service time is still known: it was when the commands were batched, in this same turn of the event loop.
       submitWithCallbacks(driver, this.#time!.stamp(batch, this.#time!.clock.lowerBound()), resolve, reject)
     })
     if (machine.isTimed) this.#time = new TimeKeeper(machine, driver, { nodeId: cluster.nodeId, pid: process.pid })
@@ -176,7 +177,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       }
       return submitCommand(this.driver, this.#nextEntry(directCommand(own)), placed)
     }
-    // Only the command for a closed connection has no result.
+    // The cast is safe: only the command that reports a closed connection has no result.
     return this.#whenReady(send) as Promise<Result>
   }
 
@@ -212,7 +213,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     try {
       await time.settle()
     } catch (error) {
-      // That was the error of another entry. This command has not been sent.
+      // The error belongs to the clock synchronization, not to this command, which has not been sent.
       if (this.driver.isClosed) throw this.driver.closeError('no')
       throw this.#noQuorum(error as Error)
     } finally {
@@ -239,7 +240,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   async #sendHeartbeat(): Promise<void> {
     this.#nextHeartbeat = undefined
     const { presence } = this.driver
-    // A node delivers its own message at once. The second one shows that the token has passed all others since.
+    // A node delivers its own message at once, so only a second round trip proves that the token has visited all other
+    // nodes.
     const hasReturned = (await presence.roundTrip()) && (await presence.roundTrip())
     const { voters = [] } = this.driver.algorithm
     const present = voters.filter(voter => presence.nodes.includes(voter)).length

@@ -56,7 +56,8 @@ export class ServedClients implements MachineFollower {
     try {
       await this.replica.relay(connectionCommand(connection, number, command))
     } catch (error) {
-      // Clients of older releases repeat a paused lock request at once.
+      // Delay the error while grants are paused, because clients of older releases retry a refused lock request at
+      // once.
       await grantsResumed(error, this.#served.timers)
       throw error
     }

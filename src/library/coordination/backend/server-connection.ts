@@ -46,7 +46,9 @@ export interface ServerConnectionOptions<Result> {
   readonly welcomed: (self: Owner) => void
   /** A later state has replaced the current one. */
   readonly replaced: () => void
-  /** See `StateListener` for `keepsOwnership`. */
+  /**
+   * Reports the replica's state. With `keepsOwnership`, this client keeps its locks and jobs although it is not active.
+   */
   readonly changed: (state: ReplicaState, keepsOwnership: boolean) => void
   /** Reports why the server cannot commit commands. */
   readonly blocked?: (reason: string) => void
@@ -314,7 +316,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     if (wasOpen) this.#options.ended(error)
   }
 
-  /** `error` is absent if the application has closed the cluster. */
+  /** Closes the connection when the cluster handle ends. `error` is absent if the application closed the handle. */
   readonly #clusterEnded = (error: Error = new ClosedError(`the service of ${this.#options.service}`)): void => {
     this.#close(error)
   }

@@ -89,7 +89,10 @@ const SERVER_FRAMES = {
   backupPart: [27, recordOf({ service: TEXT, featureLevel: U32, restoredAt: U53, state: REST })],
   // This frame and the next two are sent only to clients that support feature level 3.
   level: [28, recordOf({ level: U32 })],
-  /** `stateMicros`: the service time of what follows. `nowMicros`: the server's clock for it, or 0. */
+  /**
+   * `stateMicros`: the service time of the frames that follow. `nowMicros`: the server's current service time, or 0 if
+   * unknown.
+   */
   time: [29, recordOf({ stateMicros: U53, nowMicros: U53, leaseMs: U53 })],
   /** Replaces an `active` frame whose `isActive` is false. */
   blocked: [30, recordOf({ keepsOwnership: FLAG, reason: TEXT })],

@@ -20,7 +20,10 @@ export interface ServiceBackend<Result> {
   readonly identity: StateIdentity | undefined
   /** The service time in microseconds. Undefined while it is not known. */
   now(): number | undefined
-  /** See `submit` of `Replica`. */
+  /**
+   * Submits a command and resolves with its result. `placed` may be called earlier, once the command is in the total
+   * order.
+   */
   submit(command: CommandSource, placed?: () => void): Promise<Result>
   /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
   sync(): Promise<void>

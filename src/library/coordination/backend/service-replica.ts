@@ -83,7 +83,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   #machine: Machine | undefined
   #self: Owner
   #backend: Promise<ServiceBackend<Result>> | undefined
-  /** The result of `#backend`. It may have closed since. */
+  /** The backend, once it has started. It may have closed since. */
   #ready: ServiceBackend<Result> | undefined
   /** The number of commands that wait for the backend to start. */
   #waiting = 0
@@ -234,7 +234,10 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return backend.submit(command, placed)
   }
 
-  /** For commands that release something: a closed replica holds nothing, and need not start again for them. */
+  /**
+   * Submits a command that releases something, unless the replica is closed: it then holds nothing, and is not
+   * restarted.
+   */
   async submitIfOpen(command: CommandSource, placed?: () => void): Promise<void> {
     // Through `submit`, so that a release does not overtake the request that it cancels.
     if (this.#backend !== undefined && !this.#isClosing && !this.#isStopped) await this.submit(command, placed)
@@ -454,7 +457,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   #changed(state: ReplicaState, keepsOwnership: boolean): void {
-    // `#closed` is called next.
+    // Make new calls wait for the close to complete; `#closed` is called next.
     if (state === 'closed') this.#isClosing = true
     const isActive = state === 'active' && !this.#isStopped
     // Once ownership is lost, it is not regained until the replica is active again.

@@ -52,7 +52,7 @@ export class ServiceStorage {
     this.#cluster.context.log('warning', message)
   }
 
-  /** `lack` says why there is no folder. Without it, the user has chosen memory, and there is no warning. */
+  /** Keeps the services in memory only. `lack` is the reason to warn about; omit it if the user has chosen this. */
   useMemory(lack?: string): void {
     this.#lack = lack
   }
@@ -73,7 +73,8 @@ export class ServiceStorage {
     const { lists } = await ConfiguredNodes.of(this.#cluster)
     const isVoter = lists?.voters.includes(this.#cluster.nodeId) ?? true
     if (this.#cluster.context.departure.isClosed) return undefined
-    // A reload can give a daemon a vote. A former voter counts until its removal is committed.
+    // Skip the directory on a non-voter, except in a daemon, which a reload can make a voter, or if it already exists:
+    // a former voter counts until its removal is committed.
     if (!isVoter && this.#cluster.engine !== 'daemon' && !existsSync(path)) return undefined
     try {
       const directory = await this.#openWhenFree(group, path, batchMs)

@@ -24,7 +24,10 @@ import { QuorumDecisions } from './quorum-decisions.js'
 export interface ServiceVoters {
   readonly configured: { readonly lists: NodeLists | undefined }
   readonly followsQuorum: boolean
-  /** See `ServiceOptions`. */
+  /**
+   * Releases up to this feature level need a majority for this service, so all replicas do while the state is at such a
+   * level.
+   */
   readonly majorityUpToLevel?: number | undefined
   /** True if both sides of a partition can continue, so that a merge has to choose between their writes. */
   readonly canSplit?: boolean

@@ -33,7 +33,10 @@ export class TimeKeeper implements MachineObserver {
   readonly #timers: Timers
   /** True once the replica has applied the log up to a point after its own start. */
   #isLive = false
-  /** True once the replica has had a recent reading. Its clock may have paused since, but beats the wall clock. */
+  /**
+   * True once the replica has had a recent clock reading. Its clock may have paused since, but is still preferred to
+   * the wall clock.
+   */
   #hasClock = false
   #wasKnown = false
   /** The id of the state to which the clock belongs. */
@@ -48,10 +51,10 @@ export class TimeKeeper implements MachineObserver {
    */
   #corrected: ServiceClock | undefined
   #settling: Promise<void> | undefined
-  /** The id of this replica's last question, and the number of replies so far. */
+  /** The id of this replica's last request for a clock reading, and the number of readings received so far. */
   #question = 0
   #readings = 0
-  /** The questions of other replicas that the next `tell` answers. */
+  /** The ids of other replicas' clock requests that the next `tell` command answers. */
   readonly #asked: number[] = []
   #onReading: (() => void) | undefined
   #telling: 'no' | 'yes' | 'again' = 'no'
@@ -86,7 +89,7 @@ export class TimeKeeper implements MachineObserver {
     return stampedCommand({ reading, timeOfDay: clock(this.#timers) }, command)
   }
 
-  /** Gets a reading if the state is in use. Rejects like a read. */
+  /** Obtains a clock reading from the other replicas if the state is in use. Rejects with the same errors as `sync`. */
   settle(): Promise<void> {
     this.#settling ??= this.#settle().finally(() => {
       this.#settling = undefined
@@ -126,7 +129,7 @@ export class TimeKeeper implements MachineObserver {
       const { micros } = this.#machine.time
       const mayGetReply = this.#isLive && this.#driver.algorithm.established.length > 1
       if (this.#readings === before && mayGetReply) await this.#nextReading()
-      // The replica was interrupted, so the question may be old, or lost.
+      // The replica was interrupted, so its clock request may be stale or lost. Start again.
       if (!this.#isLive) return this.#settle()
       if (this.#readings === before && this.#hasClock) {
         this.#know()
@@ -160,14 +163,16 @@ export class TimeKeeper implements MachineObserver {
     control: ControlCommand | undefined,
     hasStarted: boolean,
   ): void {
-    // A stamp that this replica has merely seen may have been old, so it replies only if it has known the time.
+    // Answer clock requests only if this replica has known the service time: a stamp that it merely observed may be
+    // stale.
     const now = this.#hasClock && this.#wasKnown ? this.clock.lowerBound() : 0
     const isOwn = from.nodeId === this.#self.nodeId && from.pid === this.#self.pid
     if (reading > 0 || hasStarted) {
       this.clock.observe(this.#machine.time.micros)
       this.#hasClock ||= this.#driver.algorithm.state === 'active'
     }
-    // Any other stamp may have waited for seconds while there was no majority.
+    // Count only a reply to this replica's request, or the stamp that starts the clock. Any other stamp may have been
+    // delayed for seconds without a majority.
     if ((control?.kind === 'tell' && !isOwn && control.ids.includes(this.#question)) || hasStarted) {
       this.#readings++
       this.#onReading?.()
@@ -182,7 +187,7 @@ export class TimeKeeper implements MachineObserver {
     this.#tell()
   }
 
-  /** The age of a stamp of this replica. The monotonic clock limits a step of the time of day. */
+  /** Returns the age of this replica's own stamp, capped by the monotonic clock in case the wall clock has jumped. */
   #microsSince(timeOfDay: number): number {
     const limitMicros = (this.#timers.now() - (this.#firstBlankAt ?? this.#timers.now())) * 1000
     return Math.min(clock(this.#timers) - timeOfDay, limitMicros)
@@ -196,7 +201,8 @@ export class TimeKeeper implements MachineObserver {
       this.#know()
       return
     }
-    // Without earlier deadlines there is no downtime to count, and commands of that period may have set new ones.
+    // Do not correct the very first start of the service time: no earlier deadline needs the downtime counted, and
+    // commands sent meanwhile may have set new ones.
     // rule: first-start-is-not-corrected
     if (!this.#hadTime) return
     this.#corrected = new ServiceClock(this.#timers)
@@ -208,7 +214,8 @@ export class TimeKeeper implements MachineObserver {
     // A state that has won a merge has its own service time.
     if (joined === undefined && stateId !== this.#stateId) this.#forget()
     this.#stateId = stateId
-    // The entries before its first membership may come from a disk, and predate a stop of all nodes.
+    // Discard clock readings from log entries before this replica first joined: they may come from disk, and predate a
+    // stop of all nodes.
     // rule: stored-stamps-are-no-clock
     if (!this.#wasKnown && joined !== undefined && includesMember(joined, this.#self)) this.#forget()
     if (joined === undefined || includesMember(joined, this.#self)) this.#doubt()

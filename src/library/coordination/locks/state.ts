@@ -61,7 +61,7 @@ export interface LockTicket extends TimedTicket {
   fence: number
 }
 
-/** `busy`: the lock is unavailable and the request does not wait. */
+/** The result of a lock command. `busy` means that the lock is unavailable and the request does not wait. */
 export type LockAnswer =
   | { readonly state: 'held'; readonly fence: number }
   | { readonly state: 'waiting' | 'busy' | 'freed' | 'gone' }
@@ -109,7 +109,7 @@ const COMMAND = variantOf(
 const TICKET_FIELDS = { ...TIMED_TICKET_FIELDS, kind: LOCK_KIND, name: TEXT, isShared: STRICT_FLAG, fence: U53 }
 const STATE_FIELDS = { fence: U53, clock: U53, tickets: listOf(recordOf(TICKET_FIELDS)) }
 const SNAPSHOT = versioned(1, 'the locks', recordOf(STATE_FIELDS))
-/** From feature level 3 on. `deadlines` has the `expiresAt` of each ticket. */
+/** The snapshot format from feature level 3 on. `deadlines` has the `expiresAt` of each ticket. */
 const TIMED_SNAPSHOT = versioned(TIMED_LEVEL, 'the locks', recordOf({ ...STATE_FIELDS, deadlines: listOf(U53) }))
 
 export function acquireCommand({ number, kind, name, isShared, mayWait, pid, ttlMs, clock }: LockRequest): Uint8Array {
@@ -245,7 +245,7 @@ export class LockTable {
     this.#free(this.#tickets.of(owners))
   }
 
-  /** Drops all tickets without reporting it. Later tokens are above the floor. */
+  /** Drops all holders and waiters without notifications. Later fencing tokens are above `floorMicros`. */
   prepareRestore(floorMicros: number): void {
     // rule: restore-drops-locks
     this.#locks.clear()

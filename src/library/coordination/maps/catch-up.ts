@@ -34,7 +34,9 @@ export function differencesOf(old: EntriesByMap, current: EntriesByMap): readonl
   return differences.sort((a, b) => (a.after?.version ?? 0) - (b.after?.version ?? 0))
 }
 
-/** False if the changes did not start from the `old` entries, which then belong to another state. */
+/**
+ * True if the changes start from the `old` entries and explain every difference. Otherwise `old` is of another state.
+ */
 export function accountsFor(
   changes: readonly StoredChange[],
   old: EntriesByMap,

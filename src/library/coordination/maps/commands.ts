@@ -124,7 +124,7 @@ export function transactCommand(
   return encodeWith(COMMAND, { kind: 'transact', map, conditions, writes })
 }
 
-/** `ttlMs` applies only if the entry has no expiry. */
+/** Encodes an increment of a counter. `ttlMs` applies only if the entry has no expiry yet. */
 export function incrementCommand(map: string, key: string, by: number, ttlMs: number): Uint8Array {
   return encodeWith(COMMAND, { kind: 'increment', map, key, isNegative: by < 0, amount: Math.abs(by), ttlMs })
 }

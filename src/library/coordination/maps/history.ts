@@ -9,7 +9,7 @@ import { emptyValueBlock, HistorySlot } from './history-slot.js'
 /** These limits bound memory use and snapshot size. Both are well below the limit on a watch's unread changes. */
 export const HISTORY_CHANGES_MAX = 10_000
 export const HISTORY_BYTES_MAX = 16 * 2 ** 20
-/** A map with a longer name has no revision of its own, which bounds the memory for names. */
+/** Dropped changes are not tracked for maps with a longer name, which bounds the memory used for names. */
 const MAP_NAME_MAX = 128
 
 export interface VersionedValue {
@@ -66,7 +66,7 @@ export class ChangeHistory {
     return { origin: this.#origin, maps: Array.from(this.#lastDropped, ([map, revision]) => ({ map, revision })) }
   }
 
-  /** Drops the oldest changes until the rest is within the bounds, and within `freeBytes`. */
+  /** Appends a change, then drops the oldest ones until the history fits its limits and `freeBytes`. */
   add(change: StoredChange, freeBytes: number): void {
     const changes = this.#changes
     changes.push((this.#spare ?? new HistorySlot()).set(change, this.#block))
@@ -106,15 +106,18 @@ export class ChangeHistory {
   }
 
   /**
-   * The revision of the last change of a map, or the origin if it has had none. Undefined if it is unknown, or could be
-   * forgotten sooner than the latest revision of all maps.
+   * Returns the revision of a map's last change, or the history's first revision if it has had none. Undefined if that
+   * is unknown, or could be forgotten sooner than the latest revision of all maps.
    */
   revisionOf(map: string): number | undefined {
     if (map.length > MAP_NAME_MAX || this.#lastDropped.size > this.#changesMax) return undefined
     return this.#changes.findLast(change => change?.map === map)?.revision ?? this.#floorOf(map)
   }
 
-  /** The changes of one map after a revision. Undefined unless `has` is true, or the map has had no change since. */
+  /**
+   * Returns a map's changes after a revision. Undefined unless the history contains that revision, or it is that of the
+   * map's last dropped change.
+   */
   ofMapAfter(map: string, revision: number): readonly StoredChange[] | undefined {
     const slots = this.#slotsAfter(revision === this.#floorOf(map) ? this.#floor : revision)
     return slots?.filter(slot => slot.map === map).map(slot => slot.get())

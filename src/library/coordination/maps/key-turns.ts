@@ -48,7 +48,7 @@ export class KeyTurns {
   }
 }
 
-/** False for an error of the application, a limit, and a value that cannot be decoded. */
+/** True if the cluster caused the error; false for application errors, exceeded limits and undecodable values. */
 function isClusterFailure(error: unknown): boolean {
   return error instanceof ClusterError && error.limit === undefined && error.number !== CsError.MESSAGE_ERROR
 }

@@ -15,7 +15,9 @@ interface Step {
 
 export class LegacyEffects {
   readonly snapshot: () => Uint8Array
-  /** The steps of the last call. Undefined if the call itself has the same effect on an old client's copy. */
+  /**
+   * The changes made by the last command or departure. Undefined if an older client gets them by applying it unchanged.
+   */
   #steps: Step[] | undefined
 
   constructor(snapshot: () => Uint8Array) {
@@ -52,7 +54,7 @@ function commandOf({ entry, isDelete }: Step): Uint8Array {
   if (entry === undefined) return expireEntriesCommand([])
   if (isDelete) return expireEntriesCommand([entry])
   const { map, key, value, isEphemeral, ttlMs, version } = entry
-  // The counter of an old copy is never ahead, so the clock becomes the version.
+  // Pass the version as the clock: an older client's version counter is never ahead, so it assigns the same version.
   return changeCommand({
     map,
     key,

@@ -92,8 +92,9 @@ export class MapService {
   }
 
   /**
-   * Like `table`, for a read of the selected entries. If one of them is past its time, the expiry is committed first:
-   * otherwise a node whose clock is a little behind could still renew an entry that this read has reported as absent.
+   * Returns the state for a read of the selected entries. If one of them is past its deadline, the expiry is committed
+   * first: otherwise a node whose clock is a little behind could still renew an entry that this read has reported as
+   * absent.
    */
   async settled(select: EntrySelector, isLocal = false): Promise<MapTable> {
     const table = await this.table(isLocal)
@@ -151,7 +152,10 @@ export class MapService {
     })
   }
 
-  /** A compare-and-set loop, which keeps what `options` does not set. False if `decide` has declined. */
+  /**
+   * Runs a compare-and-set loop, keeping the expiry and owner unless options change them. False if `decide` declines to
+   * write.
+   */
   modify(map: string, key: string, decide: Decide, { ttlMs, ephemeral }: EntryOptions): Promise<boolean> {
     const select: EntrySelector = table => [table.find(map, key)]
     let table: MapTable
@@ -231,7 +235,7 @@ export class MapService {
   }
 
   async #restarted(replicas: readonly Owner[]): Promise<void> {
-    // A restart without this replica is an earlier one, replayed from the log on disk.
+    // Ignore a restart that this replica was not part of: it is an earlier one, replayed from the log on disk.
     if (!includesMember(replicas, this.replica.self)) return
     // rule: maps-count-downtime
     const purging = this.#expiry.countDowntime(({ version }) => version)

@@ -12,7 +12,9 @@ export interface SharedEntry extends Ticket {
   readonly map: string
   readonly key: string
   readonly value: Uint8Array
-  /** At least the time of the write in microseconds. Unique, and therefore also used as the ticket number. */
+  /**
+   * The entry's version: at least the time of the write in microseconds. It is unique, so it is also the ticket number.
+   */
   readonly version: number
   /** True if the entry is deleted when its owner leaves. */
   readonly isEphemeral: boolean
@@ -53,7 +55,9 @@ const BLOCK_BYTES = 64 * 1024
 /** A larger value gets a block of its own. */
 const SHARED_VALUE_BYTES_MAX = 4096
 
-/** `dataBytes`: the total length of the names, keys and values. Without `history`, the result has format 1. */
+/**
+ * Encodes a snapshot, in format 1 if there is no `history`. `dataBytes` is the total length of names, keys and values.
+ */
 export function encodeMaps(
   lastVersion: number,
   maps: ReadonlyMap<string, ReadonlyMap<string, SharedEntry>>,

@@ -54,7 +54,7 @@ export interface MapTableOptions {
 }
 
 const MICROS_PER_MS = 1000
-/** A departure skips fewer revisions than this; see `left`. */
+/** The deletion of a departed owner's ephemeral entries first skips fewer than this many revisions; see `left`. */
 const DEPARTURE_SPREAD = 997
 
 export class MapTable {
@@ -95,7 +95,9 @@ export class MapTable {
     return this.#isTimed && this.#undated > 0
   }
 
-  /** In insertion order. Like `find` and `sorted`, it includes entries that have expired and are not deleted yet. */
+  /**
+   * Returns a map's entries in insertion order. Like `find` and `sorted`, it includes expired entries not yet deleted.
+   */
   entries(map: string): ReadonlyMap<string, SharedEntry> {
     return this.#maps.get(map) ?? new Map()
   }
@@ -167,8 +169,8 @@ export class MapTable {
   left(owners: readonly Owner[]): void {
     this.legacy.beginSame()
     const entries = this.#ephemeral.of(owners)
-    // A departure has no timestamp. Skip some revisions, so that two sides of a partition are unlikely to reuse the
-    // same.
+    // A departure has no timestamp. Skip some revisions, so that two sides of a partition are unlikely to assign the
+    // same ones.
     if (this.#isTimed && entries.length > 0) this.#version += entries[0]!.version % DEPARTURE_SPREAD
     // rule: delete-ephemeral-entries
     for (const entry of entries) this.#delete(entry, 0)

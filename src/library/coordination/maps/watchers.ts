@@ -66,7 +66,7 @@ export class MapWatchers implements MapObserver {
     return [...this.#watchers].some(({ request }) => request.requireQuorum === true)
   }
 
-  /** Throws a RevisionUnavailableError, or the format's error for a value that it cannot decode. */
+  /** Opens a watch. Throws a RevisionUnavailableError, or the format's error for a value that it cannot decode. */
   open<Value>(table: MapTable, request: WatchRequest<Value>): MapTracking<Value> {
     const { map, prefix, afterRevision, format } = request
     const revision = afterRevision ?? table.revisionOf(map)

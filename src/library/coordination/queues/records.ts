@@ -60,9 +60,10 @@ export interface RememberedId {
 }
 
 /**
- * How a delivery ended without an acknowledgement. `unseen`: the application never got the job. `returned`: it called
- * `putBack`. `abandoned`: it timed out or lost the job. `failed`: it called `fail`. `rejected`: the job must not be
- * retried. `crashed`: it is gone, or left its loop or block, as it does with an uncaught exception.
+ * How a delivery ended without an acknowledgement. `unseen`: the application never got the job. `returned`: the worker
+ * called `putBack`. `abandoned`: the worker timed out or lost the job. `failed`: the worker called `fail`. `rejected`:
+ * the job must not be retried. `crashed`: the worker is gone, or left its loop or block, as after an uncaught
+ * exception.
  */
 export const DELIVERY_OUTCOMES = ['unseen', 'returned', 'abandoned', 'failed', 'rejected', 'crashed'] as const
 

@@ -32,7 +32,10 @@ import { type DeliveryEnd, deliveryEnd, type JobTicket } from './records.js'
 import { type QueueAnswer, QueueTable } from './state.js'
 import { WakeTimers } from './wake-timers.js'
 
-/** Below feature level 3, a worker keeps undecodable jobs until it has met none for this long. */
+/**
+ * Below feature level 3, a worker holds undecodable jobs back, and requeues them once it has seen no new one for this
+ * long.
+ */
 const SET_ASIDE_MS = 5000
 /** At most one warning about undecodable jobs in this time. */
 const WARNING_INTERVAL_MS = 60_000
@@ -124,7 +127,7 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
     this.#warn(claim, error, hasDeadLetters)
     // rule: undecodable-job-leaves-queue
     if (hasDeadLetters) return this.end(claim, deliveryEnd('rejected', error.message))
-    // Releasing it now would put it back at the head of the queue.
+    // Hold the undecodable job for a while: releasing it now would put it back at the head of the queue.
     this.#setAside.push(claim)
     this.#setAsideTimer?.cancel()
     const release = (): void => {

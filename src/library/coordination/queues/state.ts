@@ -71,15 +71,15 @@ export class QueueTable {
   /** The wall-clock time of the last command that carried one. */
   #clock = 0
   #isTimed = false
-  /** A state that was restored from the newer format keeps it, whatever the level. */
+  /** True if the state was restored from a version 2 snapshot. It then keeps that format at any feature level. */
   #wasTimed = false
   /** The service time; 0 while it is unknown. */
   #time = 0
   /** The service time of the last command. It stands in for `#time` when owners leave at an unknown time. */
   #lastTime = 0
-  /** For `legacy`: the last command, unless owners have left since. */
+  /** The last command, kept to translate it for older clients. Cleared when owners leave. */
   #last: { readonly command: JobCommand; readonly owner: Owner } | undefined
-  /** For `legacy`: what the last call did to the pending jobs. `other` is beyond the commands of older clients. */
+  /** How the last call changed the pending jobs. `other` means that the commands of older clients cannot express it. */
   #change: 'none' | 'appended' | 'other' = 'none'
 
   constructor(output: QueueOutput) {
@@ -379,8 +379,9 @@ export class QueueTable {
   }
 
   /**
-   * The queue, with its due jobs pending and its expired ids forgotten. Of the commands of older clients, only `take`
-   * may call this: they apply a command again after a snapshot, which would repeat a `put`.
+   * Returns the queue after making its due jobs pending and forgetting its expired deduplication ids. Of the commands
+   * that older clients know, only `take` may call this: those clients reapply a command after a snapshot, which would
+   * duplicate a `put`.
    */
   #upToDate(name: string): QueueContent {
     const queue = this.#getOrCreate(name)
@@ -437,7 +438,7 @@ export class QueueTable {
       return [{ owner, command: putCommand(command.queue, command.value, command.clock) }]
     }
     if (!['add', 'end', 'wake', 'requeueDead', 'removeDead'].includes(command.kind)) return 'same'
-    // Without numbers, this only sets the clock.
+    // With no ticket numbers, the `return` command only updates the older client's clock.
     const numbers = command.kind === 'end' ? [...new Set(command.ends.map(({ number }) => number))] : []
     return [{ owner, command: returnCommand(numbers, this.#clock) }]
   }

@@ -26,7 +26,9 @@ import { type Owner, ownerKey, type Stake } from './tickets.js'
 
 export { TIMED_LEVEL }
 
-/** Connection numbers take the place of process ids, which stay far below. */
+/**
+ * The first connection number. Connection numbers replace process ids in owner ids, and real process ids are far lower.
+ */
 export const FIRST_CONNECTION = 2 ** 31
 /** A reserved connection number for commands of the grant gate, which followers do not receive. */
 const GATE_CONNECTION = 1
@@ -58,29 +60,35 @@ export interface OwnedMachine<Result> {
    * true if the call has changed the state.
    */
   restarted?(replicas: readonly Owner[]): boolean
-  /** True for a command that stores no data, such as opening a handle. It does not make its side win a merge. */
+  /**
+   * True for a command that stores no data, such as opening a handle. It does not make its side of a partition win a
+   * merge.
+   */
   isBookkeeping?(command: Uint8Array): boolean
-  /** Present if the size limit applies. */
+  /** The size of the state. Present only if the size limit applies to the service. */
   readonly stored?: StateSize
-  /** Present in lock services. */
+  /** The interface to the grant gate, which pauses grants and bounds fencing tokens. Present only in lock services. */
   readonly gated?: GatedLocks
   /**
-   * When retention times began, in microseconds, by the id of what is retained. It is kept here for state machines
-   * whose snapshots cannot tell. It affects only local timers, so replicas may differ in it.
+   * The start of each retention period in microseconds, by the id of the retained item, for state machines whose
+   * snapshots lack it. It affects only local timers, so it may differ between replicas.
    */
   readonly retainedSince?: Map<number, number>
   /** The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
   featureLevelChanged?(level: number): void
   /**
-   * From level 3 on: the service time of what follows, in microseconds. It is 0 until a command has had a stamp, and
-   * for a `left` at an unknown time. Only a service whose state machine has this method gets a clock.
+   * Sets the service time, in microseconds, for the calls that follow (feature level 3 on). It is 0 before the first
+   * stamped command, and for a departure at an unknown time. Only a state machine with this method gets a clock.
    */
   advance?(timeMicros: number): void
-  /** If present, an absent owner with a stake keeps it until it is evicted, from level 3 on. */
+  /**
+   * Returns what kind of resources an owner holds. If this method exists, an absent owner keeps them until it is
+   * evicted (feature level 3 on).
+   */
   stakeOf?(owner: Owner): Stake
   /** With `stakeOf`: a command that is applied in the owner's name when its replica leaves. It must not throw. */
   commandAtAbsence?(owner: Owner): Uint8Array | undefined
-  /** Present if level 3 or 4 changes commands or snapshots. */
+  /** The view of the state for older clients. Present if feature level 3 or 4 changes commands or snapshots. */
   readonly legacy?: LegacyView
 }
 
@@ -90,9 +98,9 @@ export interface LegacyView {
   readonly level?: number
   snapshot(): Uint8Array
   /**
-   * What gives their copy the effect of the last `apply` or `left`: the `same` call, other commands, or a `snapshot`.
-   * The sender gets its result from the last of these commands, or from its own command after the snapshot; with
-   * `snapshot after`, from its own command before the snapshot.
+   * Returns how to reproduce the last `apply` or `left` on an older client's copy: by the `same` call, by other
+   * commands, or by a `snapshot`. The sender gets its result from the last of these commands, or from its own command
+   * after the snapshot; with `snapshot after`, from its own command before the snapshot.
    */
   effect(): 'same' | 'snapshot' | 'snapshot after' | readonly { readonly owner: Owner; readonly command: Uint8Array }[]
   /** With `snapshot after`: a command that gives the sender its result from the new state, in place of its own. */
@@ -115,7 +123,7 @@ export interface ChangedReplicas {
 }
 
 export interface MachineFollower {
-  /** `number` is the client's number for the command, or 0 for a command of a replica. */
+  /** Reports an applied command. `number` is the client's request number, or 0 for a command of a replica. */
   applied(owner: Owner, number: number, command: Uint8Array): void
   left(owners: readonly Owner[]): void
   levelChanged?(level: number): void
@@ -254,7 +262,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     for (const observer of this.observers) observer.heard?.(nodeId)
   }
 
-  /** The highest stake of the replica and its clients. */
+  /** Returns the strongest kind of holding among the replica and its clients: `leased`, then `kept`, then `none`. */
   stakeOf(replica: Owner): Stake {
     const stakes = this.#ownersOf(replica).map(owner => this.#machine.stakeOf?.(owner))
     return stakes.includes('leased') ? 'leased' : stakes.includes('kept') ? 'kept' : 'none'
@@ -398,7 +406,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     }
   }
 
-  /** Returns the replicas whose owners lose everything now. */
+  /** Records which replicas are absent or have returned. Returns those whose owners lose their resources now. */
   #noteAbsences({ left, joined }: ChangedReplicas, isRestart: boolean): readonly Owner[] {
     const gone: Owner[] = []
     for (const replica of left) {
@@ -412,7 +420,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       // rule: other-incarnation-ends-ownership
       if (absence !== undefined && absence.incarnation !== replica.incarnation) gone.push(absence)
     }
-    // The first read after a stop of all nodes must not show the owners from before.
+    // After a restart of all nodes, release the previous owners on the returned nodes at once, so that no read shows
+    // them.
     for (const absence of isRestart ? this.absences.list : []) {
       if (joined.some(({ nodeId }) => nodeId === absence.nodeId)) gone.push(this.absences.take(absence)!)
     }
@@ -436,7 +445,9 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     this.#onReplaced()
   }
 
-  /** See `restoredSnapshot`. */
+  /**
+   * Prepares a backup for a new cluster: drops all connections and owners, and continues counters above `floorMicros`.
+   */
   prepareRestore(floorMicros: number): void {
     this.#connections.clear()
     this.absences.state = NO_ABSENCES

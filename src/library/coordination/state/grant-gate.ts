@@ -32,7 +32,9 @@ export interface GatedLocks {
   }
 }
 
-/** `epoch` counts recoveries, so that a command from before the last one has no effect. */
+/**
+ * The commands of the grant gate. `epoch` counts recoveries, so that a command from before the last one has no effect.
+ */
 const COMMAND = variantOf({
   reserve: [1, recordOf({ ceiling: U53 })],
   confirm: [2, recordOf({ epoch: U53, ceiling: U53 })],
@@ -40,7 +42,10 @@ const COMMAND = variantOf({
 })
 export type GateCommand = Decoded<typeof COMMAND>
 
-/** `ceiling` is 0 while none is in force. Without directories it stays so, and tokens follow the clock. */
+/**
+ * The replicated state of the gate. `ceiling` bounds fencing tokens, and is 0 while no bound is in force. In
+ * memory-only mode it stays 0, and tokens follow the clock.
+ */
 export const GATE_STATE = recordOf({ epoch: U53, isPaused: FLAG, reserved: U53, ceiling: U53 })
 export type GateState = Decoded<typeof GATE_STATE>
 export const OPEN_GATE: GateState = { epoch: 0, isPaused: false, reserved: 0, ceiling: 0 }
@@ -97,7 +102,7 @@ export class GrantGate {
     }
     const { tokens } = this.#locks
     if (tokens === undefined || ceiling === 0) return command
-    // Half of the margin remains for the requests that already wait.
+    // Refuse new requests near the token ceiling, keeping half of the margin for requests that are already waiting.
     // rule: refuse-near-ceiling
     if (tokens.highest() > ceiling - MARGIN / 2 && this.#locks.isRequest(command)) throw exhaustedError(ceiling)
     // rule: clamp-to-ceiling

@@ -1,6 +1,6 @@
-// When the retention times of a state machine began, for those whose own snapshots cannot tell (`retainedSince` of
-// connections.ts). In: the beginning and end of each retention, the service time. Out: deadlines in service time.
-// A retention that begins at an unknown time, such as a membership change, starts at the next time stamp.
+// Records when retention periods began, for state machines whose snapshots lack that (`retainedSince` in
+// connections.ts). In: the start and end of each retention, the service time. Out: deadlines in service time. A
+// retention that begins at an unknown time, such as at a membership change, starts at the next time stamp.
 
 import { TIMED_LEVEL } from './connections.js'
 
@@ -26,7 +26,10 @@ export class RetentionStarts {
     return since === undefined ? undefined : since + ttlMs * MICROSECONDS_PER_MS
   }
 
-  /** `timeOfDay` is 0 if it is not known. It counts only for retentions from before level 3. */
+  /**
+   * Starts a retention period. `timeOfDay` is 0 if unknown, and matters only for retentions from before feature level
+   * 3.
+   */
   begin(id: number, timeOfDay: number): void {
     // rule: retention-starts-in-service-time
     if (this.#time > 0) this.since.set(id, this.#time)
@@ -61,7 +64,9 @@ export class RetentionStarts {
     this.#unstarted.clear()
   }
 
-  /** To be followed by `begin` for every retention of the snapshot. Their starts are put into `since` afterwards. */
+  /**
+   * Clears all retentions for a restore. The caller then calls `begin` for each one in the snapshot, and fills `since`.
+   */
   reset(): void {
     this.since.clear()
     this.#unstarted.clear()
@@ -77,7 +82,10 @@ export class RetentionStarts {
     this.#time = 0
   }
 
-  /** The service time starts at the time of day, so earlier beginnings can be used as they are. */
+  /**
+   * Uses the wall-clock starts of earlier retentions as service times, which is valid because the service time starts
+   * from the wall clock.
+   */
   #adoptTimesOfDay(): void {
     for (const [id, timeOfDay] of this.#unstarted)
       if (timeOfDay > 0 && !this.since.has(id)) this.since.set(id, timeOfDay)

@@ -4,11 +4,16 @@
 
 import { type Decoded, FLAG, recordOf, U53 } from '../../codecs/codecs.js'
 
-/** `reading`: the sender's clock for the service time, or 0 if it has none. `timeOfDay`: its wall clock. */
+/**
+ * The time stamp of a command. `reading`: the sender's estimate of the service time, or 0. `timeOfDay`: its wall clock.
+ */
 export const TIME_STAMP = recordOf({ reading: U53, timeOfDay: U53 })
 export type TimeStamp = Decoded<typeof TIME_STAMP>
 
-/** `timeOfDay` is that of the last stamp that counted. `isRunning` is false while no replica has a clock. */
+/**
+ * The replicated service time. `timeOfDay` is the wall clock in the last stamp that took effect. `isRunning` is false
+ * while no replica has a clock.
+ */
 export const TIME_STATE = recordOf({ micros: U53, timeOfDay: U53, isRunning: FLAG })
 export type TimeState = Decoded<typeof TIME_STATE>
 export const NO_TIME: TimeState = { micros: 0, timeOfDay: 0, isRunning: false }

@@ -11,7 +11,10 @@ export interface Owner {
   readonly pid: number
 }
 
-/** An owner's holdings. `leased`: the owner must be notified before another owner gets it, as with a lock. */
+/**
+ * What an owner holds. `kept`: only tickets that can be released without notice. `leased`: something, such as a lock,
+ * whose loss the owner must learn of before another owner gets it.
+ */
 export type Stake = 'none' | 'kept' | 'leased'
 
 export interface Ticket {
@@ -46,7 +49,7 @@ export const RELEASED_TICKETS = recordOf({ clock: U53, numbers: listOf(U53) })
 /** Command body: tickets of any owner whose TTL has elapsed. `renewals` detects a concurrent renewal. */
 export const EXPIRED_TICKETS = recordOf({ clock: U53, tickets: listOf(recordOf({ ...TICKET_FIELDS, renewals: U32 })) })
 
-/** A string, because two 32-bit ids do not fit in a safe integer. */
+/** Returns a map key for an owner. It is a string, because two 32-bit ids do not fit in a safe integer. */
 export function ownerKey({ nodeId, pid }: Owner): string {
   return `${nodeId}:${pid}`
 }
@@ -72,7 +75,7 @@ export class TicketBook<Entry extends Ticket> {
     return this.#byOwner.get(ownerKey(owner))?.get(number)
   }
 
-  /** Skips numbers that the owner does not have. */
+  /** Returns the owner's tickets with these numbers, skipping those that do not exist. */
   findAll(owner: Owner, numbers: readonly number[]): readonly Entry[] {
     return numbers.map(number => this.find(owner, number)).filter(ticket => ticket !== undefined)
   }
@@ -99,7 +102,9 @@ export class TicketBook<Entry extends Ticket> {
     })
   }
 
-  /** `leased` if one of the owner's tickets is granted. */
+  /**
+   * Returns `leased` if one of the owner's tickets is granted, `kept` if it has only others, and `none` if it has none.
+   */
   stakeOf(owner: Owner, isGranted: (ticket: Entry) => boolean = () => false): Stake {
     const tickets = this.#byOwner.get(ownerKey(owner))
     if (tickets === undefined) return 'none'
