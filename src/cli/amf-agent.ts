@@ -50,7 +50,7 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
     if (message === REPORT_REQUEST) process.send?.({ report: availabilityReport(service) } satisfies AgentNotice)
   })
   const times = new RingChangeTime(cluster)
-  // An agent that hangs is killed, and the daemon starts another one.
+  // Send periodic heartbeats, so that a hung agent is killed and the daemon starts a new one.
   const awake = setInterval(() => {
     const { hangMs } = times
     killUnlessAwake(hostClock() + hangMs)
@@ -60,7 +60,8 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
   let availability: Availability | undefined
   const run = async () => {
     availability = await open(cluster, say)
-    // Only now, because loading a large state may stall this process for longer than the lease allows.
+    // Apply the ring's timeouts only after opening, because loading a large state may stall this process beyond the
+    // lease.
     times.follow().catch(() => {})
     return Promise.race([asked, lost])
   }
@@ -102,7 +103,7 @@ async function open(cluster: Cluster, say: Say): Promise<Availability> {
   }
 }
 
-/** The timer does not keep the process alive. */
+/** Pauses for WAIT_MS, without keeping the process alive. */
 function wait(): Promise<void> {
   return pause(WAIT_MS, undefined, { ref: false })
 }

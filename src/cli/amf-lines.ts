@@ -12,7 +12,7 @@ interface Lockable {
   readonly administrative: string
 }
 
-/** Normal states, such as unlocked, are omitted from the output. */
+/** Formats the overview as lines of text. Normal states, such as unlocked, are omitted. */
 export function* availabilityLines(overview: AmfOverview): Generator<string> {
   const { name, nodes, applications, isStarted } = overview
   yield `cluster ${name}${lockOf(overview)}${isStarted ? '' : ': units are starting and have no assignments yet'}`

@@ -22,9 +22,7 @@ import { errorOf, type Terminal } from './tool.js'
 const PROGRAM = 'corosync-blackbox'
 /** How long to wait for a daemon that hangs or has never become ready. */
 const ANSWER_MS = 3000
-/**
- * How long our daemon's main thread may take to write the records after the other thread has acknowledged the request.
- */
+/** How long to wait for a corosync-ts daemon to write its records, which it does after acknowledging the request. */
 const WRITTEN_MS = 2000
 const LOOK_MS = 20
 
@@ -111,9 +109,8 @@ export function flightDataFile(directory?: string): string {
 }
 
 /**
- * Reads the file once the requested dump is in it. The C daemon writes before it replies. Ours replies at once, and its
- * main thread logs the dump a moment later; its records have line number 0. Ours also keeps writing, so a record may be
- * overwritten during the read.
+ * Reads the file once it contains the requested dump. The C daemon writes the dump before it replies; corosync-ts,
+ * whose records have line number 0, does so shortly afterwards. It also keeps writing, so a damaged read is retried.
  */
 async function readWritten(file: string, asked: number): Promise<FlightData> {
   for (;;) {

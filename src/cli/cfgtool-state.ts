@@ -60,7 +60,7 @@ export async function readClusterState({ cfg, map }: DaemonClient, terminal: Ter
   return { localNodeId, transport, ...rings, linkTypes, nodes }
 }
 
-/** The wire generation of a ring that daemons of 1.4 or 2.4 may be in; undefined with 3.x. */
+/** Returns '1.4' or '2.4' if the ring uses the wire protocol of that corosync version; undefined for 3.x. */
 export async function wireOf({ map }: Pick<DaemonClient, 'map'>): Promise<string | undefined> {
   const value = await map.get('runtime.totem.wire')
   return value?.type === 'str' ? value.value : undefined

@@ -72,7 +72,7 @@ export async function cfgtool(args: readonly string[], terminal: Terminal): Prom
       // As in the C tool, -h neither selects an action nor cancels an earlier one.
       case 'h':
         break
-      // The C tool also exits here, because it does not know --help.
+      // Print the usage and exit immediately. The C tool also exits here, because it rejects --help as unknown.
       case 'help':
         terminal.out(USAGE)
         return 0
@@ -171,7 +171,9 @@ async function reenable({ cfg }: DaemonClient, terminal: Terminal): Promise<numb
   }
 }
 
-/** A C daemon may acknowledge a reload that it has applied only in part: the map then has the reason. */
+/**
+ * Reloads the configuration. A C daemon may acknowledge a partly applied reload, so the map is checked for an error.
+ */
 async function reload({ cfg, map }: DaemonClient, terminal: Terminal): Promise<number> {
   let status = 0
   try {
@@ -179,7 +181,7 @@ async function reload({ cfg, map }: DaemonClient, terminal: Terminal): Promise<n
   } catch (error) {
     const { number, name } = errorOf(error)
     terminal.err(`Could not reload configuration. Error ${name}`)
-    // With other errors no reload took place, and a reason in the map is that of an earlier one.
+    // After any other error no reload took place, so an error message in the map would be from an earlier reload.
     if (name !== 'CS_ERR_INVALID_PARAM') return number
     status = number
   }
@@ -225,7 +227,7 @@ async function showAddresses({ cfg }: DaemonClient, terminal: Terminal, nodeId: 
   }
 }
 
-/** Once connected, always returns 0, as scripts expect. */
+/** Asks the daemon to shut down. Returns 0 even if that fails, as existing scripts expect. */
 async function shutdown({ cfg }: DaemonClient, terminal: Terminal, force: boolean): Promise<number> {
   terminal.out('Shutting down corosync')
   for (let attempt = 1; ; attempt++) {

@@ -23,7 +23,7 @@ export interface CheckedText {
   readonly checksum: number
 }
 
-/** Undefined when size or checksum are not those of the content. */
+/** Verifies a message. Returns undefined if its size or checksum does not match the content. */
 export function checkMessage(message: Uint8Array): CheckedText | undefined {
   if (message.length < HEADER_BYTES) return undefined
   const content = message.subarray(HEADER_BYTES)

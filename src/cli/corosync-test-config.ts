@@ -35,7 +35,7 @@ export interface TestOptions {
   readonly now?: number
 }
 
-/** Returns the exit status. */
+/** Validates the configuration, prints the findings, and returns the exit status. */
 export function testConfiguration(options: TestOptions): number {
   const now = options.now ?? Date.now()
   const result = loadConfiguration({

@@ -117,7 +117,7 @@ function addressesIn(path: string): string[] {
     )
     return [...new Set(values)].filter(value => numericAddress(value) !== undefined)
   } catch {
-    // The translation says why the file is unreadable.
+    // Ignore the error here, because the translation itself reports why the file is unreadable.
     return []
   }
 }

@@ -8,7 +8,7 @@ const NAME = 'corosync'
 
 export function showDaemonCommandLine(args: readonly string[]): void {
   const path = process.argv[1] ?? ''
-  // crmsh ends the first word at a space.
+  // A path with a space is unusable, because crmsh takes the text before the first space as the program.
   const isUsable = basename(path) === NAME && !path.includes(' ')
   try {
     // The absolute path does not fit if the daemon was started with a much shorter relative one.

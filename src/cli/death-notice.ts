@@ -7,9 +7,12 @@ import { readFileSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { NoticeRoute, PreparedNotice } from '../runtime/executive/death-notice.js'
 
-/** The pause before each copy. Three copies survive ordinary packet loss. */
+/** The delay before each transmission of the notice. It is sent three times to tolerate packet loss. */
 const PAUSES_MS = [0, 20, 80]
-/** The kernel closes the files of a process shortly before it reports the exit. After this time nothing is sent. */
+/**
+ * How long to wait for the kernel to report the node's exit, which follows shortly after it closes the process's files.
+ * After this time, no notice is sent.
+ */
 const EXIT_WAIT_MS = 5000
 const EXIT_POLL_MS = 5
 
@@ -27,7 +30,10 @@ export async function main([file]: readonly string[]): Promise<void> {
   }
 }
 
-/** The kernel gives a process a new parent when the last thread of the old one has exited, even if it is not reaped. */
+/**
+ * Returns the notice once the parent has exited, or undefined on timeout. The kernel changes this process's parent id
+ * when the old parent's last thread exits, even before it is reaped.
+ */
 async function afterParentExit(): Promise<PreparedNotice | undefined> {
   if (process.env.NOTICE === undefined) throw new Error('usage: death-notice.cjs FILE')
   const notice: PreparedNotice = JSON.parse(process.env.NOTICE)
@@ -38,7 +44,10 @@ async function afterParentExit(): Promise<PreparedNotice | undefined> {
   return notice
 }
 
-/** Undefined if there is no notice, as after a clean stop, or if its process still exists. */
+/**
+ * Reads and deletes the notice file. Returns undefined if there is none, as after a clean stop, or if its process still
+ * exists.
+ */
 function takeFile(file: string): PreparedNotice | undefined {
   let text: string
   try {

@@ -43,7 +43,7 @@ export function votesAtStart(configuration: Configuration): Pick<Configuration, 
   return { warnings, refusals: [refusal] }
 }
 
-/** The origin of quorum keys that an old file does not set. */
+/** The origin shown for quorum keys that are derived from an old-format file instead of being set in it. */
 const PACEMAKER = 'service pacemaker and the member list'
 
 /** The effective quorum settings; empty unless the provider is votequorum. */
@@ -59,7 +59,7 @@ export function effectiveVotes({
   const values: EffectiveValue[] = []
   /** `why` names the source of a value that the file does not set, or that overrides the file. */
   const note = (name: string, value: string | number | boolean, why?: string, key = `quorum.${name}`) => {
-    // Keys that have no effect already have a row.
+    // Skip a key that already has a row in the table, as keys without effect do.
     if (effective.some(row => row.key === `quorum.${name}`)) return
     const text = typeof value === 'boolean' ? String(Number(value)) : String(value)
     const place = origins.get(key)
@@ -82,7 +82,7 @@ export function effectiveVotes({
   note('expected_votes', expected, legacy ? PACEMAKER : counted)
   note('votes', votes, undefined, position === undefined ? undefined : `nodelist.node.${position}.quorum_votes`)
   const isTwoNodeSet = (map.getNumber('quorum.two_node', 'u8') ?? 0) !== 0
-  // On a ring of 1.4 no key implies or overrules another one, and the other features do not exist.
+  // With the 1.4 protocol, no quorum key implies or overrides another, and the remaining features do not exist.
   const isOverruled = isTwoNodeSet && !twoNode && wire !== '1.4'
   const waits = wire === '1.4' ? features.waitForAll === true : waitForAll
   if (isOverruled) note('two_node', false, 'quorum.auto_tie_breaker')

@@ -58,7 +58,7 @@ const CHANGES = 3
 const NODE_ID_MAX = 0xffffffff
 /** How long to wait for a response from the quorum service. */
 const PATIENCE_MS = 5000
-/** A larger value of --watchdog is probably in milliseconds. */
+/** The maximum of --watchdog in seconds. A larger value was probably given in milliseconds by mistake. */
 const WATCHDOG_MAX_S = 3600
 /** The default of resources.watchdog_timeout. */
 const WATCHDOG_DEFAULT_S = 6
@@ -466,7 +466,7 @@ async function timerFacts(session: Session): Promise<TimerFacts> {
   const wire = await wireOf(daemon)
   const rotation = await stats.get(EXPLAIN_ROTATION)
   let latency = 0
-  // A link has about forty keys, so a large cluster has too many to list.
+  // Read only the latency key of each link. Listing all of its about forty keys is too much in a large cluster.
   for (const { nodeId, addresses } of await session.nodes()) {
     for (const link of addresses.keys()) {
       const value = await stats.get(`stats.knet.node${nodeId}.link${link}.latency_min`)

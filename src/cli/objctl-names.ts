@@ -1,5 +1,5 @@
-// The names that keys had in corosync 1.x. In: keys of the configuration map and the stats map. Out: paths of objects.
-// Keys that are new since then keep their names.
+// Maps keys of the configuration map and the stats map to their object paths in corosync 1.x. Keys that were added
+// after 1.x keep their names.
 
 /** In 1.x, all interfaces were objects with the same name and no number. */
 const ALWAYS: readonly (readonly [RegExp, string])[] = [[/^(totem\.interface\.)\d+\./, '$1']]

@@ -42,7 +42,7 @@ usage:  corosync-objctl [-b] object.key ...               Print an object
 const INTERNAL = 'internal_configuration.'
 /** This key exists only on nodes that use the 1.x or 2.x protocol. */
 const OLD_WIRE = 'runtime.totem.wire'
-/** The exit status of 1.4 when the file is missing. */
+/** The exit status for a missing file, as in corosync 1.4. */
 const NO_FILE = 255
 
 export function objctl(args: readonly string[], terminal: Terminal): Promise<number> {

@@ -183,6 +183,6 @@ function syncFolder(path: string): void {
       closeSync(fd)
     }
   } catch {
-    // The rename itself has succeeded.
+    // Ignore the error, because the rename itself has succeeded.
   }
 }

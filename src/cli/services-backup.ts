@@ -13,7 +13,7 @@ import { Failure, type Terminal } from './tool.js'
 const PROGRAM = 'corosync-services'
 const RESTORE_OPTIONS = ['config', 'state-dir', 'cluster-name', 'node-id']
 
-/** `usage` is printed for `--help`, and after a wrong argument. */
+/** Runs the `backup` or `restore` subcommand. `usage` is printed for `--help`, and after an invalid argument. */
 export async function backupCommand(
   command: 'backup' | 'restore',
   args: readonly string[],

@@ -25,7 +25,7 @@ const SOCKET_MODE = '660'
 const GID_MAX = 0xffff_fffe
 const MS_PER_S = 1000
 const READY_S = 60
-/** One day. */
+/** The maximum value of the options that take seconds: one day. */
 const SECONDS_MAX = 86_400
 
 const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and other shared state: all, or only NAME

@@ -38,12 +38,12 @@ export type StatusSource = Pick<StatusServerOptions, 'snapshot' | 'stalls'>
 export interface DaemonParts {
   readonly logger: Logger
   readonly configFile: string
-  /** Reloads the file and changes the log settings at run time. */
+  /** Reloads the configuration file and changes the log settings at run time. */
   readonly live: Pick<LiveConfiguration, 'read' | 'changeLogging' | 'reopenLogFiles'>
   /** Directory of the flight data and the flight record. */
   readonly stateDirectory: string
   readonly tokenTimeoutMs: number
-  /** Undefined if there is no lock file. */
+  /** The pid file, or undefined if there is none. */
   readonly pidFile: PidFile | undefined
   /** Programs that start and stop with this daemon. */
   readonly programs: DaemonPrograms
@@ -136,7 +136,7 @@ export class Daemon {
   }
 
   /**
-   * The first request makes the executive leave the ring, after the programs have stopped. Further requests have no
+   * Begins the shutdown: stops the child programs, then makes the executive leave the ring. Further calls have no
    * effect.
    */
   #leave(): void {
@@ -238,7 +238,7 @@ export class Daemon {
   }
 }
 
-/** Logs the C engine's last line, with the position in this program, and exits. */
+/** Logs the same final line as the C daemon, with the caller's source position, and exits. */
 export function exitWithStatus(code: number, logger: Logger): never {
   // As in the C daemon, the exit status of a killed node is -1.
   const status = (code << 24) >> 24

@@ -26,7 +26,7 @@ const FILES_KEPT = 16
 export class FlightFiles {
   readonly #directory: string
   readonly #logger: Logger
-  /** The file of this run of the daemon. */
+  /** The path of the live flight data file of this daemon process. */
   readonly #path: string
 
   constructor(directory: string, logger: Logger) {
@@ -107,7 +107,7 @@ export class FlightFiles {
         this.#logger.log('notice', 'MAIN', `Flight data of an earlier daemon, up to ${until}, is kept in ${earlier}`)
       }
     } catch {
-      // There is no readable file.
+      // Ignore the error: there is no readable file from an earlier daemon.
     }
   }
 }

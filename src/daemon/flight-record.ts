@@ -25,7 +25,7 @@ export interface FlightCircumstances {
 const LINES_MAX = 512
 const CHANGES_MAX = 16
 
-/** Returns the path, or the error if writing failed. */
+/** Writes the flight record. Returns its path, or the error if writing failed. */
 export function writeFlightRecord(
   directory: string,
   timeMs: number,

@@ -18,9 +18,9 @@ import type { Logger } from '../runtime/log/logger.js'
 import { LogFileError } from '../runtime/log/targets.js'
 
 export interface LiveConfigurationOptions {
-  /** The configuration at the start. */
+  /** The configuration that was loaded when the daemon started. */
   readonly start: Configuration
-  /** Absolute path of the main file. */
+  /** The absolute path of the main configuration file. */
   readonly path: string
   /** The directory where the daemon was started: names of log files are relative to it. */
   readonly directory: string
@@ -37,7 +37,9 @@ export class LiveConfiguration {
     this.#warned = options.start.warnings.map(({ message }) => message)
   }
 
-  /** Resolves names first, so that only this call waits for a name server. */
+  /**
+   * Rereads the configuration file. Host names are resolved first and asynchronously, so only this call waits for DNS.
+   */
   async read(): Promise<ConfigurationRead> {
     const { path, start, directory, environment } = this.#options
     const reread = rereadConfiguration(
@@ -57,7 +59,7 @@ export class LiveConfiguration {
     }
     const votes = votesProblem(reread.configuration)
     if (votes !== undefined) return { kind: 'invalid', problem: `Configuration is not valid: ${votes}` }
-    // The knet transport logs these warnings when it applies the values.
+    // Omit the warnings about knet keys, because the knet transport logs them when it applies the values.
     const { warnings } = withHostCrypto(reread.configuration)
     this.#warn(warnings.flatMap(({ key, message }) => (key?.startsWith('totem.knet_') ? [] : [message])))
     return {
@@ -96,7 +98,7 @@ export class LiveConfiguration {
     return logger.filter.state
   }
 
-  /** Returns whether it succeeded. On failure, the old file remains in use. */
+  /** Reopens the log files and returns true on success. On failure, the old file remains in use. */
   reopenLogFiles(): boolean {
     const { logger } = this.#options
     try {

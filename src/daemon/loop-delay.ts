@@ -3,7 +3,7 @@
 
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
 
-/** Period of the timer that is observed. The time between two expirations is measured. */
+/** The period of the sampling timer. The histograms record the actual time between two of its expirations. */
 export const RESOLUTION_MS = 20
 export const TURN_MS = 60_000
 

@@ -2,7 +2,7 @@
 // that still apply, and our own --record and --translate. Options are processed left to right, as getopt does, so `-v`
 // acts at once unless `-t` precedes it. Pure: arguments in, a command out.
 
-/** Longer than any path that the kernel accepts. */
+/** Paths of this many bytes or more are rejected, because the kernel does not accept them. */
 const PATH_BYTES_MAX = 4096
 
 export const USAGE = `usage:

@@ -50,7 +50,9 @@ export class PidFile {
     return { kind: 'held', file: new PidFile(path, fd) }
   }
 
-  /** Only for a clean shutdown. After a failure the file remains, which is harmless without its lock. */
+  /**
+   * Deletes the pid file on a clean shutdown. After a crash the file remains, which is harmless because it is unlocked.
+   */
   remove(): void {
     try {
       unlinkSync(this.path)

@@ -24,7 +24,9 @@ export class ServiceManager {
   }
 }
 
-/** Half of the time after which the daemon would be killed, as sd_watchdog_enabled(3) advises. */
+/**
+ * The interval between watchdog notifications: half of systemd's watchdog timeout, as sd_watchdog_enabled(3) advises.
+ */
 export function aliveIntervalMs({ WATCHDOG_USEC, WATCHDOG_PID }: Environment, pid: number): number | undefined {
   const timeoutUs = Number(WATCHDOG_USEC)
   // The variables may be inherited from a parent process; WATCHDOG_PID names the process that they are for.

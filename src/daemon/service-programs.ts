@@ -17,12 +17,15 @@ export function programPath(path: string | undefined): string {
   return [...(path ?? '').split(delimiter), ...SYSTEM_DIRECTORIES].filter(text => text !== '').join(delimiter)
 }
 
-/** Time limit for stopping a program: pacemaker first moves every resource away. Its own unit allows as much. */
+/**
+ * The time limit for stopping a program. Pacemaker first migrates all resources, and its own systemd unit allows this
+ * long.
+ */
 export const PROGRAM_STOP_MS = 30 * 60_000
 
 export interface ServiceProgramsOptions {
   readonly services: readonly ServiceDeclaration[]
-  /** Directories of programs, as in PATH. */
+  /** The directories to search for programs, in the format of PATH. */
   readonly path: string
   readonly logger: Logger
   readonly stopMs?: number

@@ -71,7 +71,8 @@ export async function start({
     openSyslog: () => openUnixDatagrams(SYSLOG_SOCKET),
   })
   process.on('exit', () => logger.close())
-  // The daemon changes to the state directory; names on the command line and of log files are relative to this one.
+  // Paths on the command line and log file paths are relative to the startup directory, so record it before the daemon
+  // changes to the state directory.
   const path = mainFilePath(options.configFile, environment, HOST_FILES.read)
   const here = currentDirectory()
   const lost = [path, options.lockFile, options.recordFile].find(name => name !== undefined && !isAbsolute(name))
@@ -249,7 +250,7 @@ function findObstacle(
   return undefined
 }
 
-/** If writing fails, the recording stops and the ring continues. */
+/** Starts recording the ring to a file. If a later write fails, the recording stops and the ring continues. */
 function record(path: string, nodeId: number, logger: Logger): EngineRecording {
   const onError = (error: Error): void =>
     logger.log('error', 'MAIN', `Recording to ${path} stopped. ${errorText(error)}.`)

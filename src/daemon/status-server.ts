@@ -25,7 +25,7 @@ export const STATUS_CONNECTIONS_MAX = 256
  * connections.
  */
 export const REQUEST_TIMEOUT_MS = 5000
-/** Refused connections are logged again after a pause of this length. */
+/** Refused connections are logged again only after this much time without any refusal. */
 const REFUSALS_APART_MS = 60_000
 /** The reported start time follows only clock steps of at least this size. Smaller changes would look like restarts. */
 const CLOCK_STEP_MS = 1000

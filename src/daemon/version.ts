@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 /** Tools read this version to know which features the daemon has. */
 export const COROSYNC_VERSION = '3.1.7'
 
-/** From package.json, which is three folders above this file, built or installed. */
+/** Reads the version from package.json, which is three folders above this file, both in a build and when installed. */
 export function packageVersion(): string {
   const text = readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')
   const { version } = JSON.parse(text) as { version: string }

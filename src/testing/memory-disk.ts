@@ -71,7 +71,7 @@ class MemoryDirectory implements StorageFiles {
 
   async syncNames(): Promise<void> {}
 
-  /** The test cluster starts a node only after its previous run has closed its directories. */
+  /** Always succeeds, because the test cluster starts a node only after its previous run has closed its directories. */
   async lock(): Promise<boolean> {
     return true
   }
@@ -112,7 +112,7 @@ export class MemoryDiskStorage extends ServiceStorage {
     return true
   }
 
-  /** Writes are not batched, because that takes a real timer. */
+  /** Opens a replica directory without write batching, because batching needs a real timer. */
   override open(service: string, group: string): Promise<ReplicaDirectory> {
     const { nodeId, context } = this.#cluster
     return ReplicaDirectory.open(this.#disk.directoryOf(service), {

@@ -6,7 +6,10 @@ import type { Timer, Timers } from '../library/core/timers.js'
 import type { MemoryNetwork } from './memory-network.js'
 import { VirtualClock } from './virtual-clock.js'
 
-/** The longest chain of turns between an engine's event and the library's reaction is three. */
+/**
+ * The cluster counts as idle after this many event loop turns without activity. The library reacts to an engine's event
+ * within three turns.
+ */
 const QUIET_TURNS = 5
 /** The maximum number of turns to wait for idleness, so that a busy application cannot stop the clock. */
 const BUSY_TURNS_MAX = 200
@@ -75,7 +78,7 @@ export class Scheduler implements Timers {
     this.#isRunning = true
     while (this.#waiters.size > 0) {
       await this.#untilIdle()
-      // A caller that resumes must see the time at which it was resumed.
+      // Do not advance the clock after resolving a waiter, so that its caller resumes at the time of the resolution.
       if (!this.#resolveWaiters() && this.#waiters.size > 0) this.#step()
     }
     this.#isRunning = false

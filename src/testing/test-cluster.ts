@@ -48,7 +48,10 @@ function checkDuration(name: string, value: unknown): void {
 
 const openClusters = new Set<TestCluster>()
 
-/** A test that awaits a timeout or a lease without advancing the clock would otherwise fail without a cause. */
+/**
+ * Warns of a test cluster left open at exit. Otherwise a test that awaits a timeout or a lease without advancing the
+ * clock would fail with no explanation.
+ */
 function warnOfOpenClusters(): void {
   const hint = 'If a call has not resolved, it may wait for the clock of the cluster: pass it to advanceUntil().'
   process.emitWarning(`A test cluster is still open, and has nothing left to do. ${hint}`)
@@ -214,7 +217,10 @@ export class TestCluster {
     throw new EngineError(`the nodes of the test cluster have not formed their rings within ${RING_LIMIT_MS} ms`)
   }
 
-  /** Locks stay unavailable for a lease if a node is missing, because a holder may still run there. */
+  /**
+   * Waits until the cluster has recovered. If a node is missing, this includes one lease, because a lock holder may
+   * still run there.
+   */
   async #recover(): Promise<void> {
     await this.#formRings()
     const [node] = this.nodes

@@ -22,7 +22,7 @@ import type { Scheduler } from './scheduler.js'
 /** How long a leaving node waits for the final messages of its services. */
 const DRAIN_MS = 1000
 const LOG_RANK = levelRank('info')
-/** An idle token stops after this many rotations. The default of 30 only costs time here. */
+/** An idle ring holds the token after this many rotations. The default of 30 would only slow down tests. */
 const IDLE_ROTATIONS = 4
 
 /** The parts that the nodes of a test cluster share. */
@@ -97,7 +97,7 @@ export class TestNode {
           this.disk.ringSequence = sequence
         },
         shutdownRequested: reason => this.#leave(new EngineError(`the node has left: ${reason}`)),
-        // The engine also logs while it is constructed.
+        // Skip log lines that the engine emits during its construction, before this node is running.
         log: (...line) => this.isRunning && log(...line),
       },
       now: () => network.nowMs,
@@ -138,7 +138,10 @@ export class TestNode {
   }
 }
 
-/** The addresses only appear in the configuration map. They are from the range for documentation (RFC 5737). */
+/**
+ * Builds a test node's setup. Its addresses, from the RFC 5737 documentation range, appear only in the configuration
+ * map.
+ */
 function setupOf(nodeId: number, nodeIds: readonly number[]): ExecutiveSetup {
   const addressOf = (id: number): string => `192.0.2.${id}`
   const nodes = nodeIds.map(id => ({ nodeId: id, address: addressOf(id) }))

@@ -53,7 +53,7 @@ export class DbusSignals implements WayOut {
   #bus: SystemBus | undefined
   #notBefore = 0
 
-  /** Throws where libdbus is missing. */
+  /** Throws if libdbus is not installed. */
   constructor(log: NotifydLog) {
     loadDbus()
     this.#log = log

@@ -155,7 +155,7 @@ export class SnmpTraps implements WayOut {
     if (this.#session === undefined) {
       const session = this.#open()
       this.#session = session
-      // The next trap tries again.
+      // Forget a session that failed to open, so that the next trap retries.
       session.catch(() => {
         this.#session = undefined
       })

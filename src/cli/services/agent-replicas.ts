@@ -24,7 +24,8 @@ export async function holdAgentReplicas(cluster: ClusterHandle): Promise<void> {
     return folder === undefined && status.services.some(({ storage }) => storage === 'unknown') ? 'other' : 'successor'
   }
   const server = await askServer()
-  // An agent that was started by hand is a client like any other.
+  // If a coordination server runs and the daemon did not start this agent, the agent is an ordinary client of that
+  // server.
   if (server !== 'absent' && !(await hasDaemonAgent(cluster))) return
   context.serverSocket = undefined
   if (folder === undefined) storageOf(cluster).useMemory()

@@ -29,7 +29,7 @@ export interface ServeOptions {
   readonly stateDir: string | undefined
 }
 
-/** The caller closes the cluster afterwards, which hands the state over. */
+/** Runs the coordination server until it is stopped. The caller then closes the cluster, which hands over the state. */
 export async function serve(cluster: Cluster, options: ServeOptions, terminal: Terminal): Promise<void> {
   const path = options.socket ?? cluster.context.serverSocket
   if (path === undefined) throw new Failure(`${PROGRAM}: --socket is missing`)

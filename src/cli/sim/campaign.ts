@@ -13,7 +13,7 @@ export interface CampaignOptions {
   readonly lastSeed: number
   readonly scenario: ScenarioOptions
   readonly jobs: number
-  /** Stop after this many minutes of real time; Infinity when never. */
+  /** The time limit in minutes of real time, or Infinity. */
   readonly minutes: number
   /** The state file. If undefined, progress is not saved. */
   readonly resume: string | undefined

@@ -11,7 +11,7 @@ export interface FuzzOptions {
   readonly seed: number
   readonly packets: number
   readonly nodes: number | undefined
-  /** Stop after this many minutes of real time; Infinity when never. */
+  /** The time limit in minutes of real time, or Infinity. */
   readonly minutes: number
   /** The kinds of attack to run. Defaults to all. */
   readonly tempers?: readonly Temper[] | undefined

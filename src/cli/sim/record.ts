@@ -12,9 +12,9 @@ import { MemberRecorder, type RecordedChange } from '../../runtime/recorder/memb
 export interface RecordOptions {
   readonly group: string
   readonly path: string
-  /** Messages a second; 0 to send none. */
+  /** The number of messages to send per second; 0 to send none. */
   readonly perSecond: number
-  /** Size of the longest message; they vary from a few bytes up to that. */
+  /** The maximum message size in bytes. Sizes vary from a few bytes up to this. */
   readonly maxBytes: number
 }
 

@@ -15,7 +15,10 @@ interface AnyState {
 
 const VERSION = 1
 
-/** Returns undefined if the file does not exist. `field` is a field that only this command's state has. */
+/**
+ * Reads the state, or returns undefined if the file does not exist. `field` must be unique to this command's state, so
+ * that another command's file is rejected.
+ */
 export function readStateFile<State extends AnyState>(file: string, field: keyof State & string): State | undefined {
   let text: string
   try {

@@ -23,7 +23,7 @@ export function timelineHead(result: RunResult, plan: readonly string[]): Timeli
   }
 }
 
-/** Returns the file's length. */
+/** Writes the timeline as HTML, and returns the file's size in bytes. */
 export function writeTimeline(file: string, data: TimelineData): number {
   const html = timelineHtml(data, pageScript())
   replaceFile(file, html)
