@@ -1,4 +1,4 @@
-// A first-in, first-out queue whose `shift` does not move what remains.
+// A FIFO queue whose `shift` takes amortized constant time, because it does not move the remaining items on each call.
 
 /** Consumed slots are released in blocks of at least this size. */
 const COMPACT_AT = 1024

@@ -16,10 +16,10 @@ const SENDERS_MAX = 64
 export class GenerationLog {
   readonly #ownWire: string
   readonly #lines: SenderLog
-  /** By sender: packets in a row that look like those of 1.x with secauth. */
+  /** For each sender, the number of consecutive packets that look like encrypted corosync 1.x packets (secauth). */
   readonly #sealed = new Map<string, number>()
 
-  /** `ownWire`: the value of `totem.wire` in force. */
+  /** `ownWire` is this node's `totem.wire` setting. */
   constructor(log: LogSink, ownWire: string) {
     this.#ownWire = ownWire
     this.#lines = new SenderLog(log, 'warning', 'TOTEM')
@@ -52,7 +52,10 @@ export class GenerationLog {
   }
 }
 
-/** The bytes before the type are ciphertext, which rules out other protocols whose packets end with zeros. */
+/**
+ * Whether a packet ends with the type byte of corosync 1.x encryption. The preceding bytes must look like ciphertext,
+ * which rules out other protocols whose packets end with zeros.
+ */
 function endsWithType(buf: Uint8Array, off: number, len: number): boolean {
   return buf[off + len - 1]! <= 1 && buf.subarray(off + len - SEALED_MIN, off + len - 1).filter(isZero).length <= 4
 }

@@ -9,7 +9,7 @@ export const RATE_LIMIT_MS = 1000
 const SENDER_LIMIT_MS = 60_000
 /** Maximum number of senders tracked individually. Further senders, which may be spoofed, share one rate limit. */
 const SENDERS_MAX = 32
-/** After this time without lines, the limit of a sender is reset. */
+/** A sender's rate limit is reset after this long without a log line about it. */
 const SENDER_QUIET_MS = 600_000
 
 export class RateLimitedLog {
@@ -21,7 +21,7 @@ export class RateLimitedLog {
   #next = Number.NEGATIVE_INFINITY
   #suppressed = 0
 
-  /** The interval doubles with each line until it is `limitMs`. */
+  /** The minimum interval between log lines doubles with each line, up to `limitMs`. */
   constructor(log: LogSink, level: LogLevel, subsystem: Subsystem, limitMs = RATE_LIMIT_MS) {
     this.#log = log
     this.#level = level

@@ -1,7 +1,7 @@
 // The levels and subsystem tags of log lines, shared by all code that logs. What they mean to syslog, files and
 // terminals is decided in runtime/log/ (spec: config 16).
 
-/** Severity, most severe first; the words of corosync.conf and of the log lines. */
+/** The log levels, most severe first, named as in corosync.conf and in log lines. */
 export const LOG_LEVELS = ['emerg', 'alert', 'crit', 'error', 'warning', 'notice', 'info', 'debug', 'trace'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]
 

@@ -15,7 +15,7 @@ export function escapeControls(text: string): string {
   })
 }
 
-/** Like JSON.stringify, which leaves some of the unsafe characters as they are. */
+/** Like JSON.stringify, but also escapes the control and bidirectional characters that it would leave unchanged. */
 export function printableJson(value: object, indent?: number): string {
   return JSON.stringify(value, null, indent).replace(UNSAFE, character =>
     character === '\n' ? character : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,

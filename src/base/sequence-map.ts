@@ -3,14 +3,14 @@
 // A `Map` that is used like this replaces its table all the time, and each old table points to the next one. Once one
 // of them has reached the old generation, the garbage collector promotes all later ones, with their values.
 
-/** Spent slots are dropped in blocks of at least this many. */
+/** Slots of deleted entries are released in blocks of at least this many. */
 const COMPACT_AT = 1024
 
 export class SequenceMap<Value extends object> {
   #values: (Value | undefined)[] = []
   /** The key of the first slot. */
   #base = 0
-  /** All slots before this one are empty. */
+  /** The index of the first slot that may hold a value; all earlier slots are empty. */
   #head = 0
   #size = 0
 
@@ -26,7 +26,7 @@ export class SequenceMap<Value extends object> {
     return this.get(key) !== undefined
   }
 
-  /** Throws a RangeError unless the key is above all that are present. */
+  /** Adds an entry. Throws a RangeError unless its key is greater than every key in the map. */
   add(key: number, value: Value): void {
     if (this.#size === 0) this.#base = key
     const values = this.#values
@@ -60,7 +60,7 @@ export class SequenceMap<Value extends object> {
     this.#size = 0
   }
 
-  /** A copy, in the order of the keys. */
+  /** Returns a copy of the entries, sorted by key. */
   entries(): readonly (readonly [number, Value])[] {
     return this.#values.flatMap((value, i) => (value === undefined ? [] : [[this.#base + i, value] as const]))
   }

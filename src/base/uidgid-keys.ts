@@ -1,4 +1,5 @@
-// The keys of the configuration map that admit a client other than root: any of them, with the u8 value 1.
+// Returns the configuration map keys that can authorize a non-root client. Access is granted if any of them has the u8
+// value 1.
 
 export function uidgidKeysOf(uid: number, gid: number): readonly string[] {
   return [`uidgid.uid.${uid}`, `uidgid.config.uid.${uid}`, `uidgid.gid.${gid}`, `uidgid.config.gid.${gid}`]

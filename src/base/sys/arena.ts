@@ -16,7 +16,9 @@ const MAP_ANONYMOUS = 0x20
 const MAP_NORESERVE = 0x4000
 const SC_PAGESIZE = 30
 
-/** Address space only, nothing is allocated. Ten thousand connections of 1 MiB rings fit. */
+/**
+ * The address space to reserve, without allocating memory. It fits ten thousand connections with 1 MiB ring buffers.
+ */
 const RESERVED_BYTES = 64 * 2 ** 30
 
 let pageBytes = 0
@@ -32,7 +34,7 @@ export function roundToPages(bytes: number): number {
   return Math.ceil(bytes / page) * page
 }
 
-/** A piece of the arena. `words` and `bytes` show the same memory. */
+/** A range of the reserved address space. `words` and `bytes` are views of the same memory. */
 export class ArenaSlot {
   readonly size: number
   readonly address: number
@@ -67,7 +69,10 @@ export class ArenaSlot {
   }
 }
 
-/** Created once per thread that maps the files of other processes, and never released. */
+/**
+ * Reserved address space for mapping the files of other processes. Each thread that needs one creates it once and never
+ * releases it.
+ */
 export class Arena {
   readonly #guard: BusGuard
   readonly #end: number
@@ -100,7 +105,10 @@ export class Arena {
     this.#claimed += count
   }
 
-  /** A slot of exactly `size` bytes (whole pages); undefined when the arena is full. Ask for few different sizes. */
+  /**
+   * Allocates a slot of exactly `size` bytes (whole pages), or returns undefined if the arena is full. Use few distinct
+   * sizes, because a freed slot is reused only for the same size.
+   */
   take(size: number): ArenaSlot | undefined {
     if (this.#uncleared.length > 0) this.#clearAgain()
     const free = this.#free.get(size)?.pop()
@@ -137,7 +145,7 @@ export class Arena {
 
 let shared: Arena | undefined
 
-/** The arena of this thread. */
+/** Returns this thread's arena, creating it on first use. */
 export function sharedArena(): Arena {
   shared ??= new Arena()
   return shared

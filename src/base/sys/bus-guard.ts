@@ -11,7 +11,7 @@ const SIGBUS = 7
 const SA_SIGINFO = 4
 const SA_RESTORER = 0x04000000
 const SA_ONSTACK = 0x08000000
-/** Bytes of a signal mask. */
+/** The size of the kernel's signal mask, in bytes. */
 const MASK_BYTES = 8
 const PROT_READ_WRITE = 3
 const PROT_READ_EXEC = 5
@@ -140,7 +140,10 @@ function makeExecutable(at: number, bytes: number): boolean {
   throw sysError(error, 'mprotect')
 }
 
-/** Whether this host allows the handler. Keeps one page of address space. Throws SysError. */
+/**
+ * Whether this host allows memory to become executable, as the SIGBUS handler requires. Each call leaks one page of
+ * address space. Throws SysError.
+ */
 export function isBusGuardAllowed(): boolean {
   return makeExecutable(checkResult(native().mmap(null, 1, PROT_READ_WRITE, MAP_PRIVATE_ANONYMOUS, -1, 0), 'mmap'), 1)
 }
@@ -152,7 +155,9 @@ export function isBusGuardAllowed(): boolean {
 export class BusGuard {
   readonly #data: Uint32Array
 
-  /** Throws SysError, or RangeError on an architecture that has no handler. */
+  /**
+   * Installs the SIGBUS handler for an address range. Throws SysError, or RangeError on an unsupported architecture.
+   */
   constructor(start: number, bytes: number, page: number) {
     const code = CODE[process.arch]
     if (code === undefined) throw new RangeError(`the SIGBUS handler does not support ${process.arch}`)

@@ -4,7 +4,10 @@
 
 import { bindFunctions, NativeMemory } from './native.js'
 
-/** Addresses are numbers; nothing is allocated in JavaScript per call. */
+/**
+ * A compression library's two operations. Buffers are passed as numeric addresses, so calls allocate nothing in
+ * JavaScript.
+ */
 export interface Codec {
   /**
    * Returns the number of bytes written to `to`, which must have room for `compressedBytesMax(length)`; 0 or less if
@@ -41,7 +44,7 @@ interface Zlib {
 
 const Z_OK = 0
 
-/** `level`: 0 to 9, -1 for the library's choice. */
+/** Loads the zlib codec. Its compression levels are 0 to 9, or -1 for the library's default. */
 export function openZlib(): Codec {
   const zlib = bindFunctions<Zlib>('libz.so.1', {
     compress2: ['int', ['size_t', 'size_t', 'size_t', 'size_t', 'int']],
@@ -83,7 +86,7 @@ function loadLz4(): Lz4 {
   })
 }
 
-/** `level` is the acceleration: the higher, the faster and the larger. */
+/** Loads the lz4 codec. Its level is an acceleration factor: higher values compress faster but less. */
 export function openLz4(): Codec {
   const lz4 = loadLz4()
   return {
@@ -121,7 +124,10 @@ const LZO_OK = 0
 const LZO_WORK_BYTES = 14 * 16384 * 2
 const LZO_FUNCTION = ['int', ['size_t', 'size_t', 'size_t', 'size_t', 'size_t']] as const
 
-/** `level` selects one of five encoders: 11, 12, 15, 999, or the default encoder for any other number. */
+/**
+ * Loads the lzo2 codec. Its level selects one of five encoders: 11, 12, 15, 999, or the default encoder for any other
+ * number.
+ */
 export function openLzo2(): Codec {
   const lzo = bindFunctions<Lzo>('liblzo2.so.2', {
     __lzo_init_v2: ['int', ['uint', ...new Array<string>(9).fill('int')]],
@@ -184,14 +190,23 @@ interface Lzma {
 const LZMA_OK = 0
 const LZMA_CHECK_NONE = 0
 const LZMA_FILTER_LZMA2 = 0x21
-/** struct lzma_options_lzma, and room to spare; the size of the dictionary is its first field, 32 bits. */
+/**
+ * The buffer size for struct lzma_options_lzma, with room to spare. The struct's first field is the 32-bit dictionary
+ * size.
+ */
 const LZMA_OPTIONS_BYTES = 256
-/** No packet is larger. The presets ask for up to 64 MiB, which would be cleared for every packet. */
+/**
+ * The LZMA dictionary size, which fits the largest packet. The presets use up to 64 MiB, which would be cleared for
+ * every packet.
+ */
 const LZMA_DICTIONARY_BYTES = 65536
-/** Peers use the presets, up to the one of 64 MiB; a header that claims more is refused. */
+/**
+ * The LZMA decoder's memory limit. It fits the largest preset that peers use (64 MiB); packets that need more are
+ * rejected.
+ */
 const LZMA_MEMORY_MAX = 66 * 1024 * 1024
 
-/** `level`: 0 to 9. */
+/** Loads the lzma codec. Its compression levels are 0 to 9. */
 export function openLzma(): Codec {
   const lzma = bindFunctions<Lzma>('liblzma.so.5', {
     lzma_lzma_preset: ['uint8_t', ['size_t', 'uint32_t']],
@@ -278,9 +293,9 @@ const BZ_SMALLEST = 0x31
 const BZ_LARGEST = 0x39
 
 /**
- * The bzip2 level is the block size in units of 100 000 bytes. A packet fits into the smallest block, so all levels are
- * equivalent. A few bytes can claim to fill a large block and take long to reject, so every stream is decoded as level
- * 1. `bytesMax` is the maximum length of a compressed input.
+ * Loads the bzip2 codec. Its level is the block size in units of 100 000 bytes. A packet fits into the smallest block,
+ * so all levels are equivalent. A few bytes can claim to fill a large block and take long to reject, so every stream is
+ * decoded as level 1. `bytesMax` is the maximum length of a compressed input.
  */
 export function openBzip2(bytesMax: number): Codec {
   const { memcpy } = bindFunctions<{ memcpy(to: number, from: number, length: number): number }>(null, {

@@ -8,7 +8,10 @@ import { viewMemory } from './native.js'
 /** Position of arg_start in /proc/PID/stat, counted from the field after the name (proc(5): fields 48 and 3). */
 const ARG_START_FIELD = 48 - 3
 
-/** Returns false, and changes nothing, if the words need more room than the original command line or it is unknown. */
+/**
+ * Replaces this process's visible command line. Returns false, and changes nothing, if the words need more room than
+ * the original command line or its location is unknown.
+ */
 export function replaceCommandLine(words: readonly string[]): boolean {
   const stat = readFileSync('/proc/self/stat', 'latin1')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')

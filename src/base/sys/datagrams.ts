@@ -9,7 +9,7 @@ import { socketMemoryInfo } from './socket.js'
 
 const { msghdr, mmsghdr, iovec, cmsghdr } = LAYOUT
 
-/** The largest datagram, joined or not, that UDP can carry. */
+/** The maximum size of a UDP message, including one that the kernel coalesced from several datagrams. */
 export const DATAGRAM_SIZE_MAX = 65536
 
 export class DatagramSender {
@@ -55,13 +55,13 @@ export class DatagramSender {
     return sent < 0 ? -errno() : 0
   }
 
-  /** The bytes of this socket that wait in the transmit queues of the host, with the kernel's overhead. */
+  /** Returns the bytes that this socket has waiting in the host's transmit queues, including the kernel's overhead. */
   unsentBytes(fd: number): number {
     return socketMemoryInfo(fd, this.#scratch, LAYOUT.memInfo.unsent)
   }
 }
 
-/** A batch of received messages. One batch serves any number of sockets, one after the other. */
+/** A batch of received messages. The same batch can be reused to read from any number of sockets in turn. */
 export class ReceiveBatch {
   readonly size: number
   readonly slab: NativeMemory
@@ -109,11 +109,12 @@ export class ReceiveBatch {
   }
 
   /**
-   * Size of the datagrams that the kernel joined into this message (the last may be shorter); 0: it is one datagram.
+   * Returns the size of each datagram that the kernel coalesced into this message (the last may be shorter), or 0 if
+   * the message is a single datagram.
    */
   segmentOf(index: number): number {
     const at = index * mmsghdr.size
-    // One control message at most is enabled on our sockets.
+    // Only the first control message is checked, because these sockets enable at most one.
     if (this.#headers.words[(at + msghdr.controlLength) >> 2]! < cmsghdr.data + 4) return 0
     const control = (index * CONTROL_SIZE) >> 2
     const found = this.#controls.words

@@ -9,9 +9,9 @@ const BUS_SYSTEM = 1
 const DATA_REMAINS = 0
 const TYPE_STRING = 's'.charCodeAt(0)
 const TYPE_UINT32 = 'u'.charCodeAt(0)
-/** struct DBusError: name, message, flags, padding. */
+/** The size of struct DBusError (name, message, flags, padding), and the offset of its message. */
 const ERROR = { size: 32, message: 8 }
-/** struct DBusMessageIter is opaque and has 72 bytes. */
+/** The buffer size for the opaque struct DBusMessageIter, which needs 72 bytes. */
 const ITERATOR_BYTES = 128
 const POINTER_BYTES = 8
 /** How long `close` waits for pending messages to be flushed. */
@@ -23,7 +23,7 @@ interface Libdbus {
   dbus_bus_get_private(bus: number, error: Uint8Array): number
   dbus_connection_set_exit_on_disconnect(connection: number, exit: number): void
   dbus_connection_get_is_connected(connection: number): number
-  /** Bytes that wait to be sent. */
+  /** Returns the number of bytes queued for sending to the bus. */
   dbus_connection_get_outgoing_size(connection: number): number
   dbus_connection_read_write(connection: number, timeoutMs: number): number
   dbus_connection_dispatch(connection: number): number
@@ -72,7 +72,10 @@ export class SystemBus {
   readonly #dbus = loadDbus()
   readonly #connection: number
 
-  /** Connects; DBUS_SYSTEM_BUS_ADDRESS says where to, if it is set. Throws with the library's reason. */
+  /**
+   * Connects to the system bus, at DBUS_SYSTEM_BUS_ADDRESS if that is set. On failure, throws with libdbus's error
+   * message.
+   */
   constructor() {
     const error = new NativeMemory(ERROR.size)
     this.#dbus.dbus_error_init(error.bytes)
@@ -96,7 +99,7 @@ export class SystemBus {
    * disconnected.
    */
   turn(): boolean {
-    // The library writes a little at a time.
+    // Repeat while the outgoing queue shrinks, because libdbus writes only a little data per call.
     for (let before = Number.POSITIVE_INFINITY; this.waiting < before; ) {
       before = this.waiting
       this.#dbus.dbus_connection_read_write(this.#connection, 0)

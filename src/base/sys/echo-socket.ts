@@ -1,5 +1,5 @@
-// ICMP echo, as `ping` does it. In: an address and some bytes. Out: the bytes of the replies. An ordinary user may do
-// that where net.ipv4.ping_group_range allows it; otherwise it takes CAP_NET_RAW.
+// Sends ICMP echo requests, like `ping`. In: an address and a payload. Out: the payloads of the replies. It needs
+// CAP_NET_RAW, unless net.ipv4.ping_group_range includes the user's group.
 
 import { DatagramSender, ReceiveBatch } from './datagrams.js'
 import { Socket } from './layout.js'
@@ -14,7 +14,7 @@ const ICMP = {
   4: { domain: Socket.AF_INET, protocol: 1, request: 8, reply: 0 },
   6: { domain: Socket.AF_INET6, protocol: 58, request: 128, reply: 129 },
 } as const
-/** The longest header of IPv4, which a raw socket shows in front of a reply. */
+/** The maximum length of the IPv4 header, which precedes each reply on a raw socket. */
 const IP_HEADER_MAX = 60
 const DATA_BYTES_DEFAULT = 32
 const BATCH_MESSAGES = 32
@@ -22,7 +22,7 @@ const BATCH_MESSAGES = 32
 export class EchoSocket {
   readonly fd: number
   readonly #family: 4 | 6
-  /** A raw socket of IPv4 shows the IP header, too. */
+  /** True for a raw IPv4 socket, which returns the IP header with each reply. */
   readonly #showsIpHeader: boolean
   readonly #request: NativeMemory
   readonly #address = new NativeMemory(SOCKADDR_SIZE)

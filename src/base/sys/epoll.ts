@@ -1,5 +1,5 @@
-// The one place where the executive waits. Each registered descriptor carries a number chosen by the caller; `wait`
-// leaves the ready ones in a table that is read by index.
+// An epoll wrapper, the only place where the executive thread blocks. Each registered descriptor carries a tag chosen
+// by the caller; `wait` stores the ready descriptors in a table that is read by index.
 
 import { Errno } from './errno.js'
 import { Epoll, LAYOUT } from './layout.js'
@@ -8,7 +8,7 @@ import { closeFd, closeWithThread } from './thread-fd.js'
 
 /** Maximum number of events per wait; further events stay ready for the next wait. */
 export const EPOLL_EVENTS_MAX = 64
-/** The longest wait: a thread that waits for ever cannot be stopped from outside. */
+/** The maximum duration of one wait, because a thread that blocks indefinitely cannot be terminated. */
 export const EPOLL_WAIT_MAX_MS = 1000
 
 export class EventPoll {
@@ -23,7 +23,7 @@ export class EventPoll {
     this.fd = fd ?? closeWithThread(checkResult(this.#libc.epoll_create1(Epoll.CLOEXEC), 'epoll_create1'))
   }
 
-  /** `tag` (below 2^32) comes back from `tagAt`. */
+  /** Registers a descriptor. `tagAt` returns its `tag`, which must be below 2^32, when the descriptor is ready. */
   add(fd: number, events: number, tag: number): void {
     this.#control(Epoll.CTL_ADD, fd, events, tag)
   }

@@ -19,7 +19,7 @@ export class ErrorQueue {
   errno = 0
   /** For EMSGSIZE: the largest IP packet that the path carries. */
   mtu = 0
-  /** This kernel refused the datagram; it never left. */
+  /** True if the local kernel rejected the datagram, so that it was never sent. */
   local = false
   /** True if the error comes from the destination host, not from a router, which proves that the host is up. */
   fromTarget = false
@@ -41,7 +41,7 @@ export class ErrorQueue {
     return this.errno === Errno.ECONNREFUSED && this.fromTarget
   }
 
-  /** Takes the oldest error. False when there is none. */
+  /** Reads the socket's oldest queued error into this object's fields. Returns false if there is none. */
   next(fd: number): boolean {
     const header = this.#header
     header.words[msghdr.nameLength >> 2] = SOCKADDR_SIZE

@@ -7,10 +7,13 @@ import { CIPHER_SIGNATURES, type CipherFunctions, openSsl } from './openssl.js'
 
 export const HOST_OPENSSL = 'libcrypto.so.3'
 
-/** The ring's thread may still encrypt while the process exits. */
+/** Disables OpenSSL's cleanup at exit, because the ring's thread may still be encrypting while the process exits. */
 const OPENSSL_INIT_NO_ATEXIT = 0x8_0000
 const OPENSSL_INIT_LOAD_CONFIG = 0x40
-/** The flags of a C program: CONF_MFLAGS_IGNORE_RETURN_CODES, _IGNORE_MISSING_FILE and _DEFAULT_SECTION. */
+/**
+ * The flags with which a C program loads openssl.cnf: CONF_MFLAGS_IGNORE_RETURN_CODES, _IGNORE_MISSING_FILE and
+ * _DEFAULT_SECTION.
+ */
 const CONFIG_FLAGS = 0x02 | 0x10 | 0x20
 
 /** These functions return 1 on success; those that create an object return 0 on failure. */
@@ -81,7 +84,8 @@ function bind(): HostOpenSsl | false {
   }
   // Without RTLD_DEEPBIND (musl), the library calls into the copy that Node.js carries, and is unusable.
   if (!process.config.variables.node_shared_openssl) return false
-  // The Node.js of a distribution is linked to this very library, and has configured its default context already.
+  // A distribution's Node.js links to this same library and has already configured its default context, so create a
+  // separate one.
   const context = library.OSSL_LIB_CTX_new()
   if (context === 0) return false
   library.CONF_modules_load_file_ex(context, 0, 0, CONFIG_FLAGS)

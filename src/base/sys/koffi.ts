@@ -6,7 +6,7 @@ import { createRequire } from 'node:module'
 
 /** The bytes read from the Node.js executable to find the dynamic loader's path, which follows the program headers. */
 const HEADERS_BYTES = 4096
-/** Binaries of another major version may have other functions. */
+/** The koffi major version whose binary is loaded directly. Other major versions may export different functions. */
 const MAJOR_VERSION = '3.'
 
 function usesGlibc(): boolean {

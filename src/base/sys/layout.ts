@@ -2,7 +2,7 @@
 // supported architectures are 64-bit and little endian, so they share almost all of it.
 
 interface ArchitectureLayout {
-  /** struct epoll_event: packed on x86-64 alone. */
+  /** The size of struct epoll_event, which is packed only on x86-64. */
   readonly epollEventSize: number
   readonly epollEventData: number
   /** The system call number of rt_sigaction. */
@@ -21,9 +21,9 @@ export function isSupportedPlatform(): boolean {
 
 export const LAYOUT = {
   ...(ARCHITECTURES[process.arch] ?? ARCHITECTURES.arm64!),
-  /** struct iovec: base, length. */
+  /** The size and field offsets of struct iovec. */
   iovec: { size: 16, base: 0, length: 8 },
-  /** struct msghdr. */
+  /** The size and field offsets of struct msghdr. */
   msghdr: {
     size: 56,
     name: 0,
@@ -34,28 +34,28 @@ export const LAYOUT = {
     controlLength: 40,
     flags: 48,
   },
-  /** struct mmsghdr: a msghdr and the length received. */
+  /** The size of struct mmsghdr, and the offset of the received length that follows its msghdr. */
   mmsghdr: { size: 64, length: 56 },
   /** struct cmsghdr; data follows the header and is padded to eight bytes. */
   cmsghdr: { length: 0, level: 8, type: 12, data: 16 },
-  /** CMSG_SPACE of a small integer. */
+  /** The buffer space (CMSG_SPACE) for a control message that holds one integer. */
   cmsgSpaceInt: 24,
-  /** struct ucred: pid, uid, gid. */
+  /** The size and field offsets of struct ucred. */
   ucred: { size: 12, pid: 0, uid: 4, gid: 8 },
-  /** struct sockaddr_un: family, path. */
+  /** The size of struct sockaddr_un, and the offset and size of its path. */
   sockaddrUn: { size: 110, path: 2, pathSize: 108 },
-  /** struct sigaction as the kernel has it (not the C library): handler, flags, restorer, mask. */
+  /** The size and field offsets of the kernel's struct sigaction, which differs from the C library's. */
   kernelSigaction: { size: 32, handler: 0, flags: 8, restorer: 16, mask: 24 },
-  /** struct flock. */
+  /** The size and field offsets of struct flock. */
   flock: { size: 32, type: 0, whence: 2, start: 8, length: 16, pid: 24 },
-  /** struct sockaddr_in and sockaddr_in6. */
+  /** The sizes and field offsets of struct sockaddr_in and struct sockaddr_in6. */
   sockaddrIn: { size: 16, port: 2, address: 4 },
   sockaddrIn6: { size: 28, port: 2, flow: 4, address: 8, scope: 24 },
-  /** struct sock_extended_err, before which kernels put nothing else in the error queue of a UDP socket. */
+  /** The field offsets of struct sock_extended_err, which comes first in each entry of a UDP socket's error queue. */
   sockExtendedErr: { errno: 0, origin: 4, info: 8, offender: 16 },
-  /** The value of SO_MEMINFO: nine u32. */
+  /** The size of the SO_MEMINFO value (nine u32 counters), and the offsets of the counters that are used. */
   memInfo: { size: 36, received: 0, unsent: 8, drops: 32 },
-  /** struct rlimit: two u64. */
+  /** The size and field offsets of struct rlimit. */
   rlimit: { size: 16, current: 0, maximum: 8 },
 } as const
 

@@ -9,13 +9,13 @@ const CPG_MODEL_V1 = 1
 const DELIVER_INITIAL_TOTEM_CONF = 1
 const CPG_TYPE_AGREED = 2
 const CS_DISPATCH_ALL = 2
-/** struct cpg_name: u32 length, then the name. */
+/** The maximum length of a group name in struct cpg_name, where it follows a u32 length. */
 const NAME_BYTES_MAX = 128
-/** struct cpg_address: node id, process id, reason, u32 each. */
+/** The number of u32 fields in struct cpg_address: node id, process id and reason. */
 const ADDRESS_WORDS = 3
-/** struct cpg_model_v1_data_t: int model, three functions, unsigned flags. */
+/** The size of struct cpg_model_v1_data_t, and the offsets of its three callbacks and its flags. */
 const MODEL_DATA = { size: 40, deliver: 8, membership: 16, ring: 24, flags: 32 }
-/** struct iovec: base, length. */
+/** The size of struct iovec, in bytes. */
 const IOVEC_BYTES = 16
 
 export const CsCode = { OK: 1, LIBRARY: 2, TRY_AGAIN: 6 } as const
@@ -38,7 +38,7 @@ export interface CpgLibraryListener {
   ring(ring: { readonly nodeId: number; readonly seq: number }, members: readonly number[]): void
 }
 
-/** A call of the library that did not succeed. */
+/** The error thrown when a libcpg call fails. */
 export class CpgLibraryError extends Error {
   readonly code: number
 
@@ -98,7 +98,7 @@ type Count = number | bigint
 /** One connection to the daemon of this host. */
 export class Libcpg {
   readonly nodeId: number
-  /** Readable when `dispatch` has something to do. */
+  /** A descriptor that becomes readable when `dispatch` has events to process. */
   readonly fd: number
   readonly #functions: Functions
   readonly #binding: CallbackBinding
@@ -110,8 +110,8 @@ export class Libcpg {
   #failure: unknown
 
   /**
-   * Throws CpgLibraryError when the daemon does not answer or refuses, or the error of the loader when the library is
-   * not installed.
+   * Connects to the local daemon. Throws CpgLibraryError if the daemon is unavailable or refuses the connection, or the
+   * loader's error if libcpg is not installed.
    */
   constructor(listener: CpgLibraryListener) {
     const { functions, binding } = load()
@@ -190,7 +190,8 @@ export class Libcpg {
         return { nodeId: nodeId!, pid: pid!, reason: reason! }
       })
     }
-    // An exception must not pass through the frames of the library.
+    // Catch exceptions in callbacks, because they must not unwind through libcpg's C stack frames. `dispatch` rethrows
+    // them.
     const guarded = (act: () => void): void => {
       try {
         act()

@@ -154,12 +154,14 @@ export function callbackBinding(): CallbackBinding {
   return library()
 }
 
-/** Result and parameters of functions, by name. Addresses are numbers: `size_t`. */
+/**
+ * The C result type and parameter types of each function, by name. Addresses are passed as numbers, with type `size_t`.
+ */
 export type Signatures<Functions> = Readonly<Record<keyof Functions, readonly [string, readonly string[]]>>
 
 /**
- * The named functions of a library (null: what the process itself has loaded). Throws where it or one of them is
- * missing.
+ * Binds functions of a shared library, or of the process itself if `path` is null. Throws if the library or a function
+ * is missing.
  */
 export function bindFunctions<Functions>(
   path: string | null,
@@ -190,7 +192,7 @@ export function addressOf(bytes: Uint8Array): number {
   return address + bytes.byteOffset
 }
 
-/** The bound functions; the first call loads the binding. */
+/** Returns the C library's functions, loading the binding on the first call. */
 export function native(): Native {
   if (functions !== undefined) return functions
   const libc = library().load(null)

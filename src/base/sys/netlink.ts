@@ -13,7 +13,7 @@ export interface InterfaceAddress {
   /** Whether the interface is administratively up (IFF_UP), regardless of carrier. */
   readonly up: boolean
   readonly family: 4 | 6
-  /** 4 or 16 bytes. */
+  /** The IP address, as 4 or 16 bytes. */
   readonly address: Uint8Array
   readonly prefixLength: number
 }
@@ -25,7 +25,7 @@ const RTM_GETADDR = 22
 const NLMSG_ERROR = 2
 const NLMSG_DONE = 3
 const NLM_F_REQUEST_DUMP = 0x301
-/** RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR */
+/** The netlink notification groups to subscribe to: RTMGRP_LINK, RTMGRP_IPV4_IFADDR and RTMGRP_IPV6_IFADDR. */
 const GROUPS = 0x1 | 0x10 | 0x100
 const IFF_UP = 0x1
 const IFLA_IFNAME = 3
@@ -133,7 +133,7 @@ function forEachAttribute(
 }
 
 export class InterfaceMonitor {
-  /** Readable when an interface or an address changed. */
+  /** A descriptor that becomes readable when an interface or an address changes. */
   readonly fd: number
   readonly #dump: number
   readonly #memory = new NativeMemory(BUFFER_SIZE)
@@ -146,16 +146,17 @@ export class InterfaceMonitor {
   /** Discards pending notifications without parsing them; call `list` for the current state. */
   drain(): void {
     const libc = native()
-    // Bounded: a storm of notifications must not hold the loop; what is left makes the descriptor readable again.
+    // Limit the reads, so that a flood of notifications cannot block the event loop. Any that remain keep the
+    // descriptor readable.
     for (let i = 0; i < 256; i++) {
       if (libc.recv(this.fd, this.#memory.pointer, BUFFER_SIZE, Socket.MSG_DONTWAIT) < 0) {
-        // ENOBUFS says that notifications were lost; there may be more behind it.
+        // Keep reading after ENOBUFS, which only means that some notifications were lost.
         if (errno() !== Errno.ENOBUFS) return
       }
     }
   }
 
-  /** Addresses that can be bound to. */
+  /** Returns the host's addresses that a socket can be bound to. */
   list(): InterfaceAddress[] {
     return readDump(this.#dump, this.#memory).list()
   }
@@ -166,7 +167,7 @@ export class InterfaceMonitor {
   }
 }
 
-/** All addresses of this host, once, in the order of getifaddrs. */
+/** Returns a snapshot of all addresses of this host, in the same order as getifaddrs. */
 export function listAddresses(): InterfaceAddress[] {
   const fd = openNetlink(0)
   try {

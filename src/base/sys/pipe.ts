@@ -1,4 +1,4 @@
-// A real pipe. Those of Node.js are sockets, which a child cannot open again as /dev/stdout.
+// Creates an operating system pipe. Node.js uses sockets as pipes, which a child process cannot reopen as /dev/stdout.
 
 import { bindFunctions, checkResult } from './native.js'
 

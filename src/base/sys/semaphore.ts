@@ -1,5 +1,5 @@
-// POSIX semaphores in memory that two processes share. The C library's own functions, because the words inside belong
-// to it; a call costs some 35 ns, so there is nothing to gain by touching them.
+// POSIX semaphores in memory that two processes share. They are accessed only through the C library, because their
+// layout is private to it and a call costs only about 35 ns.
 
 import { Errno } from './errno.js'
 import { checkResult, errno, NativeMemory, native, sysError } from './native.js'
@@ -10,7 +10,9 @@ const CLOCK_MONOTONIC = 1
 export class SharedSemaphore {
   readonly #pointer: bigint
 
-  /** `pointer`: 32 bytes of mapped memory, initialised by `init` of either side. */
+  /**
+   * `pointer` is the address of 32 bytes of shared memory, which one of the two processes must initialise with `init`.
+   */
   constructor(pointer: bigint) {
     this.#pointer = pointer
   }

@@ -1,12 +1,12 @@
-// The binding to the functions of OpenSSL that hash a message without making objects, and to `memcpy`. Addresses are
-// numbers. OpenSSL can be built without them, so they are not among those that knet needs.
+// Bindings to OpenSSL's low-level SHA-1 functions, which allocate no objects, and to `memcpy`. Addresses are passed as
+// numbers. OpenSSL can be built without these functions, so they are bound separately from those that knet needs.
 
 import { bindFunctions, type Signatures } from './native.js'
 
 /** Size of a SHA_CTX, which callers allocate themselves, with room to spare. */
 export const SHA_CTX_BYTES = 128
 
-/** Results are 1 for success. */
+/** OpenSSL's SHA-1 functions, which return 1 on success, and `memcpy`. */
 export interface Sha1Functions {
   SHA1_Init(context: number): number
   SHA1_Update(context: number, bytes: number, length: number): number

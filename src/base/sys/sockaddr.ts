@@ -5,7 +5,10 @@ import { LAYOUT, Socket } from './layout.js'
 /** The size of a buffer that holds an IPv4 or IPv6 socket address. */
 export const SOCKADDR_SIZE = LAYOUT.sockaddrIn6.size
 
-/** Writes a socket address at `off`; its length. `address` has 4 or 16 bytes; `scope` is an interface index or 0. */
+/**
+ * Writes a socket address at `off` and returns its length. `address` has 4 or 16 bytes; `scope` is an interface index
+ * or 0.
+ */
 export function encodeSockaddr(into: Uint8Array, off: number, address: Uint8Array, port: number, scope = 0): number {
   const view = new DataView(into.buffer, into.byteOffset)
   if (address.length === 4) {

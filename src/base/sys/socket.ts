@@ -34,7 +34,7 @@ export class UdpSocket {
     checkResult(native().bind(this.fd, this.#scratch.pointer, length), 'bind')
   }
 
-  /** Sends a datagram without content to that address alone; false where it cannot be sent. */
+  /** Connects the socket to an address and sends an empty datagram. Returns false on failure. */
   sendEmpty(address: Uint8Array, port: number): boolean {
     const length = encodeSockaddr(this.#scratch.bytes, 0, address, port)
     if (native().connect(this.fd, this.#scratch.pointer, length) < 0) return false
@@ -96,7 +96,7 @@ export class UdpSocket {
     return this.#grow(SocketOption.SO_SNDBUFFORCE, SocketOption.SO_SNDBUF, bytes)
   }
 
-  /** Multicasts leave through this interface, `hops` far, and do not come back to this host. */
+  /** Sends multicasts through this interface, with a hop limit of `hops`, and disables their loopback to this host. */
   sendMulticastThrough(address: Uint8Array, interfaceIndex: number, hops: number): void {
     if (this.family === 4) {
       this.#setMembership(SocketOption.IP_MULTICAST_IF, undefined, address, interfaceIndex)
@@ -116,7 +116,7 @@ export class UdpSocket {
       this.#setMembership(SocketOption.IP_ADD_MEMBERSHIP, group, address, interfaceIndex)
     } else {
       this.trySetInt(SocketOption.SOL_IPV6, SocketOption.IPV6_MULTICAST_ALL, 0)
-      // struct ipv6_mreq: group, interface index.
+      // Build a struct ipv6_mreq: the multicast group, then the interface index.
       this.#scratch.bytes.set(group, 0)
       this.#scratch.view.setUint32(16, interfaceIndex, true)
       const pointer = this.#scratch.pointer
@@ -133,7 +133,9 @@ export class UdpSocket {
     closeFd(this.fd)
   }
 
-  /** struct ip_mreqn: group, local address, interface index. */
+  /**
+   * Sets an IPv4 multicast option that takes a struct ip_mreqn: the group, the local address and the interface index.
+   */
   #setMembership(name: number, group: Uint8Array | undefined, address: Uint8Array, interfaceIndex: number): void {
     this.#scratch.bytes.fill(0, 0, 12)
     if (group !== undefined) this.#scratch.bytes.set(group, 0)
@@ -144,7 +146,7 @@ export class UdpSocket {
 
   #grow(force: number, ordinary: number, bytes: number): number {
     if (!this.trySetInt(SocketOption.SOL_SOCKET, force, bytes)) this.trySetInt(SocketOption.SOL_SOCKET, ordinary, bytes)
-    // The kernel reports twice what it granted, its own bookkeeping included.
+    // The kernel reports twice the buffer size that it granted, to include its own overhead.
     return this.getInt(SocketOption.SOL_SOCKET, ordinary) / 2
   }
 }

@@ -7,7 +7,7 @@ import { isMainThread } from 'node:worker_threads'
 import { Socket } from './layout.js'
 import { native } from './native.js'
 
-/** Descriptors of this thread that Node.js would close. */
+/** This thread's descriptors that Node.js tracks, and closes when the thread exits. */
 const kept = new Set<number>()
 
 /** Moves the descriptor to a number that Node.js closes when this thread exits. Close it with `closeFd`. */
@@ -17,7 +17,7 @@ export function closeWithThread(fd: number): number {
   try {
     place = openSync('/dev/null', 'r')
   } catch {
-    // For example, too many files are open. The original descriptor still works.
+    // If /dev/null cannot be opened, for example because too many files are open, keep the original descriptor.
     return fd
   }
   const libc = native()

@@ -72,7 +72,7 @@ export function lockOpenFile(fd: number): boolean {
   try {
     return setLock(fd, F_OFD_SETLK)
   } catch (error) {
-    // Some sandboxes have record locks only.
+    // Fall back to a POSIX record lock, because some sandboxes lack open file description locks.
     if ((error as NodeJS.ErrnoException).code === 'EINVAL') return lockFile(fd)
     throw error
   }

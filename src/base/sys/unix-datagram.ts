@@ -8,10 +8,12 @@ import { checkResult, errno, NativeMemory, native } from './native.js'
 import { closeFd } from './thread-fd.js'
 
 const AF_UNIX = 1
-/** struct sockaddr_un: u16 family, then the path with its NUL. */
+/** The offset of the path in struct sockaddr_un, after the u16 address family. */
 const PATH_OFFSET = 2
 const PATH_BYTES_MAX = 108
-/** Longer texts are truncated. A log line has at most 511 bytes, plus a header of about 40. */
+/**
+ * The maximum datagram size; longer texts are truncated. A log line has at most 511 bytes, plus a header of about 40.
+ */
 export const UNIX_DATAGRAM_BYTES_MAX = 2048
 
 export class UnixDatagramSender {
@@ -19,7 +21,7 @@ export class UnixDatagramSender {
   readonly #text = new NativeMemory(UNIX_DATAGRAM_BYTES_MAX)
   readonly #message = new NativeMemory(LAYOUT.msghdr.size)
   readonly #iov = new NativeMemory(LAYOUT.iovec.size)
-  /** Kept because the message points into it. */
+  /** The destination's socket address. It must stay referenced, because the message header points into it. */
   readonly #address = new NativeMemory(PATH_OFFSET + PATH_BYTES_MAX)
 
   /** Throws SysError when the process has no descriptor left, RangeError for a path that no socket can have. */

@@ -11,11 +11,14 @@ const RLIMIT_NOFILE = 7
 const MSG_CMSG_CLOEXEC = 0x40000000
 /** CMSG_SPACE of struct ucred. It leaves no room for descriptors that a client passes, so the kernel closes them. */
 const CREDENTIALS_SPACE = 32
-/** Longest name: the first byte is the mark of the abstract name space, the last a NUL. */
+/**
+ * The maximum length of an abstract socket name, excluding the leading byte that marks it as abstract and the trailing
+ * NUL.
+ */
 export const ABSTRACT_NAME_MAX = 106
 /** The listen backlog: clients that have connected but are not accepted yet (spec: ipc 3.2). */
 const BACKLOG = 128
-/** Notification bytes read or written by one call; more wait for the next. */
+/** The maximum number of wake-up bytes that one call reads or writes. */
 export const NOTIFICATION_BYTES_MAX = 4096
 
 /** The address of a Unix socket: a path, or a name in the abstract namespace. */
@@ -30,8 +33,8 @@ interface SocketAddress {
 }
 
 /**
- * Throws SysError for a path that does not fit. Abstract names are cut, as libqb does, or padded with NULs, which
- * count, to the full length.
+ * Builds a Unix socket address. Throws SysError if a path is too long. Abstract names are truncated or padded with NULs
+ * to the full length, as in libqb; the padding is part of the name.
  */
 function socketAddress(address: UnixAddress): SocketAddress {
   const encoded = new TextEncoder().encode(address.name)
@@ -49,7 +52,10 @@ function setOption(fd: number, name: number, value: number): number {
   return native().setsockopt(fd, SocketOption.SOL_SOCKET, name, memory.pointer, 4)
 }
 
-/** A listening stream socket; what is sent to those accepted carries its sender's credentials. Throws SysError. */
+/**
+ * Creates a listening stream socket whose accepted connections receive the sender's credentials with each message.
+ * Throws SysError.
+ */
 export function listenUnix(address: UnixAddress): number {
   const libc = native()
   const { memory, length } = socketAddress(address)
@@ -189,7 +195,10 @@ export class SocketBuffer {
     this.memory = new NativeMemory(size)
   }
 
-  /** Bytes sent, or the error number negated. A stream may take fewer. */
+  /**
+   * Sends the buffer's first `length` bytes. Returns the number sent, which may be fewer on a stream, or the negated
+   * errno.
+   */
   send(fd: number, length: number): number {
     const sent = native().send(fd, this.memory.pointer, length, Socket.MSG_DONTWAIT | Socket.MSG_NOSIGNAL)
     return sent < 0 ? -errno() : sent
@@ -245,7 +254,7 @@ export function bindDatagram(name: string, bytes: number): number {
 /** The kernel's overhead per datagram in the send buffer. */
 const DATAGRAM_OVERHEAD = 32
 
-/** Longest datagram that can be sent. */
+/** Returns the size of the largest datagram that this socket can send. */
 export function datagramLimit(fd: number): number {
   const memory = new NativeMemory(8)
   memory.words[1] = 4
@@ -262,7 +271,7 @@ const waiting: { poll?: NativeMemory } = {}
 
 /** Blocks for at most `microseconds`. Returns true if the socket is ready or the peer has closed. */
 export function waitReady(fd: number, what: number, microseconds: number): boolean {
-  // struct pollfd: fd, events u16, revents u16; struct timespec behind it.
+  // Build a struct pollfd (fd, events u16, revents u16), followed by a struct timespec for the timeout.
   waiting.poll ??= new NativeMemory(24)
   const memory = waiting.poll
   memory.words[0] = fd
@@ -272,13 +281,16 @@ export function waitReady(fd: number, what: number, microseconds: number): boole
   return native().ppoll(memory.pointer, 1, memory.pointer + 8n, null) > 0
 }
 
-/** 0, or the error number negated (ECONNREFUSED: not bound yet). */
+/**
+ * Connects a datagram socket to an abstract name. Returns 0, or the negated errno (ECONNREFUSED: the name is not bound
+ * yet).
+ */
 export function connectDatagram(fd: number, name: string): number {
   const { memory, length } = socketAddress({ abstract: true, name })
   return native().connect(fd, memory.pointer, length) < 0 ? -errno() : 0
 }
 
-/** Whether an error number, negated, only means to try later. */
+/** Whether a negated errno is a transient error, so that the call should be retried later. */
 export function isRetry(result: number): boolean {
   return result === -Errno.EAGAIN || result === -Errno.EINTR || result === -Errno.ENOBUFS
 }

@@ -7,7 +7,7 @@ const WDIOC_GETSUPPORT = 0x8028_5700
 const WDIOC_SETTIMEOUT = 0xc004_5706
 const WDIOC_GETTIMEOUT = 0x8004_5707
 const WDIOF_MAGICCLOSE = 0x100
-/** struct watchdog_info, in units of four bytes. The options come first. */
+/** The size of struct watchdog_info, in 32-bit words. Its first word holds the option flags. */
 const INFO_LENGTH = 10
 const MAGIC_CLOSE = 'V'
 
@@ -16,7 +16,7 @@ interface IoctlFunctions {
 }
 
 export interface WatchdogDevice {
-  /** The device may not support the timeout that was requested. */
+  /** The watchdog's actual timeout, which differs from the requested one if the device does not support that. */
   readonly timeoutMs: number
   feed(): void
   /** Stops the countdown, and closes the device. */

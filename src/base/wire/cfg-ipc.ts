@@ -30,17 +30,22 @@ export const ShutdownFlag = { request: 0, regardless: 1, immediate: 2 } as const
 /** The number of links per node in the structures below. */
 export const CFG_LINK_COUNT_MAX = 8
 
-/** A request of one u32 (shutdown flags, vote, node id):   0 header | 16 u32 | 20 pad | 24 */
+/**
+ * The byte layout of a request that carries one u32 (shutdown flags, vote or node id):
+ *   0 header | 16 u32 | 20 pad | 24
+ */
 export const CFG_WORD_REQUEST_LENGTH = 24
 const REQUEST_WORD = SERVICE_HEADER_LENGTH
 
-// KILLNODE:   0 header | 16 nodeid u32 | 20 pad | 24 reason: length u16, text[256] at 26 | 282 pad | 288
+// The byte layout of a KILLNODE request:
+//   0 header | 16 nodeid u32 | 20 pad | 24 reason: length u16, text[256] at 26 | 282 pad | 288
 const KILL_REASON_LENGTH = 24
 const KILL_REASON = 26
 const KILL_REASON_MAX = 256
 export const CFG_KILL_REQUEST_LENGTH = 288
 
-// NODESTATUSGET:   0 header | 16 nodeid u32 | 20 pad | 24 version u32 | 28 pad | 32
+// The byte layout of a NODESTATUSGET request:
+//   0 header | 16 nodeid u32 | 20 pad | 24 version u32 | 28 pad | 32
 const STATUS_VERSION = 24
 export const CFG_NODE_STATUS_REQUEST_LENGTH = 32
 
@@ -66,7 +71,8 @@ export function writePlainResponse(id: number, error: number, buf: Uint8Array, o
   return RESPONSE_HEADER_LENGTH
 }
 
-// Answer to LOCAL_GET and the event:   0 response header | 24 u32 | 28 pad | 32
+// The byte layout of the LOCAL_GET response and of the shutdown event:
+//   0 response header | 24 u32 | 28 pad | 32
 const WORD_RESPONSE_LENGTH = 32
 
 export function writeWordResponse(id: number, error: number, word: number, buf: Uint8Array, off: number): number {
@@ -81,7 +87,8 @@ export function writeTestShutdown(flags: number, error: number, buf: Uint8Array,
   return writeWordResponse(CfgResponse.testShutdown, error, flags, buf, off)
 }
 
-// RINGSTATUSGET:   0 response header | 24 count u32 | 28 pad | 32 name[16][128] | 2080 status[16][512] | 10272
+// The byte layout of a RINGSTATUSGET response:
+//   0 response header | 24 count u32 | 28 pad | 32 name[16][128] | 2080 status[16][512] | 10272
 const RING_COUNT = 24
 const RING_NAMES = 32
 const RING_NAME_LENGTH = 128
@@ -95,7 +102,10 @@ export interface RingStatusText {
   readonly status: string
 }
 
-/** Returns false if a text is too long or there are too many links; the buffer is then not usable. */
+/**
+ * Writes a RINGSTATUSGET response. Returns false if a text is too long or there are too many links; the buffer is then
+ * not usable.
+ */
 export function writeRingStatus(
   links: readonly RingStatusText[],
   error: number,
@@ -113,7 +123,8 @@ export function writeRingStatus(
   )
 }
 
-// GET_NODE_ADDRS:   0 response header | 24 family u32 | 28 count u32 | 32 n x address[16]
+// The byte layout of a GET_NODE_ADDRS response:
+//   0 response header | 24 family u32 | 28 count u32 | 32 n x address[16]
 const ADDRESS_FAMILY = 24
 const ADDRESS_COUNT = 28
 const ADDRESSES = 32
@@ -177,7 +188,7 @@ export interface NodeLinkStatus {
 
 export interface NodeStatus {
   readonly reachable: boolean
-  /** knet: reached through another node. */
+  /** With knet, true if the node is reached through another node. */
   readonly remote: boolean
   readonly external: boolean
   readonly onwireMin: number
@@ -238,7 +249,7 @@ function writeText(text: string, buf: Uint8Array, at: number, room: number): boo
 
 // ---- Client side: request encoders, and decoders for responses and the event (undefined when malformed).
 
-/** Numbers of the requests. */
+/** The ids of client requests to the configuration service. */
 export const CfgRequest = {
   ringStatusGet: 0,
   ringReenable: 1,
@@ -254,14 +265,17 @@ export const CfgRequest = {
   trackStop: 11,
 } as const
 
-/** A request that is nothing but its header. */
+/** Builds a request that consists of its header only. */
 export function cfgRequest(id: number): Uint8Array {
   const buf = new Uint8Array(SERVICE_HEADER_LENGTH)
   writeServiceHeader(buf, 0, id, buf.length, LITTLE)
   return buf
 }
 
-/** TRYSHUTDOWN with its flags, REPLYTOSHUTDOWN with the vote, GET_NODE_ADDRS with the node id, TRACKSTART. */
+/**
+ * Builds a request with one u32: TRYSHUTDOWN (the flags), REPLYTOSHUTDOWN (the vote), GET_NODE_ADDRS (the node id) or
+ * TRACKSTART.
+ */
 export function cfgWordRequest(id: number, word: number): Uint8Array {
   const buf = new Uint8Array(CFG_WORD_REQUEST_LENGTH)
   writeServiceHeader(buf, 0, id, buf.length, LITTLE)
@@ -271,7 +285,10 @@ export function cfgWordRequest(id: number, word: number): Uint8Array {
 
 export const CFG_REASON_LENGTH_MAX = KILL_REASON_MAX - 1
 
-/** `reason` has at most CFG_REASON_LENGTH_MAX bytes; its terminator is counted. */
+/**
+ * Builds a KILLNODE request. `reason` has at most CFG_REASON_LENGTH_MAX bytes; the encoded length includes its
+ * terminator.
+ */
 export function cfgKillRequest(nodeId: number, reason: Uint8Array): Uint8Array {
   const buf = new Uint8Array(CFG_KILL_REQUEST_LENGTH)
   writeServiceHeader(buf, 0, CfgRequest.killNode, buf.length, LITTLE)
@@ -303,7 +320,7 @@ export function readRingStatus(buf: Uint8Array): RingStatusText[] | undefined {
   }))
 }
 
-/** Addresses of 4 or 16 bytes. */
+/** Decodes a GET_NODE_ADDRS response into addresses of 4 or 16 bytes; undefined if it is malformed. */
 export function readNodeAddresses(buf: Uint8Array): Uint8Array[] | undefined {
   if (buf.length < ADDRESSES) return undefined
   const bytes = readU32(buf, ADDRESS_FAMILY, LITTLE) === AF_INET6 ? ADDRESS_LENGTH : 4
@@ -340,7 +357,7 @@ function readLink(buf: Uint8Array, at: number): NodeLinkStatus | undefined {
   return link.enabled || link.connected || link.mtu !== 0 || link.source !== '' ? link : undefined
 }
 
-/** ASCII up to its terminator. */
+/** Reads a NUL-terminated ASCII string from a field of `room` bytes. */
 function readText(buf: Uint8Array, at: number, room: number): string {
   let text = ''
   for (let i = 0; i < room && buf[at + i] !== 0; i++) text += String.fromCharCode(buf[at + i]!)

@@ -14,26 +14,29 @@ export const CfgFunction = {
   cryptoReconfig: 4,
 } as const
 
-/** Phases of a change of keys: send with the new key; forget the old one. */
+/** The phases of a key rotation: `activate` starts sending with the new key, and `cleanUp` discards the old one. */
 export const CryptoPhase = { activate: 1, cleanUp: 2 } as const
 
-// ringReenable, reloadConfig:   0 header | 16 source: nodeid u32, pad, conn u64 | 32
+// The byte layout of the ringReenable and reloadConfig messages:
+//   0 header | 16 source: nodeid u32, pad, conn u64 | 32
 const SOURCE_NODE = SERVICE_HEADER_LENGTH
 const SOURCE_CONN = 24
 export const CFG_SOURCE_LENGTH = 32
 
-// killNode:   0 header | 16 nodeid u32 | 20 pad | 24 reason: length u16, pad, 32 text[256] | 288
+// The byte layout of a killNode message:
+//   0 header | 16 nodeid u32 | 20 pad | 24 reason: length u16, pad, 32 text[256] | 288
 const KILL_NODE = SERVICE_HEADER_LENGTH
 const KILL_REASON_LENGTH = 24
 const KILL_REASON = 32
-/** Bytes of a reason, its terminator included. */
+/** The maximum size of the reason in a killNode message, in bytes, including its terminator. */
 export const CFG_REASON_MAX = 256
 export const CFG_KILL_LENGTH = KILL_REASON + CFG_REASON_MAX
 
-/** shutdown: only the header. */
+/** A shutdown message consists of the header only. */
 export const CFG_SHUTDOWN_LENGTH = SERVICE_HEADER_LENGTH
 
-// cryptoReconfig:   0 header | 16 phase u32 | 20 pad | 24
+// The byte layout of a cryptoReconfig message:
+//   0 header | 16 phase u32 | 20 pad | 24
 const CRYPTO_PHASE = SERVICE_HEADER_LENGTH
 export const CFG_CRYPTO_LENGTH = 24
 
@@ -94,7 +97,7 @@ export function writeCfgShutdown(buf: Uint8Array, off: number, little: boolean):
   return CFG_SHUTDOWN_LENGTH
 }
 
-/** The phase; undefined when the message is too short. */
+/** Reads the key rotation phase from a cryptoReconfig message; undefined if the message is too short. */
 export function readCfgCrypto(buf: Uint8Array, off: number, len: number, little: boolean): number | undefined {
   return len < CFG_CRYPTO_LENGTH ? undefined : readU32(buf, off + CRYPTO_PHASE, little)
 }
@@ -106,7 +109,7 @@ export function writeCfgCrypto(phase: number, buf: Uint8Array, off: number, litt
   return CFG_CRYPTO_LENGTH
 }
 
-/** The text in `length` bytes: up to its terminator, if it has one. */
+/** Returns a view of the text in a field of `length` bytes, up to its NUL terminator if there is one. */
 function textIn(buf: Uint8Array, off: number, length: number): Uint8Array {
   let end = 0
   while (end < length && buf[off + end] !== 0) end++

@@ -24,7 +24,7 @@ const NOTIFY_ID = 9
 /** The response to setCurrentMap has id 10, because the event uses 9. */
 const SET_CURRENT_MAP_ANSWER_ID = 10
 
-/** Types of values, as numbers. */
+/** The numeric codes of the cmap value types. */
 export const CmapType = {
   none: 0,
   i8: 1,
@@ -41,14 +41,15 @@ export const CmapType = {
   bin: 12,
 } as const
 
-/** Bits of a track type. */
+/** The flag in a tracker's type that makes it track all keys with a prefix. */
 export const CMAP_TRACK_PREFIX = 8
 
 export const CmapMapId = { default: 0, stats: 1 } as const
 
 const LITTLE = true
 
-// Name:   0 length u16 | 2 pad | 8 text[256], ended by NUL
+// The byte layout of a key name:
+//   0 length u16 | 2 pad | 8 text[256], NUL-terminated
 const NAME_TEXT = 8
 const NAME_TEXT_LENGTH = 256
 const NAME_LENGTH = NAME_TEXT + NAME_TEXT_LENGTH
@@ -69,7 +70,7 @@ const SET_TYPE = 288
 const TRACK_INSTANCE = 288
 export const CMAP_SET_VALUE = 296
 
-/** Length of each request; that of set without the value. */
+/** The length of each request in bytes. For `set`, it excludes the value. */
 export const CMAP_REQUEST_LENGTH: Readonly<Record<keyof typeof CmapRequest, number>> = {
   set: CMAP_SET_VALUE,
   delete: BEHIND_KEY,
@@ -281,7 +282,7 @@ function writeName(buf: Uint8Array, at: number, key: string): void {
 // ---- Client side: request encoders, and decoders for responses and the event, which return undefined when malformed.
 // Keys are ASCII, at most CMAP_KEY_LENGTH_MAX characters.
 
-/** Longest key, without its NUL. */
+/** The maximum length of a key, excluding its NUL terminator. */
 export const CMAP_KEY_LENGTH_MAX = NAME_TEXT_LENGTH - 1
 
 function cmapRequest(request: CmapRequestId, length: number, key?: string): Uint8Array {
@@ -316,12 +317,12 @@ export function cmapAdjustRequest(key: string, step: number): Uint8Array {
   return buf
 }
 
-/** An empty prefix iterates over all keys. */
+/** Builds a request to iterate over the keys with a prefix. An empty prefix selects all keys. */
 export function cmapIterationRequest(prefix: string): Uint8Array {
   return cmapRequest(CmapRequest.iterInit, CMAP_REQUEST_LENGTH.iterInit, prefix)
 }
 
-/** `instance`: eight bytes that come back with every event. */
+/** Builds a trackAdd request. `instance` is eight opaque bytes that the daemon returns with every event. */
 export function cmapTrackRequest(key: string, trackType: number, instance: Uint8Array): Uint8Array {
   const buf = cmapRequest(CmapRequest.trackAdd, CMAP_REQUEST_LENGTH.trackAdd, key)
   writeU32(buf, BEHIND_KEY, trackType, LITTLE)
@@ -349,7 +350,7 @@ export interface CmapRawValue {
 }
 
 export interface CmapGetAnswer extends CmapRawValue {
-  /** Full length of the value: more than `bytes` when there was no room. */
+  /** The full length of the value. It exceeds the length of `bytes` if the request allowed too little room. */
   readonly length: number
 }
 
@@ -369,7 +370,7 @@ export function readCmapHandleAnswer(buf: Uint8Array): Uint8Array | undefined {
 export interface CmapEntry {
   readonly key: string
   readonly type: number
-  /** Bytes of the value. */
+  /** The length of the entry's value, in bytes. */
   readonly length: number
 }
 

@@ -1,6 +1,6 @@
-// The one cluster message of the configuration map, service 0: each node's totem.config_version (spec: services 7.4).
-// In: messages behind the group header and the originator's byte order. Out: a record.
-// Must not know: what a different version means.
+// The only cluster message of the configuration map service (service 0), which announces a node's totem.config_version
+// (spec: services 7.4). In: messages without the group header, and the originator's byte order. Out: a record. Does not
+// act on differing versions.
 
 import { readBigU64, readU16, readU64, writeBigU64, writeU16, writeU64 } from './cursor.js'
 import { messageId, SERVICE_HEADER_LENGTH, ServiceId, writeServiceHeader } from './service.js'
@@ -29,7 +29,7 @@ const TYPE_U64 = 8
 const U64_LENGTH = 8
 
 const KEY = Uint8Array.from('totem.config_version', char => char.charCodeAt(0))
-/** Room for the message as we write it. */
+/** The maximum length of the message that this engine writes, which has one item. */
 export const CMAP_MCAST_LENGTH_MAX = MCAST_ITEMS + ITEM_VALUE + U64_LENGTH
 
 export interface CmapMcast {

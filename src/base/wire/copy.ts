@@ -6,7 +6,7 @@
  */
 const LOOP_BYTES = 24
 
-/** The source comes first, then the target. */
+/** Copies `len` bytes from `from` to `to`. */
 export function copyBytes(from: Uint8Array, fromOff: number, to: Uint8Array, toOff: number, len: number): void {
   if (len <= LOOP_BYTES) {
     for (let i = 0; i < len; i++) to[toOff + i] = from[fromOff + i]!

@@ -5,7 +5,7 @@
 import { readU32, writeU32 } from './cursor.js'
 import { RESPONSE_HEADER_LENGTH, SERVICE_HEADER_LENGTH, writeResponseHeader, writeServiceHeader } from './service.js'
 
-/** Numbers of the requests. */
+/** The ids of client requests to the process group service. */
 export const CpgRequest = {
   join: 0,
   leave: 1,
@@ -39,14 +39,14 @@ export const CpgResponse = {
   partialMcast: 18,
 } as const
 
-/** Numbers of the events. */
+/** The ids of the events that the process group service sends to clients. */
 export const CpgEvent = { membership: 4, deliver: 5, ring: 13, deliverPartial: 17 } as const
 
-// A name: 0 length u32 | 8 value[128]
+// The byte layout of a group name:  0 length u32 | 8 value[128]
 const NAME_VALUE = 8
 export const CPG_IPC_NAME_LENGTH = 136
 const NAME_MAX = 128
-// An address: 0 nodeid u32 | 8 pid u32 | 16 reason u32
+// The byte layout of a group member's address:  0 nodeid u32 | 8 pid u32 | 16 reason u32
 const ADDRESS_LENGTH = 24
 
 // Requests, behind the header of 16 bytes; multicasts have one of 24.
@@ -63,7 +63,9 @@ export const JOIN_FLAGS = 160
 export const LEAVE_PID = 152
 export const ITERATION_TYPE = 152
 export const ITERATION_HANDLE = 16
-/** The guarantee has the same offset in whole and partial multicasts. */
+/**
+ * The offset of the delivery guarantee field in a multicast request. It is the same for whole messages and fragments.
+ */
 export const MCAST_GUARANTEE = 24
 export const MCAST_DATA_LENGTH = 32
 export const MCAST_DATA = 40
@@ -194,7 +196,7 @@ export function readMembership(buf: Uint8Array): CpgIpcAddress[] {
   return readAddresses(buf, MEMBERSHIP_ADDRESSES, count)
 }
 
-/** One step of an iteration. */
+/** Writes the response to an iterationNext request: one group name, node id and pid. */
 export function writeIterationEntry(
   entry: { readonly group: Uint8Array; readonly nodeId: number; readonly pid: number },
   buf: Uint8Array,
@@ -219,7 +221,7 @@ export function readIterationEntry(
   return { group, nodeId: readU32(buf, NEXT_NODE, true), pid: readU32(buf, NEXT_PID, true) }
 }
 
-/** A whole membership event. */
+/** Encodes the event that reports a change in a group's membership. */
 export function membershipEvent(
   group: Uint8Array,
   members: readonly CpgIpcAddress[],
@@ -311,7 +313,7 @@ export function setDeliver(buf: Uint8Array, nodeId: number, pid: number, length:
 export interface CpgDelivery {
   nodeId: number
   pid: number
-  /** Where the data stands, counted from the start of the event. */
+  /** The offset of the message data from the start of the event. */
   dataOff: number
   dataLength: number
   /** 0 for a whole message; for a fragment, its position (first, continued or last). */
@@ -320,7 +322,10 @@ export interface CpgDelivery {
   total: number
 }
 
-/** Reads a delivery of either kind into `into`; false when it is malformed. The name is not looked at. */
+/**
+ * Decodes the delivery of a whole message or a fragment into `into`, ignoring the group name. Returns false if it is
+ * malformed.
+ */
 export function readDelivery(buf: Uint8Array, off: number, len: number, partial: boolean, into: CpgDelivery): boolean {
   const data = partial ? PARTIAL_EVENT_DATA : DELIVER_DATA
   if (len < data) return false
@@ -397,7 +402,7 @@ export function bareRequest(id: number): Uint8Array {
   return request(id, SERVICE_HEADER_LENGTH)
 }
 
-/** `name` is empty unless `type` asks for one group. */
+/** Builds a request to start iterating over groups. `name` is empty unless `type` selects a single group. */
 export function iterationRequest(name: Uint8Array, type: number): Uint8Array {
   const buf = nameRequest(CpgRequest.iterationInitialize, CpgRequestLength.iterationInitialize, name)
   writeU32(buf, ITERATION_TYPE, type, true)

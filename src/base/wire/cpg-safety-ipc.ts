@@ -24,7 +24,7 @@ export const JOIN_EARLY_RECEIPTS = 0x200
 const RECEIPT_PREFIX = 0x29024d52
 const RECORD_PREFIX = 0x2c024d52
 
-/** The flags of JOIN that `deliverSafely` takes. */
+/** The mask of the JOIN flags that configure safe delivery. */
 export const JOIN_SAFETY_FLAGS = JOIN_SAFELY | JOIN_EARLY_RECEIPTS
 
 export function earlyKindOf(buf: Uint8Array, off: number, len: number): 'record' | 'receipt' | undefined {
@@ -38,7 +38,7 @@ export function earlyKindOf(buf: Uint8Array, off: number, len: number): 'record'
  */
 export const ANSWERED_GUARANTEE = 0x100
 
-/** Numbers of the events. */
+/** The ids of the safe delivery events. */
 export const CpgSafetyEvent = {
   /**
    * Other nodes may lack the following events, up to the next ring. Lists the nodes that move to that ring together
@@ -55,7 +55,8 @@ export const CpgSafetyEvent = {
 } as const
 
 const OK = 1
-// 24 number of messages u32 | 28 number of nodes u32 | 32 node ids u32
+// The byte layout of a safe delivery event, after its header:
+//   24 number of messages u32 | 28 number of nodes u32 | 32 node ids u32
 const MESSAGES = RESPONSE_HEADER_LENGTH
 const COUNT = MESSAGES + 4
 const NODES = COUNT + 4

@@ -28,17 +28,18 @@ export const CpgFunction = {
 /** Longest group name, in bytes; names are any bytes. */
 export const CPG_NAME_MAX = 128
 
-// Group name:  0 length u32 | 4 pad | 8 bytes[128] | 136
+// The byte layout of a group name:  0 length u32 | 4 pad | 8 bytes[128] | 136
 const NAME_BYTES = 8
 const NAME_LENGTH = NAME_BYTES + CPG_NAME_MAX
 
-// procJoin, procLeave:   0 header | 16 name | 152 pid u32 | 156 pad | 160 reason u32 | 164 pad | 168
+// The byte layout of the procJoin and procLeave messages:
+//   0 header | 16 name | 152 pid u32 | 156 pad | 160 reason u32 | 164 pad | 168
 const PROC_NAME = SERVICE_HEADER_LENGTH
 const PROC_PID = 152
 const PROC_REASON = 160
 export const CPG_PROC_LENGTH = 168
 
-// joinList:   0 response header | 24 n x ( pid u32 | pad | name )
+// The byte layout of a joinList message:  0 response header | 24 n x ( pid u32 | pad | name )
 const ENTRY_NAME = 8
 const ENTRY_LENGTH = ENTRY_NAME + NAME_LENGTH
 
@@ -60,7 +61,7 @@ const PARTIAL_PID = 168
 const PARTIAL_TYPE = 176
 const PARTIAL_SOURCE = 184
 export const CPG_PARTIAL_HEADER_LENGTH = 200
-/** Pieces are numbered FIRST 1, CONTINUED 2, LAST 3. */
+/** The highest valid fragment type. The types are FIRST (1), CONTINUED (2) and LAST (3). */
 const PARTIAL_TYPE_MAX = 3
 
 // Source, in both kinds of multicast:  0 nodeid u32 | 4 pad | 8 conn u64. `conn` is meaningful only to the sender.
@@ -75,10 +76,10 @@ const DOWN_OLD_LENGTH = DOWN_OLD_IDS + PROCESSOR_COUNT_MAX * 4
 const DOWN_MEMBERS = 16
 const DOWN_LEFT = 24
 const DOWN_IDS = 32
-/** A downlist always has full length: C nodes copy all of it. */
+/** The length of a downlist message. It is always sent at full length, because C nodes copy all of it. */
 export const CPG_DOWN_LIST_LENGTH = DOWN_IDS + PROCESSOR_COUNT_MAX * 4
 
-/** A process in a group. `group` is a view of the message, valid as long as that. */
+/** A process in a group. `group` is a view into the received message, valid only as long as the message is. */
 export interface CpgProcess {
   readonly group: Uint8Array
   readonly pid: number
@@ -89,13 +90,15 @@ export interface CpgProcMessage extends CpgProcess {
 }
 
 export interface CpgDownList {
-  /** How many members there were before. */
+  /** The number of ring members before the configuration change. */
   readonly oldMembers: number
   /** The ids of the nodes that left. */
   readonly left: readonly number[]
 }
 
-/** A multicast read in place: where its parts are in the buffer. */
+/**
+ * A multicast that was decoded without copying: its fields, and the offsets of its group name and data in the buffer.
+ */
 export interface CpgMulticast {
   groupOff: number
   groupLength: number
@@ -122,7 +125,7 @@ export function createCpgMulticast(): CpgMulticast {
   }
 }
 
-/** A procJoin or procLeave; undefined when malformed. */
+/** Decodes a procJoin or procLeave message; undefined if it is malformed. */
 export function readCpgProc(buf: Uint8Array, off: number, len: number, little: boolean): CpgProcMessage | undefined {
   if (len < CPG_PROC_LENGTH) return undefined
   const group = readName(buf, off + PROC_NAME, little)
@@ -145,7 +148,10 @@ export function writeCpgProc(
   return CPG_PROC_LENGTH
 }
 
-/** The processes of the sender; undefined when malformed. Their number follows from the length. */
+/**
+ * Decodes a join list into the sending node's group members; undefined if it is malformed. The message length gives
+ * their number.
+ */
 export function readCpgJoinList(buf: Uint8Array, off: number, len: number, little: boolean): CpgProcess[] | undefined {
   if (len < RESPONSE_HEADER_LENGTH) return undefined
   if ((len - RESPONSE_HEADER_LENGTH) % ENTRY_LENGTH !== 0) return undefined
@@ -218,7 +224,7 @@ export function setCpgMcastDataLength(buf: Uint8Array, off: number, dataLength: 
   writeU32(buf, off + MCAST_DATA_LENGTH, dataLength, little)
 }
 
-/** Changes `conn` in a header written before. */
+/** Sets the sender's connection id (`conn`) in an existing multicast header. */
 export function setCpgMcastConn(buf: Uint8Array, off: number, conn: number, little: boolean): void {
   writeU64(buf, off + MCAST_SOURCE + SOURCE_CONN, conn, little)
 }
@@ -285,7 +291,7 @@ export function readCpgDownList(buf: Uint8Array, off: number, len: number, littl
   return left && { oldMembers: readU32(buf, off + DOWN_MEMBERS, little), left }
 }
 
-/** At most PROCESSOR_COUNT_MAX nodes can have left. */
+/** Writes a downlist message. `list.left` may hold at most PROCESSOR_COUNT_MAX nodes. */
 export function writeCpgDownList(list: CpgDownList, buf: Uint8Array, off: number, little: boolean): number {
   buf.fill(0, off, off + CPG_DOWN_LIST_LENGTH)
   writeServiceHeader(buf, off, messageId(ServiceId.cpg, CpgFunction.downList), CPG_DOWN_LIST_LENGTH, little)
@@ -319,7 +325,7 @@ function readName(buf: Uint8Array, off: number, little: boolean): Uint8Array | u
   return length <= CPG_NAME_MAX ? buf.subarray(off + NAME_BYTES, off + NAME_BYTES + length) : undefined
 }
 
-/** Writes into a field that is all zeros. */
+/** Writes a group name into a field that is already zeroed. */
 function writeName(name: Uint8Array, buf: Uint8Array, off: number, little: boolean): void {
   writeU32(buf, off, name.length, little)
   buf.set(name, off + NAME_BYTES)

@@ -1,7 +1,6 @@
-// Reading and writing integers at an offset of a byte array, in either byte order. Every codec stands on these.
-// In: bytes and an offset that the caller has checked; out: numbers. Plain functions of a few operations, which the
-// compiler inlines: on the hot path this costs neither a DataView nor a cursor object per packet.
-// Must not know: any layout.
+// Reads and writes integers at an offset of a byte array, in either byte order, for all codecs. In: bytes and an offset
+// that the caller has checked. Out: numbers. The functions are small enough for the compiler to inline, so the hot path
+// needs no DataView or cursor object per packet. Knows no message layout.
 
 /** Whether this machine stores the low byte first. All messages are written in the sender's own order. */
 export const HOST_LITTLE_ENDIAN = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1
@@ -26,7 +25,7 @@ export function readS32(b: Uint8Array, o: number, little: boolean): number {
     : (b[o]! << 24) | (b[o + 1]! << 16) | (b[o + 2]! << 8) | b[o + 3]!
 }
 
-/** A u64 that must be below 2^53; -1 when it is not. */
+/** Reads a u64 as a number. Returns -1 if it is 2^53 or more. */
 export function readU64(b: Uint8Array, o: number, little: boolean): number {
   const high = readU32(b, little ? o + 4 : o, little)
   if (high > U64_HIGH_MAX) return -1
@@ -43,7 +42,7 @@ export function writeU16(b: Uint8Array, o: number, value: number, little: boolea
   }
 }
 
-/** Writes the low 32 bits, so signed numbers are written by this too. */
+/** Writes the low 32 bits of `value`, so it also works for signed numbers. */
 export function writeU32(b: Uint8Array, o: number, value: number, little: boolean): void {
   if (little) {
     b[o] = value
@@ -70,7 +69,7 @@ export function writeU64(b: Uint8Array, o: number, value: number, little: boolea
   writeU32(b, little ? o + 4 : o, Math.floor(value / TWO_32), little)
 }
 
-/** Writes the low 64 bits. */
+/** Writes the low 64 bits of a bigint. */
 export function writeBigU64(b: Uint8Array, o: number, value: bigint, little: boolean): void {
   writeU32(b, little ? o : o + 4, Number(value & 0xffff_ffffn), little)
   writeU32(b, little ? o + 4 : o, Number((value >> 32n) & 0xffff_ffffn), little)

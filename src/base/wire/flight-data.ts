@@ -28,13 +28,16 @@ export const FlightHeader = { words: 20, write: 24, read: 28, version: 32, sum: 
 const MARKS = [0, 0xccbbccbb, 0xbbccbbcc, 2, 0] as const
 const VERSION = 1
 
-/** qb-blackbox rounds a ring up to whole pages and would misread any other. */
+/**
+ * The flight recorder's ring size must be a multiple of this many words, because qb-blackbox rounds it up to whole
+ * pages.
+ */
 export const RING_STEP_WORDS = 1024
 
 // A record: +0 u32 line | +4 u32 tag | +8 u8 priority | +9 u32 length of the function's name | the name, NUL | i64
 // seconds | i64 nanoseconds | u32 length of the message | the message: a format of printf, NUL, the values it asks for.
 const RECORD_FIXED_BYTES = 4 + 4 + 1 + 4 + 16 + 4
-/** qb-blackbox gives up at a longer message. */
+/** The maximum size of a record's message. qb-blackbox stops reading at a longer one. */
 const MESSAGE_BYTES_MAX = 512
 const PLAIN_FORMAT = '%s\0'
 /** Longest text of a record, in bytes. */
@@ -100,8 +103,8 @@ export function readFlightData(bytes: Uint8Array): FlightData {
   const used = (write - read + words) % words
   let passed = 0
   let damage: string | undefined
-  // As qb-blackbox: up to the first chunk without its mark, whatever the write position says. A daemon that was killed
-  // may have written a record and not yet the position.
+  // Like qb-blackbox, read up to the first chunk without a valid magic number, regardless of the write position. A
+  // daemon that was killed may have written a record without updating the position.
   while (passed + CHUNK_HEADER_WORDS <= words && damage === undefined) {
     const at = (read + passed) % words
     if ((ring.word(at + 1) ?? 0) !== ChunkMagic.VALID >>> 0) {
@@ -156,13 +159,13 @@ class RingView {
     this.#ringBytes = words * 4
   }
 
-  /** Returns undefined past the end of the file. */
+  /** Reads the 32-bit word at a ring position. Returns undefined if it lies past the end of the file. */
   word(place: number): number | undefined {
     const at = (place * 4) % this.#ringBytes
     return at + 4 <= this.#bytes.length ? this.#view.getUint32(at, true) : undefined
   }
 
-  /** Returns undefined if the range extends past the end of the file. */
+  /** Reads `length` bytes from a ring position. Returns undefined if they extend past the end of the file. */
   bytes(place: number, length: number): Uint8Array | undefined {
     const at = place * 4
     const first = this.#bytes.subarray(at, Math.min(at + length, this.#ringBytes))
@@ -176,7 +179,7 @@ class RingView {
   }
 }
 
-/** The record, or what is wrong with it. */
+/** Decodes one flight record, or returns a description of its damage. */
 function readRecord(bytes: Uint8Array | undefined): FlightRecord | string {
   if (bytes === undefined) return 'the file is truncated'
   if (bytes.length < RECORD_FIXED_BYTES) return 'a record is too short'

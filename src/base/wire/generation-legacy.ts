@@ -39,7 +39,7 @@ const HDR_LENGTH = 8
 const DETECTOR_HIGH = 0xff
 const DETECTOR_LOW = 0x22
 
-// Ring id:   0 address block of the representative | 22 seq u64 | 30
+// The byte layout of a ring id:  0 address block of the representative | 22 seq u64 | 30
 const RING_SEQ = ADDRESS_BLOCK_LENGTH
 const RING_LENGTH = 30
 
@@ -70,8 +70,8 @@ const MCAST_NODE_ID = 38
 const MCAST_GUARANTEE = 42
 const MCAST_REST = 46
 /**
- * The headers have no target. A merge detection that names one has it behind its end, where C nodes do not look (spec:
- * totem 2.9): they take messages that are longer than they should be.
+ * The offset of the optional target node id in a merge detect. Legacy headers have no target field, so it is appended
+ * to the message. C nodes accept the longer message and ignore the extra bytes (spec: totem 2.9).
  */
 const MERGE_TARGET = RING_LENGTH
 const MERGE_TARGET_LENGTH = 4
@@ -94,7 +94,7 @@ const ENTRY_HIGH_DELIVERED = 34
 const ENTRY_RECEIVED_FLAG = 38
 const ENTRY_LENGTH = 42
 
-// token_hold_cancel (5):   8 ring id | 38
+// The byte layout of token_hold_cancel (type 5), after the header:  8 ring id | 38
 const CANCEL_RING = 8
 const CANCEL_LENGTH = 38
 
@@ -107,7 +107,7 @@ export interface LegacyGenerationOptions {
   readonly nodeId: number
   /** This node's addresses on ring 0 and, if there is one, on ring 1: 4 or 16 bytes in network order. */
   readonly own: readonly Uint8Array[]
-  /** The node id that goes with the address on ring 1: another one where ids are generated from addresses. */
+  /** The node id for this node's address on ring 1. It differs from `nodeId` if ids are generated from addresses. */
   readonly secondNodeId?: number
   /** The byte order of written messages. Defaults to the host's; tests override it. */
   readonly littleEndian?: boolean
@@ -133,7 +133,7 @@ class LegacyGeneration implements WireGeneration {
   /** The byte order of the datagram last opened. */
   #little = true
   readonly #names: LegacyNames
-  /** Bytes of a processor's name, and of the count in front of its addresses. */
+  /** The length in bytes of a processor's name, and of the address count that precedes its addresses. */
   readonly #nameLength: number
   readonly #countLength: number
   /** The offset of the fields that follow the sender's name. */
@@ -258,8 +258,8 @@ class LegacyGeneration implements WireGeneration {
   }
 
   /**
-   * In 1.4, a frame that ends in a fragment may be longer than what is in it, and security adds bytes to what a node
-   * forwards (spec: legacy 7, 11.5).
+   * Returns a multicast's length without trailing bytes. In 1.4, a frame that ends in a fragment may be longer than its
+   * contents, and packet security adds bytes to forwarded messages (spec: legacy 7, 11.5).
    */
   mcastLength(buf: Uint8Array, off: number, len: number): number {
     const header = this.mcastHeaderLength
@@ -385,7 +385,10 @@ class LegacyGeneration implements WireGeneration {
     return this.#rest + RING_LENGTH + MERGE_TARGET_LENGTH
   }
 
-  /** A leave is written with node id 0 in header and name whatever `join.nodeId` says; receivers look at the name. */
+  /**
+   * Writes a join. A leave message gets node id 0 in both the header and the sender's name, regardless of
+   * `join.nodeId`; receivers check the name.
+   */
   writeJoin(join: Join, buf: Uint8Array, off: number): number {
     const little = this.littleEndian
     const rest = off + this.#rest

@@ -48,11 +48,14 @@ export interface RingId {
 /** The header of the datagram last opened. */
 export interface MessageHeader {
   type: MessageTypeCode
-  /** 0, or 1 (recovery wrapper) and 2 (ordinary) in multicasts. */
+  /** The encapsulation type: 1 for a recovery wrapper, 2 for an ordinary multicast, and 0 for other messages. */
   encapsulated: number
-  /** Sender; for multicasts the originator; 0 in a 3.x leave message. */
+  /** The sender's node id. For a multicast it is the originator's, and for a 3.x leave message it is 0. */
   nodeId: number
-  /** 3.x only; without meaning on udp and udpu, kept so that encoding gives the same bytes. Else 0. */
+  /**
+   * The target node id in 3.x, or 0 in older versions. It has no meaning on udp and udpu, but is kept so that
+   * re-encoding gives the same bytes.
+   */
   targetNodeId: number
   /** The datagram was written in the other byte order. */
   foreign: boolean
@@ -106,7 +109,7 @@ export interface MergeDetect {
   targetNodeId: number
   systemFrom: Processor
   ring: RingId
-  /** Absent in the message that announces a ring. */
+  /** The kind of probe. Absent in an ordinary merge detect, which announces a ring. */
   probe?: ProbeKind | undefined
 }
 
@@ -133,11 +136,14 @@ export interface JoinNotes {
   readonly withoutNotes: readonly Processor[]
   /** One-way failures between pairs of other nodes, where the sender receives from both. */
   readonly relayed: readonly BrokenWay[]
-  /** Absent in the joins of releases that know neither death notices nor votes. */
+  /**
+   * The sender's death notice state. Absent in joins from releases that support neither death notices nor vote-based
+   * membership choice.
+   */
   readonly deathNotice?: {
-    /** The hash of the sender's own notice. */
+    /** The hash of the sender's own death notice. */
     readonly hash: Uint8Array
-    /** The sender, or another member, has accepted a notice since the last ring was installed. */
+    /** True if the sender or another member has accepted a death notice since the last ring was installed. */
     readonly isNotified: boolean
   }
 }
@@ -149,7 +155,10 @@ export interface Join {
   nodeId: number
   targetNodeId: number
   systemFrom: Processor
-  /** A leave message: never grants consensus, its last failed entry is the leaver. */
+  /**
+   * True for a leave message. It never counts towards consensus, and the last entry of its failed list is the leaving
+   * node.
+   */
   leave: boolean
   procList: Processor[]
   failedList: Processor[]
@@ -173,7 +182,7 @@ export interface CommitToken {
   memberIndex: number
   /** Members in ring order. */
   members: Processor[]
-  /** Parallel to `members`; an entry not yet filled has rep 0 and all zeros. */
+  /** One entry per member, in the same order as `members`. An entry that has not been filled in yet is all zeros. */
   entries: CommitEntry[]
 }
 
@@ -194,9 +203,9 @@ export interface GenerationBehaviour {
    * The number of multicast headers for which a full frame leaves room: its own, and optionally a RECOVERY wrapper's.
    */
   readonly headersPerFrame: 1 | 2
-  /** Multicasts may be longer than what is in them: see `mcastLength`. */
+  /** True if multicasts may end with meaningless bytes; see `mcastLength`. */
   readonly hasTrailingBytes: boolean
-  /** The joins of this engine have notes, so a join without them is that of a C daemon. */
+  /** True if corosync-ts appends notes to its joins, so that a join without notes identifies a C daemon. */
   readonly hasNotes: boolean
 }
 
@@ -213,13 +222,13 @@ export interface WireGeneration {
   /** Header of the datagram last opened; overwritten by every `open`. */
   readonly header: MessageHeader
 
-  /** Ring order and choice of the representative: negative when a comes first. */
+  /** Compares processors in ring order, which also determines the representative. Negative if `a` comes first. */
   compare(a: Processor, b: Processor): number
-  /** The processor behind the `rep` of a ring id. */
+  /** Returns the processor that a ring id's representative field (`rep`) refers to. */
   processorOf(rep: number): Processor
-  /** The `rep` with which this processor, as representative, writes ring ids. */
+  /** Returns the value of a ring id's representative field (`rep`) for rings that this processor represents. */
   repOf(processor: Processor): number
-  /** The node id that applications see. */
+  /** Returns a processor's node id, as applications see it. */
   nodeIdOf(processor: Processor): number
   /** The processor with this node id: the local node, a node in the nodelist, or one seen in a message; otherwise 0. */
   processorOfNode(nodeId: number): Processor
@@ -253,7 +262,7 @@ export interface WireGeneration {
 
   /** Checks the header and fills `header`; the message type, or why the datagram is refused. */
   open(buf: Uint8Array, off: number, len: number): MessageTypeCode | HeaderReject
-  /** Each of these takes the datagram that was opened last. */
+  /** The read methods decode the datagram last passed to `open`, and return false if it is malformed. */
   readToken(buf: Uint8Array, off: number, len: number, into: OrfToken): boolean
   readMcast(buf: Uint8Array, off: number, len: number, into: McastHeader): boolean
   /** The length of the multicast last read, excluding meaningless trailing bytes. */
@@ -263,7 +272,7 @@ export interface WireGeneration {
   readCommitToken(buf: Uint8Array, off: number, len: number, into: CommitToken): boolean
   readTokenHoldCancel(buf: Uint8Array, off: number, len: number, into: TokenHoldCancel): boolean
 
-  /** Each of these writes at `off` in this node's byte order and returns the length. */
+  /** The write methods encode a message at `off` in this node's byte order, and return its length. */
   writeToken(token: OrfToken, buf: Uint8Array, off: number): number
   /** Writes the multicast header in front of a payload that is already in place. Returns the header's length. */
   writeMcast(mcast: McastHeader, buf: Uint8Array, off: number): number

@@ -53,7 +53,7 @@ export function writeTarget(buf: Uint8Array, off: number, nodeId: number): void 
   writeU32(buf, off + HDR_TARGET, nodeId, buf[off] === MAGIC_LOW)
 }
 
-// Ring id, no padding:   0 rep u32 | 4 seq u64 | 12
+// The byte layout of a ring id, which has no padding:  0 rep u32 | 4 seq u64 | 12
 const RING_SEQ = 4
 const RING_LENGTH = 12
 
@@ -84,7 +84,7 @@ const MCAST_NODE_ID = 37
 const MCAST_GUARANTEE = 41
 const MCAST_LENGTH = 45
 
-// memb_merge_detect (2):   13 system_from | 17 ring id | 29
+// The byte layout of memb_merge_detect (type 2), after the header:  13 system_from | 17 ring id | 29
 const MERGE_SYSTEM_FROM = 13
 const MERGE_RING = 17
 const MERGE_LENGTH = 29
@@ -114,13 +114,16 @@ const ENTRY_HIGH_DELIVERED = 16
 const ENTRY_RECEIVED_FLAG = 20
 const ENTRY_LENGTH = 24
 
-// token_hold_cancel (5):   13 ring id | 25
+// The byte layout of token_hold_cancel (type 5), after the header:  13 ring id | 25
 const CANCEL_RING = 13
 const CANCEL_LENGTH = 25
 
 const PROBES = Object.values(Probe)
 const NODE_ID_LENGTH = 4
-/** No processor has this node id. It marks a leave in the header; anywhere else where one is named, it is malformed. */
+/**
+ * The invalid node id. In a join's header it marks a leave message; in any other field that names a processor, it makes
+ * the message malformed.
+ */
 const NOBODY = 0
 
 export interface Generation3Options {
@@ -374,7 +377,10 @@ class Generation3 implements WireGeneration {
     return MERGE_LENGTH
   }
 
-  /** A leave is written with header nodeid 0 whatever `join.nodeId` says; receivers know it by nothing else. */
+  /**
+   * Writes a join. A leave message gets node id 0 in its header regardless of `join.nodeId`, because receivers
+   * recognise it only by that.
+   */
   writeJoin(join: Join, buf: Uint8Array, off: number): number {
     const little = this.littleEndian
     writeHeader(buf, off, MessageType.join, 0, join.leave ? NOBODY : join.nodeId, join.targetNodeId, little)

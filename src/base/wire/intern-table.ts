@@ -12,7 +12,8 @@ export class InternTable<Entry extends InternedEntry> {
   readonly #keyLength: number
   readonly #create: (id: number, key: Uint8Array) => Entry
   readonly #entries: Entry[] = []
-  // Parallel to the entries: hashes of the keys, which entries are held, which message used them last.
+  // For each slot: the hash of its key, whether it is protected from eviction, and the number of the message that used
+  // it last.
   readonly #hashes: Uint32Array
   readonly #held: Uint8Array
   readonly #usedBy: Uint32Array

@@ -2,11 +2,14 @@
 // the shared files (spec: ipc 4, 6, 7, 8). All use host byte order, which is little endian on every supported platform.
 // Does not interpret requests.
 
-/** Ids below zero belong to the transport. */
+/** Negative message ids are reserved for the IPC transport itself. */
 export const AUTHENTICATE_ID = -1
 export const DISCONNECT_ID = -3
 
-/** Header of a request: +0 i32 id | +8 i32 size of the whole message. The rest is padding with anything in it. */
+/**
+ * The layout of a request header: +0 i32 id | +8 i32 size of the whole message. The rest is padding with arbitrary
+ * contents.
+ */
 export const RequestHeader = { id: 0, size: 8, bytes: 16 } as const
 
 /** A client's handshake request: the header, then +16 u32 the message size that it wants to send and receive. */
@@ -104,7 +107,7 @@ export function getString(bytes: Uint8Array, at: number): string {
   return new TextDecoder().decode(bytes.subarray(at, at + Math.max(0, end)))
 }
 
-/** NUL-terminated, in a field of 4096 bytes that are zero. Throws RangeError when it does not fit. */
+/** Writes a NUL-terminated string into a zeroed field of 4096 bytes. Throws RangeError if it does not fit. */
 export function putString(out: Uint8Array, at: number, text: string): void {
   const bytes = new TextEncoder().encode(text)
   if (bytes.length >= STRING_BYTES)
@@ -137,7 +140,7 @@ export const DAEMON_MARK_BYTES = RingHeader.dataPath - RingHeader.daemonMark
 /** A chunk of a ring: u32 length in bytes, u32 magic, the message padded to whole words. */
 export const CHUNK_HEADER_WORDS = 2
 export const ChunkMagic = { ALLOCATED: 0xa110ced0 | 0, VALID: 0xa1a1a1a1 | 0, DEAD: 0xd0d0d0d0 | 0 } as const
-/** A message of L bytes may be written when this many more than L are free (spec: ipc 7.6). */
+/** A message may be written to a ring buffer only if its length plus this many bytes is free (spec: ipc 7.6). */
 export const CHUNK_MARGIN_BYTES = 12
 
 /**

@@ -27,7 +27,7 @@ const WAYS = 5
 const FLAGS = 6
 const WAY_TO = 4
 const WAY_LENGTH = 8
-/** The hash, and one byte that is 1 if the sender knows of a notice. */
+/** The length of the death notice part: its hash, and one byte that is 1 if the sender knows of an accepted notice. */
 const NOTICE_LENGTH = DEATH_HASH_LENGTH + 1
 
 const Flag = { unheard: 1, lastRing: 2, yieldsTo: 4, refused: 8, silent: 16, withoutNotes: 32, exited: 64 } as const

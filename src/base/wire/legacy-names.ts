@@ -6,7 +6,7 @@ import { readU16, readU32, writeU16, writeU32 } from './cursor.js'
 import type { Processor, RingId } from './generation.js'
 import { type InternedEntry, InternTable } from './intern-table.js'
 
-// Address block:   0 node id u32 | 4 family u16 | 6 address[16], IPv4 in the first 4 | 22
+// The byte layout of an address block:  0 node id u32 | 4 family u16 | 6 address[16], IPv4 in the first 4 | 22
 export const ADDRESS_BLOCK_LENGTH = 22
 const BLOCK_FAMILY = 4
 const BLOCK_ADDRESS = 6
@@ -23,7 +23,10 @@ const IPV6_LENGTH = 16
 /** A processor's identity key: its family and address, padded with zeros. */
 const KEY_LENGTH = 2 + IPV6_LENGTH
 
-/** The table capacity: more than the state machine can refer to and one message can name, together. */
+/**
+ * The capacity of the processor table. It exceeds the processors that the state machine holds plus those that one
+ * message can name.
+ */
 const PROCESSORS_MAX = 4096
 const REPRESENTATIVES_MAX = 1024
 const RECENT = 16
@@ -49,7 +52,7 @@ class Representative implements InternedEntry {
   readonly id: number
   /** The address block in the ring id, in this node's byte order. */
   readonly key: Uint8Array
-  /** The block without the node id. */
+  /** The representative's address block without its node id. */
   readonly address: Uint8Array
   processor: Processor = 0
 
@@ -76,7 +79,10 @@ export class LegacyNames {
   #settled = false
   /** The representatives of the rings that the state machine refers to. */
   #ringReps: readonly number[] = []
-  /** Processors that were read last, by bits of their addresses: nearly all messages come from a few senders. */
+  /**
+   * A cache of recently read processors, indexed by bits of their addresses. Nearly all messages come from a few
+   * senders.
+   */
   readonly #recent: (KnownProcessor | undefined)[] = Array(RECENT).fill(undefined)
   // Caches of the last lookups, which are nearly always repeated next.
   #lastRep: Representative | undefined
@@ -104,7 +110,9 @@ export class LegacyNames {
     this.#representatives.beginMessage()
   }
 
-  /** These processors and ring ids are in use: they keep their numbers, and `settled` processors their node ids. */
+  /**
+   * Protects the processors and ring ids in use from eviction. If `settled`, the processors also keep their node ids.
+   */
   hold(processors: readonly Processor[], rings: readonly RingId[], settled: boolean): void {
     this.#settled = settled
     this.#ringReps = rings.map(({ rep }) => rep)
@@ -277,7 +285,7 @@ export class LegacyNames {
     return true
   }
 
-  /** The processor with the address of the first block. Undefined if that has none. */
+  /** Returns the processor with the address in the first address block, or undefined if that block has no address. */
   #processorAt(blocks: Uint8Array): KnownProcessor | undefined {
     const family = this.#familyAt(blocks, 0)
     if (!isFamily(family, false)) return undefined

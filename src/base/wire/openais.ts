@@ -25,11 +25,11 @@ const FAMILY_IPV6 = 2
 /** The operating system's IPv4 family number, as used in ring ids. */
 const AF_INET = 2
 
-// channelCommand:   0 header | 16 operation u32 | 20 value u32 | 24
+// The byte layout of an EVT channel command:  0 header | 16 operation u32 | 20 value u32 | 24
 const COMMAND_OPERATION = SERVICE_HEADER_LENGTH
 export const EVT_COMMAND_LENGTH = 24
 
-/** The operations of a synchronisation, in this order. */
+/** The EVT operations that each node sends during a synchronisation: `start`, then `done`. */
 export const EvtOperation = { start: 7, done: 5 } as const
 export type EvtOperationCode = (typeof EvtOperation)[keyof typeof EvtOperation]
 

@@ -13,9 +13,9 @@ const PACKET_FRAGMENTED = 4
 const PACKET_CONTINUATION = 5
 const PACKET_COUNT = 6
 export const PG_HEADER_LENGTH = 8
-/** The header bytes needed per piece. */
+/** The bytes that each message or fragment adds to the packet header, for its length field. */
 export const PG_PIECE_LENGTH = 2
-/** Longest piece: its length is a u16. */
+/** The maximum length of one message or fragment in a packet, limited by its u16 length field. */
 export const PG_PIECE_MAX = 0xffff
 
 /**
@@ -40,7 +40,7 @@ export function packetFragmented(buf: Uint8Array, off: number): number {
   return buf[off + PACKET_FRAGMENTED]!
 }
 
-/** 0: a message starts here; else the number of the fragment that the first piece continues. */
+/** Returns the number of the fragment that the packet's first piece continues, or 0 if that piece starts a message. */
 export function packetContinuation(buf: Uint8Array, off: number): number {
   return buf[off + PACKET_CONTINUATION]!
 }
@@ -93,13 +93,13 @@ export const PG_GROUPS_MAX = 32
 
 /** The name of the group that carries the messages of all services: "a". */
 export const GROUP_SERVICES: Uint8Array = Uint8Array.of(0x61)
-/** The synchronisation barrier: "sync". */
+/** The name of the group that carries synchronisation messages: "sync". */
 export const GROUP_SYNC: Uint8Array = Uint8Array.of(0x73, 0x79, 0x6e, 0x63)
 
-/** The later part of a synchronisation on rings of 1.4: "syncv2". */
+/** The name of the group that carries the second part of a synchronisation on 1.4 rings: "syncv2". */
 export const GROUP_SYNC_V2: Uint8Array = Uint8Array.of(0x73, 0x79, 0x6e, 0x63, 0x76, 0x32)
 
-/** Dynamic linear voting: "ykd". */
+/** The name of the group that carries dynamic linear voting messages: "ykd". */
 export const GROUP_YKD: Uint8Array = Uint8Array.of(0x79, 0x6b, 0x64)
 
 /** Checks the group header of a message and returns its length, which is where the payload starts; -1 if malformed. */

@@ -3,8 +3,9 @@
 import { readU32 } from './cursor.js'
 import { SERVICE_HEADER_LENGTH } from './service.js'
 
-// Start:  0 header | 16 count u32 | 20 size u32.  Multicast: header, then anything.
-// In 1.4 a number stands before the two, and an interval behind them (spec: legacy 9.6).
+// The byte layout of a start message:  0 header | 16 count u32 | 20 size u32
+// In 1.4, one more number precedes the count, and an interval follows the size (spec: legacy 9.6).
+// A load multicast is a header followed by arbitrary data.
 const START_COUNT = SERVICE_HEADER_LENGTH
 const START_SIZE = 20
 const OLD_START_SHIFT = 4

@@ -10,7 +10,7 @@ import { RESPONSE_HEADER_LENGTH, SERVICE_HEADER_LENGTH, writeResponseHeader, wri
 /** The byte order of this machine. */
 const LITTLE = true
 
-/** Numbers of the requests. */
+/** The ids of client requests to the quorum service. */
 export const QuorumRequest = { getQuorate: 0, trackStart: 1, trackStop: 2, getType: 3, modelGetType: 4 } as const
 
 /** Response ids. */
@@ -31,7 +31,7 @@ const REQ_VALUE = SERVICE_HEADER_LENGTH
 export const QUORUM_REQUEST_LENGTH = SERVICE_HEADER_LENGTH
 export const QUORUM_VALUE_REQUEST_LENGTH = 24
 
-// Answers with a value:  0 header | 24 value u32 | 28 pad | 32
+// The byte layout of a response that carries a value:  0 header | 24 value u32 | 28 pad | 32
 const RES_VALUE = RESPONSE_HEADER_LENGTH
 export const QUORUM_VALUE_RESPONSE_LENGTH = 32
 
@@ -137,7 +137,7 @@ export function writeQuorumV1NodeList(list: QuorumNodeList, ok: number, buf: Uin
   return size
 }
 
-/** Returns where the list ends. */
+/** Writes a list of node ids, and returns the offset of its end. */
 function writeIds(ids: readonly number[], buf: Uint8Array, off: number): number {
   for (let i = 0; i < ids.length; i++) writeU32(buf, off + i * ID_LENGTH, ids[i]!, LITTLE)
   return off + ids.length * ID_LENGTH
@@ -152,7 +152,7 @@ export function quorumRequest(id: number): Uint8Array {
   return buf
 }
 
-/** TRACKSTART with its flags, MODEL_GETTYPE with the model. */
+/** Builds a request with one value: TRACKSTART with its flags, or MODEL_GETTYPE with the model. */
 export function quorumValueRequest(id: number, value: number): Uint8Array {
   const buf = new Uint8Array(QUORUM_VALUE_REQUEST_LENGTH)
   writeServiceHeader(buf, 0, id, QUORUM_VALUE_REQUEST_LENGTH, LITTLE)
@@ -191,7 +191,9 @@ export function readQuorumV1NodeList(buf: Uint8Array, off: number, len: number):
   return { ring, members, joined, left }
 }
 
-/** `countAt` and `idsAt` count from the start of the message, which has `len` bytes. */
+/**
+ * Reads a list of node ids from a message of `len` bytes. `countAt` and `idsAt` are offsets from the message's start.
+ */
 function readIds(buf: Uint8Array, off: number, len: number, countAt: number, idsAt: number): number[] | undefined {
   if (len < idsAt) return undefined
   const count = readU32(buf, off + countAt, LITTLE)

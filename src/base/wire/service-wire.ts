@@ -21,8 +21,8 @@ import { SYNC_LAYOUT, SYNC_LAYOUT_14, SYNC_LAYOUT_24, type SyncLayout } from './
 export interface SyncScheme {
   readonly layout: SyncLayout
   /**
-   * The services that are synchronised first, by their wire numbers: every node has them, or pretends to. If omitted,
-   * all services are on the lists that the nodes exchange.
+   * The wire numbers of the services that are synchronised first. Every node takes part for these, even if it lacks the
+   * service. If omitted, all services are on the lists that the nodes exchange.
    */
   readonly first?: readonly number[]
   /** If true, service lists and the barriers after them go to group `syncv2`; otherwise to `sync`. */
@@ -42,28 +42,31 @@ interface ServiceEntry {
 interface ServiceWireOptions {
   /** If omitted, the services are the same as in 3.x. */
   readonly services?: Partial<Record<ServiceName, ServiceEntry>>
-  /** The header has the size first, and the id 8 bytes behind it. */
+  /** True if the message header starts with the size, and has the id at offset 8. */
   readonly sizeFirst: boolean
   readonly sync: SyncScheme
   /** If true, pload and votequorum use their older messages, and votes are exchanged outside the synchronisation. */
   readonly oldMessages: boolean
-  /** Nodes act in synchronisations as if they had the services CLM and EVT of openais. */
+  /** True if nodes must send the synchronisation messages of the openais services CLM and EVT. */
   readonly openais: boolean
 }
 
-/** No generation has a service of this number. */
+/** A service number that no protocol version uses. */
 const NO_SERVICE = SERVICE_COUNT_MAX - 1
 
 export class ServiceWire {
   readonly sync: SyncScheme
   readonly oldMessages: boolean
   readonly openais: boolean
-  /** Some services or functions of 3.x do not exist, or look different: see `speaks`, `toRing`. */
+  /**
+   * True if some 3.x services or functions are missing or encoded differently in this protocol version; see `speaks`
+   * and `toRing`.
+   */
   readonly differs: boolean
   readonly #sizeFirst: boolean
   /** The service entries, indexed by ServiceId. */
   readonly #entries: readonly (ServiceEntry | undefined)[]
-  /** ServiceId by number on the ring. */
+  /** Maps a service's number on the wire to its ServiceId. */
   readonly #ids: readonly number[]
 
   constructor(options: ServiceWireOptions) {
@@ -174,7 +177,7 @@ const WIRE_14 = {
 /** `compatibility` of corosync.conf, which all nodes of a 1.4 ring have in common. */
 export type Compatibility = 'whitetank' | 'none'
 
-/** The services of openais that a ring with old nodes synchronises before all others: CLM, AMF, CKPT, EVT; and CPG. */
+/** The services that a whitetank-compatible ring synchronises first: CLM, AMF, CKPT and EVT of openais, and CPG. */
 const WHITETANK_SERVICES = [1, 2, 3, 4, 8]
 
 const WIRES: Readonly<Record<string, Readonly<Record<Compatibility, ServiceWire>>>> = {

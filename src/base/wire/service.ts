@@ -27,7 +27,7 @@ export function serviceShortName(id: number): string {
   return SHORT_NAMES.get(id) ?? String(id)
 }
 
-/** Names for logs and tools, by id. */
+/** The full names of the services, as shown in logs and tools. */
 export const SERVICE_DISPLAY_NAMES: Readonly<Record<ServiceName, string>> = {
   cmap: 'corosync configuration map access',
   cfg: 'corosync configuration service',
@@ -66,8 +66,9 @@ export function functionOf(id: number): number {
 }
 
 /**
- * Checks the header of a message of group `a` or `sync` and returns its id (of a service, see serviceOf; plain in
- * `sync`); -1 when the message is shorter than its header or than the size written there, or names no possible service.
+ * Validates the header of a message of group `a` or `sync`, and returns its id. In group `a` the id includes the
+ * service (see serviceOf). Returns -1 if the message is shorter than its header or its declared size, or if the service
+ * number is out of range.
  */
 export function checkServiceMessage(buf: Uint8Array, off: number, len: number, little: boolean): number {
   if (len < SERVICE_HEADER_LENGTH) return -1

@@ -146,7 +146,10 @@ function signed(negative: boolean, digits: string, { flags }: Conversion): strin
   return (negative ? '-' : flags.includes('+') ? '+' : flags.includes(' ') ? ' ' : '') + digits
 }
 
-/** JavaScript rounds and writes as C does, but for the digits of the exponent and the form that %g chooses. */
+/**
+ * Formats a floating-point number as printf does. JavaScript matches C, except for the exponent's digits and the
+ * notation that %g chooses.
+ */
 function real(value: number, kind: string, precision: number, alternate: boolean): string {
   if (!Number.isFinite(value)) return Number.isNaN(value) ? 'nan' : 'inf'
   // JavaScript formats at most 100 digits.

@@ -1,6 +1,6 @@
-// The messages that synchronise the services of a ring (spec: totem 10.2, legacy 8).
-// In: bytes behind the group header and the originator's byte order. Out: records that are made once and filled again.
-// Must not know: when they are sent. C nodes convert none of them between byte orders; all are converted here.
+// The messages that synchronise the services of a ring (spec: totem 10.2, legacy 8). In: messages without the group
+// header, and the originator's byte order. Out: reusable records. Does not decide when they are sent. Unlike C nodes,
+// this code converts all of them between byte orders.
 
 import { readS32, readU32, readU64, writeU32, writeU64 } from './cursor.js'
 import { createRingId, type RingId } from './generation.js'
@@ -10,9 +10,9 @@ import { SERVICE_COUNT_MAX, SERVICE_HEADER_LENGTH, writeServiceHeader } from './
 export const SyncMessage = { barrier: 0, serviceBuild: 1, determine: 2 } as const
 export type SyncMessageId = (typeof SyncMessage)[keyof typeof SyncMessage]
 
-/** Where the fields are in a wire generation. */
+/** The layout of the synchronisation messages in one protocol version. */
 export interface SyncLayout {
-  /** The header has the size first. */
+  /** True if the message header starts with the size instead of the id. */
   readonly sizeFirst: boolean
   /** Offset of the ring's sequence number. */
   readonly ringSeq: number
@@ -32,7 +32,7 @@ const SYNC_RING_REP = 16
 const SYNC_RING_ADDRESS = 20
 /** The offset of the service ids in a service build, counted from the end of its barrier part. */
 const BUILD_IDS = 8
-/** Room for service ids in a service build. */
+/** The maximum number of service ids in a service build message. */
 export const SERVICE_BUILD_ENTRIES_MAX = 128
 /**
  * The last id slot, which the C engine sets to 0 and never reads, holds the mark 'long'. It means that the sender can
@@ -46,12 +46,12 @@ const LONG_LISTS_MARK = 0x676e6f6c
 export const BARRIER_LENGTH = SYNC_LAYOUT.barrierLength
 export const SERVICE_BUILD_LENGTH = serviceBuildLength(SYNC_LAYOUT)
 
-/** A service build always has full length: C nodes copy all of it. */
+/** Returns the length of a service build message. It is always sent at full length, because C nodes copy all of it. */
 export function serviceBuildLength(layout: SyncLayout): number {
   return layout.barrierLength + BUILD_IDS + SERVICE_BUILD_ENTRIES_MAX * 4
 }
 
-/** `rep` is a node id here, in every wire generation. */
+/** A ring id in a synchronisation message. Its representative (`rep`) is a node id in every protocol version. */
 export interface SyncRing extends RingId {
   /**
    * Generations before 3.x also name the representative by its address, which is compared byte by byte. After a read,
@@ -67,7 +67,7 @@ export interface Barrier {
 export interface ServiceBuild {
   ring: SyncRing
   services: number[]
-  /** The sender can take more members of a group at once than a C node. */
+  /** True if the sender supports process groups larger than the C engine's member limit. */
   longLists: boolean
 }
 
@@ -104,7 +104,7 @@ export function checkSyncMessage(
   }
 }
 
-/** A barrier, or a `determine`, which looks the same. */
+/** Decodes a barrier or `determine` message, which share one layout. Returns false if it is malformed. */
 export function readBarrier(
   buf: Uint8Array,
   off: number,
@@ -153,7 +153,10 @@ export function readServiceBuild(
   return true
 }
 
-/** At most SERVICE_BUILD_ENTRIES_MAX services, each below SERVICE_COUNT_MAX. */
+/**
+ * Writes a service build message. It may list at most SERVICE_BUILD_ENTRIES_MAX services, with ids below
+ * SERVICE_COUNT_MAX.
+ */
 export function writeServiceBuild(
   build: ServiceBuild,
   buf: Uint8Array,

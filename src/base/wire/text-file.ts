@@ -8,19 +8,21 @@ const NUL = 0
 const LINE_FEED = 10
 const CARRIAGE_RETURN = 13
 const UTF8_MARK = [0xef, 0xbb, 0xbf]
-/** Enough to tell UTF-16 without a mark from UTF-8 with a stray NUL byte. */
+/**
+ * The sample size for detecting UTF-16 without a byte-order mark. It is enough to rule out UTF-8 with a stray NUL byte.
+ */
 const UTF16_SAMPLE = 16
 
 type Utf16 = 'utf-16le' | 'utf-16be'
 
-/** The same text as UTF-8 without a mark. Other bytes are kept, valid UTF-8 or not. */
+/** Converts a text file to UTF-8 with line feeds and no byte-order mark. Bytes that are not valid UTF-8 are kept. */
 export function textFileBytes(bytes: Uint8Array): Uint8Array {
   const utf16 = utf16Of(bytes)
   if (utf16 !== undefined) return unixLines(new TextEncoder().encode(new TextDecoder(utf16).decode(bytes)))
   return unixLines(UTF8_MARK.every((byte, i) => bytes[i] === byte) ? bytes.subarray(UTF8_MARK.length) : bytes)
 }
 
-/** The text of a file; base/wire/text.ts says how it contains bytes that are not valid UTF-8. */
+/** Decodes a text file. See base/wire/text.ts for how the string represents bytes that are not valid UTF-8. */
 export function textFileText(bytes: Uint8Array): string {
   const plain = textFileBytes(bytes)
   return readText(plain, 0, plain.length)
@@ -35,7 +37,7 @@ function utf16Of(bytes: Uint8Array): Utf16 | undefined {
   return zeros(1) ? 'utf-16le' : zeros(0) ? 'utf-16be' : undefined
 }
 
-/** A file without any line feed has the line ends of old Macs. */
+/** Converts classic Mac line endings: in a file without any line feed, each carriage return becomes one. */
 function unixLines(bytes: Uint8Array): Uint8Array {
   if (bytes.includes(LINE_FEED) || !bytes.includes(CARRIAGE_RETURN)) return bytes
   return bytes.map(byte => (byte === CARRIAGE_RETURN ? LINE_FEED : byte))
@@ -44,7 +46,7 @@ function unixLines(bytes: Uint8Array): Uint8Array {
 /** Blanks that are neither space nor tab. A lone byte 0xA0 is the no-break space of Latin 1. */
 const ODD_BLANK =
   /[\f\v\u00a0\u1680\u2000-\u200a\u202f\u205f\u3000]|(?<![\udc80-\udc9f\udca1-\udcff])\udca0(?![\udc80-\udc9f\udca1-\udcff])/g
-/** Characters without any width. */
+/** Matches invisible, zero-width characters. */
 const NO_WIDTH = /[\u00ad\u200b\u200e\u200f\u2060\ufeff]/g
 const ODD_LINE_END = /\r\r+\n|[\u0085\u2028\u2029]/g
 /** The Ctrl-Z characters with which DOS editors end a file. */
@@ -60,12 +62,15 @@ const NAMES: ReadonlyMap<string, string> = new Map([
   ['\r', 'a carriage return'],
 ])
 
-/** The text with plain blanks and line ends in place of the characters that look like them. */
+/** Replaces unusual whitespace and line endings with plain spaces and line feeds, and removes invisible characters. */
 export function withPlainBlanks(text: string): string {
   return text.replace(ODD_BLANK, ' ').replace(NO_WIDTH, '').replace(ODD_LINE_END, '\n').replace(END_OF_FILE, '')
 }
 
-/** `a no-break space (U+00A0)`: the first character of a text that looks like a blank or like nothing, if any. */
+/**
+ * Names the first unusual whitespace or invisible character in a text, such as `a no-break space (U+00A0)`. Returns
+ * undefined if there is none.
+ */
 export function nameOfOddBlank(text: string): string | undefined {
   const at = Math.min(...ODD.map(each => text.search(each)).filter(found => found >= 0))
   const character = text[at]

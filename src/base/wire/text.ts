@@ -10,7 +10,7 @@ const ESCAPED_MAX = 0xdcff
 const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const encoder = new TextEncoder()
 
-/** The text of `len` bytes. */
+/** Decodes `len` bytes as UTF-8, representing each invalid byte as a lone surrogate. */
 export function readText(buf: Uint8Array, off: number, len: number): string {
   const bytes = buf.subarray(off, off + len)
   try {

@@ -11,7 +11,7 @@ import { QDEVICE_NAME_FIELD, readQdeviceName, writeQdeviceName } from './votequo
 /** The byte order of this machine. */
 const LITTLE = true
 
-/** Numbers of the requests. */
+/** The ids of client requests to the vote quorum service. */
 export const VotequorumRequest = {
   getInfo: 0,
   setExpected: 1,
@@ -65,7 +65,7 @@ const AFTER_NAME = 272
 const POLL_RING = 280
 const POLL_SEQ = 288
 
-/** Shortest form of each request, by number. */
+/** The minimum length of each request in bytes, indexed by request id. */
 export const VOTEQUORUM_REQUEST_LENGTHS = [24, 24, 24, 32, 16, 272, 272, 528, 296, 280] as const
 
 // getInfo's answer:  0 header | 24 nodeid | 28 state | 32 votes | 36 expected | 40 highest expected | 44 total |
@@ -113,7 +113,7 @@ export interface TrackContext {
   readonly high: number
 }
 
-/** GETINFO's node id, SETEXPECTED's expected votes, SETVOTES's votes. */
+/** Reads a request's first u32: the node id of GETINFO, the expected votes of SETEXPECTED, or the votes of SETVOTES. */
 export function readFirstField(buf: Uint8Array, off: number): number {
   return readU32(buf, off + REQ_FIRST, LITTLE)
 }
@@ -130,7 +130,7 @@ export function readTrackFlags(buf: Uint8Array, off: number): number {
   return readU32(buf, off + TRACK_FLAGS, LITTLE)
 }
 
-/** The name in any request about the device; the old one in UPDATE. */
+/** Reads the device name from any quorum device request. For UPDATE, this is the old name. */
 export function readDeviceRequestName(buf: Uint8Array, off: number): string {
   return readQdeviceName(buf, off + REQ_NAME)
 }
@@ -247,7 +247,7 @@ function writeContext(context: TrackContext, buf: Uint8Array, off: number): void
 
 /** The fields of a client's request; each kind of request uses a subset. */
 export interface VotequorumRequestFields {
-  /** Expected votes, votes, the vote cast, whether the master wins. */
+  /** The request's numeric argument: the expected votes, a node's votes, the device's vote, or the master-wins flag. */
   readonly value?: number
   readonly nodeId?: number
   readonly name?: string

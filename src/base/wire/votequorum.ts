@@ -30,28 +30,32 @@ export const ReconfigureParam = { EXPECTED_VOTES: 1, NODE_VOTES: 2, CANCEL_WAIT_
 
 /** Node id of the quorum device's own record. */
 export const QDEVICE_NODE_ID = 0
-/** Bytes of a device name's field, the zero at its end included. */
+/** The size of a quorum device name field in bytes, including the NUL terminator. */
 export const QDEVICE_NAME_FIELD = 255
 
-// nodeInfo:            0 header | 16 nodeid u32 | 20 votes u32 | 24 expected u32 | 28 flags u32 | 32
+// The byte layout of a nodeInfo message:
+//   0 header | 16 nodeid u32 | 20 votes u32 | 24 expected u32 | 28 flags u32 | 32
 const INFO_NODE_ID = SERVICE_HEADER_LENGTH
 const INFO_VOTES = 20
 const INFO_EXPECTED = 24
 const INFO_FLAGS = 28
 export const VOTEQUORUM_NODE_INFO_LENGTH = 32
 
-// reconfigure:         0 header | 16 nodeid u32 | 20 value u32 | 24 param u8 | 25 pad | 32
+// The byte layout of a reconfigure message:
+//   0 header | 16 nodeid u32 | 20 value u32 | 24 param u8 | 25 pad | 32
 const CONF_NODE_ID = SERVICE_HEADER_LENGTH
 const CONF_VALUE = 20
 const CONF_PARAM = 24
 export const VOTEQUORUM_RECONFIGURE_LENGTH = 32
 
-// qdeviceReg:          0 header | 16 operation u32 | 20 name[255] | 275 pad | 280
+// The byte layout of a quorum device registration (qdeviceReg):
+//   0 header | 16 operation u32 | 20 name[255] | 275 pad | 280
 const REG_OPERATION = SERVICE_HEADER_LENGTH
 const REG_NAME = 20
 export const VOTEQUORUM_QDEVICE_REG_LENGTH = 280
 
-// qdeviceReconfigure:  0 header | 16 old name[255] | 271 new name[255] | 526 pad | 528
+// The byte layout of a quorum device rename (qdeviceReconfigure):
+//   0 header | 16 old name[255] | 271 new name[255] | 526 pad | 528
 const RENAME_OLD = SERVICE_HEADER_LENGTH
 const RENAME_NEW = RENAME_OLD + QDEVICE_NAME_FIELD
 export const VOTEQUORUM_QDEVICE_RECONFIGURE_LENGTH = 528

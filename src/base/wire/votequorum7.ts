@@ -28,13 +28,15 @@ const INFO_MAJOR = 28
 const INFO_FLAGS = 44
 export const VOTES_INFO_LENGTH = 48
 
-// reconfigure:   0 header | 16 param u8 | 17 pad | 20 node id u32 | 24 value u32 | 28 pad | 32
+// The byte layout of a reconfigure message:
+//   0 header | 16 param u8 | 17 pad | 20 node id u32 | 24 value u32 | 28 pad | 32
 const CONF_PARAM = SERVICE_HEADER_LENGTH
 const CONF_NODE_ID = 20
 const CONF_VALUE = 24
 export const VOTES_RECONFIGURE_LENGTH = 32
 
-// killNode:      0 header | 16 reason u16 | 18 pad | 20 node id u32 | 24
+// The byte layout of a killNode message:
+//   0 header | 16 reason u16 | 18 pad | 20 node id u32 | 24
 const KILL_REASON = SERVICE_HEADER_LENGTH
 const KILL_NODE_ID = 20
 export const VOTES_KILL_LENGTH = 24

@@ -4,11 +4,11 @@
 
 import { readS32, writeU32 } from './cursor.js'
 
-/** Nodes that a session can name, and sessions that a state can hold. */
+/** The maximum number of nodes in a session, and of sessions in a state message. */
 export const YKD_PROCESSORS_MAX = 32
 const INT = 4
 
-// Session:  0 member ids u32[32] | 128 count i32 | 132 session id i32 | 136
+// The byte layout of a session:  0 member ids u32[32] | 128 count i32 | 132 session id i32 | 136
 const SESSION_COUNT = YKD_PROCESSORS_MAX * INT
 const SESSION_ID = SESSION_COUNT + INT
 const SESSION_LENGTH = SESSION_ID + INT
@@ -21,7 +21,7 @@ const STATE_AMBIGUOUS_COUNT = STATE_AMBIGUOUS + YKD_PROCESSORS_MAX * SESSION_LEN
 const STATE_SESSION_ID = STATE_AMBIGUOUS_COUNT + INT
 const STATE_LENGTH = STATE_SESSION_ID + INT
 
-// Message:  0 id i32 | 4 state, where there is one
+// The byte layout of a ykd message:  0 id i32 | 4 state, in state messages only
 const MESSAGE_STATE = INT
 const YKD_STATE = 0
 const YKD_ATTEMPT = 1
@@ -36,7 +36,7 @@ export interface YkdSession {
 
 export interface YkdState {
   readonly lastPrimary: YkdSession
-  /** Attempts of which this node does not know whether they succeeded. */
+  /** The attempts to form a primary component whose outcome this node does not know. */
   readonly ambiguous: readonly YkdSession[]
   readonly sessionId: number
 }
@@ -65,7 +65,7 @@ export function readYkdMessage(buf: Uint8Array, off: number, len: number, little
   return { kind: 'state', state: { lastPrimary, ambiguous, sessionId: readS32(buf, state + STATE_SESSION_ID, little) } }
 }
 
-/** At most YKD_PROCESSORS_MAX ambiguous sessions. */
+/** Writes a state message. `state` may hold at most YKD_PROCESSORS_MAX ambiguous sessions. */
 export function writeYkdState(state: YkdState, buf: Uint8Array, off: number, little: boolean): number {
   buf.fill(0, off, off + YKD_STATE_LENGTH)
   const at = off + MESSAGE_STATE
