@@ -61,7 +61,7 @@ describe('the availability manager for programs', { timeout: 60_000 }, () => {
     } finally {
       rmSync(folder, { recursive: true })
     }
-    await assert.rejects(cluster.availability({ model: 'safAmfCluster = c {' }), /the model:1: .* has no end/)
+    await assert.rejects(cluster.availability({ model: 'safAmfCluster = c {' }), /the model:1: .* has no closing brace/)
     const availability = await ask(cluster.availability({ model: 'safAmfCluster = c {\nsafAmfNode = n1 {\n}\n}' }))
     assert.equal(await ask(availability.lock('n1')), true)
   })
