@@ -84,7 +84,7 @@ class Explainer {
 
   #idleLine(dn: string, { cause }: UnitObstacle): string {
     const words = this.#words(dn)
-    return `${words} is not in service: ${cause.startsWith(`${words} `) ? `it${cause.slice(words.length)}` : cause}.`
+    return `${words} does not work: ${cause.startsWith(`${words} `) ? `it${cause.slice(words.length)}` : cause}.`
   }
 
   #component(component: CatalogComponent): readonly string[] {

@@ -35,7 +35,7 @@ describe('the availability manager for programs', { timeout: 60_000 }, () => {
     const availability = await ask(cluster.availability({ model: MODEL }))
     const { applications, nodes } = await ask(availability.state())
     assert.deepEqual([nodes.length, applications[0]!.instances[0]!.assignment], [2, 'unassigned'])
-    assert.match((await ask(availability.explain('u1')))[0]!, /^Unit u1 is not in service: node n1 has no agent/)
+    assert.match((await ask(availability.explain('u1')))[0]!, /^Unit u1 does not work: node n1 has no agent/)
     await assert.rejects(ask(availability.explain('u3')), { code: 'CS_ERR_NOT_EXIST' })
   })
 

@@ -60,7 +60,7 @@ describe('an explanation', () => {
   it('says which proxy is missing', () => {
     const world = started({ ...PAIR, category: 'proxied', component: 'saAmfCompProxyCsi = p' })
     assert.deepEqual(told(world, component('u1')), [
-      'Component c of u1 is not in service: it waits for its proxy: a component of the same node that is active for p.',
+      'Component c of u1 does not work: it waits for its proxy: a component of the same node that is active for p.',
     ])
   })
 
@@ -93,17 +93,17 @@ describe('an explanation', () => {
       'Unit u2 takes over when unit u1 is confirmed to have stopped.',
       `Node n1 ${lost}`,
     ])
-    assert.equal(told(world, unit('u1'))[0], `Unit u1 is not in service: node n1 ${lost}`)
-    assert.equal(told(world, component('u1'))[0], `Component c of u1 is not in service: node n1 ${lost}`)
+    assert.equal(told(world, unit('u1'))[0], `Unit u1 does not work: node n1 ${lost}`)
+    assert.equal(told(world, component('u1'))[0], `Component c of u1 does not work: node n1 ${lost}`)
   })
 
   it('says how to unlock, from the innermost thing to the cluster', () => {
     for (const [name, words] of [
-      [unit('u1'), 'Unit u1 is not in service: it is locked (since 1).'],
-      ['safSg=g,safApp=a', 'Unit u1 is not in service: group g is locked (since 1).'],
-      ['safApp=a', 'Unit u1 is not in service: application a is locked (since 1).'],
-      ['safAmfNode=n1', 'Unit u1 is not in service: node n1 is locked (since 1).'],
-      ['safAmfCluster=c', 'Unit u1 is not in service: cluster c is locked (since 1).'],
+      [unit('u1'), 'Unit u1 does not work: it is locked (since 1).'],
+      ['safSg=g,safApp=a', 'Unit u1 does not work: group g is locked (since 1).'],
+      ['safApp=a', 'Unit u1 does not work: application a is locked (since 1).'],
+      ['safAmfNode=n1', 'Unit u1 does not work: node n1 is locked (since 1).'],
+      ['safAmfCluster=c', 'Unit u1 does not work: cluster c is locked (since 1).'],
     ] as const) {
       const world = started(PAIR)
       world.submit({ do: 'administer', operation: 'lock', name })
@@ -127,7 +127,7 @@ describe('an explanation', () => {
       kind === 'instantiate' && name.includes('u1') ? 'fails' : undefined
     const dead = started(PAIR, fails)
     assert.deepEqual(told(dead, unit('u1')), [
-      'Unit u1 is not in service: component c of u1 did not start in 2 attempts.',
+      'Unit u1 does not work: component c of u1 did not start in 2 attempts.',
       'Once the cause is fixed: corosync-amf repair u1',
     ])
     assert.deepEqual(told(dead, instance('w')).slice(1, 3), [
@@ -139,7 +139,7 @@ describe('an explanation', () => {
     stuck.submit({ do: 'error', component: component('u1'), recovery: 'no_recommendation', reason: 'it hangs' })
     stuck.run(SECOND_MS)
     assert.deepEqual(told(stuck, unit('u1')), [
-      'Unit u1 is not in service: component c of u1 could not be cleaned up (it hangs) and may still run.',
+      'Unit u1 does not work: component c of u1 could not be cleaned up (it hangs) and may still run.',
       'The cleanup is retried, and no unit takes over until it succeeds. Or stop it on node n1, then: corosync-amf repair u1',
     ])
     assert.deepEqual(told(stuck, instance('w')).slice(0, 2), [
@@ -154,7 +154,7 @@ describe('an explanation', () => {
     world.submit({ do: 'error', component: component('u1'), recovery: 'component_failover', reason })
     world.run(SECOND_MS)
     assert.deepEqual(told(world, unit('u1')), [
-      'Unit u1 is not in service: it has failed (exit code 3, since 1).',
+      'Unit u1 does not work: it has failed (exit code 3, since 1).',
       'Once the cause is fixed: corosync-amf repair u1',
     ])
   })
