@@ -63,8 +63,9 @@ export class AmfStage {
     return join(this.#folder, 'log')
   }
 
+  /** Only complete lines: the file is empty between its creation and the first write. */
   get lines(): readonly string[] {
-    return existsSync(this.#file) ? readFileSync(this.#file, 'latin1').trim().split('\n') : []
+    return existsSync(this.#file) ? readFileSync(this.#file, 'latin1').split('\n').slice(0, -1) : []
   }
 
   /** Waits for the first line that matches the pattern, skipping the first `after` lines. */

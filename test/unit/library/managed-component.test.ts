@@ -89,7 +89,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     await server.listen(path)
     const env = { SA_AMF_COMPONENT_NAME: 'safComp=c,safSu=u1,safSg=g,safApp=a', COROSYNC_AMF_SOCKET: path }
     const program = new Child(process.execPath, [PROGRAM, log], { env })
-    while (!existsSync(log)) await pause(5)
+    while (!existsSync(log) || readFileSync(log).length === 0) await pause(5)
     await server.close()
     assert.equal((await program.ended).signal, 'SIGKILL')
     assert.match(readFileSync(log, 'latin1'), /u1 lost/)
@@ -128,9 +128,10 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     assert.match(reasons()[0]!, /^has not registered within 1 ms, by managedComponent\(\).ready\(\)/)
   })
 
-  it('is killed when its agent is killed', async () => {
+  it('is killed when its agent is killed', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'amf-stage-'))
     const agent = new Child(process.execPath, [AGENT], { env: { ...process.env, TMPDIR: folder } })
+    t.after(() => agent.stop())
     await agent.until(/u1 active/)
     await agent.until(/u1 started/)
     const pid = Number(/u1 started (\d+)/.exec(agent.stdout)?.[1])
