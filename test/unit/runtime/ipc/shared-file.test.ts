@@ -1,7 +1,7 @@
 // Files by which programs share memory with the daemon, as libcpg makes them for zero copy.
 
 import assert from 'node:assert/strict'
-import { existsSync, linkSync, openSync, readdirSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
+import { existsSync, linkSync, openSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
 import { afterEach, describe, it } from 'node:test'
 import { sharedArena } from '../../../../src/base/sys/arena.js'
 import { openSharedFile } from '../../../../src/runtime/ipc/shared-file.js'
@@ -77,11 +77,10 @@ describe('a file of zero copy', () => {
   })
 
   it('can be shared any number of times, one after the other', () => {
-    const before = readdirSync('/dev/shm').length
     for (let i = 0; i < 20_000; i += 1000) {
       const files = Array.from({ length: 10 }, (_, k) => openSharedFile(make('i', 100 + k), 100, program))
       for (const file of files) file.release()
     }
-    assert.ok(readdirSync('/dev/shm').length <= before)
+    assert.deepEqual(made.filter(existsSync), [])
   })
 })
