@@ -3,6 +3,7 @@
 
 import type { RingIdentity } from '../../engine/totem/types.js'
 import type { MemberConnection } from './member-connection.js'
+import type { PeerControl } from './peer-control.js'
 import type { ServiceAccess } from './service-client.js'
 
 export interface EngineListener {
@@ -25,6 +26,8 @@ export interface EngineConnection {
   readonly configuredNodeIds: readonly number[]
   /** Opens connections to the node's services. */
   readonly services: ServiceAccess
+  /** Present for embedded nodes only. */
+  readonly peers?: PeerControl
   /**
    * Opens the connection for a new group membership. `rung` is called asynchronously whenever the node has completed
    * requests, queued events or freed buffer space for this connection.

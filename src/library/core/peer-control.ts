@@ -1,0 +1,36 @@
+// Controls which peers an embedded node talks to, and at which addresses. Every call acts on the local node only and
+// sends no ring message, so callers must make the nodes agree.
+
+export interface ListedNode {
+  readonly nodeId: number
+  /** The address of link 0: a numeric IP address or a host name. */
+  readonly address: string
+  readonly name?: string
+  /** If false, the node holds no replica of the coordination services. */
+  readonly sharedState?: boolean
+}
+
+/** `address` is numeric. The listener may keep `bytes`, which include the magic prefix. */
+export type DatagramListener = (bytes: Uint8Array, address: string, port: number) => void
+
+export interface PeerControl {
+  /**
+   * Replaces the node list: `nodelist.*` in the map, the expected votes, the token timeouts and the transport's members.
+   * Other keys of a node that stays are kept. The list must contain the local node, whose address does not change.
+   * Rejects with the reason, and changes nothing, if the list is invalid or the transport cannot change its members.
+   */
+  setNodes(nodes: readonly ListedNode[]): Promise<void>
+  /**
+   * Sends a side datagram (base/wire/side-datagram.ts) from the socket of link 0 to a numeric address. It is neither
+   * encrypted nor authenticated, and may be lost. Throws if it lacks the magic prefix or is too long.
+   */
+  send(address: string, port: number, bytes: Uint8Array): void
+  /** Adds a listener for side datagrams. They come from any source, and are rate-limited. */
+  onDatagram(listener: DatagramListener): void
+  /** The numeric address that link 0 uses for a node now; undefined if it is not listed or its name has no address. */
+  addressOf(nodeId: number): string | undefined
+  /** Uses this numeric address for a listed peer, until a lookup of its name gives a different answer than before. */
+  hint(nodeId: number, address: string): void
+  /** Looks up the name of a listed peer without waiting for the backoff. */
+  lookUpNow(nodeId: number): void
+}
