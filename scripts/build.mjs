@@ -1,11 +1,23 @@
 // Installs the packages if node_modules differs from the lock file, and compiles the sources that have changed since
 // the last build. It uses only Node.js, so that it runs in a fresh clone.
-// usage: node scripts/build.mjs [--clean]     --clean compiles everything into an empty dist/, for packaging
+// usage: node scripts/build.mjs [--clean] [--package]
+//   --clean     compiles everything into an empty dist/
+//   --package   removes the references to source maps, which the npm package leaves out. The next build restores them
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { connect, createServer } from 'node:net'
-import { dirname, join, relative } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
@@ -14,8 +26,13 @@ const dist = join(root, 'dist')
 const stamp = join(dist, '.built')
 /** Exists while the compiler runs. One that is found at the start is left over from a build that was killed. */
 const unfinished = join(dist, '.unfinished')
-/** The type declarations of the package's entry point. */
-const declarations = join(dist, 'src', 'index.d.ts')
+/** Exists while some modules may lack the reference to their source map. */
+const unlinked = join(dist, '.unlinked')
+const modules = join(dist, 'src')
+/** The modules behind `exports` in package.json. */
+const entryPoints = ['index', 'sa', 'testing']
+/** The type declarations of the package's main entry point. */
+const declarations = join(modules, 'index.d.ts')
 /** The script that bundles each program. */
 const joiner = join(root, 'scripts', 'programs.mjs')
 const programs = join(dist, 'programs')
@@ -69,25 +86,53 @@ function isBuilt() {
   )
 }
 
+/** The declaration files that the entry points refer to, directly or not. */
+function publicDeclarations(entries) {
+  const reached = new Set(entries.map(name => join(modules, `${name}.d.ts`)))
+  for (const file of reached) {
+    for (const [, name] of readFileSync(file, 'utf8').matchAll(/(?:from |import[ (])["'](\.[^"']+)\.js["']/g)) {
+      reached.add(join(dirname(file), `${name}.d.ts`))
+    }
+  }
+  return reached
+}
+
 /**
- * Copies the declarations that the library and the test cluster reach to dist/types, as those of CommonJS. Compilers
- * before TypeScript 5.8 refuse `require` of a package whose declarations are those of an ES module.
+ * Writes the entry points for `require` to dist/types, with a copy of the public declarations as those of CommonJS.
+ * Compilers before TypeScript 5.8 refuse `require` of a package whose declarations are those of an ES module.
  */
-function copyDeclarations() {
+function writeEntryPoints() {
   const types = join(dist, 'types')
   rmSync(types, { recursive: true, force: true })
   if (!existsSync(declarations)) return
-  const reached = new Set([declarations, join(dist, 'src', 'testing.d.ts')].filter(existsSync))
+  const entries = entryPoints.filter(name => existsSync(join(modules, `${name}.d.ts`)))
+  const reached = publicDeclarations(entries)
   for (const file of reached) {
-    const text = readFileSync(file, 'utf8')
-    for (const [, name] of text.matchAll(/(?:from |import\()["'](\.[^"']+)\.js["']/g)) {
-      reached.add(join(dirname(file), `${name}.d.ts`))
-    }
-    const copy = join(types, relative(dirname(declarations), file))
+    const copy = join(types, relative(modules, file))
     mkdirSync(dirname(copy), { recursive: true })
-    writeFileSync(copy, text)
+    writeFileSync(copy, readFileSync(file))
   }
+  for (const name of entries)
+    writeFileSync(join(types, `${name}.js`), `module.exports = require('../src/${name}.js')\n`)
   writeFileSync(join(types, 'package.json'), '{ "type": "commonjs" }\n')
+  // The npm package has no other declarations.
+  const kept = [...reached].map(file => `!/${relative(modules, file).replaceAll('\\', '/')}\n`)
+  writeFileSync(join(modules, '.npmignore'), `*.d.ts\n${kept.join('')}`)
+}
+
+/** Adds or removes the comment that names a module's source map. Bundlers warn about a map that is missing. */
+function linkSourceMaps(isWanted) {
+  if (isWanted && !existsSync(unlinked)) return
+  writeFileSync(unlinked, '')
+  for (const file of filesIn(modules).filter(each => each.endsWith('.js') && existsSync(`${each}.map`))) {
+    const text = readFileSync(file, 'utf8')
+    const comment = `//# sourceMappingURL=${basename(file)}.map`
+    if (text.endsWith(comment) === isWanted) continue
+    // Replaced atomically, because programs may start meanwhile.
+    writeFileSync(`${file}.new`, isWanted ? text + comment : text.slice(0, -comment.length))
+    renameSync(`${file}.new`, file)
+  }
+  if (isWanted) rmSync(unlinked)
 }
 
 /** Removes what was compiled from sources that are gone: a test that moved must not also run from its old place. */
@@ -126,7 +171,7 @@ function build() {
     rmSync(dist, { recursive: true })
     compile()
   }
-  copyDeclarations()
+  writeEntryPoints()
   if (existsSync(joiner)) {
     const status = run(process.execPath, [joiner])
     if (status !== 0) process.exit(status)
@@ -182,4 +227,5 @@ if (!packaged && !nested) {
   }
   if (process.argv.includes('--clean')) rmSync(dist, { recursive: true, force: true })
   if (!isBuilt()) build()
+  linkSourceMaps(!process.argv.includes('--package'))
 }

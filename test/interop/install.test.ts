@@ -1,7 +1,8 @@
 // The package in an empty project, installed from a git URL as users do: it brings its build and its types, runs three
-// nodes, and runs in bundles.
+// nodes, and runs in bundles. It has the same files as the archive of `npm pack`, and passes the linters of packages.
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
@@ -13,6 +14,9 @@ import { exampleOf } from '../support/tools/page-examples.js'
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc')
 const INSTALL_MS = 300_000
+const TOOLS = ['esbuild@0.28', 'publint@0.3.25', '@arethetypeswrong/cli@0.18.5']
+/** Leaves room to grow, but not for the source maps or the bundles that the package leaves out. */
+const UNPACKED_BYTES_MAX = 16_000_000
 
 const NODES = `
 import { startNode } from 'corosync-ts'
@@ -36,6 +40,13 @@ const { connect } = require('corosync-ts')
 connect({ prefix: 'no-such-daemon' }).catch(error => console.log(error.name, error.message))
 `
 
+const REQUIRED = `
+for (const name of ['corosync-ts', 'corosync-ts/sa', 'corosync-ts/testing']) {
+  const required = require(name)
+  import(name).then(imported => console.log(Object.keys(imported).every(key => imported[key] === required[key])))
+}
+`
+
 const TYPED = `
 import { type Cluster, startNode } from 'corosync-ts'
 export async function start(): Promise<number> {
@@ -46,12 +57,15 @@ export async function start(): Promise<number> {
   return text.length
 }
 import { createTestCluster } from 'corosync-ts/testing'
+import { SA_AIS_OK } from 'corosync-ts/sa'
+export const ok: number = SA_AIS_OK
 export const node: Promise<Cluster> = createTestCluster({ nodes: 3 }).then(cluster => cluster.node(1))
 `
 
 describe('the package, installed from a git URL', () => {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-install-'))
   const project = join(folder, 'project')
+  const installed = join(project, 'node_modules/corosync-ts')
 
   async function run(command: string, ...args: string[]): Promise<string> {
     const child = new Child(command, args, { cwd: project })
@@ -85,7 +99,7 @@ describe('the package, installed from a git URL', () => {
       await run('git', ...git, 'add', '--all', ROOT)
       const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost']
       await run('git', ...author, ...git, 'commit', '--quiet', '--message=test')
-      await run('npm', 'install', '--no-audit', '--no-fund', `git+file://${repository}`, 'esbuild@0.28')
+      await run('npm', 'install', '--no-audit', '--no-fund', `git+file://${repository}`, ...TOOLS)
     },
     { timeout: INSTALL_MS },
   )
@@ -119,13 +133,35 @@ describe('the package, installed from a git URL', () => {
     }
   })
 
-  it('has source maps that hold the sources', () => {
-    const files = join(project, 'node_modules/corosync-ts/dist/src')
-    const maps = readdirSync(files, { recursive: true, encoding: 'utf8' }).filter(name => name.endsWith('.js.map'))
-    assert.ok(maps.length > 0)
-    for (const name of maps) {
-      const { sources, sourcesContent } = JSON.parse(readFileSync(join(files, name), 'utf8'))
-      assert.equal(sourcesContent?.length, sources.length, name)
+  it('gives `require` the same objects as `import`', async () => {
+    write('required.cjs', REQUIRED)
+    assert.equal(await run('node', 'required.cjs'), 'true\ntrue\ntrue\n')
+  })
+
+  it('runs the programs that it has no bundle of', () => {
+    for (const name of ['corosync-amf', 'corosync-services', 'cpgbench', 'cpgverify', 'evsbench', 'testcpg']) {
+      const [packaged, built] = [join(project, 'node_modules/.bin'), join(ROOT, 'bin')].map(bin => {
+        const { status, stdout, stderr } = spawnSync(join(bin, name), ['-h'], { encoding: 'utf8' })
+        return { status, output: stdout + stderr }
+      })
+      assert.match(packaged!.output, /usage/i)
+      assert.deepEqual(packaged, built)
     }
+  })
+
+  it('is small, and refers to no source map that it lacks', () => {
+    const files = readdirSync(installed, { recursive: true, encoding: 'utf8' })
+      .map(name => join(installed, name))
+      .filter(file => statSync(file).isFile())
+    const bytes = files.reduce((sum, file) => sum + statSync(file).size, 0)
+    assert.ok(bytes < UNPACKED_BYTES_MAX, `${bytes} bytes`)
+    const referring = files.filter(file => /^\/\/# sourceMappingURL=/m.test(readFileSync(file, 'utf8')))
+    assert.deepEqual(referring, [])
+  })
+
+  it('passes publint and attw', async () => {
+    await run('tar', '-czf', 'package.tgz', '-C', 'node_modules', '--transform=s/^corosync-ts/package/', 'corosync-ts')
+    assert.match(await run('npx', 'publint', '--strict', 'package.tgz'), /All good/)
+    assert.match(await run('npx', 'attw', 'package.tgz'), /No problems found/)
   })
 })

@@ -19,7 +19,7 @@ import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
-const OPTIONS = { lib: ['es5'], types: [], module: 'nodenext', rootDir: '.', outDir: 'dist' }
+const OPTIONS = { lib: ['es5'], types: [], module: 'nodenext', rootDir: '.', outDir: 'dist', sourceMap: true }
 
 describe('the build', () => {
   let folder: string
@@ -101,6 +101,15 @@ describe('the build', () => {
     }
     write('src/kept.ts', 'export const kept = 3\n')
     compiles()
+  })
+
+  it('removes the references to source maps for the npm package, until the next build', () => {
+    const linked = read('dist/src/kept.js')
+    assert.match(linked, /sourceMappingURL=kept\.js\.map$/)
+    assert.deepEqual(build('--package'), { status: 0, output: '' })
+    assert.equal(read('dist/src/kept.js'), 'export const kept = 3;\n')
+    assert.deepEqual(build(), { status: 0, output: '' })
+    assert.equal(read('dist/src/kept.js'), linked)
   })
 
   it('empties dist/ for packages', () => {
