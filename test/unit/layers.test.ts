@@ -41,6 +41,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library/remote':       'engine/totem engine/services runtime/log runtime/ipc library/core',
   'library/replication':  'engine/services library/codecs library/core',
   'library/coordination': 'engine/config engine/services library/codecs library/core library/replication',
+  'library/membership':   'library/codecs library/core library/replication',
   'library/evs':          'engine/services library/codecs library/core',
   'library/supervision':  'library/core',
   'library/availability': 'engine/config library/core library/coordination',
@@ -79,6 +80,7 @@ const PURE = [
   /^library\/saforum\/(ckpt\/(attributes|layout|sections)|evt\/(filters|messages|queue)|lck\/(commands|locks))$/,
   /^library\/coordination\/queues\/(commands|content|heap|records|snapshot)$/,
   /^library\/saforum\/msg\/(commands|flow|groups|queues|requests)$/,
+  /^library\/membership\/(changes|gossip|messages|node-list)$/,
   /^library\/availability\/manager\//,
   /^sim\//,
 ]

@@ -27,6 +27,8 @@ const OPTIMISTIC_STATUS = {
   restoredAt: 0,
   memoryOnlyReason: 'a replica runs an older release',
   missingVoters: [],
+  settledVoters: undefined,
+  era: 0,
 } as const
 
 export interface ReplicaDriverOptions<Result> {

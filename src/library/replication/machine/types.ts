@@ -115,6 +115,10 @@ export interface ReplicaHealth {
   readonly memoryOnlyReason: string | undefined
   /** The voters on which no replica holds the state; for a durable state, also those that cannot store it. */
   readonly missingVoters: readonly number[]
+  /** The voters, unless they may be changing or this replica does not follow the log. */
+  readonly settledVoters: readonly number[] | undefined
+  /** The era of the log, which a forced recovery raises. */
+  readonly era: number
 }
 
 /** The operations of the majority algorithm that concern its lifecycle, not its commands. */

@@ -25,6 +25,8 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
     restoredAt: log.features.restoredAt,
     memoryOnlyReason: isDurable ? undefined : memoryOnlyReason(core),
     missingVoters: log.isDurable ? group.withoutStored(voters, log.homes) : group.withoutHolder(voters),
+    settledVoters: isHolder && !log.votersMayChange && core.securedLength >= log.votersAt ? log.voters : undefined,
+    era: log.point.term.era,
   }
 }
 

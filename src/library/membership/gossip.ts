@@ -1,0 +1,366 @@
+// Keeps one node's list and its peers' addresses up to date, outside the ring. In: the given and the stored list,
+// committed lists, messages of peers, ring changes, and the time. Out: messages, the nodes for the engine, and what to
+// store. It changes no list itself (changes.ts), and knows no sockets, keys or files.
+
+import { nodesInWords } from '../core/members.js'
+import { countVoters, majorityOf } from '../replication/consensus/voters.js'
+import type { MessageOfKind } from './messages.js'
+import {
+  areForeign,
+  type ClusterMember,
+  compareLists,
+  findNode,
+  hasVote,
+  type ListId,
+  listedVoters,
+  memberOf,
+  type NodeEntry,
+  type NodeList,
+} from './node-list.js'
+
+/** The interval between greetings doubles from the first to the second value, and restarts at every change. */
+const HELLO_MIN_MS = 100
+const HELLO_MAX_MS = 2000
+/** For this long, the address that a node has announced itself wins over what other nodes report. */
+const HEARD_MS = 2 * HELLO_MAX_MS + 1000
+/** A removed node stays reachable this long, so that it can leave the ring without causing a token timeout. */
+export const PARTING_MS = 3000
+
+export type GossipMessage = MessageOfKind<'hello' | 'excluded'>
+
+/** What a node keeps across restarts. */
+export interface KnownList {
+  readonly list: NodeList
+  /** The id of the list that has removed this node. Only a newer list brings it back. */
+  readonly removedAt: ListId | undefined
+}
+
+export interface GossipOutput {
+  /** `address` is numeric. */
+  send(address: string, message: GossipMessage): void
+  /** The numeric address that the engine uses for a node. */
+  addressOf(nodeId: number): string | undefined
+  /** A node that is not in the ring runs at this numeric address. */
+  hint(nodeId: number, address: string): void
+  /** A message suggests that the name of this node has a new address. */
+  lookUp(nodeId: number): void
+  /** `nodes` has changed. */
+  nodesChanged(): void
+  /** Must be durable when it returns, because the peers are then told that this node has the list. */
+  store(known: KnownList): void
+  /** This node is not a member, and must stop. */
+  excluded(wasRemoved: boolean): void
+  log(level: 'notice' | 'warning' | 'error', message: string): void
+}
+
+export interface GossipOptions {
+  readonly nodeId: number
+  readonly clusterName: string
+  /** The list from the application, version 0. For a node that has joined, only its own entry. */
+  readonly given: NodeList
+  readonly stored: KnownList | undefined
+  /** True if only holders of the cluster's key can send messages. Otherwise their source address has to be known. */
+  readonly isAuthenticated: boolean
+  readonly output: GossipOutput
+}
+
+export class ListGossip {
+  readonly #options: GossipOptions
+  #list: NodeList
+  #removedAt: ListId | undefined
+  #present: readonly number[] = []
+  /** Addresses that the application has given. Each wins until a list above its version sets another. */
+  readonly #addresses = new Map<number, { readonly address: string; version: number }>()
+  /** The list that each peer has reported last. */
+  readonly #peers = new Map<number, ListId>()
+  readonly #heard = new Map<number, { readonly address: string; readonly at: number }>()
+  #parting: readonly { readonly node: NodeEntry; readonly until: number }[] = []
+  readonly #foreign = new Set<number>()
+  #intervalMs = HELLO_MIN_MS
+  #helloAt = Number.NEGATIVE_INFINITY
+  #hasStopped = false
+
+  constructor(options: GossipOptions) {
+    const { given, stored } = options
+    this.#options = options
+    // rule: stored-list-wins
+    const isStoredNewer = stored !== undefined && compareLists(stored.list.id, given.id) >= 0
+    const clusterId = stored?.list.id.clusterId ?? ''
+    this.#list = isStoredNewer ? stored.list : { ...given, id: { ...given.id, clusterId } }
+    const removedAt = stored?.removedAt
+    this.#removedAt = removedAt !== undefined && compareLists(removedAt, this.#list.id) > 0 ? removedAt : undefined
+    for (const { nodeId, address } of given.nodes) {
+      this.#addresses.set(nodeId, { address, version: Number.POSITIVE_INFINITY })
+    }
+  }
+
+  get list(): NodeList {
+    return this.#list
+  }
+
+  /** True while this node knows of its removal, and of no later list that has it again. */
+  get isRemoved(): boolean {
+    return this.#removedAt !== undefined
+  }
+
+  /** True once any peer has sent a greeting. */
+  get hasHeard(): boolean {
+    return this.#peers.size > 0
+  }
+
+  /** The nodes for the engine. A leaving node has no vote. */
+  get nodes(): readonly ClusterMember[] {
+    const parting = this.#parting.map(({ node }) => node)
+    return [...this.#list.nodes, ...parting].map(node =>
+      memberOf({ ...node, address: this.addressFor(node), sharedState: hasVote(node) && !parting.includes(node) }),
+    )
+  }
+
+  /** The address or name of a node on this node. */
+  addressFor({ nodeId, address, movedAt }: NodeEntry): string {
+    const given = this.#addresses.get(nodeId)
+    return given !== undefined && (nodeId === this.#options.nodeId || movedAt <= given.version)
+      ? given.address
+      : address
+  }
+
+  /** The list that a peer has reported since it last left the ring. */
+  listOf(nodeId: number): ListId | undefined {
+    return nodeId === this.#options.nodeId ? this.#list.id : this.#peers.get(nodeId)
+  }
+
+  /** True if every listed node of the ring has stored this node's list. */
+  get isListEverywhere(): boolean {
+    return this.#present.every(nodeId => findNode(this.#list, nodeId) === undefined || this.#hasList(nodeId))
+  }
+
+  /** The start is complete. Later changes of address win over the given addresses. */
+  started(): void {
+    for (const given of this.#addresses.values()) given.version = Math.min(given.version, this.#list.id.version)
+  }
+
+  /** Uses that address on this node at once, with or without a majority. */
+  giveAddress(now: number, nodeId: number, address: string): void {
+    this.#addresses.set(nodeId, { address, version: this.#list.id.version })
+    this.#heard.delete(nodeId)
+    this.#options.output.nodesChanged()
+    this.#greetSoon(now)
+  }
+
+  /** A list from this node's own replica. */
+  committed(now: number, list: NodeList): void {
+    if (!this.#isNews(list.id)) return
+    const { nodeId } = this.#options
+    if (findNode(list, nodeId) !== undefined) this.#adopt(now, list)
+    // Any other list without this node is from before it was added, and the replica is only catching up.
+    else if (this.#list.id.version > 0 && list.removed.includes(nodeId)) {
+      // Pass the list on first, because this node may be the only one that has applied it.
+      for (const peer of list.nodes) this.#send(peer.nodeId, { ...this.#hello(now, true), id: list.id, list })
+      this.#exclude(list.id, true)
+    }
+  }
+
+  ringChanged(now: number, members: readonly number[]): void {
+    for (const nodeId of this.#present) if (!members.includes(nodeId)) this.#peers.delete(nodeId)
+    this.#present = members
+    // A node that has restarted elsewhere may have announced that before the ring lost it.
+    for (const [nodeId, { address, at }] of this.#heard) if (now - at < HEARD_MS) this.#follow(nodeId, address)
+    this.#part(now)
+    this.#greetSoon(now)
+  }
+
+  get nextDeadline(): number {
+    return Math.min(this.#helloAt, ...this.#parting.map(({ until }) => until))
+  }
+
+  expire(now: number): void {
+    this.#part(now)
+    if (now < this.#helloAt) return
+    this.#helloAt = now + this.#intervalMs
+    this.#intervalMs = Math.min(2 * this.#intervalMs, HELLO_MAX_MS)
+    // Before the first change, a member of the ring may run an older release, which would count the message as invalid.
+    const isBehind = (nodeId: number): boolean => this.#list.id.version > 0 && !this.#hasList(nodeId)
+    this.#greet(now, nodeId => !this.#present.includes(nodeId) || isBehind(nodeId))
+  }
+
+  /** Asks all peers for their lists. */
+  greetAll(now: number): void {
+    this.#greet(now, () => true)
+  }
+
+  receive(now: number, source: string, message: GossipMessage): void {
+    const { nodeId: self, clusterName, isAuthenticated, output } = this.#options
+    const { nodeId, id } = message
+    if (nodeId === self || this.#hasStopped) return
+    const isListed = findNode(this.#list, nodeId) !== undefined
+    const isAtAddress = isListed && output.addressOf(nodeId) === source
+    if (isListed && !isAtAddress) output.lookUp(nodeId)
+    // rule: ignore-other-cluster
+    if (areForeign(id, this.#list.id) || message.clusterName !== clusterName) {
+      if (isAtAddress) this.#reportForeign(nodeId, source)
+      return
+    }
+    const isOfCluster = id.clusterId !== '' && id.clusterId === this.#list.id.clusterId
+    const isTrusted = isAtAddress || isAuthenticated || isOfCluster
+    if (message.kind === 'excluded') {
+      if (message.target === self && (isAtAddress || isOfCluster)) this.#hearExclusion(message)
+      return
+    }
+    if (message.list !== undefined && isTrusted && this.#isNews(message.list.id)) {
+      if (findNode(message.list, self) !== undefined) this.#adopt(now, message.list)
+    }
+    if (findNode(this.#list, nodeId) === undefined) this.#answerUnlisted(now, source, message, isTrusted)
+    else if (isTrusted) this.#answerPeer(now, source, message, isAtAddress || isAuthenticated)
+  }
+
+  #answerPeer(now: number, source: string, hello: MessageOfKind<'hello'>, hasAddresses: boolean): void {
+    const { nodeId, id, isReply } = hello
+    this.#peers.set(nodeId, id)
+    if (hasAddresses) this.#hearAddresses(now, hello)
+    const list = this.#listFor(id)
+    if (!isReply || list !== undefined) this.#options.output.send(source, { ...this.#hello(now, true), list })
+  }
+
+  #answerUnlisted(now: number, source: string, hello: MessageOfKind<'hello'>, isTrusted: boolean): void {
+    const { nodeId, clusterName, output } = this.#options
+    const list = this.#list
+    if (compareLists(hello.id, list.id) > 0) {
+      // The reply shows that this node is behind, so the sender passes its list on.
+      if (isTrusted && !hello.isReply) output.send(source, this.#hello(now, true))
+      return
+    }
+    // rule: only-majority-excludes
+    if (list.id.version === 0 || !this.#hasMajority || this.isRemoved) return
+    const id = isTrusted ? list.id : { ...list.id, clusterId: '' }
+    const wasRemoved = list.removed.includes(hello.nodeId)
+    output.send(source, { kind: 'excluded', clusterName, nodeId, id, target: hello.nodeId, wasRemoved })
+  }
+
+  #hearExclusion({ id, wasRemoved }: MessageOfKind<'excluded'>): void {
+    // rule: stale-list-excludes-no-node
+    if (compareLists(id, this.#list.id) <= 0) return
+    // A working cluster does not stop because a node of another one has taken the address of a peer.
+    if (id.clusterId !== this.#list.id.clusterId && this.#hasMajority && !wasRemoved) return
+    this.#exclude(id, wasRemoved)
+  }
+
+  #exclude(id: ListId, wasRemoved: boolean): void {
+    this.#hasStopped = true
+    if (wasRemoved) {
+      this.#removedAt = id
+      this.#options.output.store({ list: this.#list, removedAt: id })
+    }
+    this.#options.output.excluded(wasRemoved)
+  }
+
+  #hearAddresses(now: number, { nodeId: sender, addresses }: MessageOfKind<'hello'>): void {
+    for (const { nodeId, address } of addresses) {
+      if (nodeId === this.#options.nodeId || findNode(this.#list, nodeId) === undefined) continue
+      const heard = this.#heard.get(nodeId)
+      if (nodeId === sender) {
+        this.#heard.set(nodeId, { address, at: now })
+        // Other nodes may not be able to hear it themselves.
+        if (heard?.address !== address) this.#greetSoon(now)
+      } else if (heard !== undefined && now - heard.at < HEARD_MS) continue
+      this.#follow(nodeId, address)
+    }
+  }
+
+  /** Never moves a member of the ring, so a second process with its id cannot displace it. */
+  #follow(nodeId: number, address: string): void {
+    const { output } = this.#options
+    if (!this.#present.includes(nodeId) && output.addressOf(nodeId) !== address) output.hint(nodeId, address)
+  }
+
+  #isNews(id: ListId): boolean {
+    return !this.#hasStopped && id.version > 0 && compareLists(id, this.#removedAt ?? this.#list.id) > 0
+  }
+
+  #adopt(now: number, list: NodeList): void {
+    const { output } = this.#options
+    const gone = this.#list.nodes.filter(({ nodeId }) => findNode(list, nodeId) === undefined)
+    const parting = [...this.#parting, ...gone.map(node => ({ node, until: now + PARTING_MS }))]
+    const isFree = ({ nodeId, address }: NodeEntry): boolean =>
+      !list.nodes.some(node => node.nodeId === nodeId || node.address === address)
+    this.#parting = parting.filter(({ node }) => this.#present.includes(node.nodeId) && isFree(node))
+    for (const { nodeId } of gone) for (const map of [this.#peers, this.#heard]) map.delete(nodeId)
+    for (const { nodeId, movedAt } of list.nodes) if (movedAt > this.#list.id.version) this.#heard.delete(nodeId)
+    this.#list = list
+    this.#removedAt = undefined
+    // rule: store-adopted-list
+    output.store({ list, removedAt: undefined })
+    output.log('notice', `The node list is now version ${list.id.version}: ${describeList(list)}.`)
+    output.nodesChanged()
+    this.#greetSoon(now)
+    this.greetAll(now)
+  }
+
+  #part(now: number): void {
+    const staying = this.#parting.filter(({ node, until }) => now < until && this.#present.includes(node.nodeId))
+    if (staying.length === this.#parting.length) return
+    this.#parting = staying
+    this.#options.output.nodesChanged()
+  }
+
+  #reportForeign(nodeId: number, source: string): void {
+    if (this.#foreign.has(nodeId)) return
+    this.#foreign.add(nodeId)
+    const advice = 'Check its address, its clusterName and its state directory.'
+    this.#options.output.log('error', `Node ${nodeId} at ${source} belongs to another cluster. ${advice}`)
+  }
+
+  get #hasMajority(): boolean {
+    const voters = listedVoters(this.#list)
+    return countVoters(voters, new Set(this.#present)) >= majorityOf(voters)
+  }
+
+  #hasList(nodeId: number): boolean {
+    const id = this.listOf(nodeId)
+    return id !== undefined && compareLists(id, this.#list.id) === 0
+  }
+
+  /** This node's list, if a peer with that one needs it. */
+  #listFor(id: ListId | undefined): NodeList | undefined {
+    const list = this.#list
+    return id !== undefined && list.id.version > 0 && compareLists(list.id, id) > 0 ? list : undefined
+  }
+
+  #greetSoon(now: number): void {
+    this.#intervalMs = HELLO_MIN_MS
+    this.#helloAt = Math.min(this.#helloAt, now)
+  }
+
+  #greet(now: number, isWanted: (nodeId: number) => boolean): void {
+    if (this.#hasStopped) return
+    const hello = this.#hello(now, false)
+    for (const { nodeId } of this.#list.nodes) {
+      if (isWanted(nodeId)) this.#send(nodeId, { ...hello, list: this.#listFor(this.#peers.get(nodeId)) })
+    }
+  }
+
+  #send(nodeId: number, message: GossipMessage): void {
+    const { output } = this.#options
+    const address = output.addressOf(nodeId)
+    if (nodeId !== this.#options.nodeId && address !== undefined) output.send(address, message)
+  }
+
+  #hello(now: number, isReply: boolean): MessageOfKind<'hello'> {
+    const { nodeId: self, clusterName, output } = this.#options
+    const addresses = this.#list.nodes.flatMap(({ nodeId }) => {
+      const heard = this.#heard.get(nodeId)
+      const inUse = nodeId === self || this.#present.includes(nodeId) ? output.addressOf(nodeId) : undefined
+      const address = heard !== undefined && now - heard.at < HEARD_MS ? heard.address : inUse
+      return address === undefined ? [] : [{ nodeId, address }]
+    })
+    return { kind: 'hello', clusterName, nodeId: self, id: this.#list.id, isReply, addresses, list: undefined }
+  }
+}
+
+/** For example: `nodes 1 2 3 4; no vote: 3; leaving: 4`. */
+export function describeList({ nodes }: NodeList): string {
+  const ids = (some: readonly NodeEntry[]): number[] => some.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
+  const part = (label: string, some: readonly NodeEntry[]): string =>
+    some.length === 0 ? '' : `; ${label}: ${ids(some).join(' ')}`
+  const [withoutVote, leaving] = [nodes.filter(node => !node.sharedState), nodes.filter(node => node.isLeaving)]
+  return `${nodesInWords(ids(nodes))}${part('no vote', withoutVote)}${part('leaving', leaving)}`
+}

@@ -1,0 +1,51 @@
+// The messages that embedded nodes exchange outside the ring (docs/internals/replication.md). A node needs them because
+// it cannot enter a ring without knowing all its members.
+
+import { type Decoded, FLAG, listOf, optional, recordOf, TEXT, U32, U53, variantOf } from '../codecs/codecs.js'
+import { LIST_ID, MEMBER_LIST } from './node-list.js'
+
+const SENDER = {
+  clusterName: TEXT,
+  nodeId: U32,
+  /** The id of the sender's list. */
+  id: LIST_ID,
+}
+
+export const MEMBERSHIP_MESSAGE = variantOf({
+  hello: [
+    1,
+    recordOf({
+      ...SENDER,
+      isReply: FLAG,
+      /** The numeric addresses of the sender, and of the nodes that it is in contact with. */
+      addresses: listOf(recordOf({ nodeId: U32, address: TEXT })),
+      /** Present if the receiver is known to have an older list. */
+      list: optional(MEMBER_LIST),
+    }),
+  ],
+  /** The reply of a node with a majority to a node that is not in its list. */
+  excluded: [2, recordOf({ ...SENDER, target: U32, wasRemoved: FLAG })],
+  join: [
+    3,
+    recordOf({
+      /** Random; the reply repeats it. */
+      request: TEXT,
+      clusterId: TEXT,
+      /** 0 if the cluster is to choose one. */
+      nodeId: U32,
+      address: TEXT,
+      name: optional(TEXT),
+      sharedState: FLAG,
+      rejoin: FLAG,
+      /** The version from the last `wait`. A request changes only that list, so a replayed one has no effect. */
+      version: optional(U53),
+    }),
+  ],
+  /** `settings` is the description of the cluster without its nodes, as JSON. */
+  welcome: [4, recordOf({ request: TEXT, nodeId: U32, settings: TEXT, list: MEMBER_LIST })],
+  wait: [5, recordOf({ request: TEXT, version: optional(U53), reason: TEXT })],
+  refused: [6, recordOf({ request: TEXT, wasRemoved: FLAG, nodeId: U32, reason: TEXT })],
+})
+
+export type MembershipMessage = Decoded<typeof MEMBERSHIP_MESSAGE>
+export type MessageOfKind<Kind extends MembershipMessage['kind']> = Extract<MembershipMessage, { kind: Kind }>
