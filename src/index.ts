@@ -121,6 +121,9 @@ export type { EncryptionOptions } from './library/embedded/encryption.js'
 export type { NodeDescription } from './library/embedded/node-description.js'
 export type { EvsGuarantee, MulticastOptions, OpenGroupEvent, OpenGroups } from './library/evs/api.js'
 export type { EvsConfiguration } from './library/evs/state.js'
+export type { Health, HealthCheck, HealthHandler, MetricsOptions } from './library/health/api.js'
+export type { ExplainOptions, ExplainTopic } from './library/health/explain/options.js'
+export type { Explained } from './library/health/explain/session.js'
 export {
   type ComponentHandlers,
   type ManagedComponent,

@@ -4,6 +4,7 @@
 import { printableJson } from '../base/printable.js'
 import type { NodeStatus, RingStatusText } from '../base/wire/cfg-ipc.js'
 import { transportInForce } from '../engine/config/transport-in-force.js'
+import { wireOf } from '../library/health/explain/session.js'
 import type { DaemonClient } from './daemon-client.js'
 import { errorOf, type Terminal } from './tool.js'
 
@@ -29,7 +30,7 @@ interface State {
 const LINKS_MAX = 8
 
 export async function readClusterState({ cfg, map }: DaemonClient, terminal: Terminal): Promise<State | undefined> {
-  const wire = await wireOf({ map })
+  const wire = await wireOf(map)
   const given = await map.get('totem.transport')
   const transport = transportInForce(given?.type === 'str' ? given.value : undefined, wire)
   const localNodeId = await cfg.localNodeId()
@@ -60,12 +61,6 @@ export async function readClusterState({ cfg, map }: DaemonClient, terminal: Ter
   return { localNodeId, transport, ...rings, linkTypes, nodes }
 }
 
-/** Returns '1.4' or '2.4' if the ring uses the wire protocol of that corosync version; undefined for 3.x. */
-export async function wireOf({ map }: Pick<DaemonClient, 'map'>): Promise<string | undefined> {
-  const value = await map.get('runtime.totem.wire')
-  return value?.type === 'str' ? value.value : undefined
-}
-
 async function memberIds({ map }: Pick<DaemonClient, 'map'>): Promise<number[]> {
   const ids: number[] = []
   for await (const [key, value] of map.entries('runtime.members.')) {
@@ -81,7 +76,7 @@ export async function showState(
   terminal: Terminal,
   wishes: StateWishes,
 ): Promise<number> {
-  const wire = await wireOf(daemon)
+  const wire = await wireOf(daemon.map)
   if (action === 's' && wire !== undefined && !wishes.json) return showRings(daemon, terminal, wire, wishes.address)
   const state = await readClusterState(daemon, terminal)
   if (state === undefined) return 1

@@ -2,7 +2,8 @@
 // codes match the C tool (spec: tools 3). `--json` prints machine-readable output (docs/reference/monitoring.md).
 
 import { RELOAD_ERROR_KEY } from '../engine/services/cfg/reload.js'
-import { readClusterState, type StateWishes, showState, wireOf } from './cfgtool-state.js'
+import { wireOf } from '../library/health/explain/session.js'
+import { readClusterState, type StateWishes, showState } from './cfgtool-state.js'
 import { DaemonClient } from './daemon-client.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { errorOf, statusOf, type Terminal } from './tool.js'
@@ -127,7 +128,7 @@ async function act(action: string, daemon: DaemonClient, terminal: Terminal, wis
     case 'n':
       return showState(action, daemon, terminal, wishes)
     case 'r':
-      return (await wireOf(daemon)) === undefined ? lookForFaults(daemon, terminal) : reenable(daemon, terminal)
+      return (await wireOf(daemon.map)) === undefined ? lookForFaults(daemon, terminal) : reenable(daemon, terminal)
     case 'R':
       return reload(daemon, terminal)
     case 'L':

@@ -3,10 +3,10 @@
 
 import type { Quorum } from '../library/core/quorum.js'
 import type { VoteInfo, VoteQuorum } from '../library/core/votequorum.js'
-import { currentMembership } from './current-membership.js'
+import { currentMembership } from '../library/health/explain/current-membership.js'
+import { listedNodes } from '../library/health/explain/listed-nodes.js'
 import type { DaemonClient } from './daemon-client.js'
 import { hostNames } from './host-names.js'
-import { listedNodes } from './listed-nodes.js'
 
 export interface Voter {
   readonly nodeId: number
@@ -65,7 +65,7 @@ export async function readReport(
   const [localNodeId, membership, nodes] = await Promise.all([
     daemon.cfg.localNodeId(),
     currentMembership(quorum),
-    listedNodes(daemon),
+    listedNodes(daemon.map),
   ])
   if (membership === undefined) throw new Error('the daemon did not report the membership')
   const listed = new Map(nodes.map(node => [node.nodeId, node.name]))

@@ -10,13 +10,14 @@ import { StallWatch, stallThresholdMs } from '../runtime/executive/stall-watch.j
 import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from '../runtime/executive/types.js'
 import type { Logger } from '../runtime/log/logger.js'
 import { shortenedRecord } from '../runtime/observe/membership-record.js'
+import type { NodeMonitor } from '../runtime/observe/node-monitor.js'
 import { FlightFiles } from './flight-files.js'
 import { writeFlightRecord } from './flight-record.js'
 import type { LiveConfiguration } from './live-configuration.js'
 import type { PidFile } from './pid-file.js'
 import type { ServiceManager } from './service-manager.js'
 import type { DaemonPrograms } from './service-programs.js'
-import type { StatusServer, StatusServerOptions } from './status-server.js'
+import type { MonitoredDaemon } from './status.js'
 import { packageVersion } from './version.js'
 
 /** After this time, the daemon stops waiting for the executive to leave the ring. */
@@ -32,9 +33,6 @@ const LOOKS_PER_THRESHOLD = 4
  */
 const ENDING_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1'] as const
 
-/** The data that the status server reads from the daemon. */
-export type StatusSource = Pick<StatusServerOptions, 'snapshot' | 'stalls'>
-
 export interface DaemonParts {
   readonly logger: Logger
   readonly configFile: string
@@ -47,8 +45,8 @@ export interface DaemonParts {
   readonly pidFile: PidFile | undefined
   /** Programs that start and stop with this daemon. */
   readonly programs: DaemonPrograms
-  /** Serves the status to programs on this host, if configured. */
-  readonly createStatusServer?: ((node: StatusSource) => StatusServer) | undefined
+  /** Starts the status server, if it is configured. */
+  readonly serveStatus?: ((daemon: MonitoredDaemon) => NodeMonitor) | undefined
   readonly startExecutive: (listener: ExecutiveListener) => ExecutiveHandle
   readonly serviceManager: Pick<ServiceManager, 'ready' | 'alive' | 'aliveIntervalMs'>
 }
@@ -60,7 +58,7 @@ export class Daemon {
   #executive: ExecutiveHandle | undefined
   #heartbeat: Int32Array | undefined
   #leaving = false
-  #status: StatusServer | undefined
+  #monitor: NodeMonitor | undefined
   #watch: StallWatch | undefined
   #watchTimer: NodeJS.Timeout | undefined
 
@@ -92,7 +90,7 @@ export class Daemon {
       flightDataWanted: () => this.#saveFlightData(),
       membershipExplained: record => {
         logger.recorder.recordObject(Date.now(), 'TOTEM', record.schema, shortenedRecord(record))
-        this.#status?.membershipChanged(record)
+        this.#monitor?.membershipChanged(record)
       },
       synchronized: () => {
         this.#parts.serviceManager.ready()
@@ -104,11 +102,11 @@ export class Daemon {
     // Start the ring first, because reading an earlier daemon's flight data takes time. The recorder buffers new
     // records meanwhile.
     this.#flight.begin()
-    this.#status = this.#parts.createStatusServer?.({
+    this.#monitor = this.#parts.serveStatus?.({
       snapshot: () => executive.snapshot(),
-      stalls: () => this.#watch?.count ?? 0,
+      stalls: () => this.#watch,
+      isLeaving: () => this.#leaving,
     })
-    this.#status?.listen()
     this.#heartbeat = executive.heartbeat
     const thresholdMs = stallThresholdMs(this.#parts.tokenTimeoutMs)
     this.#watch = new StallWatch(thresholdMs, performance.now(), Atomics.load(executive.heartbeat, 0))

@@ -120,7 +120,7 @@ export async function start({
     tokenTimeoutMs: configuration.totem.tokenTimeoutMs,
     pidFile,
     programs: agent === undefined ? programs : together(agent, programs),
-    createStatusServer: await statusServer(configuration, logger, agent),
+    serveStatus: await statusServer(configuration, logger, agent),
     startExecutive: listener => startThread(setupOf(configuration, logger.filter.state), listener, recording),
     serviceManager: new ServiceManager(environment, process.pid),
   }).run()
@@ -135,14 +135,15 @@ function setupOf(configuration: Configuration, filter: LogFilterState): Executiv
 
 /** Loads the HTTP server only if it is configured. */
 async function statusServer(
-  { statusListen }: Configuration,
+  { statusListen, ipcPrefix }: Configuration,
   logger: Logger,
   agent: AvailabilityAgent | undefined,
-): Promise<DaemonParts['createStatusServer']> {
+): Promise<DaemonParts['serveStatus']> {
   if (statusListen === undefined) return undefined
-  const { StatusServer } = await import('./status-server.js')
+  const { serveDaemonStatus } = await import('./status.js')
   const availability = agent && (() => agent.report())
-  return node => new StatusServer({ ...statusListen, ...node, availability, log: (...line) => logger.log(...line) })
+  return daemon =>
+    serveDaemonStatus(daemon, { listen: statusListen, ipcPrefix, availability, log: (...line) => logger.log(...line) })
 }
 
 interface CurrentDirectory {

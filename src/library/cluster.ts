@@ -3,6 +3,7 @@
 
 import type { Availability, AvailabilityOptions } from './availability/api.js'
 import type { BackupInfo } from './backup.js'
+import { healthOf } from './cluster-health.js'
 import type { ServiceStatus } from './coordination/backend/service-status.js'
 import { type EventChannel, openChannel } from './coordination/channels/api.js'
 import {
@@ -22,6 +23,7 @@ import { ClusterHandle } from './core/handle.js'
 import type { ByteOptions, JsonOptions, ValueOptions } from './core/values.js'
 import type { WaitOptions } from './core/wait-options.js'
 import { OpenGroups } from './evs/api.js'
+import type { Health } from './health/api.js'
 import { ready, serviceStatus } from './readiness.js'
 import { forceQuorum, keepReplica } from './services.js'
 
@@ -34,6 +36,11 @@ export class Cluster extends ClusterHandle {
    */
   ready(options?: WaitOptions): Promise<void> {
     return ready(this, options)
+  }
+
+  /** Liveness, readiness, metrics and explanations of this node, as calls and as a request handler. */
+  get health(): Health {
+    return healthOf(this)
   }
 
   /** Whether each built-in service of this node is ready, and whether its state is on disk. */

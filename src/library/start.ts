@@ -19,6 +19,7 @@ import type { LogRecord } from '../runtime/log/record.js'
 import { levelRank } from '../runtime/log/settings.js'
 import { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { Cluster } from './cluster.js'
+import { startHealth } from './cluster-health.js'
 import { nodeDirectoryPath, storageNameOf } from './coordination/backend/service-directories.js'
 import { unusedGroups } from './coordination/backend/service-replica.js'
 import { storageOf } from './coordination/backend/service-storage.js'
@@ -43,6 +44,7 @@ import { findMisplacedEncryption, type MisplacedEncryption } from './embedded/mi
 import { checkDescription, configurationText, type NodeDescription } from './embedded/node-description.js'
 import { reportUnknownFields } from './embedded/unknown-fields.js'
 import { WorkerConnection } from './embedded/worker-connection.js'
+import { healthSourceOf } from './health/cluster-source.js'
 import { holdServicesOnVoter, preloadServices } from './services.js'
 
 export interface StartOptions {
@@ -133,6 +135,7 @@ export async function startNode(options: StartOptions): Promise<Cluster> {
   } else if (stateDir === undefined) storage.useMemory('startNode has no stateDir; pass one, or memoryOnly: true')
   else storage.useFolder(nodeDirectoryPath(stateDir, clusterName, nodeId))
   await holdServicesOnVoter(cluster)
+  await startHealth(cluster, configuration)
   return cluster
 }
 
@@ -231,9 +234,11 @@ async function onRing(
   recording: EngineRecording | undefined,
   attach: (listener: EngineListener) => EngineConnection,
 ): Promise<Cluster> {
+  let connection: EngineConnection | undefined
   const cluster = new Cluster(listener => {
     try {
-      return attach(listener)
+      connection = attach(listener)
+      return connection
     } catch (error) {
       const { message } = error as Error
       recording?.end('failed', message)
@@ -241,6 +246,7 @@ async function onRing(
     }
   })
   cluster.context.logger = log
+  healthSourceOf(cluster).monitor = connection?.monitor
   await new Promise<void>((resolve, reject) => {
     cluster.once('ring', () => resolve())
     cluster.once('end', error => reject(error ?? new EngineError('the node has left the ring')))

@@ -5,7 +5,6 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { StatusServer } from '../../src/daemon/status-server.js'
 import { availabilityReport } from '../../src/library/availability/agent/report.js'
 import { overviewOfAmf } from '../../src/library/availability/manager/overview.js'
 import type { NodeSnapshot } from '../../src/runtime/observe/snapshot.js'
@@ -13,6 +12,7 @@ import { shopComponent, shopWorld } from '../support/availability/amf-shop.js'
 import { freeTcpPort } from '../support/processes/free-port.js'
 import { Chromium, chromiumMissing } from '../support/tools/chromium.js'
 import { SNAPSHOT } from '../support/tools/snapshot.js'
+import { serveStatus } from '../support/tools/status-server.js'
 
 const PHONE = 375
 const HOSTILE = '<img src=x onerror="window.broken=1">'
@@ -34,25 +34,19 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
   let isActive = true
   let snapshot = HEALTHY
   let isAnswering = true
-  let server: StatusServer
+  let server: Awaited<ReturnType<typeof serveStatus>>
   let page: Chromium
   let address: string
   before(async () => {
     const port = await freeTcpPort()
     address = `http://127.0.0.1:${port}`
-    server = await new Promise<StatusServer>(resolve => {
-      const made: StatusServer = new StatusServer({
-        address: '127.0.0.1',
-        port,
-        log: () => resolve(made),
-        snapshot: async () => snapshot,
-        stalls: () => 0,
-        availability: async () => {
-          if (!isAnswering) throw new Error('the agent of this node does not answer')
-          return availabilityReport({ manager: world.manager, isActive })
-        },
-      })
-      made.listen()
+    server = await serveStatus({
+      port,
+      snapshot: async () => snapshot,
+      availability: async () => {
+        if (!isAnswering) throw new Error('the agent of this node does not answer')
+        return availabilityReport({ manager: world.manager, isActive })
+      },
     })
     page = await Chromium.start({ width: 820, height: 1000 })
     await page.open(`${address}/`)

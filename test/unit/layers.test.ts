@@ -35,12 +35,14 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'runtime/executive':    `engine/totem engine/rrp engine/knet engine/config engine/services engine/node
                            runtime/log runtime/crypto runtime/net runtime/ipc runtime/recorder runtime/observe`,
   'library/codecs':       '',
-  'library/core':         'engine/totem engine/config engine/services runtime/log runtime/ipc library/codecs',
+  'library/core':         'engine/totem engine/config engine/services runtime/log runtime/ipc runtime/observe library/codecs',
   'library/embedded':     `engine/config engine/services engine/node runtime/log runtime/net runtime/ipc
-                           runtime/recorder runtime/executive library/core`,
+                           runtime/recorder runtime/observe runtime/executive library/core`,
   'library/remote':       'engine/totem engine/services runtime/log runtime/ipc library/core',
   'library/replication':  'engine/services library/codecs library/core',
-  'library/coordination': 'engine/config engine/services library/codecs library/core library/replication',
+  'library/coordination': 'engine/config engine/services runtime/observe library/codecs library/core library/replication',
+  'library/health':       `engine/config runtime/observe runtime/executive library/core library/remote
+                           library/replication library/coordination`,
   'library/membership':   'library/codecs library/core library/replication',
   'library/evs':          'engine/services library/codecs library/core',
   'library/supervision':  'library/core',
@@ -51,7 +53,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/coordination library/availability library/saforum`,
   'library':              `engine/config engine/services runtime/log runtime/recorder
                            runtime/executive library/core library/embedded library/remote
-                           library/coordination library/evs library/availability library/saforum
+                           library/coordination library/health library/evs library/availability library/saforum
                            library/backup`,
   'testing':              `engine/config engine/node runtime/log runtime/executive library/core library/embedded
                            library/replication library/coordination library`,
@@ -59,10 +61,10 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            engine/node runtime/ipc runtime/recorder runtime/executive library/core
                            library/replication`,
   'daemon':               `engine/config engine/services runtime/log runtime/recorder runtime/observe
-                           runtime/executive library/availability`,
+                           runtime/executive library/health library/availability`,
   'cli':                  `engine/totem engine/config engine/services runtime/log runtime/recorder
                            runtime/observe runtime/executive library/core library/remote
-                           library/coordination library/availability library/saforum library sim daemon`,
+                           library/coordination library/health library/availability library/saforum library sim daemon`,
 }
 
 /**

@@ -9,6 +9,7 @@ import { AdministratorCheck } from '../../library/coordination/backend/server-ac
 import { loadedReplicas } from '../../library/coordination/backend/service-replica.js'
 import { storageOf } from '../../library/coordination/backend/service-storage.js'
 import { CoordinationServer } from '../../library/coordination/server.js'
+import { serviceReadings } from '../../library/health/replicas.js'
 import { serviceStatus } from '../../library/readiness.js'
 import { holdServices, keepReplica } from '../../library/services.js'
 import { Failure, type Terminal } from '../tool.js'
@@ -54,7 +55,7 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
     gid: options.gid,
     authorize: (socket, service) => access.authorize(socket, service),
     replicaOf: service => keepReplica(cluster, service),
-    status: async () => ({ folder, services: await serviceStatus(cluster) }),
+    status: async () => ({ folder, services: await serviceStatus(cluster), replicas: await serviceReadings(cluster) }),
     log,
   })
   await server.listen().catch(error => {

@@ -2,6 +2,7 @@
 // or in the daemon of this host.
 
 import type { RingIdentity } from '../../engine/totem/types.js'
+import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import type { MemberConnection } from './member-connection.js'
 import type { PeerControl } from './peer-control.js'
 import type { ServiceAccess } from './service-client.js'
@@ -28,6 +29,8 @@ export interface EngineConnection {
   readonly services: ServiceAccess
   /** Present for embedded nodes only. */
   readonly peers?: PeerControl
+  /** The engine's counters and membership changes. Present for embedded nodes only. */
+  readonly monitor?: NodeMonitor | undefined
   /**
    * Opens the connection for a new group membership. `rung` is called asynchronously whenever the node has completed
    * requests, queued events or freed buffer space for this connection.

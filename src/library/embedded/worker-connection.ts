@@ -4,8 +4,10 @@ import { type EmbeddedListener, ExecutiveThread } from '../../runtime/executive/
 import type { SharedMemory } from '../../runtime/executive/mailbox.js'
 import { mailboxBells } from '../../runtime/executive/mailbox-bell.js'
 import type { ExecutiveSetup } from '../../runtime/executive/setup.js'
+import { StallWatch, stallThresholdMs } from '../../runtime/executive/stall-watch.js'
 import type { ExecutiveEnd } from '../../runtime/executive/types.js'
 import type { LogRecord } from '../../runtime/log/record.js'
+import { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import type { EngineRecording } from '../../runtime/recorder/engine-recording.js'
 import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import { EngineError } from '../core/errors.js'
@@ -23,10 +25,13 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
   readonly nodeId: number
   readonly configuredNodeIds: readonly number[]
   readonly services: LocalAccess
+  readonly monitor: NodeMonitor
   readonly #executive: ExecutiveThread
   readonly #ended: Promise<void>
   readonly #mailboxes: Mailboxes
   readonly #pool = new MailboxPool()
+  #stallWatch: StallWatch | undefined
+  #stallTimer: NodeJS.Timeout | undefined
   #stopping = false
   #died = false
 
@@ -49,11 +54,14 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
       log,
       rung: () => this.#mailboxes.rung(),
       ringChanged: (ring, members) => listener.ringChanged(ring, members),
-      synchronized: () => {},
+      synchronized: () => this.#watchStalls(stallThresholdMs(setup.totem.tokenTimeoutMs)),
+      membershipExplained: record => this.monitor.membershipChanged(record),
       service: message => this.services.take(message),
       ended: end => {
         process.off('exit', atExit)
         forgetSignal(atExit)
+        clearInterval(this.#stallTimer)
+        this.monitor.close()
         this.#died = end.kind === 'died'
         listener.ended(this.#errorOf(end))
         this.services.end()
@@ -61,6 +69,7 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
       },
     }
     this.#executive = new ExecutiveThread(setup, embedded, recording)
+    this.monitor = new NodeMonitor({ snapshot: () => this.#executive.snapshot(), stalls: () => this.#stallWatch })
     this.#mailboxes = new Mailboxes(this, mailboxBells(this.#executive.bells))
     this.services = new LocalAccess(message => this.#executive.program(message))
     process.on('exit', atExit)
@@ -100,6 +109,15 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
     this.#stopping = true
     this.#executive.leave()
     return this.#ended
+  }
+
+  /** Starts with the first ring, because the thread has no heartbeat while it loads. */
+  #watchStalls(thresholdMs: number): void {
+    if (this.#stallWatch !== undefined) return
+    const beat = (): number => Atomics.load(this.#executive.heartbeat, 0)
+    const watch = new StallWatch(thresholdMs, performance.now(), beat())
+    this.#stallWatch = watch
+    this.#stallTimer = setInterval(() => watch.observe(performance.now(), beat()), thresholdMs).unref()
   }
 
   #errorOf(end: ExecutiveEnd): Error | undefined {

@@ -45,7 +45,13 @@ function refusesConnection(address: string): Promise<boolean> {
 async function whoRefusesDatagram(address: string): Promise<'host' | 'router' | undefined> {
   const ip = parseIp(address)
   if (ip === undefined) return undefined
-  const socket = new UdpSocket(ip.family)
+  let socket: UdpSocket
+  try {
+    socket = new UdpSocket(ip.family)
+  } catch {
+    // A node over node:dgram may lack the binding to the C library. The connection attempt then decides alone.
+    return undefined
+  }
   try {
     socket.keepErrors()
     if (!socket.sendEmpty(ip.bytes, UNUSED_PORT)) return undefined

@@ -51,9 +51,10 @@ export function takeSnapshot({
     synchronised: ring.state === 'operational' && membership.synchronised,
     forming,
     members: [...membership.members],
-    nodes: listedNodes(node).map(({ nodeId, name }) => ({
+    nodes: listedNodes(node).map(({ nodeId, name, sharedState }) => ({
       nodeId,
       name,
+      sharedState,
       addresses: [...transport.addressesOf(nodeId)],
       member: membership.members.includes(nodeId),
       votes: votesOf(nodeId),
@@ -73,9 +74,12 @@ export function takeSnapshot({
       sentBytes: transport.stats.sentBytes,
       sendFailures: transport.stats.sendFailures,
     },
-    links: transport.readings().map(({ shownLoss, ...link }) => ({ ...link, loss: shownLoss })),
+    links: transport
+      .readings()
+      .map(({ shownLoss, ...link }) => ({ ...link, loss: shownLoss, failures: failuresOf(node, link) })),
     rings: transport.rings(),
     quorum: {
+      hasProvider: (map.getString('quorum.provider') ?? '') !== '',
       quorate: quorum.view.quorate,
       expected: state?.us.expected ?? 0,
       highestExpected: state?.highestExpected ?? 0,
@@ -90,15 +94,22 @@ export function takeSnapshot({
 }
 
 /** The nodes in the nodelist, or the current members if there is no nodelist. */
-function listedNodes({ map, membership }: ClusterNode): { nodeId: number; name: string }[] {
+function listedNodes({ map, membership }: ClusterNode): { nodeId: number; name: string; sharedState: boolean }[] {
   const listed = map.keys('nodelist.node.').flatMap(key => {
     if (!key.endsWith('.nodeid')) return []
     const nodeId = map.getNumber(key, 'u32')
-    return nodeId === undefined ? [] : [{ nodeId, name: map.getString(key.replace(/nodeid$/, 'name')) ?? '' }]
+    const field = (name: string): string => map.getString(key.replace(/nodeid$/, name)) ?? ''
+    return nodeId === undefined ? [] : [{ nodeId, name: field('name'), sharedState: field('shared_state') !== 'no' }]
   })
   return listed.length > 0
     ? listed.sort((a, b) => a.nodeId - b.nodeId)
-    : membership.members.map(nodeId => ({ nodeId, name: '' }))
+    : membership.members.map(nodeId => ({ nodeId, name: '', sharedState: true }))
+}
+
+/** The statistics count a new link as having gone down once. */
+function failuresOf({ cmap }: ClusterNode, { nodeId, link }: { nodeId: number; link: number }): number {
+  const count = cmap.stats.get(`stats.knet.node${nodeId}.link${link}.down_count`)
+  return count?.type === 'u32' ? Math.max(0, count.value - 1) : 0
 }
 
 function groupsOf({ cpg }: ClusterNode): { name: string; members: number }[] {

@@ -35,6 +35,8 @@ export class StallWatch {
   readonly thresholdMs: number
   readonly stalls: Stall[] = []
   count = 0
+  /** The duration of the current stall at the last check; 0 if the executive is running. */
+  stalledMs = 0
   #lastBeat: number
   #lastMove: number
   #stalled = false
@@ -48,6 +50,7 @@ export class StallWatch {
   /** Checks the heartbeat. Call this a few times per threshold period. */
   observe(now: number, beat: number): StallReport | undefined {
     const stillMs = now - this.#lastMove
+    this.stalledMs = beat === this.#lastBeat && stillMs > this.thresholdMs ? stillMs : 0
     if (beat !== this.#lastBeat) {
       this.#lastBeat = beat
       this.#lastMove = now

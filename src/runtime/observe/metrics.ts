@@ -1,5 +1,5 @@
-// Metrics in the two text formats that Prometheus reads, which differ in how a counter is declared. In: a snapshot, and
-// what the main thread counts. Out: text. Names begin with corosync_. The names of the
+// Metrics in the two text formats that Prometheus reads, which differ in how a counter is declared. In: the node's
+// health, a snapshot, and what the main thread counts. Out: text. Names begin with corosync_. The names of the
 // SUSE exporter for clusters (ha_cluster_corosync_*) are available as well, because dashboards use them.
 
 import { departureOf, tokenLost } from './departure.js'
@@ -14,6 +14,44 @@ export const METRICS_TYPES: Readonly<Record<MetricsFormat, string>> = {
   text: 'text/plain; version=0.0.4; charset=utf-8',
 }
 
+/** A replica of a built-in service or of `replicate`, on this node. */
+export interface ReplicaReading {
+  readonly name: string
+  /** Why this replica has not caught up or has no vote. It says nothing about the replicas of other nodes. */
+  readonly notReadyReason?: string | undefined
+  readonly isDurable: boolean
+  readonly diskError?: string | undefined
+}
+
+/** The ring as this node sees it now. */
+export interface RingStanding {
+  readonly nodeId: number
+  readonly clusterName: string
+  readonly members: readonly number[]
+  /** The configured nodes, and those among them that vote on the built-in services. */
+  readonly nodes: readonly number[]
+  readonly voters: readonly number[]
+  /** The decision of the quorum provider; undefined without one. */
+  readonly isQuorate: boolean | undefined
+  readonly isForming: boolean
+}
+
+/** What every cluster handle can report, even without access to the engine. */
+export interface HealthFacts {
+  readonly ring: RingStanding
+  readonly hasMajority: boolean
+  readonly isReady: boolean
+  readonly replicas: readonly ReplicaReading[]
+}
+
+/** How often a node has left this node's ring. */
+export interface DepartureCounts {
+  /** It shut down, or its process died. */
+  stopped: number
+  /** It became unreachable, or failed in another way. */
+  lost: number
+}
+
 /** The metrics that the main thread collects. */
 export interface ProcessFacts {
   /** The resident memory of the process, in bytes. */
@@ -23,7 +61,13 @@ export interface ProcessFacts {
   readonly stalls: number
   /** Changes of membership since the start, by reason. */
   readonly changes: ReadonlyMap<string, number>
+  readonly departures: ReadonlyMap<number, Readonly<DepartureCounts>>
   readonly startedAt: number
+}
+
+export interface EngineFacts {
+  readonly node: NodeSnapshot
+  readonly main: ProcessFacts
 }
 
 type Labels = Readonly<Record<string, string | number>>
@@ -79,8 +123,53 @@ function numberText(value: number): string {
   return Number.isFinite(value) ? String(value) : value > 0 ? '+Inf' : 'NaN'
 }
 
-export function metricsText(node: NodeSnapshot, main: ProcessFacts, format: MetricsFormat): string {
+/** `engine` is undefined if the node runs in another process. */
+export function metricsText(health: HealthFacts, engine: EngineFacts | undefined, format: MetricsFormat): string {
   const out = new Writer(format)
+  healthMetrics(out, health)
+  if (engine !== undefined) engineMetrics(out, engine)
+  return format === 'openmetrics' ? `${out.text}# EOF\n` : out.text
+}
+
+function healthMetrics(out: Writer, { ring, hasMajority, isReady, replicas }: HealthFacts): void {
+  out.gauge('corosync_ready', '1 when this node is ready, as /readyz reports it.', isReady ? 1 : 0)
+  out.gauge('corosync_ring_members', 'Number of nodes in the ring.', ring.members.length)
+  out.gauge(
+    'corosync_ring_has_majority',
+    '1 when the ring is quorate or, without a quorum provider, has a majority of the voters.',
+    hasMajority ? 1 : 0,
+  )
+  out.family(
+    'corosync_node_member',
+    'gauge',
+    '1 when this configured node is in the ring.',
+    ring.nodes.map(id => [{ cluster_name: ring.clusterName, node_id: id }, ring.members.includes(id) ? 1 : 0]),
+  )
+  const family = (name: string, help: string, holds: (replica: ReplicaReading) => boolean): void =>
+    out.family(
+      name,
+      'gauge',
+      help,
+      replicas.map(replica => [{ name: replica.name }, holds(replica) ? 1 : 0]),
+    )
+  family(
+    'corosync_replica_ready',
+    '1 when the replica has caught up and votes.',
+    each => each.notReadyReason === undefined,
+  )
+  family(
+    'corosync_replica_durable',
+    '1 when acknowledged writes survive a power cut of all nodes.',
+    each => each.isDurable,
+  )
+  family(
+    'corosync_replica_disk_error',
+    '1 when the replica cannot use its directory.',
+    each => each.diskError !== undefined,
+  )
+}
+
+function engineMetrics(out: Writer, { node, main }: EngineFacts): void {
   ringMetrics(out, node)
   linkMetrics(out, node)
   redundantRingMetrics(out, node)
@@ -93,6 +182,7 @@ export function metricsText(node: NodeSnapshot, main: ProcessFacts, format: Metr
   )
   out.gauge('corosync_ipc_programs', 'Client programs connected to this daemon.', node.programs)
   sharedMetrics(out, node)
+  departureMetrics(out, node, main)
   out.family(
     'corosync_membership_changes',
     'counter',
@@ -114,16 +204,24 @@ export function metricsText(node: NodeSnapshot, main: ProcessFacts, format: Metr
     node.delay.sumMs,
   )
   out.counter('corosync_executive_stalls', 'Stalls of the thread that runs the ring.', main.stalls)
-  out.gauge('corosync_start_time_seconds', 'Start time of the daemon, since the epoch.', main.startedAt / 1000)
+  out.gauge('corosync_start_time_seconds', 'Start time of the process, since the epoch.', main.startedAt / 1000)
   exporterMetrics(out, node)
-  return format === 'openmetrics' ? `${out.text}# EOF\n` : out.text
+}
+
+/** Every peer has a series from the start, because Prometheus does not see the first increase of a new series. */
+function departureMetrics(out: Writer, { nodes, nodeId }: NodeSnapshot, { departures }: ProcessFacts): void {
+  const counts = (kind: keyof DepartureCounts): Sample[] =>
+    nodes
+      .filter(node => node.nodeId !== nodeId)
+      .map(node => [{ node_id: node.nodeId }, departures.get(node.nodeId)?.[kind] ?? 0])
+  out.family('corosync_node_stops', 'counter', 'Times that this peer shut down or its process died.', counts('stopped'))
+  out.family('corosync_node_losses', 'counter', 'Times that this peer was lost in another way.', counts('lost'))
 }
 
 function ringMetrics(
   out: Writer,
-  { totem, token, members, synchronised, forming, queueFree, transport, ring }: NodeSnapshot,
+  { totem, token, synchronised, forming, queueFree, transport, ring }: NodeSnapshot,
 ): void {
-  out.gauge('corosync_ring_members', 'Number of nodes in the ring.', members.length)
   out.gauge('corosync_ring_sequence', 'Sequence number of the ring.', ring.seq)
   out.gauge('corosync_ring_synchronised', '1 when the services of all members are synchronised.', synchronised ? 1 : 0)
   out.gauge(
@@ -185,6 +283,12 @@ function linkMetrics(out: Writer, { links }: NodeSnapshot): void {
   family('corosync_link_latency_seconds', 'Average round-trip time.', link => link.latency / 1e6)
   family('corosync_link_loss_ratio', 'Share of pings without an answer.', link => link.loss / 1000)
   family('corosync_link_mtu_bytes', 'Maximum number of data bytes in one fragment.', link => link.mtu)
+  out.family(
+    'corosync_link_failures',
+    'counter',
+    'Times that the link went down.',
+    links.map(link => [{ node_id: link.nodeId, link: link.link }, link.failures]),
+  )
 }
 
 function redundantRingMetrics(out: Writer, { rings = [] }: NodeSnapshot): void {

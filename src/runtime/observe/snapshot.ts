@@ -36,6 +36,8 @@ export interface NodeSnapshot {
     readonly addresses: readonly string[]
     readonly member: boolean
     readonly votes: number
+    /** False for a node with `shared_state: no`. */
+    readonly sharedState: boolean
   }[]
   readonly totem: Readonly<TotemStats>
   readonly token: {
@@ -52,10 +54,12 @@ export interface NodeSnapshot {
   /** Free slots in the send queue. */
   readonly queueFree: number
   readonly transport: { readonly receivedBytes: number; readonly sentBytes: number; readonly sendFailures: number }
-  readonly links: readonly LinkReading[]
+  /** `failures`: how often the link has gone down. */
+  readonly links: readonly (LinkReading & { readonly failures: number })[]
   /** Redundant rings of the generations 1.4 and 2.4; undefined with 3.x. */
   readonly rings?: readonly RingReading[] | undefined
   readonly quorum: {
+    readonly hasProvider: boolean
     readonly quorate: boolean
     readonly expected: number
     readonly highestExpected: number

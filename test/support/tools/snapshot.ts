@@ -13,6 +13,7 @@ const link = (nodeId: number, number: number, connected: boolean) => ({
   loss: connected ? 0 : 400,
   latency: 180,
   mtu: 1446,
+  failures: connected ? 0 : 1,
 })
 
 export const SNAPSHOT: NodeSnapshot = {
@@ -29,6 +30,7 @@ export const SNAPSHOT: NodeSnapshot = {
     addresses: [`10.0.0.${nodeId}`, `10.0.1.${nodeId}`],
     member: nodeId < 3,
     votes: 1,
+    sharedState: true,
   })),
   totem: { ...createTotemStats(), mcast_tx: 12, operational_token_lost: 1 },
   token: {
@@ -42,7 +44,7 @@ export const SNAPSHOT: NodeSnapshot = {
   queueFree: 60,
   transport: { receivedBytes: 1000, sentBytes: 2000, sendFailures: 0 },
   links: [link(2, 0, true), link(2, 1, true), link(3, 0, false), link(3, 1, false)],
-  quorum: { quorate: true, expected: 3, highestExpected: 3, total: 2, needed: 2 },
+  quorum: { hasProvider: true, quorate: true, expected: 3, highestExpected: 3, total: 2, needed: 2 },
   groups: [{ name: 'or"ders', members: 4 }],
   programs: 5,
   heapBytes: 12_000_000,

@@ -2,6 +2,7 @@
 // Out: its reply.
 
 import { connect } from 'node:net'
+import type { ReplicaReading } from '../../../runtime/observe/metrics.js'
 import { ConnectionLostError } from '../../core/errors.js'
 import {
   type ClientFrame,
@@ -19,6 +20,8 @@ export interface ServerStatus {
   /** The folder of the node's services. Absent if the server keeps them in memory only. */
   readonly folder?: string | undefined
   readonly services: readonly ServiceStatus[]
+  /** Absent in the replies of older releases. */
+  readonly replicas?: readonly ReplicaReading[] | undefined
 }
 
 /** Sends a request and resolves with the first frame of the reply, or with undefined if no server listens. */

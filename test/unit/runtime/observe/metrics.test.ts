@@ -1,14 +1,19 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { standingOf } from '../../../../src/library/health/standing.js'
 import { metricsText } from '../../../../src/runtime/observe/metrics.js'
 import type { NodeSnapshot } from '../../../../src/runtime/observe/snapshot.js'
 import { SNAPSHOT } from '../../../support/tools/snapshot.js'
 
-const FACTS = { residentBytes: 0, loopDelayP99: 0, stalls: 0, changes: new Map(), startedAt: 0 }
+const FACTS = { residentBytes: 0, loopDelayP99: 0, stalls: 0, changes: new Map(), departures: new Map(), startedAt: 0 }
 
 describe('rings, as the exporter for clusters counts them', () => {
   const rings = (node: NodeSnapshot) =>
-    metricsText(node, FACTS, 'text')
+    metricsText(
+      { ring: standingOf(node), hasMajority: true, isReady: true, replicas: [] },
+      { node, main: FACTS },
+      'text',
+    )
       .split('\n')
       .filter(line => line.startsWith('ha_cluster_corosync_ring'))
   const cut = (...links: string[]): NodeSnapshot => ({

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { LoopDelay, RESOLUTION_MS, TURN_MS } from '../../../src/daemon/loop-delay.js'
+import { LoopDelay, RESOLUTION_MS, TURN_MS } from '../../../../src/runtime/observe/loop-delay.js'
 
 /** A stub that records the longest interval between two firings of the monitored timer. */
 class Longest {

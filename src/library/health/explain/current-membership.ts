@@ -1,4 +1,4 @@
-import type { Quorum, QuorumMembership } from '../library/core/quorum.js'
+import type { Quorum, QuorumMembership } from '../../core/quorum.js'
 
 /** Returns the current membership, or undefined if tracking ends before the daemon reports one. */
 export async function currentMembership(quorum: Quorum): Promise<QuorumMembership | undefined> {

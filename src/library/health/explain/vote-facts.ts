@@ -1,9 +1,9 @@
 // Collects the facts that explain this partition's votes. In: the votequorum service's response, plus the configuration
 // map for the tie-breaker nodes, the wait_for_all status, and a quorum device that is configured but not running.
 
-import type { ConfigurationMap } from '../library/core/cmap.js'
-import type { VoteInfo } from '../library/core/votequorum.js'
-import type { VoteFacts } from '../runtime/observe/explain-quorum.js'
+import type { VoteFacts } from '../../../runtime/observe/explain-quorum.js'
+import type { ConfigurationMap } from '../../core/cmap.js'
+import type { VoteInfo } from '../../core/votequorum.js'
 
 type ReadableMap = Pick<ConfigurationMap, 'get'>
 

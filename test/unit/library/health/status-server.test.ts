@@ -6,9 +6,11 @@ import { get } from 'node:http'
 import { connect, createServer, type Socket } from 'node:net'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
-import { FRESH_MS, STATUS_CONNECTIONS_MAX, StatusServer } from '../../../src/daemon/status-server.js'
-import type { NodeSnapshot } from '../../../src/runtime/observe/snapshot.js'
-import { RECORD, SNAPSHOT } from '../../support/tools/snapshot.js'
+import { STATUS_CONNECTIONS_MAX } from '../../../../src/library/health/status-server.js'
+import { FRESH_MS } from '../../../../src/runtime/observe/fresh.js'
+import type { NodeSnapshot } from '../../../../src/runtime/observe/snapshot.js'
+import { RECORD, SNAPSHOT } from '../../../support/tools/snapshot.js'
+import { serveStatus } from '../../../support/tools/status-server.js'
 
 function freePort(): Promise<number> {
   return new Promise(resolve => {
@@ -24,21 +26,8 @@ function serve(
   snapshot = () => SNAPSHOT,
   lines: string[] = [],
   availability?: () => Promise<object>,
-): Promise<StatusServer> {
-  return new Promise(resolve => {
-    const server = new StatusServer({
-      address: '127.0.0.1',
-      port,
-      log: (_level, _subsystem, message) => {
-        lines.push(message)
-        resolve(server)
-      },
-      snapshot: async () => snapshot(),
-      stalls: () => 3,
-      availability,
-    })
-    server.listen()
-  })
+): ReturnType<typeof serveStatus> {
+  return serveStatus({ port, snapshot: async () => snapshot(), lines, availability })
 }
 
 /** Reads until the peer closes the connection. */
@@ -49,7 +38,7 @@ async function textOf(socket: Socket): Promise<string> {
 }
 
 describe('the status server', () => {
-  let server: StatusServer
+  let server: Awaited<ReturnType<typeof serve>>
   let base = ''
   let asked = 0
   before(async () => {
@@ -59,7 +48,7 @@ describe('the status server', () => {
       asked++
       return SNAPSHOT
     })
-    server.membershipChanged(RECORD)
+    server.monitor.membershipChanged(RECORD)
   })
   after(() => server.close())
 
@@ -116,7 +105,7 @@ describe('the status server', () => {
   })
 
   it('says how long there has been no ring, and nothing of votes where none are counted', async () => {
-    const quorum = { quorate: true, expected: 0, highestExpected: 0, total: 0, needed: 0 }
+    const quorum = { hasProvider: false, quorate: true, expected: 0, highestExpected: 0, total: 0, needed: 0 }
     const forming = { members: [1, 2], lastingMs: 12_400, state: 'recovery', attempts: 2, grounds: [] } as const
     const port = await freePort()
     const other = await serve(port, () => ({ ...SNAPSHOT, synchronised: false, forming, quorum }))
@@ -194,7 +183,7 @@ describe('the status server', () => {
 })
 
 describe('the status server, asked by name', () => {
-  let server: StatusServer
+  let server: Awaited<ReturnType<typeof serve>>
   let port = 0
   before(async () => {
     port = await freePort()
@@ -271,8 +260,8 @@ describe('a page that follows and does not read', { timeout: 60_000 }, () => {
     await once(socket, 'readable')
     return { node, server, socket }
   }
-  const change = async (server: StatusServer) => {
-    server.membershipChanged(RECORD)
+  const change = async (server: Awaited<ReturnType<typeof serve>>) => {
+    server.monitor.membershipChanged(RECORD)
     await turn()
   }
 

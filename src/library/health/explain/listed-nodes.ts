@@ -1,8 +1,8 @@
-// Reads the nodelist from a running daemon's configuration map.
+// Reads the nodelist from a running node's configuration map.
 
-import type { DaemonClient } from './daemon-client.js'
+import type { ConfigurationMap } from '../../core/cmap.js'
 
-export interface ListedNode {
+export interface NodelistEntry {
   readonly nodeId: number
   /** Undefined if the configuration does not name the node. */
   readonly name: string | undefined
@@ -11,7 +11,7 @@ export interface ListedNode {
 }
 
 /** Returns the nodes sorted by id. */
-export async function listedNodes({ map }: DaemonClient): Promise<ListedNode[]> {
+export async function listedNodes(map: ConfigurationMap): Promise<NodelistEntry[]> {
   const places = new Map<string, { nodeId: number; name: string | undefined; votes: number; addresses: string[] }>()
   for await (const [key, value] of map.entries('nodelist.node.')) {
     const [, , place = '', field = ''] = key.split('.')

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { voteFacts } from '../../../src/cli/vote-facts.js'
-import type { MapValue } from '../../../src/engine/config/map.js'
-import type { VoteInfo } from '../../../src/library/core/votequorum.js'
+import type { MapValue } from '../../../../src/engine/config/map.js'
+import type { VoteInfo } from '../../../../src/library/core/votequorum.js'
+import { voteFacts } from '../../../../src/library/health/explain/vote-facts.js'
 
 const INFO: VoteInfo = {
   nodeId: 1,

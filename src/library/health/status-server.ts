@@ -1,23 +1,22 @@
-// Serves the daemon's status over HTTP, on a loopback address and only if configured: /metrics for Prometheus, a status
-// page, a page of applications that fail over, and the same data as JSON. In: snapshots of the node, membership
-// changes, reports of the availability manager. Out: responses. Runs on the main thread, and requests at most a few
-// snapshots per second from the ring, regardless of the number of clients.
+// The status server of `system.status_listen`, in the daemon or in an embedded node: the routes of the health handler,
+// a status page, a page of applications that fail over, and the same data as JSON. In: the node's monitor and health,
+// reports of the availability manager. Out: responses. Runs on the main thread.
 
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { isIP } from 'node:net'
-import type { LogSink } from '../base/log-types.js'
-import { connectionBound } from '../base/sys/unix-socket.js'
-import { membershipEvidence, membershipSentence } from '../runtime/observe/explain-membership.js'
-import type { MembershipRecord } from '../runtime/observe/membership-record.js'
-import { changeReason, METRICS_TYPES, metricsText } from '../runtime/observe/metrics.js'
-import type { NodeSnapshot } from '../runtime/observe/snapshot.js'
+import type { LogSink } from '../../base/log-types.js'
+import { connectionBound } from '../../base/sys/unix-socket.js'
+import type { Configuration } from '../../engine/config/types.js'
+import { membershipEvidence, membershipSentence } from '../../runtime/observe/explain-membership.js'
+import { Fresh } from '../../runtime/observe/fresh.js'
+import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
+import type { NodeSnapshot } from '../../runtime/observe/snapshot.js'
+import type { Health } from './api.js'
 import { EVENTS_HEADERS, EventFollowers } from './event-followers.js'
-import { LoopDelay } from './loop-delay.js'
+import { HEALTH_PATHS, splitTarget } from './routes.js'
 
-/** Maximum age of a snapshot, ms. */
-export const FRESH_MS = 200
-const RECORDS_MAX = 50
 /** Maximum number of connections, /events included; fewer where the process may open few files. */
 export const STATUS_CONNECTIONS_MAX = 256
 /**
@@ -27,53 +26,30 @@ export const STATUS_CONNECTIONS_MAX = 256
 export const REQUEST_TIMEOUT_MS = 5000
 /** Refused connections are logged again only after this much time without any refusal. */
 const REFUSALS_APART_MS = 60_000
-/** The reported start time follows only clock steps of at least this size. Smaller changes would look like restarts. */
-const CLOCK_STEP_MS = 1000
 const STATUS_SCHEMA = 'corosync-status/1'
 const AVAILABILITY_SCHEMA = 'corosync-availability/1'
 
 export interface StatusServerOptions {
-  readonly address: string
-  readonly port: number
+  readonly listen: NonNullable<Configuration['statusListen']>
   readonly log: LogSink
-  readonly snapshot: () => Promise<NodeSnapshot>
-  readonly stalls: () => number
+  /** Without it, only the routes of the health handler have data. */
+  readonly monitor: NodeMonitor | undefined
+  readonly health: Health
   /** Fetches the availability manager's report, and rejects if there is none. Undefined if the manager is disabled. */
   readonly availability?: (() => Promise<object>) | undefined
-}
-
-/** Caches a value for FRESH_MS. */
-class Fresh<Value> {
-  readonly #read: () => Promise<Value>
-  #last: { readonly at: number; readonly value: Promise<Value> } | undefined
-
-  constructor(read: () => Promise<Value>) {
-    this.#read = read
-  }
-
-  get(): Promise<Value> {
-    const now = performance.now()
-    if (this.#last === undefined || now - this.#last.at > FRESH_MS) this.#last = { at: now, value: this.#read() }
-    return this.#last.value
-  }
 }
 
 export class StatusServer {
   readonly #options: StatusServerOptions
   readonly #server: Server
-  readonly #snapshot: Fresh<NodeSnapshot>
   readonly #followers = new EventFollowers(() => this.#status())
   readonly #report: Fresh<object>
   readonly #reportFollowers = new EventFollowers(() => this.#availability())
-  readonly #records: MembershipRecord[] = []
-  readonly #changes = new Map<string, number>()
-  readonly #delay = new LoopDelay()
-  #startedAt = startTime()
   #refusedAt = Number.NEGATIVE_INFINITY
 
   constructor(options: StatusServerOptions) {
     this.#options = options
-    this.#snapshot = new Fresh(options.snapshot)
+    if (options.monitor !== undefined) options.monitor.onChange = () => this.#followers.tell()
     this.#report = new Fresh(async () => options.availability?.() ?? {})
     const timeouts = {
       headersTimeout: REQUEST_TIMEOUT_MS,
@@ -86,39 +62,31 @@ export class StatusServer {
         response.end(`${(error as Error).message}\n`)
       })
     })
-    this.#server.maxConnections = connectionBound(STATUS_CONNECTIONS_MAX)
+    this.#server.maxConnections = connectionsMax()
     this.#server.on('drop', () => this.#refused())
     this.#server.on('error', error =>
       options.log(
         'error',
         'MAIN',
-        `Cannot serve the status page on ${options.address}:${options.port}: ${error.message}`,
+        `Cannot serve the status page on ${options.listen.address}:${options.listen.port}: ${error.message}`,
       ),
     )
   }
 
-  /** If the port is in use, this is logged and the daemon continues without the status server. */
-  listen(): void {
-    const { address, port, log } = this.#options
-    this.#server.listen(port, address, () =>
-      log('notice', 'MAIN', `Serving the status page and metrics on http://${hostPort(address, port)}/`),
-    )
-    this.#server.unref()
-  }
-
-  membershipChanged(record: MembershipRecord): void {
-    const reason = changeReason(record)
-    this.#changes.set(reason, (this.#changes.get(reason) ?? 0) + 1)
-    this.#records.unshift(record)
-    if (this.#records.length > RECORDS_MAX) this.#records.pop()
-    this.#followers.tell()
+  /** Never rejects. If the port is in use, this is logged and the node continues without the status server. */
+  async listen(): Promise<void> {
+    const { listen, log } = this.#options
+    this.#server.listen(listen.port, listen.address).unref()
+    const logUrl = (): void =>
+      log('notice', 'MAIN', `Serving the status page and metrics on http://${hostPort(listen.address, listen.port)}/`)
+    await once(this.#server, 'listening').then(logUrl, () => {})
   }
 
   close(): void {
     this.#followers.close()
     this.#reportFollowers.close()
     this.#server.close()
-    this.#delay.close()
+    this.#server.closeAllConnections()
   }
 
   /** Logs one warning per burst of refused connections. */
@@ -142,16 +110,10 @@ export class StatusServer {
       response.writeHead(405, { allow: 'GET, HEAD' }).end()
       return
     }
-    const { pathname } = new URL(request.url ?? '/', 'http://localhost')
+    const [pathname] = splitTarget(request)
     // The availability pages exist only if the availability manager is enabled.
     const isKnown = !pathname.startsWith('/availability') || this.#options.availability !== undefined
     switch (isKnown ? pathname : undefined) {
-      case '/metrics': {
-        const format = request.headers.accept?.includes('application/openmetrics-text') ? 'openmetrics' : 'text'
-        const text = metricsText(await this.#snapshot.get(), this.#facts(), format)
-        response.writeHead(200, { 'content-type': METRICS_TYPES[format] }).end(text)
-        break
-      }
       case '/status.json':
         answerJson(response, await this.#status())
         break
@@ -172,24 +134,32 @@ export class StatusServer {
         answerPage(response, 'availability')
         break
       default:
-        response.writeHead(404, { 'content-type': 'text/plain' }).end(this.#notFound)
+        this.#options.health.handler(request, response, () =>
+          response.writeHead(404, { 'content-type': 'text/plain' }).end(this.#notFound),
+        )
     }
   }
 
   get #notFound(): string {
-    const pages = ['/', '/metrics', '/status.json', '/events']
+    const pages = ['/', ...HEALTH_PATHS, '/status.json', '/events']
     if (this.#options.availability !== undefined) pages.splice(1, 0, '/availability', '/availability.json')
     return `Not found. Available pages: ${pages.slice(0, -1).join(', ')} and ${pages.at(-1)}.\n`
   }
 
+  async #snapshot(): Promise<NodeSnapshot> {
+    const { monitor } = this.#options
+    if (monitor === undefined) throw new Error(`This engine has no status page. Use ${HEALTH_PATHS.join(', ')}.`)
+    return monitor.snapshot()
+  }
+
   async #status(): Promise<object> {
-    const changes = this.#records.map(record => ({
+    const changes = (this.#options.monitor?.records ?? []).map(record => ({
       time: record.time,
       summary: membershipSentence(record),
       evidence: membershipEvidence(record),
     }))
     const availability = this.#options.availability !== undefined
-    return { schema: STATUS_SCHEMA, ...(await this.#snapshot.get()), changes, availability }
+    return { schema: STATUS_SCHEMA, ...(await this.#snapshot()), changes, availability }
   }
 
   /**
@@ -198,26 +168,18 @@ export class StatusServer {
    */
   async #availability(): Promise<object> {
     const report = await this.#report.get().catch(error => ({ problem: (error as Error).message }))
-    const { forming } = await this.#snapshot.get()
+    const { forming } = await this.#snapshot()
     return { schema: AVAILABILITY_SCHEMA, time: Date.now(), forming, ...report }
-  }
-
-  #facts() {
-    const startedAt = startTime()
-    if (Math.abs(startedAt - this.#startedAt) >= CLOCK_STEP_MS) this.#startedAt = startedAt
-    return {
-      residentBytes: process.memoryUsage.rss(),
-      loopDelayP99: this.#delay.p99Ms / 1000,
-      stalls: this.#options.stalls(),
-      changes: this.#changes,
-      startedAt: this.#startedAt,
-    }
   }
 }
 
-/** The start time of the process, according to the current wall clock. */
-function startTime(): number {
-  return Date.now() - process.uptime() * 1000
+function connectionsMax(): number {
+  try {
+    return connectionBound(STATUS_CONNECTIONS_MAX)
+  } catch {
+    // Without the binding to the C library the limit of open files is unknown. This is its default on macOS.
+    return connectionBound(STATUS_CONNECTIONS_MAX, 256)
+  }
 }
 
 function answerJson(response: ServerResponse, data: object): void {
@@ -228,7 +190,7 @@ const texts = new Map<string, string>()
 
 /** Serves the page conf/NAME.html. */
 function answerPage(response: ServerResponse, name: string): void {
-  const text = texts.get(name) ?? readFileSync(new URL(`../../../conf/${name}.html`, import.meta.url), 'utf8')
+  const text = texts.get(name) ?? readFileSync(new URL(`../../../../conf/${name}.html`, import.meta.url), 'utf8')
   texts.set(name, text)
   response.writeHead(200, {
     'content-type': 'text/html; charset=utf-8',

@@ -1,0 +1,52 @@
+// The daemon's health and status server. In: the running daemon, and the address from `system.status_listen`. Out: a
+// monitor, which the daemon feeds with membership changes. The replicas are those of this host's coordination server.
+
+import type { HealthSource } from '../library/health/api.js'
+import { Health } from '../library/health/api.js'
+import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
+import { serverReadings } from '../library/health/replicas.js'
+import { standingOf } from '../library/health/standing.js'
+import { StatusServer, type StatusServerOptions } from '../library/health/status-server.js'
+import { Fresh } from '../runtime/observe/fresh.js'
+import { type MonitoredEngine, NodeMonitor } from '../runtime/observe/node-monitor.js'
+
+export interface MonitoredDaemon extends MonitoredEngine {
+  readonly isLeaving: () => boolean
+}
+
+export interface DaemonStatusOptions extends Pick<StatusServerOptions, 'listen' | 'log' | 'availability'> {
+  /** The name prefix of the daemon's IPC sockets. */
+  readonly ipcPrefix: string
+}
+
+export function serveDaemonStatus(
+  daemon: MonitoredDaemon,
+  { ipcPrefix, ...options }: DaemonStatusOptions,
+): NodeMonitor {
+  const monitor = new NodeMonitor(daemon)
+  new StatusServer({ ...options, monitor, health: daemonHealth(daemon, monitor, ipcPrefix) }).listen()
+  return monitor
+}
+
+export function daemonHealth(daemon: MonitoredDaemon, monitor: NodeMonitor, ipcPrefix: string): Health {
+  const replicas = new Fresh(async () => (await serverReadings(serverSocketOf(ipcPrefix))) ?? [])
+  const source: HealthSource = {
+    strictness: { isStrict: true },
+    monitor,
+    get isStopping(): boolean {
+      return daemon.isLeaving()
+    },
+    // The process exits when its node stops.
+    endReason: undefined,
+    ring: async () => standingOf(await monitor.snapshot()),
+    replicas: () => replicas.get(),
+    withClients: use => withDaemonClients({ prefix: ipcPrefix }, use),
+  }
+  return new Health(source)
+}
+
+/** The socket at which `connect` looks for the coordination server. */
+function serverSocketOf(prefix: string): string | undefined {
+  const name = prefix === '' ? '' : `-${encodeURIComponent(prefix)}`
+  return (process.env.COROSYNC_SERVICES_SOCKET ?? `/run/corosync-services${name}.sock`) || undefined
+}

@@ -1,0 +1,152 @@
+// `cluster.health`: liveness, readiness, metrics and explanations, as calls and as an HTTP handler. The daemon's status
+// server uses the same class. In: a source of facts about one node, read anew for every call. Out: verdicts and text.
+
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { CsError } from '../../base/cs-errors.js'
+import {
+  type MetricsFormat,
+  metricsText,
+  type ReplicaReading,
+  type RingStanding,
+} from '../../runtime/observe/metrics.js'
+import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
+import { checkWord } from '../core/arguments.js'
+import { ClusterError, WaitTimeoutError } from '../core/errors.js'
+import type { Strictness } from '../core/ignored-input.js'
+import { checkOptions } from '../core/options.js'
+import { checkExplain, EXPLAIN_SCHEMA, type ExplainOptions, type ExplainTopic } from './explain/options.js'
+import { type Explained, explainSession, type NodeClients } from './explain/session.js'
+import { answerHealthRequest } from './routes.js'
+import { hasMajority, whyUnready } from './standing.js'
+
+/** A node is no longer live when its ring thread has been stalled for this long. A shorter stall is often just load. */
+export const DEAD_STALL_MS = 10_000
+/** How long readiness and metrics wait for the node. */
+const NODE_REPLY_MS = 5000
+/** The maximum number of explanations in progress. Each one may probe the hosts of all absent nodes. */
+export const EXPLANATIONS_MAX = 8
+
+export interface HealthCheck {
+  readonly isOk: boolean
+  /** Why the check failed; empty if it passed. */
+  readonly reasons: readonly string[]
+}
+
+export interface MetricsOptions {
+  /** `text` (default) is the text format of Prometheus, version 0.0.4. */
+  readonly format?: MetricsFormat
+}
+
+/** A request listener for node:http. A request for another path goes to `next`, or gets a 404 without it. */
+export type HealthHandler = (request: IncomingMessage, response: ServerResponse, next?: () => void) => void
+
+/** The facts about one node. */
+export interface HealthSource {
+  readonly strictness: Strictness
+  /** Undefined if the engine runs in another process. */
+  readonly monitor: NodeMonitor | undefined
+  /** True from the moment when a shutdown begins. */
+  readonly isStopping: boolean
+  /** Why the node has stopped; undefined while it runs. */
+  readonly endReason: string | undefined
+  ring(): Promise<RingStanding>
+  replicas(): Promise<readonly ReplicaReading[]>
+  withClients(use: (clients: NodeClients) => Promise<Explained>): Promise<Explained>
+}
+
+export class Health {
+  /** Serves /livez, /readyz, /metrics, /explain and /explain/TOPIC. It checks no credentials. */
+  readonly handler: HealthHandler = (request, response, next) => answerHealthRequest(this, request, response, next)
+  readonly #source: HealthSource
+  #explanations = 0
+
+  /** @internal */
+  constructor(source: HealthSource) {
+    this.#source = source
+  }
+
+  /** Fails only if the process needs a restart: the node has stopped or hangs. Other nodes and quorum do not matter. */
+  liveness(): HealthCheck {
+    return checkOf(this.#source.endReason ?? this.#stall(DEAD_STALL_MS))
+  }
+
+  /**
+   * Passes if this node is in a ring with a majority, and all its replicas have caught up and vote. Fails as soon as
+   * a shutdown begins. Never rejects.
+   */
+  async readiness(): Promise<HealthCheck> {
+    const early = this.#localProblem()
+    if (early !== undefined) return checkOf(early)
+    const reasons = await inTime(Promise.all([this.#source.ring(), this.#source.replicas()])).then(
+      facts => whyUnready(...facts),
+      ({ message }: Error) => [message],
+    )
+    // A shutdown may have begun meanwhile.
+    const late = this.#localProblem()
+    return late === undefined ? { isOk: reasons.length === 0, reasons } : checkOf(late)
+  }
+
+  /** The metrics for Prometheus. Rejects if the node has stopped or does not respond. */
+  async metrics(options: MetricsOptions = {}): Promise<string> {
+    const source = this.#source
+    const checks = { format: (name: string, value: unknown): void => checkWord(name, value, ['text', 'openmetrics']) }
+    checkOptions(options, checks, 'health.metrics', source.strictness)
+    this.#checkRunning()
+    const { monitor } = source
+    const [ring, replicas, node] = await inTime(Promise.all([source.ring(), source.replicas(), monitor?.snapshot()]))
+    const isReady = this.#localProblem() === undefined && whyUnready(ring, replicas).length === 0
+    const engine = monitor && node && { node, main: monitor.facts() }
+    return metricsText({ ring, replicas, isReady, hasMajority: hasMajority(ring) }, engine, options.format ?? 'text')
+  }
+
+  /** What `corosync-explain` prints for this topic. Without a topic: the last membership change, and quorum. */
+  async explain(topic?: ExplainTopic, options: ExplainOptions = {}): Promise<Explained> {
+    checkExplain(topic, options, this.#source.strictness)
+    this.#checkRunning()
+    if (this.#explanations >= EXPLANATIONS_MAX) {
+      throw new ClusterError(CsError.TRY_AGAIN, `${EXPLANATIONS_MAX} explanations are in progress; try again later`)
+    }
+    this.#explanations++
+    try {
+      const { explainTopic } = await import('./explain/topics.js')
+      const { text, json } = await this.#source.withClients(clients =>
+        explainTopic(explainSession(clients), topic, options),
+      )
+      return { text, json: { schema: EXPLAIN_SCHEMA, ...json } }
+    } finally {
+      this.#explanations--
+    }
+  }
+
+  #checkRunning(): void {
+    const { endReason } = this.#source
+    if (endReason !== undefined) throw new ClusterError(CsError.BAD_HANDLE, endReason)
+  }
+
+  #localProblem(): string | undefined {
+    const { endReason, isStopping } = this.#source
+    return endReason ?? (isStopping ? 'this node is shutting down' : this.#stall(1))
+  }
+
+  #stall(minMs: number): string | undefined {
+    const ms = this.#source.monitor?.stalledMs ?? 0
+    return ms >= minMs ? `the ring's thread has not run for ${Math.round(ms)} ms` : undefined
+  }
+}
+
+function checkOf(reason: string | undefined): HealthCheck {
+  return reason === undefined ? { isOk: true, reasons: [] } : { isOk: false, reasons: [reason] }
+}
+
+async function inTime<Value>(work: Promise<Value>): Promise<Value> {
+  let timer: NodeJS.Timeout | undefined
+  const late = new Promise<never>((_, reject) => {
+    const message = `the node did not respond within ${NODE_REPLY_MS} ms`
+    timer = setTimeout(() => reject(new WaitTimeoutError(message)), NODE_REPLY_MS)
+  })
+  try {
+    return await Promise.race([work, late])
+  } finally {
+    clearTimeout(timer)
+  }
+}

@@ -1,0 +1,81 @@
+// The facts about the node of a cluster handle, for `cluster.health`. In: the handle, and the monitor of an embedded
+// engine. Out: the ring and the replicas as they are now. Nothing is kept between calls, because the node list changes.
+
+import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics.js'
+import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
+import { ConfiguredNodes } from '../core/configured-nodes.js'
+import type { ClusterHandle } from '../core/handle.js'
+import type { Strictness } from '../core/ignored-input.js'
+import { settledWithin } from '../core/wait-options.js'
+import type { HealthSource } from './api.js'
+import type { Explained, NodeClients } from './explain/session.js'
+import { serverReadings, serviceReadings } from './replicas.js'
+import { standingOf } from './standing.js'
+
+/** The quorum service defers requests while a ring forms, so a longer silence is taken to mean that. */
+const QUORUM_WAIT_MS = 1000
+const CLOSED = 'the cluster is closed'
+
+export function healthSourceOf(cluster: ClusterHandle): ClusterHealthSource {
+  return cluster.context.feature('health source', () => new ClusterHealthSource(cluster))
+}
+
+export class ClusterHealthSource implements HealthSource {
+  monitor: NodeMonitor | undefined
+  /** A termination signal has started the handover, although the cluster is still open. */
+  isSignalled = false
+  endReason: string | undefined
+  /** Resolves when every built-in service that this node is about to start has a status. */
+  servicesLoaded: () => Promise<void> = async () => {}
+  readonly #cluster: ClusterHandle
+
+  constructor(cluster: ClusterHandle) {
+    this.#cluster = cluster
+    if (cluster.context.departure.isClosed) this.endReason = CLOSED
+    cluster.prependOnceListener('end', error => {
+      this.endReason = error === undefined ? CLOSED : `the node has stopped: ${error.message}`
+    })
+  }
+
+  get strictness(): Strictness {
+    return this.#cluster.context
+  }
+
+  get isStopping(): boolean {
+    return this.isSignalled || this.#cluster.context.departure.isClosed
+  }
+
+  async ring(): Promise<RingStanding> {
+    if (this.monitor !== undefined) return standingOf(await this.monitor.snapshot())
+    const cluster = this.#cluster
+    const [configured, name, quorum] = await Promise.all([
+      ConfiguredNodes.of(cluster),
+      cluster.cmap.get('totem.cluster_name'),
+      this.#quorum(),
+    ])
+    const { nodeId, members } = cluster
+    const { nodes, voters } = configured.lists ?? { nodes: members, voters: members }
+    return { nodeId, clusterName: name?.type === 'str' ? name.value : '', members, nodes, voters, ...quorum }
+  }
+
+  async replicas(): Promise<readonly ReplicaReading[]> {
+    const served = await serverReadings(this.#cluster.context.serverSocket)
+    await this.servicesLoaded()
+    return served ?? serviceReadings(this.#cluster)
+  }
+
+  withClients(use: (clients: NodeClients) => Promise<Explained>): Promise<Explained> {
+    return use(this.#cluster)
+  }
+
+  async #quorum(): Promise<Pick<RingStanding, 'isQuorate' | 'isForming'>> {
+    const { cmap, quorum } = this.#cluster
+    if (!(await cmap.get('quorum.provider'))?.value) return { isQuorate: undefined, isForming: false }
+    let result = { isQuorate: false, isForming: true }
+    const reply = quorum.isQuorate().then(isQuorate => {
+      result = { isQuorate, isForming: false }
+    })
+    await settledWithin(QUORUM_WAIT_MS, reply)
+    return result
+  }
+}

@@ -1,0 +1,29 @@
+// The service clients with which an explanation queries the daemon of this host. Each connects on first use.
+
+import { ClusterConfiguration } from '../../core/cfg.js'
+import { ConfigurationMap } from '../../core/cmap.js'
+import { Quorum } from '../../core/quorum.js'
+import { VoteQuorum } from '../../core/votequorum.js'
+import { type DaemonAddress, daemonAccess, daemonOptions } from '../../remote/daemon-access.js'
+import { QUORUM_REPLY_MS } from './quorum.js'
+import type { NodeClients } from './session.js'
+
+/** Runs `use`, and then closes the clients. */
+export async function withDaemonClients<Result>(
+  address: DaemonAddress,
+  use: (clients: NodeClients) => Promise<Result>,
+): Promise<Result> {
+  const access = daemonAccess(daemonOptions(address))
+  const clients: NodeClients = {
+    cmap: new ConfigurationMap('default', access),
+    stats: new ConfigurationMap('stats', access),
+    cfg: new ClusterConfiguration(access),
+    quorum: new Quorum(daemonAccess(daemonOptions({ ...address, timeoutMs: QUORUM_REPLY_MS }))),
+    votequorum: new VoteQuorum(access),
+  }
+  try {
+    return await use(clients)
+  } finally {
+    for (const client of Object.values(clients)) client.close()
+  }
+}

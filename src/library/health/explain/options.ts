@@ -1,0 +1,40 @@
+// The topics and options of an explanation, for the library, its HTTP handler and `corosync-explain`.
+
+import { checkWhole, checkWord, U32_MAX } from '../../core/arguments.js'
+import type { Strictness } from '../../core/ignored-input.js'
+import { checkOptions } from '../../core/options.js'
+
+export const EXPLAIN_TOPICS = ['membership', 'quorum', 'timers', 'why-not-joining'] as const
+export const EXPLAIN_SCHEMA = 'corosync-explain/1'
+/** The default number of membership changes to explain. */
+export const EXPLAINED_CHANGES = 3
+/** The maximum watchdog timeout in seconds. A larger value was probably given in milliseconds by mistake. */
+export const WATCHDOG_MAX_S = 3600
+
+export type ExplainTopic = (typeof EXPLAIN_TOPICS)[number]
+
+export interface ExplainOptions {
+  /** For `membership`: how many changes to explain (default: 3). */
+  readonly count?: number | undefined
+  /** For `why-not-joining`: the only node to explain. */
+  readonly nodeId?: number | undefined
+  /** For `timers`: the time after which a watchdog reboots a host without quorum. */
+  readonly watchdogSeconds?: number | undefined
+}
+
+/** Throws a TypeError for an unknown topic, an invalid value, or an option of another topic. */
+export function checkExplain(topic: unknown, options: ExplainOptions, strictness: Strictness): void {
+  if (topic !== undefined) checkWord('topic', topic, EXPLAIN_TOPICS)
+  const optionOf =
+    (own: ExplainTopic, max: number) =>
+    (name: string, value: unknown): void => {
+      if (topic !== own) throw new TypeError(`${name} applies only to the topic '${own}'`)
+      checkWhole(name, value, 1, max)
+    }
+  const checks = {
+    count: optionOf('membership', U32_MAX),
+    nodeId: optionOf('why-not-joining', U32_MAX),
+    watchdogSeconds: optionOf('timers', WATCHDOG_MAX_S),
+  }
+  checkOptions(options, checks, 'health.explain', strictness)
+}

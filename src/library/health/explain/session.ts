@@ -1,0 +1,110 @@
+// What the topics of `corosync-explain` share: the service clients of one node, cached reads, and the form of a result.
+// The node may be embedded, our daemon or the C daemon. In: service clients. Out: a session for one explanation.
+
+import type { JoiningFacts } from '../../../runtime/observe/explain-joining.js'
+import type { Explanation } from '../../../runtime/observe/explain-quorum.js'
+import { EXPLAIN_MEMBERSHIP, EXPLAIN_REFUSALS } from '../../../runtime/observe/keys.js'
+import type { MembershipRecord, Refusal } from '../../../runtime/observe/membership-record.js'
+import type { ConfigurationMap } from '../../core/cmap.js'
+import { ClusterError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { listedNodes, type NodelistEntry } from './listed-nodes.js'
+
+export type NodeClients = Pick<ClusterHandle, 'cmap' | 'stats' | 'cfg' | 'quorum' | 'votequorum'>
+
+export interface ExplainSession extends NodeClients {
+  /** Precedes error messages, such as the name of a program. */
+  readonly prefix: string
+  /** The nodes in the nodelist. */
+  readonly nodes: () => Promise<readonly NodelistEntry[]>
+  /** Membership changes, newest first. Empty with a C daemon. */
+  readonly records: () => Promise<readonly MembershipRecord[]>
+}
+
+export interface Explained {
+  /** What `corosync-explain --json` prints. */
+  readonly json: object
+  /** What `corosync-explain` prints. */
+  readonly text: string
+}
+
+/** The node responds, but cannot explain this topic. */
+export class ExplainError extends ClusterError {}
+
+export function explainSession({ cmap, stats, cfg, quorum, votequorum }: NodeClients, prefix = ''): ExplainSession {
+  const nodes = once(() => listedNodes(cmap))
+  return { cmap, stats, cfg, quorum, votequorum, prefix, nodes, records: once(() => recordsOf(stats)) }
+}
+
+/** Caches a read, so that data which several topics need is fetched once, on first use. */
+function once<T>(read: () => Promise<T>): () => Promise<T> {
+  let result: Promise<T> | undefined
+  return () => {
+    result ??= read()
+    return result
+  }
+}
+
+export function joinParts(...answers: readonly Explained[]): Explained {
+  return {
+    json: Object.assign({}, ...answers.map(answer => answer.json)),
+    text: answers.map(answer => answer.text).join('\n\n'),
+  }
+}
+
+export function explainedPart(name: string, explanation: Explanation, data: object = {}): Explained {
+  return { json: { [name]: { ...explanation, ...data } }, text: explanationText(explanation) }
+}
+
+export function explanationText({ summary, details }: Explanation): string {
+  return [summary, ...details.map(line => `  ${line}`)].join('\n')
+}
+
+export async function readJsonStat<T>(stats: ConfigurationMap, key: string): Promise<T | undefined> {
+  const value = await stats.get(key)
+  return value?.type === 'str' ? (JSON.parse(value.value) as T) : undefined
+}
+
+async function recordsOf(stats: ConfigurationMap): Promise<MembershipRecord[]> {
+  const records: MembershipRecord[] = []
+  for (let i = 0; ; i++) {
+    const record = await readJsonStat<MembershipRecord>(stats, `${EXPLAIN_MEMBERSHIP}${i}`)
+    if (record === undefined) return records
+    records.push(record)
+  }
+}
+
+/** Packet rejections older than this are ignored. */
+const REFUSALS_MS = 5000
+
+export async function recentRefusals({ stats }: ExplainSession): Promise<readonly Refusal[]> {
+  const refusals = (await readJsonStat<Refusal[]>(stats, EXPLAIN_REFUSALS)) ?? []
+  return refusals.filter(({ last }) => last > Date.now() - REFUSALS_MS)
+}
+
+type Link = JoiningFacts['links'][number] & { readonly loss: number }
+
+export async function linksTo({ stats }: ExplainSession, nodeId: number): Promise<Link[]> {
+  const links: Record<string, Record<string, number>> = {}
+  const prefix = `stats.knet.node${nodeId}.link`
+  for await (const [key, value] of stats.entries(prefix)) {
+    const [link = '', name = ''] = key.slice(prefix.length).split('.')
+    links[link] ??= {}
+    if (value.type !== 'str' && value.type !== 'bin') links[link][name] = Number(value.value)
+  }
+  return Object.entries(links).map(([link, found]) => ({
+    link: Number(link),
+    connected: found.connected === 1,
+    loss: found.loss ?? 0,
+    mtu: found.mtu ?? 0,
+    pingsSent: found.tx_ping_packets ?? 0,
+    pongs: found.rx_pong_packets ?? 0,
+    pingsHeard: found.rx_ping_packets ?? 0,
+  }))
+}
+
+/** The protocol generation of a legacy ring, such as '2.4'. */
+export async function wireOf(cmap: ConfigurationMap): Promise<string | undefined> {
+  const value = await cmap.get('runtime.totem.wire')
+  return value?.type === 'str' ? value.value : undefined
+}

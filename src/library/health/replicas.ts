@@ -1,0 +1,70 @@
+// Reads the replicas of one node for readiness and metrics. In: the replicas of this process, or the reply of the
+// coordination server. Out: one reading for each replica.
+
+import type { ReplicaReading } from '../../runtime/observe/metrics.js'
+import { askServerStatus } from '../coordination/backend/server-requests.js'
+import { loadedReplicas } from '../coordination/backend/service-replica.js'
+import type { ServiceStatus } from '../coordination/backend/service-status.js'
+import { storageOf } from '../coordination/backend/service-storage.js'
+import { ConfiguredNodes } from '../core/configured-nodes.js'
+import type { ClusterHandle } from '../core/handle.js'
+import type { ReplicaDriver } from '../replication/driver.js'
+
+/** How long the coordination server may take to report its status. */
+const REPLY_MS = 2000
+
+interface Expectations {
+  readonly nodeId: number
+  /** The configuration makes this node a voter, so the replica must become one. */
+  readonly mustVote: boolean
+  /** False if another process keeps this node's copy on disk. */
+  readonly mustStore: boolean
+  /** Why the directory could not be opened. */
+  readonly failure?: string | undefined
+}
+
+/** The replicas of the built-in services that this process runs. */
+export async function serviceReadings(cluster: ClusterHandle): Promise<readonly ReplicaReading[]> {
+  const { nodeId } = cluster
+  const { lists } = await ConfiguredNodes.of(cluster)
+  const mustVote = lists?.voters.includes(nodeId) ?? false
+  const storage = storageOf(cluster)
+  const readings = [...loadedReplicas(cluster)].flatMap(([name, { driver, status }]) => {
+    if (driver === undefined) return status === undefined ? [] : [readingOfStatus(status)]
+    const mustStore = storage.isResponsibleFor(name)
+    return [readingOf(name, driver, { nodeId, mustVote, mustStore, failure: storage.failureOf(name) })]
+  })
+  return readings.sort((a, b) => a.name.localeCompare(b.name))
+}
+
+/** The replicas of the coordination server at this socket. Undefined if no server listens, or it reports no status. */
+export async function serverReadings(socket: string | undefined): Promise<readonly ReplicaReading[] | undefined> {
+  if (socket === undefined) return undefined
+  try {
+    const status = await askServerStatus(socket, AbortSignal.timeout(REPLY_MS))
+    return typeof status === 'object' ? (status.replicas ?? status.services.map(readingOfStatus)) : undefined
+  } catch (error) {
+    return [{ name: 'corosync-services', notReadyReason: (error as Error).message, isDurable: false }]
+  }
+}
+
+function readingOfStatus({ service, notReadyReason, storage }: ServiceStatus): ReplicaReading {
+  return { name: service, notReadyReason, isDurable: storage === 'disk' }
+}
+
+function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: Expectations): ReplicaReading {
+  const diskError = expected.failure ?? driver.diskError?.message
+  const notReadyReason =
+    diskError === undefined ? whyBehind(driver, expected) : `this node cannot write the state to disk: ${diskError}`
+  return { name, notReadyReason, isDurable: driver.status.isDurable, diskError }
+}
+
+function whyBehind(driver: ReplicaDriver<unknown>, { nodeId, mustVote, mustStore }: Expectations): string | undefined {
+  const { state, obstacle, voters } = driver.algorithm
+  const { isReady, isDurable, missingVoters } = driver.status
+  if (state !== 'active') return obstacle?.text ?? 'this node does not have the state yet'
+  if (mustVote && voters !== undefined && !voters.includes(nodeId)) return 'this node is not a voter yet'
+  if (missingVoters.includes(nodeId))
+    return `this node does not ${isDurable ? 'store the state on disk' : 'hold the state'} yet`
+  return isReady || (isDurable && !mustStore) ? undefined : 'this node is still catching up'
+}

@@ -1,0 +1,50 @@
+// The rules of readiness. In: the ring as this node sees it, and its replicas. Out: why the node is not ready.
+// Readiness describes this node only. If it required every other node too, the loss of one pod would make all pods
+// unready, and take a working cluster out of its load balancer.
+
+import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics.js'
+import type { NodeSnapshot } from '../../runtime/observe/snapshot.js'
+import { linesByText } from '../coordination/backend/service-status.js'
+import { nodesInWords } from '../core/members.js'
+import { countVoters, majorityOf } from '../replication/consensus/voters.js'
+
+export function standingOf({ nodeId, clusterName, members, nodes, quorum, synchronised }: NodeSnapshot): RingStanding {
+  return {
+    nodeId,
+    clusterName,
+    members,
+    nodes: nodes.map(node => node.nodeId),
+    voters: nodes.filter(node => node.sharedState).map(node => node.nodeId),
+    isQuorate: quorum.hasProvider ? quorum.quorate : undefined,
+    isForming: !synchronised,
+  }
+}
+
+/** The quorum provider decides if there is one, because it may count a quorum device or allow one of two nodes. */
+export function hasMajority(ring: RingStanding): boolean {
+  const voters = votersOf(ring)
+  return ring.isQuorate ?? countVoters(voters, new Set(ring.members)) >= majorityOf(voters)
+}
+
+/** Empty if the node is ready. */
+export function whyUnready(ring: RingStanding, replicas: readonly ReplicaReading[]): readonly string[] {
+  const problem = ringProblem(ring)
+  const waiting = replicas.flatMap(({ name, notReadyReason }) =>
+    notReadyReason === undefined ? [] : [[name, notReadyReason] as const],
+  )
+  return [...(problem === undefined ? [] : [problem]), ...linesByText(waiting)]
+}
+
+function votersOf({ voters, nodes }: RingStanding): readonly number[] {
+  return voters.length > 0 ? voters : nodes
+}
+
+function ringProblem(ring: RingStanding): string | undefined {
+  const { nodeId, nodes, members, isForming, isQuorate } = ring
+  if (isForming) return 'a new ring is forming'
+  if (!nodes.includes(nodeId)) return 'this node is not in the node list'
+  if (hasMajority(ring)) return undefined
+  const absent = (isQuorate === undefined ? votersOf(ring) : nodes).filter(id => !members.includes(id))
+  const lack = `the ring has no ${isQuorate === undefined ? 'majority' : 'quorum'}`
+  return absent.length === 0 ? lack : `${lack} without ${nodesInWords(absent)}`
+}

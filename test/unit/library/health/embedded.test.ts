@@ -1,0 +1,147 @@
+// `cluster.health` of embedded nodes over real sockets on 127.0.0.x, through an application's HTTP server.
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
+import { type Cluster, type StartOptions, startNode } from '../../../../src/index.js'
+import { configurationText } from '../../../../src/library/embedded/node-description.js'
+import { freeTcpPort, freeUdpPort } from '../../../support/processes/free-port.js'
+
+async function site(t: TestContext, count: number, engine: 'native' | 'dgram') {
+  const stateDir = mkdtempSync(join(tmpdir(), 'corosync-health-'))
+  const port = await freeUdpPort()
+  const nodes = Array.from({ length: count }, (_, i) => ({ nodeId: i + 1, address: `127.0.0.${i + 1}` }))
+  const open: Cluster[] = []
+  t.after(async () => {
+    await Promise.all(open.map(cluster => cluster.close()))
+    rmSync(stateDir, { recursive: true, force: true })
+  })
+  const description = (nodeId: number) => ({
+    nodeId,
+    nodes,
+    port,
+    clusterName: 'shop',
+    totem: { token_coefficient: 0 },
+  })
+  const start = async (nodeId: number, options: Partial<StartOptions> = {}) => {
+    const cluster = await startNode({ config: description(nodeId), engine, stateDir, handOverMs: 200, ...options })
+    open.push(cluster)
+    const server = createServer(cluster.health.handler).listen(0, '127.0.0.1')
+    t.after(() => server.close().closeAllConnections())
+    await once(server, 'listening')
+    return { cluster, get: getter((server.address() as AddressInfo).port) }
+  }
+  return { start, stateDir, description }
+}
+
+function getter(port: number) {
+  return async (path: string, init?: RequestInit) => {
+    const response = await fetch(`http://127.0.0.1:${port}${path}`, init)
+    return `${response.status} ${await response.text()}`
+  }
+}
+
+async function eventually(read: () => Promise<string>, pattern: RegExp): Promise<string> {
+  const deadline = performance.now() + 30_000
+  for (;;) {
+    const text = await read()
+    if (pattern.test(text)) return text
+    if (performance.now() > deadline) assert.match(text, pattern)
+    await pause(10)
+  }
+}
+
+describe('the health of an embedded node', { concurrency: true }, () => {
+  for (const engine of ['native', 'dgram'] as const) {
+    it(`follows a start, a restart and the loss of the majority (${engine})`, async t => {
+      const { start } = await site(t, 3, engine)
+      const one = await start(1)
+      assert.equal(await one.get('/livez'), '200 ok\n')
+      await eventually(() => one.get('/readyz'), /^503 the ring has no majority without nodes 2 3\n.*locks, maps/)
+
+      const [two, three] = await Promise.all([start(2), start(3)])
+      for (const { get } of [one, two, three]) await eventually(() => get('/readyz'), /^200 ok\n$/)
+      await one.cluster.map('m').set('k', 1)
+      const metrics = await eventually(() => one.get('/metrics'), /^corosync_replica_durable\{name="maps"\} 1$/m)
+      assert.match(metrics, /^corosync_node_member\{cluster_name="shop",node_id="3"\} 1$/m)
+      assert.match(await one.get('/explain/why-not-joining'), /^200 Every configured node is a member/)
+
+      const closed = three.cluster.close()
+      assert.deepEqual(await three.cluster.health.readiness(), { isOk: false, reasons: ['this node is shutting down'] })
+      assert.equal(three.cluster.health.liveness().isOk, true)
+      await closed
+      for (const path of ['/livez', '/readyz', '/metrics', '/explain']) {
+        assert.equal(await three.get(path), '503 the cluster is closed\n', path)
+      }
+      // The others stay in service while one node is away.
+      await eventually(() => one.get('/metrics'), /^corosync_ready 1$.*node_id="3"\} 0$/ms)
+
+      const again = await start(3)
+      await eventually(() => again.get('/readyz'), /^200/)
+      await two.cluster.close()
+      assert.equal(await again.cluster.map('m').get('k'), 1)
+
+      await again.cluster.close()
+      await eventually(() => one.get('/readyz'), /^503 the ring has no majority without nodes 2 3\n/)
+      assert.equal(await one.get('/livez'), '200 ok\n')
+      assert.match(await one.get('/metrics'), /^corosync_ring_has_majority 0$/m)
+      assert.match(await one.get('/explain/why-not-joining?nodeId=2'), /^200 Node 2 .*(left cleanly|sends nothing)/)
+    })
+  }
+
+  it('answers wrong requests with their cause', async t => {
+    const { cluster, get } = await (await site(t, 1, 'native')).start(1)
+    assert.match(await get('/other'), /^404 Not found. Available paths: \/livez, /)
+    assert.match(await get('//'), /^404/)
+    assert.equal(await get('/livez', { method: 'POST' }), '405 ')
+    assert.equal(await get('/livez?verbose', { method: 'HEAD' }), '200 ')
+    assert.match(await get('/explain/membership?count=x'), /^400 count must be/)
+    assert.match(await get('/explain/membership?n=1'), /^400 unknown parameter "n"/)
+    assert.equal(await get('/explain/quorum?count=1'), "400 count applies only to the topic 'membership'\n")
+    assert.equal(await get('/explain/why-not-joining?nodeId=9'), '400 node 9 is not in the nodelist\n')
+    await assert.rejects(cluster.health.explain('weather' as never), /topic must be/)
+    await assert.rejects(cluster.health.metrics({ format: 'xml' as never }), /format must be/)
+    const results = await Promise.allSettled(Array.from({ length: 9 }, () => cluster.health.explain('timers')))
+    assert.deepEqual(
+      results.map(({ status }) => status),
+      [...Array(8).fill('fulfilled'), 'rejected'],
+    )
+    let isPassedOn = false
+    cluster.health.handler({ url: '/orders' } as never, {} as never, () => (isPassedOn = true))
+    assert.ok(isPassedOn)
+  })
+
+  it('explains as text and as JSON', async t => {
+    const { get } = await (await site(t, 1, 'native')).start(1)
+    await eventually(() => get('/explain'), /^200 .*Node 1 has started/)
+    const json = JSON.parse((await get('/explain/timers', { headers: { accept: 'application/json' } })).slice(4))
+    assert.equal(json.schema, 'corosync-explain/1')
+    assert.equal(json.timers.values.find(({ name }: { name: string }) => name === 'token').effectiveMs, 1000)
+  })
+
+  it('is served at status_listen until the node closes, and says if the port is taken', async t => {
+    const { start, stateDir, description } = await site(t, 1, 'native')
+    const port = await freeTcpPort()
+    const config = join(stateDir, 'corosync.conf')
+    writeFileSync(config, `${configurationText(description(1))}system {\nstatus_listen: 127.0.0.1:${port}\n}\n`)
+    const { cluster } = await start(1, { config })
+    const get = getter(port)
+    await eventually(() => get('/readyz'), /^200/)
+    assert.match(await get('/status.json'), /^200 .*"clusterName": "shop"/s)
+    assert.match(await get('/'), /^200 <!doctype html>/i)
+    await cluster.close()
+
+    const other = createServer().listen(port, '127.0.0.1')
+    t.after(() => other.close())
+    await once(other, 'listening')
+    const lines: string[] = []
+    await start(1, { config, log: ({ message }) => lines.push(message) })
+    assert.match(lines.join('\n'), /Cannot serve the status page on 127\.0\.0\.1:\d+: .*EADDRINUSE/)
+  })
+})
