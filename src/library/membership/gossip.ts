@@ -206,7 +206,9 @@ export class ListGossip {
       if (message.target === self && (isAtAddress || isOfCluster)) this.#hearExclusion(message)
       return
     }
-    if (message.list !== undefined && isTrusted && this.#isNews(message.list.id)) {
+    // Before its first change a cluster has no id. If it works, it takes no list from a host that it does not know.
+    const mayAdopt = isAtAddress || isOfCluster || (isTrusted && !this.#hasMajority)
+    if (message.list !== undefined && mayAdopt && this.#isNews(message.list.id)) {
       if (findNode(message.list, self) !== undefined) this.#adopt(now, message.list)
     }
     if (findNode(this.#list, nodeId) === undefined) this.#answerUnlisted(now, source, message, isTrusted)

@@ -2,7 +2,7 @@
 // it cannot enter a ring without knowing all its members.
 
 import { type Decoded, FLAG, listOf, optional, recordOf, TEXT, U32, U53, variantOf } from '../codecs/codecs.js'
-import { LIST_ID, MEMBER_LIST } from './node-list.js'
+import { LIST_ID, LIST_RECORD } from './node-list.js'
 
 const SENDER = {
   clusterName: TEXT,
@@ -20,7 +20,7 @@ export const MEMBERSHIP_MESSAGE = variantOf({
       /** The numeric addresses of the sender, and of the nodes that it is in contact with. */
       addresses: listOf(recordOf({ nodeId: U32, address: TEXT })),
       /** Present if the receiver is known to have an older list. */
-      list: optional(MEMBER_LIST),
+      list: optional(LIST_RECORD),
     }),
   ],
   /** The reply of a node with a majority to a node that is not in its list. */
@@ -42,7 +42,7 @@ export const MEMBERSHIP_MESSAGE = variantOf({
     }),
   ],
   /** `settings` is the description of the cluster without its nodes, as JSON. */
-  welcome: [4, recordOf({ request: TEXT, nodeId: U32, settings: TEXT, list: MEMBER_LIST })],
+  welcome: [4, recordOf({ request: TEXT, nodeId: U32, settings: TEXT, list: LIST_RECORD })],
   wait: [5, recordOf({ request: TEXT, version: optional(U53), reason: TEXT })],
   refused: [6, recordOf({ request: TEXT, wasRemoved: FLAG, nodeId: U32, reason: TEXT })],
 })

@@ -36,8 +36,8 @@ export const LIST_ID = recordOf({
 })
 export type ListId = Decoded<typeof LIST_ID>
 
-export const MEMBER_LIST = recordOf({ id: LIST_ID, nodes: listOf(NODE), removed: listOf(U32) })
-export type NodeList = Decoded<typeof MEMBER_LIST>
+export const LIST_RECORD = recordOf({ id: LIST_ID, nodes: listOf(NODE), removed: listOf(U32) })
+export type NodeList = Decoded<typeof LIST_RECORD>
 
 export function entryOf({ nodeId, address, name, sharedState }: ClusterMember, movedAt: number): NodeEntry {
   return { nodeId, address, name, sharedState: sharedState !== false, isLeaving: false, movedAt }
