@@ -27,6 +27,7 @@ import type { LoggingConfiguration, SchedulingConfiguration } from '../engine/co
 import { startExecutive } from '../runtime/executive/handle.js'
 import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
 import { withHostCrypto } from '../runtime/executive/host-crypto.js'
+import { loadWithOwnAddress } from '../runtime/executive/own-address.js'
 import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
 import type { LogFilterState } from '../runtime/log/filter.js'
 import { Logger } from '../runtime/log/logger.js'
@@ -81,7 +82,10 @@ export async function start({
     process.exit(ExitCode.CONFIGURATION)
   }
   const directory = here.path
-  const loaded = await load(path, environment, here)
+  const loaded = await loadWithOwnAddress(
+    () => load(path, environment, here),
+    message => logger.plain('warning', message),
+  )
   if (!loaded.ok) return refuseFile(loaded, directory, logger)
   const logging = absoluteLogFiles(loaded.configuration.logging, directory)
   const configuration = withHostCrypto({
@@ -166,6 +170,8 @@ async function load(
   environment: DaemonStartOptions['environment'],
   here: CurrentDirectory,
 ): Promise<LoadResult> {
+  // An earlier attempt has changed to the state directory.
+  if (here.error === undefined && process.cwd() !== here.path) process.chdir(here.path)
   return loadConfiguration({
     path,
     ...HOST_FILES,

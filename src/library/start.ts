@@ -7,12 +7,19 @@ import { CsError } from '../base/cs-errors.js'
 import { LOG_LEVELS, type LogLevel } from '../base/log-types.js'
 import { native } from '../base/sys/native.js'
 import { asksForEncryption, whyClearText } from '../engine/config/clear-text.js'
-import { type ConfigProblem, type Configuration, loadConfiguration, problemLines } from '../engine/config/index.js'
+import {
+  type ConfigProblem,
+  type Configuration,
+  type LoadResult,
+  loadConfiguration,
+  problemLines,
+} from '../engine/config/index.js'
 import { parseIp } from '../engine/config/ip.js'
 import type { HostInfo } from '../engine/config/localnode.js'
 import { unknownKeyWarning } from '../engine/config/unknown-keys.js'
 import { threadProblem } from '../runtime/executive/handle.js'
 import { HOST_FILES, readHost, resolveHost, resolveNames } from '../runtime/executive/host.js'
+import { loadWithOwnAddress } from '../runtime/executive/own-address.js'
 import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
 import { printable } from '../runtime/log/format.js'
 import type { LogRecord } from '../runtime/log/record.js'
@@ -347,14 +354,17 @@ export async function startConfiguration(
   const given = new Map<string, Uint8Array>()
   if (described) given.set(path, new TextEncoder().encode(describedText(config)))
   if (encryption?.key !== undefined) given.set(GIVEN_KEY_PATH, ringKeyOf(encryption.key))
-  const result = loadConfiguration({
-    path,
-    ...HOST_FILES,
-    ...(described ? { read: file => given.get(file) ?? HOST_FILES.read(file), list: () => [] } : {}),
-    host: described ? await hostOf(config) : await resolveHost(path),
-    environment: process.env,
-    withoutWireAdvice: described,
-  })
+  const load = async (): Promise<LoadResult> =>
+    loadConfiguration({
+      path,
+      ...HOST_FILES,
+      ...(described ? { read: file => given.get(file) ?? HOST_FILES.read(file), list: () => [] } : {}),
+      host: described ? await hostOf(config) : await resolveHost(path),
+      environment: process.env,
+      withoutWireAdvice: described,
+      prefersLiveNames: true,
+    })
+  const result = await loadWithOwnAddress(load, message => alert(options, log, message))
   const warnings = (result.ok ? result.configuration : result).warnings.map(({ message }) => message)
   for (const message of warnings) log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   const misplaced = findMisplacedEncryption(options, result.ok ? result.configuration : undefined)
@@ -406,21 +416,10 @@ function inFile(file: string, problems: MisplacedEncryption['problems']): Config
  * addresses.
  */
 async function hostOf({ nodeId, nodes }: NodeDescription): Promise<HostInfo> {
-  const own = nodes.find(node => node.nodeId === nodeId)
-  if (own === undefined)
+  if (!nodes.some(node => node.nodeId === nodeId))
     throw new ClusterError(CsError.INVALID_PARAM, `the configuration has no node with the id ${nodeId}`)
   const names = nodes.flatMap(({ address }) => (parseIp(address) === undefined ? [address] : []))
-  const addresses = await resolveNames(names)
-  const text = parseIp(own.address) === undefined ? (addresses.get(own.address)?.[0] ?? '') : own.address
-  const address = parseIp(text)
-  return {
-    ...readHost(addresses),
-    hostname: '',
-    interfaces:
-      address === undefined
-        ? []
-        : [{ name: 'own', family: address.family, address: text, prefix: address.bytes.length * 8 }],
-  }
+  return { ...readHost(await resolveNames(names)), nodeId, isNodeIdGiven: true }
 }
 
 /** Why the native engine cannot run in this process; undefined if no problem is known. */

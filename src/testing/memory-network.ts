@@ -1,9 +1,11 @@
 // The network between the engines of a test cluster, and their clock. In: datagrams, partitions, time to pass. Out:
-// calls of the engines. Datagrams take no time, and only a partition or a stopped node loses them.
+// calls of the engines. Datagrams take no time. Only a partition, a stopped node or a node list loses them.
 
 import { Fifo } from '../base/fifo.js'
 import type { ClusterNode } from '../engine/node/node.js'
 import type { DrivenNode, NodeNetwork } from '../engine/node/types.js'
+import type { PeerListener, PeerTransport } from '../runtime/net/peer-transport.js'
+import type { TransportMember } from '../runtime/net/transport.js'
 
 /** The maximum number of rounds per turn, so that a busy ring cannot starve the event loop. */
 const ROUNDS_PER_TURN = 10_000
@@ -17,11 +19,19 @@ interface Port extends AttachedEngine {
   readonly inbox: Fifo<{ readonly bytes: Uint8Array; readonly from: string }>
 }
 
+/** What the latest run of a node knows about its peers. */
+interface PeerTable {
+  /** The address of each listed node, including this one. */
+  addresses: ReadonlyMap<number, string>
+  listener: PeerListener | undefined
+}
+
 export class MemoryNetwork {
   /** A counter that increases whenever an engine has work, or the library calls one. */
   activity = 0
   #nowMs = 0
   readonly #ports = new Map<number, Port>()
+  readonly #tables = new Map<number, PeerTable>()
   /** The side of the partition that each node is on. All unlisted nodes form one more side. */
   #sides: ReadonlyMap<number, number> = new Map()
   #isAwake = false
@@ -60,6 +70,25 @@ export class MemoryNetwork {
         let count = 0
         while (inbox?.shift() !== undefined) count++
         return count
+      },
+    }
+  }
+
+  /** The transport of a node that starts with these members. All nodes use the same UDP `port`. */
+  transportOf(nodeId: number, members: readonly TransportMember[], port: number): PeerTransport {
+    const table: PeerTable = { addresses: addressesOf(members), listener: undefined }
+    this.#tables.set(nodeId, table)
+    return {
+      setMembers: changed => {
+        table.addresses = addressesOf(changed)
+      },
+      watchPeers: listener => {
+        table.listener = listener
+      },
+      sendSide: (address, toPort, bytes) => {
+        const to = [...this.#ports.keys()].find(other => this.#addressOf(other, other) === address)
+        if (to === undefined || toPort !== port || this.#sides.get(nodeId) !== this.#sides.get(to)) return
+        this.#tables.get(to)?.listener?.sideDatagram(this.#nowMs, bytes, table.addresses.get(nodeId) ?? '', port)
       },
     }
   }
@@ -126,6 +155,19 @@ export class MemoryNetwork {
   }
 
   #reaches(a: number, b: number): boolean {
-    return this.#sides.get(a) === this.#sides.get(b)
+    return this.#sides.get(a) === this.#sides.get(b) && this.#knows(a, b) && this.#knows(b, a)
   }
+
+  #knows(nodeId: number, other: number): boolean {
+    return this.#addressOf(nodeId, other) === this.#addressOf(other, other)
+  }
+
+  /** The address that `nodeId` has for `other`. */
+  #addressOf(nodeId: number, other: number): string | undefined {
+    return this.#tables.get(nodeId)?.addresses.get(other)
+  }
+}
+
+function addressesOf(members: readonly TransportMember[]): ReadonlyMap<number, string> {
+  return new Map(members.map(({ nodeId, addresses }) => [nodeId, addresses[0] ?? '']))
 }

@@ -21,6 +21,7 @@ import type { Scheduler } from './scheduler.js'
 
 /** How long a leaving node waits for the final messages of its services. */
 const DRAIN_MS = 1000
+const PORT = 5405
 const LOG_RANK = levelRank('info')
 /** An idle ring holds the token after this many rotations. The default of 30 would only slow down tests. */
 const IDLE_ROTATIONS = 4
@@ -90,7 +91,8 @@ export class TestNode {
     const nodeId = this.#nodeId
     const log: LogSink = (level, subsystem, message) =>
       this.cluster.context.logger?.({ timeMs: scheduler.timeOfDay(), level, subsystem, message })
-    const engine = createInlineNode(setupOf(nodeId, nodeIds), listener, {
+    const setup = setupOf(nodeId, nodeIds)
+    const engine: InlineNode = createInlineNode(setup, listener, {
       output: {
         network: network.interfaceOf(nodeId),
         persistRingSequence: sequence => {
@@ -100,6 +102,9 @@ export class TestNode {
         // Skip log lines that the engine emits during its construction, before this node is running.
         log: (...line) => this.isRunning && log(...line),
       },
+      transport: network.transportOf(nodeId, setup.transport.members, PORT),
+      // The test cluster has no name server.
+      lookUp: name => queueMicrotask(() => engine.answered(name, [])),
       now: () => network.nowMs,
       wake: () => this.#called(),
       notified: () => network.activity++,
@@ -145,7 +150,7 @@ export class TestNode {
 function setupOf(nodeId: number, nodeIds: readonly number[]): ExecutiveSetup {
   const addressOf = (id: number): string => `192.0.2.${id}`
   const nodes = nodeIds.map(id => ({ nodeId: id, address: addressOf(id) }))
-  const text = configurationText({ nodeId, nodes, totem: { seqno_unchanged_const: IDLE_ROTATIONS } })
+  const text = configurationText({ nodeId, nodes, port: PORT, totem: { seqno_unchanged_const: IDLE_ROTATIONS } })
   const result = loadConfiguration({
     path: '(test cluster)',
     read: () => new TextEncoder().encode(text),

@@ -55,8 +55,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            runtime/executive library/core library/embedded library/remote
                            library/coordination library/health library/evs library/availability library/saforum
                            library/backup`,
-  'testing':              `engine/config engine/node runtime/log runtime/executive library/core library/embedded
-                           library/replication library/coordination library`,
+  'testing':              `engine/config engine/node runtime/log runtime/net runtime/executive library/core
+                           library/embedded library/replication library/coordination library`,
   'sim':                  `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services
                            engine/node runtime/ipc runtime/recorder runtime/executive library/core
                            library/replication`,

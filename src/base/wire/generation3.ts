@@ -99,6 +99,15 @@ const JOIN_FAILED_ENTRIES = 21
 const JOIN_RING_SEQ = 25
 const JOIN_LISTS = 33
 
+/** The sender of a join or merge detect, with which a node announces itself; 0 for any other datagram. */
+export function announcerOf(buf: Uint8Array, off: number, len: number): number {
+  const type = buf[off + HDR_TYPE]
+  if ((type !== MessageType.join && type !== MessageType.mergeDetect) || len < MERGE_LENGTH) return 0
+  const little = buf[off] === MAGIC_LOW
+  const isTotem = buf[little ? off + 1 : off] === MAGIC_HIGH && buf[little ? off : off + 1] === MAGIC_LOW
+  return isTotem ? readU32(buf, off + JOIN_SYSTEM_FROM, little) : 0
+}
+
 // memb_commit_token (4):
 //   13          17        29            33           37          41
 //   | token_seq | ring id | retrans_flg | memb_index | n members | n x u32 | n x ( ring id | aru | high_delv |

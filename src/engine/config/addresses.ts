@@ -4,6 +4,9 @@
 import { type IpAddress, parseIp, sameIp } from './ip.js'
 import type { AddressFamily, IpVersion } from './types.js'
 
+/** The longest name that DNS allows, with a final dot. */
+export const HOST_NAME_MAX = 254
+
 export interface ResolvedAddress {
   /** The address in canonical numeric form. */
   readonly address: string
@@ -18,6 +21,11 @@ export function addressBytes(text: string): Uint8Array | undefined {
 export function numericAddress(text: string): ResolvedAddress | undefined {
   const parsed = parseNumeric(text)
   return parsed === undefined ? undefined : { address: parsed.text, family: parsed.family }
+}
+
+/** Whether the text could be a host name, as opposed to a mistyped address such as 10.0.0.256 or host:5405. */
+export function isHostName(text: string): boolean {
+  return text.length <= HOST_NAME_MAX && /^\w[\w.-]*$/.test(text) && !/(^|\.)\d+\.?$/.test(text)
 }
 
 export function sameAddress(a: string, b: string): boolean {

@@ -38,6 +38,8 @@ export interface LoadOptions {
    * Stops errors from suggesting totem.wire, when the file cannot be from corosync 2 or the protocol is already fixed.
    */
   readonly withoutWireAdvice?: boolean
+  /** Makes `live` the default of totem.name_lookup, as it is for embedded nodes. */
+  readonly prefersLiveNames?: boolean
 }
 
 /**

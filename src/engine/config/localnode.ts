@@ -24,6 +24,8 @@ export interface HostInfo {
   readonly interfaces: readonly HostInterface[]
   /** The id of the running node, used as a fallback if no name or address matches. */
   readonly nodeId?: number
+  /** If true, `nodeId` alone identifies this host, whatever its names and addresses are. */
+  readonly isNodeIdGiven?: boolean
   /** Numeric addresses of a name, in the order of the resolver; empty when it is unknown. */
   resolve(name: string): readonly string[]
   /** Returns the name of an address, if it was reverse-resolved. */
@@ -40,6 +42,7 @@ export interface NodeCandidate {
 
 /** The position of this host in the nodelist, or undefined. The first rule that matches wins. */
 export function findLocalNode(candidates: readonly NodeCandidate[], host: HostInfo): number | undefined {
+  if (host.isNodeIdGiven) return undefined
   return findByName(candidates, host) ?? findByResolution(candidates, host)
 }
 

@@ -55,6 +55,7 @@ function transportRules(settings: Settings, { wire, transport, usesKey }: Choice
   return [
     [/^totem\.(link_mode|crypto_model|knet_|interface\.\d+\.knet_)/, transport !== 'knet', 'needs transport knet'],
     [/^totem\.interface\.\d+\.(mcastaddr|broadcast|ttl)$/, transport !== 'udp', 'needs transport udp'],
+    [/^totem\.name_lookup$/, transport === 'udp' || wire !== '3', 'needs totem.wire 3, and transport knet or udpu'],
     [/^totem\.block_unlisted_ips$/, transport === 'udp', 'needs transport knet or udpu'],
     [/^totem\.(rrp_|crypto_type$)/, wire === '3', 'needs totem.wire 1.4 or 2.4'],
     [/^(compatibility|totem\.crypto_accept)$/, wire !== '1.4', 'needs totem.wire 1.4'],
@@ -91,6 +92,7 @@ function styleRules(settings: Settings, { wire, transport, services }: Choices):
     [/^totem\.interface\.ringnumber$/, !legacy && wire === '3', 'corosync 3 uses linknumber'],
     [/^totem\.interface\.\d+\.member\./, transport !== 'udpu', 'needs transport udpu'],
     [/^totem\.clear_node_high_bit$/, !hasGeneratedIds, 'no node id is generated'],
+    [/^totem\.name_lookup$/, legacy, 'needs a nodelist'],
     [/^service\./, !legacy, 'the file has a nodelist'],
     [/^service\./, !services.some(({ name }) => STARTED_PROGRAMS.has(name)), 'plug-ins are not loaded'],
     [/^logging\.logger_subsys\..+\.to_(stderr|syslog)$/, true, 'applies to the whole logging section only'],

@@ -2,7 +2,7 @@
 // checks run in the same order as in the C engine, and the first failure aborts startup.
 
 import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
-import { generateNodeId, type ResolvedAddress, resolveAddress } from './addresses.js'
+import { generateNodeId, isHostName, type ResolvedAddress, resolveAddress } from './addresses.js'
 import { bindHelp } from './legacy.js'
 import {
   type ConfiguredNetwork,
@@ -17,11 +17,12 @@ import {
   ttlOf,
 } from './links.js'
 import { findLocalNode, type HostInfo, matchInterface, type NodeCandidate } from './localnode.js'
+import { failForNow, ownAddress, peerAddress } from './name-lookup.js'
 import { NO_LOCAL_NODE, PARSE_ERROR, type Settings } from './settings.js'
 import type { ConfiguredMember, IpVersion, Transport } from './types.js'
 
 /** Knet node ids must be less than this. */
-const KNET_NODE_ID_LIMIT = 65536
+export const KNET_NODE_ID_LIMIT = 65536
 /** The minimum number of replicas that tolerates the loss of one. */
 const SAFE_KEEPERS = 3
 
@@ -45,6 +46,7 @@ export function readNodelist(
   transport: Transport,
   ipVersion: IpVersion,
   host: HostInfo,
+  hasLiveNames: boolean,
 ): NodelistDraft {
   const nodes = collectNodes(settings)
   const beyond = nodes.toSorted((a, b) => a.position - b.position)[PROCESSOR_COUNT_MAX]
@@ -63,6 +65,7 @@ export function readNodelist(
     link => settings.given(linkKey(link, 'bindnetaddr')) !== undefined,
   )
   const resolve = (text: string) => resolveAddress(text, ipVersion, name => host.resolve(name))
+  const isLive = (text: string): boolean => hasLiveNames && isHostName(text)
 
   // Step 8: the addresses of the local node replace bindnetaddr.
   if (local !== undefined) {
@@ -81,8 +84,8 @@ export function readNodelist(
     if (link > linkMax(settings)) linkTooHigh(settings, link, anyKeyOf(settings, link))
     const bind = settings.given(linkKey(link, 'bindnetaddr'))
     if (bind !== undefined) {
-      const found = resolve(bind)
       const key = local?.rings.get(link)?.key ?? linkKey(link, 'bindnetaddr')
+      const found = isLive(bind) ? ownAddress(settings, key, bind, ipVersion, host) : resolve(bind)
       if (found === undefined) settings.fail(key, `failed to parse bindnet address '${bind}'`, addressHelp(ipVersion))
       const isUnlisted = local !== undefined && !local.rings.has(link) && hasMulticastRings(settings, transport)
       bound.set(link, isUnlisted ? addressInNetwork(settings, key, found, host) : found)
@@ -100,7 +103,13 @@ export function readNodelist(
 
   // Step 9 and 10: node ids and addresses.
   if (local !== undefined) localNodeId(settings, transport, local, bound)
-  for (const node of nodes) readNode(settings, transport, node, ipVersion, host)
+  for (const node of nodes) {
+    const addressOn = (link: number, text: string): ResolvedAddress | undefined => {
+      if (!isLive(text)) return resolve(text)
+      return node === local ? bound.get(link) : peerAddress(text, bound.get(link)?.family ?? 4, host)
+    }
+    readNode(settings, transport, node, ipVersion, host, addressOn)
+  }
 
   // Step 11: warn about legacy keys.
   warnAboutOldStyle(settings, bindGiven && settings.generation === '3')
@@ -115,12 +124,13 @@ export function readNodelist(
     )
   }
   if (local === undefined) {
-    settings.fail(
-      nodes.length > 0 ? 'nodelist.node.0.ring0_addr' : undefined,
-      `${PARSE_ERROR}${NO_LOCAL_NODE}`,
+    const key = 'nodelist.node.0.ring0_addr'
+    const message = `${PARSE_ERROR}${NO_LOCAL_NODE}`
+    const help =
       `one node of the nodelist must be this host: its name must be ${host.hostname}, or one of its addresses must be an address of this host ` +
-        `(${host.interfaces.map(own => own.address).join(', ')})`,
-    )
+      `(${host.interfaces.map(own => own.address).join(', ')})`
+    if (nodes.some(node => isLive(node.rings.get(0)?.text ?? ''))) failForNow(settings, key, message, help)
+    settings.fail(nodes.length > 0 ? key : undefined, message, help)
   }
   const drafts = links.map(link => checkLink(settings, transport, link, described, bound, groups))
 
@@ -214,7 +224,14 @@ function localNodeId(
   setNodeId(settings, local, generated)
 }
 
-function readNode(settings: Settings, transport: Transport, node: NodeEntry, version: IpVersion, host: HostInfo): void {
+function readNode(
+  settings: Settings,
+  transport: Transport,
+  node: NodeEntry,
+  version: IpVersion,
+  host: HostInfo,
+  addressOn: (link: number, text: string) => ResolvedAddress | undefined,
+): void {
   for (const [link, { key, text }] of node.rings) {
     if (link > linkMax(settings)) linkTooHigh(settings, link, key)
     if (transport === 'knet') {
@@ -244,7 +261,7 @@ function readNode(settings: Settings, transport: Transport, node: NodeEntry, ver
       }
       setNodeId(settings, node, generated)
     }
-    const found = resolveAddress(text, version, name => host.resolve(name))
+    const found = addressOn(link, text)
     if (found === undefined) settings.fail(key, `failed to parse node address '${text}'`, addressHelp(version))
     node.addresses.set(link, found)
   }
@@ -392,7 +409,7 @@ function checkNodes(
       if (a.family === b.family) continue
       settings.fail(
         other.rings.get(link)?.key,
-        `${PARSE_ERROR}Nodes for link ${link} have different IP families (compared ${a.address} with ${b.address})`,
+        `${PARSE_ERROR}Nodes for link ${link} have different IP families (compared ${a.address || other.rings.get(link)?.text} with ${b.address || first!.rings.get(link)?.text})`,
         'use one address family for all nodes of a link; totem.ip_version decides how names are resolved',
       )
     }

@@ -25,6 +25,8 @@ export interface ConfigProblem extends Place {
   readonly help: string
   /** Advice about the whole file, which may make the correction unnecessary. */
   readonly note?: string
+  /** True if the problem may pass without a change of the file, once a name resolves to this host. */
+  readonly isTemporary?: boolean
 }
 
 /** A valid but unsupported setting, which prevents the daemon from starting. */
@@ -222,6 +224,8 @@ export interface Configuration {
   readonly clusterName?: string
   readonly transport: Transport
   readonly ipVersion: IpVersion
+  /** True if names of peers are looked up again at run time. A member's address is then '' until its name resolves. */
+  readonly hasLiveNames: boolean
   /** The address family of the first link. */
   readonly family: AddressFamily
   /** Every configured node, this one included; empty when membership is open (udp without a nodelist). */

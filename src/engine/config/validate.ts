@@ -24,6 +24,7 @@ import { legacyFrameMtu, readLegacyWire, readSecurityOf } from './legacy-wire.js
 import { type ConfiguredNetwork, finishLinks } from './links.js'
 import type { LoadOptions } from './load.js'
 import { noteLogging } from './logging.js'
+import { readLiveNames } from './name-lookup.js'
 import { noteKeysWithoutEffect } from './no-effect.js'
 import { readNodelist } from './nodelist.js'
 import { wireAdvice } from './old-settings.js'
@@ -54,11 +55,12 @@ export function validate(
   const crypto = wire === '3' ? readCrypto(settings, options) : undefined
   const security = wire === '3' ? undefined : readSecurityOf(settings, wire, transport, options)
   checkLinkModeLength(settings)
+  const hasLiveNames = readLiveNames(settings, transport, wire, options.prefersLiveNames === true)
   let network: ConfiguredNetwork
   let finishNodes = (): void => {}
   if (settings.legacy) network = readLegacy(settings, transport, host, wire)
   else {
-    const draft = readNodelist(settings, transport, ipVersionOf(settings, transport), host)
+    const draft = readNodelist(settings, transport, ipVersionOf(settings, transport), host, hasLiveNames)
     network = draft.network
     finishNodes = draft.finish
   }
@@ -117,6 +119,7 @@ export function validate(
     ...(clusterName === undefined ? {} : { clusterName }),
     transport,
     ipVersion: network.ipVersion,
+    hasLiveNames,
     family: first.family,
     members: transport === 'knet' ? membersOn(links, network.members) : network.members,
     links,
@@ -278,9 +281,9 @@ function statusListen(settings: Settings): Pick<Configuration, 'statusListen'> {
   return { statusListen: { address: address.text, port } }
 }
 
-/** Whether every address of the ring is a loopback address. */
+/** Whether every known address of the ring is a loopback address. */
 function isWithinHost({ links, members }: ConfiguredNetwork): boolean {
-  const addresses = [links[0]?.localAddress ?? '', ...members.map(member => member.addresses[0] ?? '')]
+  const addresses = [links[0]?.localAddress ?? '', ...members.flatMap(member => member.addresses[0] || [])]
   return addresses.every(text => {
     const address = parseIp(text)
     return address !== undefined && isLoopback(address)

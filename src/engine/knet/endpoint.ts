@@ -300,12 +300,17 @@ export class KnetEndpoint implements KnetEndpointApi {
   #receiveControl(now: number, host: KnetHost, buf: Uint8Array, off: number, len: number, from: string): void {
     const link = host.link(linkOf(buf, off))
     if (link === undefined) {
+      // A peer whose name has not resolved has no link yet.
+      this.#options.upper.unknownSender?.(now, from, host.nodeId)
       this.#dropLog.odd(now, `No link ${linkOf(buf, off)} to node ${host.nodeId}`, from)
       return
     }
-    if (this.#settings.blockUnlistedIps && link.address !== from) {
-      this.#reject(now, host, from)
-      return
+    if (link.address !== from) {
+      if (this.#settings.blockUnlistedIps) {
+        this.#reject(now, host, from)
+        return
+      }
+      this.#options.upper.unknownSender?.(now, from, host.nodeId)
     }
     link.heardAt = now
     const { stats } = link
@@ -436,6 +441,7 @@ export class KnetEndpoint implements KnetEndpointApi {
   #reject(now: number, { nodeId }: KnetHost, from: string): void {
     this.refusals.note(now, 'address', from, nodeId)
     this.#dropLog.rejected(now, from)
+    this.#options.upper.unknownSender?.(now, from, nodeId)
   }
 
   #isPeer(address: string): boolean {

@@ -90,6 +90,8 @@ export interface KnetUpper {
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void
   /** Called when a peer's host has refused a datagram and no other link to it is up. */
   refused?(now: number, nodeId: number): void
+  /** Called for a valid packet of a peer from an address that this node does not have for that peer. */
+  unknownSender?(now: number, from: string, nodeId: number): void
 }
 
 /** The reason why a received packet could not be authenticated or decrypted. */

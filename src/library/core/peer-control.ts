@@ -1,25 +1,23 @@
 // Controls which peers an embedded node talks to, and at which addresses. Every call acts on the local node only and
 // sends no ring message, so callers must make the nodes agree.
 
-export interface ListedNode {
-  readonly nodeId: number
-  /** The address of link 0: a numeric IP address or a host name. */
-  readonly address: string
-  readonly name?: string
-  /** If false, the node holds no replica of the coordination services. */
-  readonly sharedState?: boolean
-}
+import type { PeerNode } from '../../engine/config/node-list-change.js'
+
+export type { PeerNode }
 
 /** `address` is numeric. The listener may keep `bytes`, which include the magic prefix. */
 export type DatagramListener = (bytes: Uint8Array, address: string, port: number) => void
 
 export interface PeerControl {
+  /** Why `setNodes` always rejects on this node: multicast, or an old wire. Undefined if the list can change. */
+  readonly fixedReason: string | undefined
   /**
    * Replaces the node list: `nodelist.*` in the map, the expected votes, the token timeouts and the transport's members.
    * Other keys of a node that stays are kept. The list must contain the local node, whose address does not change.
+   * A removed node that is on the ring stays connected for at most a second, so that it can leave without a timeout.
    * Rejects with the reason, and changes nothing, if the list is invalid or the transport cannot change its members.
    */
-  setNodes(nodes: readonly ListedNode[]): Promise<void>
+  setNodes(nodes: readonly PeerNode[]): Promise<void>
   /**
    * Sends a side datagram (base/wire/side-datagram.ts) from the socket of link 0 to a numeric address. It is neither
    * encrypted nor authenticated, and may be lost. Throws if it lacks the magic prefix or is too long.
@@ -29,7 +27,10 @@ export interface PeerControl {
   onDatagram(listener: DatagramListener): void
   /** The numeric address that link 0 uses for a node now; undefined if it is not listed or its name has no address. */
   addressOf(nodeId: number): string | undefined
-  /** Uses this numeric address for a listed peer, until a lookup of its name gives a different answer than before. */
+  /**
+   * Uses this numeric address for a listed peer, until a lookup of its name gives a different answer than before or
+   * `setNodes` changes its address. `addressOf` follows asynchronously.
+   */
   hint(nodeId: number, address: string): void
   /** Looks up the name of a listed peer without waiting for the backoff. */
   lookUpNow(nodeId: number): void

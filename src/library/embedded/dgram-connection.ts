@@ -4,6 +4,7 @@
 import type { LogSink } from '../../base/log-types.js'
 import { createDeathNotice } from '../../runtime/executive/death-notice.js'
 import { DeathNoticeKeeper } from '../../runtime/executive/death-notice-keeper.js'
+import { NameLookups } from '../../runtime/executive/name-service.js'
 import { type ExecutiveSetup, openRingIdStore } from '../../runtime/executive/setup.js'
 import { LogFilter } from '../../runtime/log/filter.js'
 import type { LogRecord } from '../../runtime/log/record.js'
@@ -13,7 +14,7 @@ import type { EngineConnection, EngineListener } from '../core/engine-connection
 import { EngineError } from '../core/errors.js'
 import { DgramDriver } from './dgram-driver.js'
 import { forgetSignal, leaveAtSignal } from './exit-signals.js'
-import { createInlineNode, firstAddressOf } from './inline-node.js'
+import { createInlineNode } from './inline-node.js'
 
 /** How long a graceful shutdown waits for the services' final messages, and its polling interval. */
 const DRAIN_MS = 1000
@@ -30,12 +31,14 @@ export function createDgramConnection(
     if (filter.enabled(level, subsystem)) log({ timeMs: Date.now(), level, subsystem, message })
   }
   const keeper = new DeathNoticeKeeper(sink)
+  const lookups = new NameLookups((name, addresses) => answered(name, addresses))
   let over = false
   const end = async (error: Error | undefined): Promise<void> => {
     if (over) return
     over = true
     forgetSignal(stop)
     keeper.keep(undefined)
+    lookups.close()
     await driver.close()
     ringId.close()
     if (error === undefined) recording?.end('left')
@@ -57,8 +60,7 @@ export function createDgramConnection(
     recording === undefined
       ? undefined
       : new EngineRecorder(recording.memory, () => performance.timeOrigin + performance.now())
-  const addressesOf = (nodeId: number): readonly string[] => firstAddressOf(setup, nodeId)
-  const links = { ports: () => [driver.port], addressesOf }
+  const links = { ports: () => [driver.port], addressesOf: (nodeId: number) => addressesOf(nodeId) }
   const deathNotice = createDeathNotice(setup.nodeId, links, notice => keeper.keep(notice), sink)
 
   const leave = async (): Promise<void> => {
@@ -74,9 +76,11 @@ export function createDgramConnection(
     await leave()
     await end(undefined)
   }
-  const { node, connection, driven } = createInlineNode(setup, listener, {
+  const { node, connection, driven, addressesOf, answered } = createInlineNode(setup, listener, {
     output: { ...driver.output, deathNotice },
     observer,
+    transport: driver,
+    lookUp: name => lookups.start(name),
     now: () => performance.now(),
     wake: () => driver.wake(),
     isOver: () => over,

@@ -6,14 +6,17 @@ import dgram from 'node:dgram'
 import { RateLimitedLog } from '../../base/log-rate-limit.js'
 import type { InterfaceAddress } from '../../base/sys/netlink.js'
 import { encodeSockaddr, SOCKADDR_SIZE } from '../../base/sys/sockaddr.js'
+import { announcerOf } from '../../base/wire/generation3.js'
+import { isSideDatagram } from '../../base/wire/side-datagram.js'
 import { ipFromBytes, isLinkLocal, parseIp } from '../../engine/config/ip.js'
 import type { DrivenNode, NodeNetwork, NodeOutput } from '../../engine/node/types.js'
 import { type DriverOptions, TransportError } from '../../runtime/net/driver.js'
 import { hostAddresses } from '../../runtime/net/host-addresses.js'
 import { OPEN_ATTEMPTS_MAX, OPEN_PAUSE_MS, selectAddress } from '../../runtime/net/link-state.js'
 import { AddressBook, type MemberAddress } from '../../runtime/net/members.js'
+import type { PeerListener, PeerTransport } from '../../runtime/net/peer-transport.js'
 import { TransportStats } from '../../runtime/net/stats.js'
-import { type PlainTransportConfig, RECEIVE_BUFFER_BYTES } from '../../runtime/net/transport.js'
+import { type PlainTransportConfig, RECEIVE_BUFFER_BYTES, type TransportMember } from '../../runtime/net/transport.js'
 
 /** The maximum number of received datagrams waiting for the node. Further ones are dropped, as the kernel would do. */
 const QUEUE_MAX = 8192
@@ -29,21 +32,29 @@ interface Waiting {
   readonly from: string
 }
 
-export class DgramDriver implements NodeNetwork {
+interface Source {
+  /** The address in canonical form. */
+  readonly text: string
+  /** The member that has this address, or 0. */
+  readonly nodeId: number
+}
+
+export class DgramDriver implements NodeNetwork, PeerTransport {
   readonly output: NodeOutput
   readonly stats = new TransportStats()
   readonly #options: DriverOptions
   readonly #transport: PlainTransportConfig
   readonly #clock: () => number
   readonly #book: AddressBook
-  /** A cache of the canonical text of each source address; null for a rejected source. */
-  readonly #sources = new Map<string, string | null>()
+  /** A cache of the source addresses. */
+  readonly #sources = new Map<string, Source>()
   readonly #failures: RateLimitedLog
   readonly #rejections: RateLimitedLog
   #queue: Waiting[] = []
   /** The queue index of the datagram that the node is processing, or -1. */
   #handing = -1
   #node: DrivenNode | undefined
+  #peers: PeerListener | undefined
   #socket: dgram.Socket | undefined
   #own = ''
   #timer: NodeJS.Timeout | undefined
@@ -67,13 +78,7 @@ export class DgramDriver implements NodeNetwork {
     this.#failures = new RateLimitedLog(log, 'debug', 'TOTEM')
     this.#rejections = new RateLimitedLog(log, 'debug', 'TOTEM')
     this.#book = new AddressBook(transport.port)
-    for (const { nodeId, addresses } of transport.members) {
-      if (nodeId === transport.nodeId) continue
-      const address = addresses[0] ?? ''
-      const parsed = parseIp(address)
-      if (parsed === undefined) throw new TransportError(`'${address}' is not a numeric address`)
-      if (!this.#book.set(nodeId, parsed)) throw new TransportError('too many members')
-    }
+    this.setMembers(transport.members)
     this.output = {
       network: this,
       persistRingSequence: seq => options.ringId.write(seq),
@@ -98,6 +103,26 @@ export class DgramDriver implements NodeNetwork {
     }
     node.start(this.#clock(), this.#options.ringId.sequence)
     this.#arm()
+  }
+
+  setMembers(members: readonly TransportMember[]): void {
+    for (const { nodeId } of [...this.#book.members()]) this.#book.remove(nodeId)
+    this.#sources.clear()
+    for (const { nodeId, addresses } of members) {
+      const address = addresses[0] ?? ''
+      if (nodeId === this.#transport.nodeId || address === '') continue
+      const parsed = parseIp(address)
+      if (parsed === undefined) throw new TransportError(`'${address}' is not a numeric address`)
+      if (!this.#book.set(nodeId, parsed)) throw new TransportError('too many members')
+    }
+  }
+
+  watchPeers(listener: PeerListener): void {
+    this.#peers = listener
+  }
+
+  sendSide(address: string, port: number, bytes: Uint8Array): void {
+    if (!this.#closed) this.#socket?.send(bytes, port, address, () => {})
   }
 
   /** Lets the node multicast its leave message. */
@@ -142,7 +167,7 @@ export class DgramDriver implements NodeNetwork {
       return `cannot open ${text} port ${transport.port} (udpu): ${problem}`
     }
     socket.on('error', () => {})
-    socket.on('message', (bytes, { address }) => this.#received(bytes, address))
+    socket.on('message', (bytes, { address, port }) => this.#received(bytes, address, port))
     this.#own = text
     this.#socket = socket
     this.#sizeBuffer(socket, log)
@@ -163,9 +188,14 @@ export class DgramDriver implements NodeNetwork {
     log('debug', 'TOTEM', `Receive buffer of the ring socket granted=${socket.getRecvBufferSize()}`)
   }
 
-  #received(bytes: Uint8Array, address: string): void {
-    const from = this.#sourceText(address)
-    if (from === undefined) return
+  #received(bytes: Uint8Array, address: string, port: number): void {
+    const source = this.#sourceOf(address)
+    const from = source.text
+    if (isSideDatagram(bytes, 0, bytes.length) && this.#peers !== undefined) {
+      this.#peers.sideDatagram(this.#clock(), bytes, from, port)
+      return
+    }
+    if (!this.#accepts(bytes, address, source)) return
     if (bytes.length === 0) {
       this.stats.empty++
       return
@@ -181,29 +211,36 @@ export class DgramDriver implements NodeNetwork {
     this.#turnSoon()
   }
 
-  #sourceText(address: string): string | undefined {
-    let text = this.#sources.get(address)
-    if (text === undefined) {
-      text = this.#classify(address)
-      if (this.#sources.size >= SOURCES_MAX) this.#sources.clear()
-      this.#sources.set(address, text)
-    }
-    if (text !== null) return text
-    if (address === this.#own) this.stats.rejectedOwn++
-    else this.stats.rejectedSource++
+  #accepts(bytes: Uint8Array, address: string, { text, nodeId }: Source): boolean {
+    const announcer = announcerOf(bytes, 0, bytes.length)
+    if (nodeId !== 0 && (announcer === 0 || announcer === nodeId)) return true
     const now = this.#clock()
+    if (address === this.#own) this.stats.rejectedOwn++
+    else {
+      this.#peers?.unknownSender(now, text, announcer)
+      if (!this.#transport.blockUnlistedIps || (nodeId !== 0 && this.#peers?.checksSenders !== true)) return true
+      this.stats.rejectedSource++
+    }
     if (this.#rejections.ready(now)) this.#rejections.write(now, `Packet rejected from ${address}`)
-    return undefined
+    return false
   }
 
-  #classify(address: string): string | null {
-    if (address === this.#own) return null
+  #sourceOf(address: string): Source {
+    let source = this.#sources.get(address)
+    if (source === undefined) {
+      source = this.#classify(address)
+      if (this.#sources.size >= SOURCES_MAX) this.#sources.clear()
+      this.#sources.set(address, source)
+    }
+    return source
+  }
+
+  #classify(address: string): Source {
     const parsed = parseIp(address.split('%')[0]!)
-    if (parsed === undefined) return null
+    if (parsed === undefined || address === this.#own) return { text: parsed?.text ?? address, nodeId: 0 }
     const sockaddr = new Uint8Array(SOCKADDR_SIZE)
     encodeSockaddr(sockaddr, 0, parsed.bytes, 0)
-    const listed = this.#book.bySource(sockaddr, 0) !== undefined
-    return listed || !this.#transport.blockUnlistedIps ? parsed.text : null
+    return { text: parsed.text, nodeId: this.#book.bySource(sockaddr, 0)?.nodeId ?? 0 }
   }
 
   #turnSoon(): void {

@@ -9,11 +9,14 @@ import { BELLS_BYTES, mailboxBells } from '../../runtime/executive/mailbox-bell.
 import type { EngineConnection } from '../core/engine-connection.js'
 import type { MemberConnection } from '../core/member-connection.js'
 import { LocalAccess } from './local-access.js'
+import type { LocalPeers } from './local-peers.js'
 import { Mailboxes, type MailboxHost } from './mailboxes.js'
 
 export interface InlineConnectionOptions {
   readonly nodeId: number
   readonly configuredNodeIds: readonly number[]
+  /** If given, it has the current list of nodes. */
+  readonly peers?: LocalPeers
   readonly cpg: CpgConnector
   /** Creates the access to the node's services. Omit it if they are not needed. */
   readonly programs?: (tell: (message: FromService) => boolean) => LocalPrograms
@@ -29,7 +32,7 @@ export interface InlineConnectionOptions {
 export class InlineConnection implements EngineConnection, MailboxHost {
   readonly engine = 'dgram'
   readonly nodeId: number
-  readonly configuredNodeIds: readonly number[]
+  readonly peers?: LocalPeers
   readonly services: LocalAccess
   readonly #programs: LocalPrograms | undefined
   readonly #options: InlineConnectionOptions
@@ -40,7 +43,7 @@ export class InlineConnection implements EngineConnection, MailboxHost {
 
   constructor(options: InlineConnectionOptions) {
     this.nodeId = options.nodeId
-    this.configuredNodeIds = options.configuredNodeIds
+    if (options.peers !== undefined) this.peers = options.peers
     this.#options = options
     const bells = mailboxBells(new ArrayBuffer(BELLS_BYTES))
     this.#mailboxes = new Mailboxes(this, bells)
@@ -56,6 +59,10 @@ export class InlineConnection implements EngineConnection, MailboxHost {
       bells,
       ...(options.maxQueuedBytes === undefined ? {} : { maxQueuedBytes: options.maxQueuedBytes }),
     })
+  }
+
+  get configuredNodeIds(): readonly number[] {
+    return this.peers?.nodeIds ?? this.#options.configuredNodeIds
   }
 
   allocate(bytes: number): SharedMemory {
@@ -108,6 +115,7 @@ export class InlineConnection implements EngineConnection, MailboxHost {
   /** Called when the node has stopped. */
   ended(): void {
     this.services.end()
+    this.peers?.end()
   }
 
   /** Call this after every call into the node. */

@@ -7,13 +7,21 @@ import { ClusterNode } from '../../engine/node/node.js'
 import type { DrivenNode, NodeOptions } from '../../engine/node/types.js'
 import { deliverDeathNotice } from '../../runtime/executive/death-notice.js'
 import { LocalPrograms } from '../../runtime/executive/local-programs.js'
+import type { Peers } from '../../runtime/executive/peers.js'
 import { type ExecutiveSetup, liveMap, nodeConfig } from '../../runtime/executive/setup.js'
+import type { TransportTuning } from '../../runtime/executive/transport/transport.js'
+import type { PeerTransport } from '../../runtime/net/peer-transport.js'
 import type { EngineListener } from '../core/engine-connection.js'
 import { EngineError } from '../core/errors.js'
 import { InlineConnection } from './inline-connection.js'
 import { inlineEnvironment } from './inline-environment.js'
+import { createInlinePeers } from './inline-peers.js'
 
 export interface InlineDriver extends Pick<NodeOptions, 'output' | 'observer'> {
+  /** `tune` is called when a new node list has changed the timers. */
+  readonly transport: PeerTransport & { tune?(tuning: TransportTuning): void }
+  /** Starts a lookup, whose result must come back through `answered` of the node, in a later call. */
+  lookUp(name: string): void
   now(): number
   /** Called after the library has called the node, because its deadlines may have changed. */
   wake(): void
@@ -31,10 +39,8 @@ export interface InlineNode {
   readonly node: ClusterNode
   readonly connection: InlineConnection
   readonly driven: DrivenNode
-}
-
-export function firstAddressOf(setup: ExecutiveSetup, nodeId: number): readonly string[] {
-  return setup.transport.members.find(member => member.nodeId === nodeId)?.addresses.slice(0, 1) ?? []
+  readonly addressesOf: Peers['addressesOf']
+  answered(name: string, addresses: readonly string[]): void
 }
 
 export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener, driver: InlineDriver): InlineNode {
@@ -45,18 +51,42 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     },
     () => node.cfg,
   )
+  const map = liveMap(setup.map)
+  const run = (work: () => void): void => {
+    guarded(() => {
+      node.advance(driver.now())
+      work()
+    })
+    driver.wake()
+  }
+  const { peers, control } = createInlinePeers({
+    setup,
+    map,
+    transport: driver.transport,
+    log: driver.output.log,
+    now: () => driver.now(),
+    lookUp: name => driver.lookUp(name),
+    tuned: tuning => {
+      driver.transport.tune?.(tuning)
+      node.setTotemParameters(driver.now(), tuning.totem)
+    },
+    run,
+    wake: () => driver.wake(),
+  })
+  const addressesOf = (nodeId: number): readonly string[] => peers.addressesOf(nodeId)
   const node: ClusterNode = new ClusterNode({
     config: nodeConfig(setup),
     output: driver.output,
     random: Math.random,
     observer: driver.observer,
-    map: liveMap(setup.map),
+    map,
     host,
-    addressesOf: nodeId => firstAddressOf(setup, nodeId),
+    addressesOf,
   })
   const connection = new InlineConnection({
     nodeId: setup.nodeId,
     configuredNodeIds: setup.memberNodeIds,
+    peers: control,
     cpg: node.cpg,
     programs: tell =>
       new LocalPrograms({
@@ -71,6 +101,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     stop: () => driver.stop(),
   })
   node.onMembership(({ ring, members, synchronised }) => {
+    peers.ringChanged(members)
     connection.synchronised(synchronised)
     if (synchronised) listener.ringChanged(ring, members)
   })
@@ -88,16 +119,26 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     connection.worked()
   }
   const driven: DrivenNode = {
-    start: (now, ringSequence) => guarded(() => node.start(now, ringSequence)),
+    start: (now, ringSequence) =>
+      guarded(() => {
+        peers.start()
+        node.start(now, ringSequence)
+      }),
     receive: (now, buf, off, len, from) =>
       guarded(() => {
         if (isDeathNotice(buf, off, len)) deliverDeathNotice(node, now, buf, off)
         else node.receive(now, buf, off, len, from)
       }),
-    expire: now => guarded(() => node.expire(now)),
-    nextDeadline: () => node.nextDeadline(),
+    expire: now =>
+      guarded(() => {
+        peers.work(now)
+        node.expire(now)
+      }),
+    nextDeadline: () => Math.min(node.nextDeadline(), peers.nextDeadline()),
     interfaceChanged: now => guarded(() => node.interfaceChanged(now)),
     leave: now => guarded(() => node.leave(now)),
   }
-  return { node, connection, driven }
+  const answered = (name: string, addresses: readonly string[]): void =>
+    run(() => peers.take({ kind: 'answer', name, addresses }))
+  return { node, connection, driven, addressesOf, answered }
 }

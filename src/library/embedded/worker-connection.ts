@@ -14,6 +14,7 @@ import { EngineError } from '../core/errors.js'
 import type { MemberConnection } from '../core/member-connection.js'
 import { forgetSignal, leaveAtSignal } from './exit-signals.js'
 import { LocalAccess } from './local-access.js'
+import { LocalPeers } from './local-peers.js'
 import { MailboxPool } from './mailbox-pool.js'
 import { Mailboxes, type MailboxHost } from './mailboxes.js'
 
@@ -23,7 +24,7 @@ const EXIT_TIMEOUT_MS = 500
 export class WorkerConnection implements EngineConnection, MailboxHost {
   readonly engine = 'native'
   readonly nodeId: number
-  readonly configuredNodeIds: readonly number[]
+  readonly peers: LocalPeers
   readonly services: LocalAccess
   readonly monitor: NodeMonitor
   readonly #executive: ExecutiveThread
@@ -42,7 +43,7 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
     recording: EngineRecording | undefined,
   ) {
     this.nodeId = setup.nodeId
-    this.configuredNodeIds = setup.memberNodeIds
+    this.peers = new LocalPeers(setup, message => this.#executive.peers(message))
     let ended: () => void = () => {}
     this.#ended = new Promise(resolve => {
       ended = resolve
@@ -57,6 +58,7 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
       synchronized: () => this.#watchStalls(stallThresholdMs(setup.totem.tokenTimeoutMs)),
       membershipExplained: record => this.monitor.membershipChanged(record),
       service: message => this.services.take(message),
+      peers: message => this.peers.take(message),
       ended: end => {
         process.off('exit', atExit)
         forgetSignal(atExit)
@@ -65,6 +67,7 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
         this.#died = end.kind === 'died'
         listener.ended(this.#errorOf(end))
         this.services.end()
+        this.peers.end()
         ended()
       },
     }
@@ -74,6 +77,10 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
     this.services = new LocalAccess(message => this.#executive.program(message))
     process.on('exit', atExit)
     leaveAtSignal(atExit)
+  }
+
+  get configuredNodeIds(): readonly number[] {
+    return this.peers.nodeIds
   }
 
   /** True if the worker thread itself has crashed, as opposed to a ring or configuration error. */

@@ -27,6 +27,7 @@ import type { MainThreadPort } from './main-thread-port.js'
 import { MtuEcho } from './mtu-echo.js'
 import { MtuWatch } from './mtu-watch.js'
 import { takeSnapshot } from './node-snapshot.js'
+import { Peers } from './peers.js'
 import { type FromExecutive, StopWish, type ToExecutive, type WorkerData } from './protocol.js'
 import { Reconfiguration } from './reconfiguration.js'
 import { type ExecutiveSetup, liveMap, nodeConfig, openRingIdStore } from './setup.js'
@@ -49,6 +50,7 @@ export class Executive {
   readonly #explanations: Explanations
   readonly #absences: Absences
   readonly #mtu: MtuWatch
+  readonly #peers: Peers
   readonly #reconfiguration: Reconfiguration
   readonly #node: ClusterNode
   /** Histograms of the time between tokens, and of how late timers fired. */
@@ -70,6 +72,7 @@ export class Executive {
     this.#loop = this.#createLoop(setup, config.wire)
     this.#expectedVotes = setup.stateDir === undefined ? undefined : new ExpectedVotesFile(setup.stateDir, log.log)
     const map = liveMap(setup.map)
+    this.#peers = this.#createPeers(setup, map)
     this.#reconfiguration = this.#createReconfiguration(setup, map)
     this.#explanations = this.#createExplanations(setup.nodeId)
     this.#mtu = new MtuWatch({
@@ -87,6 +90,7 @@ export class Executive {
     }
     this.#loop.transport.publish(map)
     this.#loop.addWorker(this.#reconfiguration)
+    this.#loop.addWorker(this.#peers)
     this.#absences = new Absences({
       nodeId: setup.nodeId,
       transport: this.#loop.transport,
@@ -126,6 +130,8 @@ export class Executive {
     if (setup.scheduling !== undefined) this.#lockMemory()
     this.#loop.addFd(main.wakerFd, Epoll.IN, () => this.#rung())
     this.#loop.attach(this.#node)
+    // A daemon without live names has fixed addresses and no side datagrams, as the C daemon has.
+    if (setup.ipc === undefined || setup.hasLiveNames) this.#peers.start()
   }
 
   /** Runs until the node leaves the ring or is killed, and returns which happened. Rejects on a fatal error. */
@@ -155,7 +161,21 @@ export class Executive {
     })
   }
 
-  #createReconfiguration({ transport, tuning }: ExecutiveSetup, map: ReturnType<typeof liveMap>): Reconfiguration {
+  #createPeers(setup: ExecutiveSetup, map: ReturnType<typeof liveMap>): Peers {
+    return new Peers({
+      setup,
+      map,
+      transport: this.#loop.transport.peers,
+      clock: this.#loop.clock,
+      log: this.#log.log,
+      lookUp: name => this.#main.tell({ type: 'lookUp', name }),
+      tell: message => this.#main.tellPeers(message),
+      removed: nodeId => this.#explanations.ordered({ kind: 'removed', nodeId }),
+    })
+  }
+
+  #createReconfiguration(setup: ExecutiveSetup, map: ReturnType<typeof liveMap>): Reconfiguration {
+    const { transport, tuning } = setup
     return new Reconfiguration({
       map,
       transport: this.#loop.transport,
@@ -164,6 +184,7 @@ export class Executive {
       facts: tuning,
       members: transport.members,
       keys: transport.transport === 'knet' ? transport.crypto : undefined,
+      liveNames: setup.hasLiveNames ? this.#peers : undefined,
       main: this.#main,
       ordered: order => this.#explanations.ordered(order),
     })
@@ -237,6 +258,7 @@ export class Executive {
 
   #membershipChanged({ ring, members, synchronised }: NodeMembership): void {
     this.#loop.transport.ringFormed(members.length)
+    this.#peers.ringChanged(members)
     if (synchronised) {
       this.#programs?.synchronised()
       this.#local.synchronised()
@@ -264,6 +286,10 @@ export class Executive {
         break
       case 'program':
         this.#local.take(message.message)
+        break
+      case 'peers':
+        this.#node.advance(this.#loop.clock())
+        this.#peers.take(message.message)
         break
       case 'configuration':
         this.#configurationRead(message.read)

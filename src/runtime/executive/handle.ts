@@ -17,6 +17,8 @@ import type { LostHost } from './explanations.js'
 import { hostAnswers } from './host-answers.js'
 import type { FromService, ToService } from './local-programs.js'
 import { BELLS_BYTES } from './mailbox-bell.js'
+import { NameLookups } from './name-service.js'
+import type { FromPeers, ToPeers } from './peers.js'
 import {
   type FromExecutive,
   SHARED_BYTES,
@@ -35,6 +37,7 @@ export interface EmbeddedListener extends ExecutiveListener {
   rung(): void
   /** Called with a response or event from one of the node's services. */
   service(message: FromService): void
+  peers(message: FromPeers): void
 }
 
 /** The type of Atomics.waitAsync, which Node.js has but the type definitions for its oldest supported version lack. */
@@ -73,6 +76,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   readonly #recording: EngineRecording | undefined
   readonly #isDaemon: boolean
   readonly #deathNotice: DeathNoticeKeeper
+  readonly #lookups = new NameLookups((name, addresses) => this.peers({ kind: 'answer', name, addresses }))
   #lastWord: ExecutiveEnd | undefined
   #error: Error | undefined
   #ended = false
@@ -131,6 +135,10 @@ export class ExecutiveThread implements ExecutiveHandle {
     this.#post({ type: 'program', message })
   }
 
+  peers(message: ToPeers): void {
+    this.#post({ type: 'peers', message })
+  }
+
   snapshot(): Promise<NodeSnapshot> {
     if (this.#ended) return Promise.reject(new Error('the ring thread has exited'))
     this.#snapshot ??= new Promise(resolve => {
@@ -180,6 +188,13 @@ export class ExecutiveThread implements ExecutiveHandle {
       case 'service':
         Atomics.sub(this.#words, SharedWord.SERVICE_WAITING, 1)
         this.#listener.service?.(message.message)
+        break
+      case 'peers':
+        if (message.message.kind === 'datagram') Atomics.sub(this.#words, SharedWord.SIDE_WAITING, 1)
+        this.#listener.peers?.(message.message)
+        break
+      case 'lookUp':
+        this.#lookups.start(message.name)
         break
       case 'deathNotice':
         this.#deathNotice.keep(message.notice)
@@ -240,6 +255,7 @@ export class ExecutiveThread implements ExecutiveHandle {
 
   #exited(exitCode: number): void {
     this.#ended = true
+    this.#lookups.close()
     closeFd(this.#wakerFd)
     // Release the pending Atomics.waitAsync promise.
     Atomics.notify(this.#words, SharedWord.TO_MAIN)

@@ -5,7 +5,15 @@ import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import { clearEventFd } from '../../base/sys/eventfd.js'
 import type { MapEntry } from '../../engine/services/cfg/types.js'
 import type { FromService } from './local-programs.js'
-import { type FromExecutive, SERVICE_WAITING_MAX, SharedWord, type StopWish, type ToExecutive } from './protocol.js'
+import type { FromPeers } from './peers.js'
+import {
+  type FromExecutive,
+  SERVICE_WAITING_MAX,
+  SharedWord,
+  SIDE_WAITING_MAX,
+  type StopWish,
+  type ToExecutive,
+} from './protocol.js'
 import type { MainThread } from './reconfiguration.js'
 
 export class MainThreadPort implements MainThread {
@@ -68,6 +76,14 @@ export class MainThreadPort implements MainThread {
   tellProgram(message: FromService): boolean {
     this.tell({ type: 'service', message })
     return Atomics.add(this.#words, SharedWord.SERVICE_WAITING, 1) < SERVICE_WAITING_MAX
+  }
+
+  tellPeers(message: FromPeers): void {
+    if (message.kind === 'datagram') {
+      if (Atomics.load(this.#words, SharedWord.SIDE_WAITING) >= SIDE_WAITING_MAX) return
+      Atomics.add(this.#words, SharedWord.SIDE_WAITING, 1)
+    }
+    this.tell({ type: 'peers', message })
   }
 
   readConfiguration(): void {

@@ -19,15 +19,42 @@ const UNKNOWN = 2
 
 /** Resolves a name to its addresses, in resolver order; empty if it is unknown or the lookup times out. */
 export async function addressesOfName(name: string, limits: Limits = {}): Promise<readonly string[]> {
+  if (name.startsWith('-')) return []
   // Retry without --no-addrconfig for old versions of getent, which then omit address families that this host does not
   // use.
   for (const options of [['--no-addrconfig'], []]) {
-    const lines = await getent([...options, 'ahosts', '--', name], limits)
+    const lines = await getent([...options, 'ahosts', name], limits)
     // getent lists each address once per socket type, and appends the interface to link-local addresses. Remove both.
     if (lines !== undefined) return [...new Set(lines.map(([address = '']) => address.replace(/%.*/, '')))]
   }
   const found = await bounded(lookup(name, { all: true, verbatim: true }), limits)
   return (found ?? []).map(each => each.address)
+}
+
+/** The lookups of a running node: at most one for each name at a time, and none after `close`. */
+export class NameLookups {
+  readonly #answered: (name: string, addresses: readonly string[]) => void
+  readonly #running = new Map<string, AbortController>()
+  #isClosed = false
+
+  constructor(answered: (name: string, addresses: readonly string[]) => void) {
+    this.#answered = answered
+  }
+
+  async start(name: string): Promise<void> {
+    if (this.#isClosed || this.#running.has(name)) return
+    const controller = new AbortController()
+    this.#running.set(name, controller)
+    // A process that cannot be started, for lack of memory for example, counts as a failed lookup.
+    const addresses = await addressesOfName(name, { signal: controller.signal }).catch(() => [])
+    this.#running.delete(name)
+    if (!this.#isClosed) this.#answered(name, addresses)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const controller of this.#running.values()) controller.abort()
+  }
 }
 
 /** Resolves an address to its name; undefined if it has none or the lookup times out. */

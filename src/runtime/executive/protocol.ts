@@ -11,6 +11,7 @@ import type { PreparedNotice } from './death-notice.js'
 import type { LostHost } from './explanations.js'
 import type { FromService, ToService } from './local-programs.js'
 import type { SharedMemory } from './mailbox.js'
+import type { FromPeers, ToPeers } from './peers.js'
 import type { ExecutiveSetup } from './setup.js'
 
 /** Words of the memory that the two threads share, besides mailboxes. */
@@ -29,11 +30,16 @@ export const SharedWord = {
   LINES_WAITING: 5,
   /** Answers and events of services that the main thread has not taken yet. */
   SERVICE_WAITING: 6,
+  /** Side datagrams that the main thread has not taken yet. */
+  SIDE_WAITING: 7,
 } as const
 export const SHARED_BYTES = 64
 
 /** An in-process client with more unread responses and events than this is disconnected. */
 export const SERVICE_WAITING_MAX = 65_536
+
+/** Further side datagrams are dropped while this many wait for the main thread. */
+export const SIDE_WAITING_MAX = 1024
 
 export const StopWish = { NONE: 0, LEAVE: 1, AT_ONCE: 2 } as const
 
@@ -55,6 +61,7 @@ export type ToExecutive =
   | { readonly type: 'memberGrown'; readonly id: number; readonly memory: SharedMemory }
   /** A message from the in-process client to a service. */
   | { readonly type: 'program'; readonly message: ToService }
+  | { readonly type: 'peers'; readonly message: ToPeers }
   /** Replies to the executive's requests. */
   | { readonly type: 'configuration'; readonly read: ConfigurationRead }
   | { readonly type: 'logFilesReopened'; readonly worked: boolean }
@@ -77,6 +84,9 @@ export type FromExecutive =
   | { readonly type: 'deathNotice'; readonly notice: PreparedNotice | undefined }
   /** A message from a service to the in-process client. */
   | { readonly type: 'service'; readonly message: FromService }
+  | { readonly type: 'peers'; readonly message: FromPeers }
+  /** Asks for the addresses of a peer's name. */
+  | { readonly type: 'lookUp'; readonly name: string }
   /** An administrator has requested a dump of the flight data. */
   | { readonly type: 'flightDataWanted' }
   /** Requests for the main thread; see MainThreadTasks. */

@@ -74,6 +74,8 @@ export interface ReconfigurationOptions {
   readonly members: readonly TransportMember[]
   /** The packet encryption keys at startup. */
   readonly keys?: PacketKeys | undefined
+  /** With live names: takes the members in place of the transport, and lets the addresses of peers change. */
+  readonly liveNames?: { readonly nodeId: number; setMembers(members: readonly TransportMember[]): void } | undefined
   readonly main: MainThread
   /** Records an administrative command that removes a node, for the membership explanation. */
   readonly ordered: (order: Order) => void
@@ -162,7 +164,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
 
   /** Returns the reason for refusal if the address or protocol of an existing link would change. */
   #changedLink(configuration: ValidConfiguration): string | undefined {
-    const { log, map, facts } = this.#options
+    const { log, map, facts, liveNames } = this.#options
     let refused: string | undefined
     const next = mapOf(configuration)
     const links = listedLinks(next)
@@ -172,6 +174,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
       refused = RECREATE
     }
     for (const { nodeId, addresses } of configuration.nodes) {
+      if (liveNames !== undefined && nodeId !== liveNames.nodeId) continue
       for (const [link, before] of (this.#members.get(nodeId) ?? []).entries()) {
         const after = addresses[link] ?? ''
         if (before === after || before === '' || after === '') continue
@@ -202,7 +205,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
     // old are gone.
     const fits = members.length + leaving.length <= PROCESSOR_COUNT_MAX
     const present = fits ? members : members.filter(({ nodeId }) => before.has(nodeId))
-    transport.setMembers([...present, ...leaving.map(([nodeId, addresses]) => ({ nodeId, addresses }))])
+    this.#setMembers([...present, ...leaving.map(([nodeId, addresses]) => ({ nodeId, addresses }))])
     if (leaving.length > 0) this.#parting = { present, members, until: clock() + PARTING_MS }
     else this.#parting = undefined
   }
@@ -240,11 +243,16 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
     const parting = this.#parting
     if (parting === undefined || (now < parting.until && !this.#attached.layer.sent)) return false
     this.#parting = undefined
-    const { transport } = this.#options
     // Two steps, because knet reuses the paths of removed nodes only in the next call.
-    if (parting.present.length < parting.members.length) transport.setMembers(parting.present)
-    transport.setMembers(parting.members)
+    if (parting.present.length < parting.members.length) this.#setMembers(parting.present)
+    this.#setMembers(parting.members)
     return true
+  }
+
+  #setMembers(members: readonly TransportMember[]): void {
+    const { liveNames, transport } = this.#options
+    const receiver = liveNames ?? transport
+    receiver.setMembers(members)
   }
 
   /** Reports logging changes at most once per turn, however many keys a client writes. */

@@ -27,6 +27,8 @@ export interface ExecutiveSetup {
   /** The inputs for computing timers, in addition to the map. */
   readonly tuning: TuningFacts
   readonly transport: TransportConfig
+  /** True if the names of peers are looked up again at run time. */
+  readonly hasLiveNames: boolean
   /** Set only for the wire generations 1.4 and 2.4. */
   readonly legacyWire?: LegacyWireConfiguration | undefined
   /** The directory that stores the ring id; undefined if it is not persisted. */
@@ -65,6 +67,7 @@ export function executiveSetup(
       legacy,
     },
     transport: transportConfig(configuration),
+    hasLiveNames: configuration.hasLiveNames,
     legacyWire: configuration.legacyWire,
     logFilter,
     ...more,

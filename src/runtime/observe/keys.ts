@@ -16,3 +16,8 @@ export const EXPLAIN_FILE_TOTEM = 'stats.explain.file_totem'
 export const EXPLAIN_MTU = 'stats.explain.mtu'
 /** A FormingRing, or null if no ring is forming. */
 export const EXPLAIN_FORMING = 'stats.explain.forming'
+
+/** The key in the configuration map that holds a node's name while that does not resolve. */
+export function unresolvedKey(nodeId: number): string {
+  return `runtime.unresolved.${nodeId}`
+}

@@ -38,11 +38,10 @@ export class MemberKeys {
     const map = this.#map
     this.#log('debug', 'MAIN', `Member joined: ${this.#text(node)}`)
     const countKey = `${prefixOf(node)}join_count`
+    // A node may return under another address.
+    map.set(`${prefixOf(node)}ip`, { type: 'str', value: this.#text(node) })
     if (map.has(countKey)) map.adjust(countKey, 1)
-    else {
-      map.set(`${prefixOf(node)}ip`, { type: 'str', value: this.#text(node) })
-      map.set(countKey, { type: 'u32', value: 1 })
-    }
+    else map.set(countKey, { type: 'u32', value: 1 })
     map.set(`${prefixOf(node)}status`, { type: 'str', value: 'joined' })
   }
 

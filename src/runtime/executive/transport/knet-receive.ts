@@ -5,8 +5,11 @@ import { ReceiveBatch } from '../../../base/sys/datagrams.js'
 import { Errno } from '../../../base/sys/errno.js'
 import { Epoll } from '../../../base/sys/layout.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
+import { sockaddrPort } from '../../../base/sys/sockaddr.js'
 import { isDeathNotice } from '../../../base/wire/death-notice.js'
+import { isSideDatagram } from '../../../base/wire/side-datagram.js'
 import type { KnetEndpointApi } from '../../../engine/knet/types.js'
+import type { PeerListener } from '../../net/peer-transport.js'
 import { SourceTexts } from '../../net/source-texts.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { KnetErrors } from './knet-errors.js'
@@ -29,6 +32,7 @@ export interface KnetReceiverOptions {
 }
 
 export class KnetReceiver {
+  peers: PeerListener | undefined
   readonly #options: KnetReceiverOptions
   readonly #batch = new ReceiveBatch(BATCH_MESSAGES)
   readonly #sources = new SourceTexts()
@@ -89,7 +93,10 @@ export class KnetReceiver {
         stats.receivedDatagrams++
         stats.receivedBytes += size
         if (isDeathNotice(bytes, start + at, size)) deathNotice(now, bytes, start + at)
-        else endpoint.receive(now, bytes, start + at, size, from)
+        else if (isSideDatagram(bytes, start + at, size) && this.peers !== undefined) {
+          const port = sockaddrPort(batch.sources.bytes, batch.sourceOffset(i))
+          this.peers.sideDatagram(now, bytes.subarray(start + at, start + at + size), from, port)
+        } else endpoint.receive(now, bytes, start + at, size, from)
       }
     }
   }

@@ -19,6 +19,7 @@ import { TransportError } from '../../net/driver.js'
 import { scopeOf } from '../../net/host-addresses.js'
 import { KNET_PATHS_MAX, KnetPaths, type LocalLink } from '../../net/knet-paths.js'
 import type { LinkStateName } from '../../net/link-state.js'
+import type { PeerTransport } from '../../net/peer-transport.js'
 import { TransportStats } from '../../net/stats.js'
 import { type KnetTransportConfig, knetSettings, type TransportMember } from '../../net/transport.js'
 import { deliverDeathNotice, type NoticeLinks } from '../death-notice.js'
@@ -29,6 +30,7 @@ import { type KnetSocket, KnetSockets } from './knet-sockets.js'
 import { KnetStats } from './knet-stats.js'
 import { KnetStatus } from './knet-status.js'
 import { KnetTransmitter } from './knet-transmit.js'
+import { SideSender } from './side-sender.js'
 import type { ListedRefusal, MeasuredLink, RingTransport, TransportEnvironment, TransportTuning } from './transport.js'
 
 /** Maximum receive calls to drain a socket after a pause: enough to empty its buffer, but bounded during a flood. */
@@ -53,6 +55,13 @@ export class KnetTransport implements RingTransport {
     hasUnread: () => this.#sockets.hasUnread,
   }
   readonly noticeLinks: NoticeLinks = { ports: () => this.#ports, addressesOf: nodeId => this.addressesOf(nodeId) }
+  readonly peers: PeerTransport = {
+    setMembers: members => this.setMembers(members),
+    watchPeers: listener => {
+      this.#receiver.peers = listener
+    },
+    sendSide: (address, port, bytes) => this.#sendSide(address, port, bytes),
+  }
   readonly #echo: HostEcho
   readonly #config: KnetTransportConfig
   readonly #host: TransportEnvironment
@@ -75,6 +84,7 @@ export class KnetTransport implements RingTransport {
   #warned: readonly string[] = []
   #local: readonly (LocalLink | undefined)[] = []
   #keys: KnetStats | undefined
+  #sideSender: SideSender | undefined
 
   constructor(config: KnetTransportConfig, host: TransportEnvironment) {
     const { nodeId, linkMode, settings, members, ports, crypto, compression, typeOfService, offload } = config
@@ -123,6 +133,7 @@ export class KnetTransport implements RingTransport {
       upper: {
         receive: (now, buf, off, len, from) => this.#receive(now, buf, off, len, from),
         refused: (now, other) => this.#node!.refused?.(now, other),
+        unknownSender: (now, from, other) => this.#receiver.peers?.unknownSender(now, from, other),
       },
       log,
       security: this.#firstSecurity(crypto),
@@ -333,6 +344,13 @@ export class KnetTransport implements RingTransport {
     this.endpoint.setPeers(now, peers)
     this.#transmitter.forget()
     this.#keys?.linksChanged()
+  }
+
+  #sendSide(address: string, port: number, bytes: Uint8Array): void {
+    const socket = [...this.#open.values()].find(({ links }) => links.includes(0))
+    if (socket === undefined) return
+    this.#sideSender ??= new SideSender()
+    this.#sideSender.send(socket.fd, this.#local[0]?.scope ?? 0, address, port, bytes)
   }
 
   #localLinks(): (LocalLink | undefined)[] {

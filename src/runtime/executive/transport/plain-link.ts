@@ -18,6 +18,7 @@ import { PlainErrors } from './plain-errors.js'
 import { type DatagramTaker, Receiver } from './plain-receive.js'
 import { closeRingSockets, openRingSockets, type RingSockets } from './plain-sockets.js'
 import { Transmitter } from './plain-transmit.js'
+import { SideSender } from './side-sender.js'
 import type { TransportEnvironment } from './transport.js'
 
 export interface PlainLinkOptions {
@@ -47,6 +48,7 @@ export class PlainLink {
   readonly #config: PlainTransportConfig
   readonly #host: TransportEnvironment
   #sockets: RingSockets | undefined
+  #sideSender: SideSender | undefined
   #failure: TransportError | undefined
 
   constructor({ config, host, stats, refusals, mayStartDown, learn, keepsErrors, started, changed }: PlainLinkOptions) {
@@ -133,6 +135,12 @@ export class PlainLink {
     this.transmitter.use(this.#sockets.sender.fd, this.#multicastPlaces())
   }
 
+  sendSide(address: string, port: number, bytes: Uint8Array): void {
+    if (this.#sockets === undefined) return
+    this.#sideSender ??= new SideSender()
+    this.#sideSender.send(this.#sockets.token.fd, this.state.current?.index ?? 0, address, port, bytes)
+  }
+
   close(): void {
     this.transmitter.finish()
     this.#closeSockets()
@@ -169,7 +177,8 @@ export class PlainLink {
   #fillBook(): void {
     const { members, nodeId: own, group } = this.#config
     for (const { nodeId, addresses } of members) {
-      if (nodeId === own) continue
+      // The name of a member without an address has not resolved yet.
+      if (nodeId === own || addresses[0] === '') continue
       const address = parseIp(addresses[0] ?? '')
       if (address === undefined) throw new TransportError(`'${addresses[0] ?? ''}' is not a numeric address`)
       if (!this.book.set(nodeId, address)) throw new TransportError('too many members')

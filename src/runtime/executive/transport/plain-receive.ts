@@ -8,10 +8,13 @@ import { ReceiveBatch } from '../../../base/sys/datagrams.js'
 import { Errno } from '../../../base/sys/errno.js'
 import { Epoll } from '../../../base/sys/layout.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
-import { sockaddrAddressOffset } from '../../../base/sys/sockaddr.js'
+import { sockaddrAddressOffset, sockaddrPort } from '../../../base/sys/sockaddr.js'
+import { announcerOf } from '../../../base/wire/generation3.js'
+import { isSideDatagram } from '../../../base/wire/side-datagram.js'
 import type { Refusals } from '../../../engine/knet/refusals.js'
 import type { DrivenNode } from '../../../engine/node/types.js'
-import { ADDRESS_PLACES, type AddressBook } from '../../net/members.js'
+import { ADDRESS_PLACES, type AddressBook, type MemberAddress } from '../../net/members.js'
+import type { PeerListener } from '../../net/peer-transport.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { PlainErrors } from './plain-errors.js'
 import type { RingSockets } from './plain-sockets.js'
@@ -58,6 +61,7 @@ export interface ReceiverOptions {
 export class Receiver {
   /** Detects and logs the wire generation of packets from unlisted senders, which are not passed to the node. */
   generations: GenerationLog | undefined
+  peers: PeerListener | undefined
   readonly #options: ReceiverOptions
   #blockUnlisted: boolean
   readonly #stats: TransportStats
@@ -240,9 +244,12 @@ export class Receiver {
     const now = this.#options.host.clock()
     const taker = this.#taker!
     const discardings = this.#discardings
+    const { bytes } = batch.slab
     this.#messages = count
     for (let i = 0; i < count; i++) {
-      const from = this.#sourceText(batch, i, now)
+      const member = this.#memberAt(batch, i)
+      if (member === undefined && this.#takeSides(batch, i, now)) continue
+      const from = member === undefined ? this.#strangerText(batch, i, now) : member.address.text
       if (from === undefined) continue
       const length = batch.length(i)
       if (batch.truncated(i)) {
@@ -258,19 +265,70 @@ export class Receiver {
       this.#message = i
       for (let at = 0; at < length; at += segment) {
         const size = Math.min(length - at, segment)
+        if (isSideDatagram(bytes, start + at, size) && this.peers !== undefined) {
+          if (member !== undefined) this.#takeSide(batch, i, start + at, size, now)
+          continue
+        }
+        if (member !== undefined) {
+          const announcer = announcerOf(bytes, start + at, size)
+          if (announcer !== 0 && announcer !== member.nodeId && this.#rejectsAnnouncer(now, from, announcer)) continue
+          this.#heardAt[member.place] = now
+        }
         this.#stats.receivedDatagrams++
         this.#stats.receivedBytes += size
         this.#offset = at + size
         this.#handing = batch
-        taker.receive(now, batch.slab.bytes, start + at, size, from)
+        taker.receive(now, bytes, start + at, size, from)
         this.#handing = undefined
         if (discardings !== this.#discardings) return
       }
     }
   }
 
-  /** Text of the source of a message, or undefined when it has to be dropped. */
-  #sourceText(batch: ReceiveBatch, index: number, now: number): string | undefined {
+  #memberAt(batch: ReceiveBatch, index: number): MemberAddress | undefined {
+    const sources = batch.sources.bytes
+    const off = batch.sourceOffset(index)
+    return this.#isOwn(sources, off) ? undefined : this.#options.book.bySource(sources, off)
+  }
+
+  /** Passes on the side datagrams in a message from a non-member. Returns true if it holds nothing else. */
+  #takeSides(batch: ReceiveBatch, index: number, now: number): boolean {
+    const length = batch.length(index)
+    if (this.peers === undefined || length === 0 || batch.truncated(index)) return false
+    const segment = batch.segmentOf(index) || length
+    let isAll = true
+    for (let at = 0; at < length; at += segment) {
+      const off = batch.offset(index) + at
+      const size = Math.min(length - at, segment)
+      if (isSideDatagram(batch.slab.bytes, off, size)) this.#takeSide(batch, index, off, size, now)
+      else isAll = false
+    }
+    return isAll
+  }
+
+  #takeSide(batch: ReceiveBatch, index: number, off: number, size: number, now: number): void {
+    const sources = batch.sources.bytes
+    const at = batch.sourceOffset(index)
+    const from = this.#options.book.strangerText(sources, at)
+    this.peers?.sideDatagram(now, batch.slab.bytes.subarray(off, off + size), from, sockaddrPort(sources, at))
+  }
+
+  /** Another node has the address of a member. A ring with it would fail, because tokens would go to the wrong node. */
+  #rejectsAnnouncer(now: number, from: string, announcer: number): boolean {
+    const { refusals, nodeId } = this.#options
+    this.peers?.unknownSender(now, from, announcer)
+    if (!this.checksSenders) return false
+    this.#stats.rejectedSource++
+    refusals.note(now, announcer === nodeId ? 'own id' : 'address', from, announcer)
+    return true
+  }
+
+  get checksSenders(): boolean {
+    return this.#blockUnlisted && this.peers?.checksSenders === true
+  }
+
+  /** Text of a source that is no member's address, or undefined when its message has to be dropped. */
+  #strangerText(batch: ReceiveBatch, index: number, now: number): string | undefined {
     const { book, refusals } = this.#options
     const sources = batch.sources.bytes
     const off = batch.sourceOffset(index)
@@ -278,28 +336,24 @@ export class Receiver {
       this.#stats.rejectedOwn++
       return undefined
     }
-    const member = book.bySource(sources, off)
-    if (member !== undefined) {
-      this.#heardAt[member.place] = now
-      return member.address.text
+    if (now >= this.#strangersUntil) {
+      this.#strangersUntil = now + STRANGERS_MS
+      this.#strangers = 0
     }
-    if (this.#blockUnlisted) {
-      this.#stats.rejectedSource++
-      if (now >= this.#strangersUntil) {
-        this.#strangersUntil = now + STRANGERS_MS
-        this.#strangers = 0
-      }
-      if (this.#strangers++ < STRANGERS_MAX) {
-        const from = book.strangerText(sources, off)
+    if (this.#strangers++ < STRANGERS_MAX) {
+      const from = book.strangerText(sources, off)
+      const length = batch.segmentOf(index) || batch.length(index)
+      this.peers?.unknownSender(now, from, announcerOf(batch.slab.bytes, batch.offset(index), length))
+      if (this.#blockUnlisted) {
         refusals.note(now, 'unknown node', from, 0)
-        const length = batch.segmentOf(index) || batch.length(index)
         this.generations?.unreadable(now, batch.slab.bytes, batch.offset(index), length, from)
       }
-      if (this.#rejections.ready(now))
-        this.#rejections.write(now, `Packet rejected from ${book.strangerText(sources, off)}`)
-      return undefined
     }
-    return book.strangerText(sources, off)
+    if (!this.#blockUnlisted) return book.strangerText(sources, off)
+    this.#stats.rejectedSource++
+    if (this.#rejections.ready(now))
+      this.#rejections.write(now, `Packet rejected from ${book.strangerText(sources, off)}`)
+    return undefined
   }
 
   #isOwn(sources: Uint8Array, off: number): boolean {

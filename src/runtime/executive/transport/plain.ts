@@ -6,11 +6,12 @@ import { GenerationLog } from '../../../base/generation-log.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
 import { isDeathNotice } from '../../../base/wire/death-notice.js'
 import { ipFromBytes } from '../../../engine/config/ip.js'
-import { Refusals } from '../../../engine/knet/refusals.js'
+import { type KnetRefusal, Refusals } from '../../../engine/knet/refusals.js'
 import type { DrivenNode } from '../../../engine/node/types.js'
 import type { LinkStatusSource } from '../../../engine/services/cfg/types.js'
 import type { LifeSigns } from '../../../engine/totem/types.js'
 import type { LinkStateName } from '../../net/link-state.js'
+import type { PeerTransport } from '../../net/peer-transport.js'
 import { TransportStats } from '../../net/stats.js'
 import type { PlainTransportConfig, TransportMember } from '../../net/transport.js'
 import { deliverDeathNotice, type NoticeLinks } from '../death-notice.js'
@@ -31,6 +32,13 @@ export class PlainTransport implements RingTransport {
   readonly noticeLinks: NoticeLinks = {
     ports: () => [this.#config.port],
     addressesOf: nodeId => this.addressesOf(nodeId),
+  }
+  readonly peers: PeerTransport = {
+    setMembers: members => this.setMembers(members),
+    watchPeers: listener => {
+      this.#link.receiver.peers = listener
+    },
+    sendSide: (address, port, bytes) => this.#link.sendSide(address, port, bytes),
   }
   readonly #echo: HostEcho
   readonly #config: PlainTransportConfig
@@ -172,10 +180,12 @@ export class PlainTransport implements RingTransport {
 
   refusals(): ListedRefusal[] {
     const members = [...this.#link.book.members()]
+    const isAccepted = ({ cause }: KnetRefusal): boolean =>
+      (cause === 'own id' || cause === 'address') && !this.#link.receiver.checksSenders
     return this.#refusals.list.map(refusal => ({
       ...refusal,
       listedAs: members.find(member => member.address.text === refusal.from)?.nodeId,
-      ...(refusal.cause === 'own id' || refusal.cause === 'address' ? { accepted: true } : {}),
+      ...(isAccepted(refusal) ? { accepted: true } : {}),
     }))
   }
 

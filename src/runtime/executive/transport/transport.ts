@@ -12,6 +12,7 @@ import type { LinkStatusSource } from '../../../engine/services/cfg/types.js'
 import type { LiveMap } from '../../../engine/services/cmap/live-map.js'
 import type { StatsMap } from '../../../engine/services/cmap/stats-map.js'
 import type { LinkStateName } from '../../net/link-state.js'
+import type { PeerTransport } from '../../net/peer-transport.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { TransportMember } from '../../net/transport.js'
 import type { LinkReading } from '../../observe/membership-journal.js'
@@ -62,6 +63,8 @@ export interface RingTransport extends NodeNetwork {
    * notices.
    */
   readonly noticeLinks?: NoticeLinks
+  /** Absent on wires 1.4 and 2.4, whose peers cannot change at run time. */
+  readonly peers?: PeerTransport
   /** The node to drive. The transport starts it, at the next `expire` or when its interface is there. */
   attach(node: DrivenNode, ringSequence: number): void
 

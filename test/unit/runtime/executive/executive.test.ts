@@ -35,6 +35,7 @@ async function run(change: Partial<ExecutiveSetup> = {}): Promise<Running> {
     tuning: { transport: 'udpu', family: 4, netMtu: 1500, defaults: '3', legacy: false },
     transport: unicastTransport(1, ['127.0.0.1'], await freeUdpPort()),
     stateDir: undefined,
+    hasLiveNames: false,
     logFilter: { otherwise: levelRank('info'), ranks: {} },
     ...change,
   }

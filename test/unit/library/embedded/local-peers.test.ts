@@ -1,0 +1,137 @@
+// The peer control of embedded nodes, with real sockets on loopback addresses, in every engine and transport.
+import assert from 'node:assert/strict'
+import dgram from 'node:dgram'
+import { once } from 'node:events'
+import { describe, it, type TestContext } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
+import { SIDE_DATAGRAM_MAX, SIDE_MAGIC } from '../../../../src/base/wire/side-datagram.js'
+import { Cluster } from '../../../../src/library/cluster.js'
+import { ConfiguredNodes } from '../../../../src/library/core/configured-nodes.js'
+import type { EngineConnection } from '../../../../src/library/core/engine-connection.js'
+import { createDgramConnection } from '../../../../src/library/embedded/dgram-connection.js'
+import type { NodeDescription } from '../../../../src/library/embedded/node-description.js'
+import { WorkerConnection } from '../../../../src/library/embedded/worker-connection.js'
+import { startConfiguration } from '../../../../src/library/start.js'
+import { executiveSetup } from '../../../../src/runtime/executive/setup.js'
+import { freeUdpPort } from '../../../support/processes/free-port.js'
+
+const KINDS = ['native udpu', 'native knet', 'dgram udpu'] as const
+const list = (...ids: number[]) => ids.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
+const side = (text: string) => Uint8Array.from([...SIDE_MAGIC, ...Buffer.from(text)])
+
+async function start(t: TestContext, kind: (typeof KINDS)[number], config: NodeDescription) {
+  const encryption = kind === 'native knet' && { key: 'b1946ac92492d2347c6235b4d2611184' }
+  const described = { quorum: { provider: 'corosync_votequorum' }, ...config }
+  const configuration = await startConfiguration({ config: described, encryption, log() {} }, () => {})
+  const setup = executiveSetup(configuration, { otherwise: -1, ranks: {} }, { stateDir: undefined })
+  let engine!: EngineConnection
+  const cluster = new Cluster(listener => {
+    engine =
+      kind === 'dgram udpu'
+        ? createDgramConnection(setup, listener, () => {}, undefined)
+        : new WorkerConnection(setup, listener, () => {}, undefined)
+    return engine
+  })
+  t.after(() => cluster.close())
+  await once(cluster, 'ring')
+  const value = async (key: string) => (await cluster.cmap.get(key))?.value
+  return { cluster, peers: engine.peers!, value }
+}
+
+async function until(what: string, condition: () => boolean | Promise<boolean>) {
+  const limit = performance.now() + 60_000
+  while (!(await condition())) {
+    assert.ok(performance.now() < limit, what)
+    await setTimeout(5)
+  }
+}
+
+const ringOf = (members: string, ...nodes: { cluster: Cluster }[]) =>
+  until(`a ring of ${members}`, () => nodes.every(({ cluster }) => cluster.members.join() === members))
+
+describe('the peers of an embedded node', { concurrency: true }, () => {
+  for (const kind of KINDS) {
+    it(`grow from one node, move and shrink (${kind})`, async t => {
+      const port = await freeUdpPort()
+      const one = await start(t, kind, { nodeId: 1, port, nodes: list(1) })
+      const configured = await ConfiguredNodes.of(one.cluster)
+      const expects = (votes: number) =>
+        until(`${votes} expected votes`, async () => (await one.cluster.votequorum.info()).highestExpected === votes)
+
+      await one.peers.setNodes([{ nodeId: 3, address: '127.0.0.3', sharedState: false }, ...list(1, 2)])
+      assert.deepEqual(one.cluster.nodes, [3, 1, 2])
+      assert.equal(one.peers.addressOf(2), '127.0.0.2')
+      assert.equal(await one.value('nodelist.local_node_pos'), 1)
+      assert.equal(await one.value('runtime.config.totem.token'), 1650)
+      await until('the voters', () => JSON.stringify(configured.lists) === '{"nodes":[1,2,3],"voters":[1,2]}')
+      await expects(3)
+      const two = await start(t, kind, { nodeId: 2, port, nodes: list(1, 2, 3) })
+      await ringOf('1,2', one, two)
+      await two.cluster.close()
+
+      const moved = [...list(1), { nodeId: 2, address: '127.0.0.22' }]
+      await one.peers.setNodes(moved)
+      await expects(2)
+      const again = await start(t, kind, { nodeId: 2, port, nodes: moved })
+      await ringOf('1,2', one, again)
+      assert.equal(await one.value('runtime.members.2.ip'), 'r(0) ip(127.0.0.22) ')
+
+      await one.peers.setNodes(list(1))
+      assert.equal(one.peers.addressOf(2), undefined)
+      await again.cluster.close()
+      await ringOf('1', one)
+      await expects(1)
+      assert.equal(await one.value('runtime.config.totem.token'), 1000)
+      assert.equal(await one.value('nodelist.node.1.nodeid'), undefined)
+    })
+
+    it(`exchange side datagrams with any host, and take hints (${kind})`, async t => {
+      const port = await freeUdpPort()
+      const nodes = [...list(1), { nodeId: 2, address: '127.0.0.99' }]
+      const one = await start(t, kind, { nodeId: 1, port, nodes })
+      const two = await start(t, kind, { nodeId: 2, port, nodes: list(1, 2) })
+      const heard: string[] = []
+      one.peers.onDatagram((bytes, address, from) => heard.push(`${bytes.length} ${address} ${from}`))
+      const exchange = (text: string) =>
+        until('a datagram', () => {
+          two.peers.send('127.0.0.1', port, side(text))
+          return heard.includes(`${SIDE_MAGIC.length + text.length} 127.0.0.2 ${port}`)
+        })
+      await exchange('x'.repeat(SIDE_DATAGRAM_MAX - SIDE_MAGIC.length))
+      assert.deepEqual(one.cluster.members, [1])
+
+      one.peers.hint(2, '127.0.0.2')
+      await ringOf('1,2', one, two)
+      assert.equal(one.peers.addressOf(2), '127.0.0.2')
+      await exchange('from a member')
+
+      const socket = dgram.createSocket('udp4')
+      t.after(() => socket.close())
+      await new Promise<void>(resolve => socket.bind(0, '127.0.0.7', resolve))
+      one.peers.send('127.0.0.7', socket.address().port, side('out'))
+      const [bytes, from] = await once(socket, 'message')
+      assert.deepEqual([new Uint8Array(bytes), from.address, from.port], [side('out'), '127.0.0.1', port])
+    })
+  }
+
+  it('refuse an invalid list or datagram, and change nothing', async t => {
+    const port = await freeUdpPort()
+    const { cluster, peers } = await start(t, 'dgram udpu', { nodeId: 1, port, nodes: list(1, 2) })
+    await assert.rejects(peers.setNodes(list(2)), /it lacks this node, 1/)
+    await assert.rejects(peers.setNodes(list(1, 2, 2)), /node id 2 appears twice/)
+    await assert.rejects(peers.setNodes([...list(1), { nodeId: 2, address: '::1' }]), /but this node uses IPv4/)
+    await assert.rejects(peers.setNodes([...list(1), { nodeId: 2, address: '10.0.0.256' }]), /neither an IP address/)
+    assert.deepEqual(cluster.nodes, [1, 2])
+    assert.throws(() => peers.send('127.0.0.2', port, Buffer.from('no prefix here')), /prefix/)
+    assert.throws(() => peers.send('127.0.0.2', port, side('x'.repeat(SIDE_DATAGRAM_MAX))), /at most 1400/)
+    assert.throws(() => peers.send('localhost', port, side('')), /numeric/)
+    await cluster.close()
+    await assert.rejects(peers.setNodes(list(1)), { name: 'ClosedError' })
+  })
+
+  it('are fixed on an old wire', async t => {
+    const config = { nodeId: 1, port: await freeUdpPort(), nodes: list(1), totem: { wire: '2.4', secauth: 'off' } }
+    const { peers } = await start(t, 'native udpu', config)
+    await assert.rejects(peers.setNodes(list(1, 2)), /totem.wire is 2.4; it must be 3/)
+  })
+})

@@ -1,0 +1,262 @@
+// Which address a peer has when answers, packets and hints disagree, and when its name is looked up.
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { BACKOFF_MAX_MS, LiveNames, PROOF_MS, TRIGGER_MAX_MS } from '../../../../src/runtime/net/live-names.js'
+import {
+  SIDE_PER_SOURCE_MAX,
+  SIDE_TOTAL_MAX,
+  SIDE_WINDOW_MS,
+  SideLimit,
+} from '../../../../src/runtime/net/side-limit.js'
+
+const [OWN, A, B, C] = ['10.0.0.1', '10.0.0.2', '10.0.0.3', '10.0.0.4']
+
+/** Node 1 with the peers 2 and 3, named `two` and `three`. `dns` is what the name server answers. */
+function site(dns: Record<string, string[]>, members: number[], isLive = true) {
+  let now = 0
+  const pending: string[] = []
+  const asked: number[] = []
+  const lines: string[] = []
+  const names = new LiveNames({
+    nodeId: 1,
+    isLive,
+    log: (_level, _subsystem, line) => lines.push(line),
+    lookUp: name => {
+      pending.push(name)
+      if (name === 'two') asked.push(now)
+    },
+    changed() {},
+  })
+  const setList = (...texts: string[]) =>
+    names.setList(
+      now,
+      texts.map((text, i) => ({ nodeId: i + 1, texts: [text], addresses: [i === 0 ? OWN : (dns[text]?.[0] ?? '')] })),
+    )
+  const pass = (ms: number) => {
+    for (const until = now + ms; ; ) {
+      for (const name of pending.splice(0)) names.answered(now, name, dns[name] ?? [])
+      if (pending.length > 0) continue
+      if (names.nextDeadline() > until) {
+        now = until
+        return
+      }
+      now = Math.max(now, names.nextDeadline())
+      names.work(now)
+    }
+  }
+  setList(OWN, 'two', 'three')
+  names.ringChanged(now, members)
+  return {
+    names,
+    asked,
+    lines,
+    pass,
+    setList,
+    addresses: () => [2, 3].map(nodeId => names.addressesOf(nodeId)[0]),
+    ring: (...ids: number[]) => names.ringChanged(now, ids),
+    hint: (nodeId: number, address: string) => names.hint(now, nodeId, address),
+    packet: (nodeId: number, from: string) => {
+      names.unknownSender(now, from, nodeId)
+      pass(0)
+    },
+  }
+}
+
+describe('a name that does not resolve', () => {
+  it('is logged once, and looked up with backoff until it does', () => {
+    const dns = { two: [] as string[], three: [B] }
+    const s = site(dns, [1, 3])
+    s.pass(20_000)
+    assert.deepEqual(s.asked, [0, 250, 750, 1750, 3750, 7750, 12_750, 17_750])
+    assert.deepEqual(s.lines, [
+      "The name 'two' of node 2 does not resolve. The node counts as down, and the lookup is repeated.",
+    ])
+    assert.deepEqual([...s.names.unresolved], [[2, 'two']])
+    dns.two = [A]
+    s.pass(BACKOFF_MAX_MS)
+    assert.deepEqual(s.addresses(), [A, B])
+    assert.equal(s.names.unresolved.size, 0)
+  })
+
+  it('leaves a node its address', () => {
+    const dns = { two: [A], three: [B] }
+    const s = site(dns, [1])
+    dns.two = []
+    s.pass(60_000)
+    assert.deepEqual(s.addresses(), [A, B])
+    assert.match(s.lines.join(), /keeps the address 10.0.0.2/)
+  })
+
+  it('includes one that has only addresses of the other family', () => {
+    const dns = { two: [] as string[], three: [B] }
+    const s = site(dns, [1, 3])
+    dns.two = ['fd00::2']
+    s.pass(0)
+    assert.match(s.lines.join(), /has no IPv4 address/)
+    dns.two = ['fd00::2', A]
+    s.pass(BACKOFF_MAX_MS)
+    assert.deepEqual(s.addresses(), [A, B])
+  })
+})
+
+describe('a member of the ring', () => {
+  it('is not looked up, until it leaves', () => {
+    const dns = { two: [A], three: [B] }
+    const s = site(dns, [1, 2, 3])
+    dns.two = [C]
+    s.pass(60_000)
+    assert.deepEqual(s.asked, [])
+    s.ring(1, 3)
+    s.pass(250)
+    assert.deepEqual(s.addresses(), [C, B])
+  })
+
+  it('moves at once when it sends from the new address of its name', () => {
+    const dns = { two: [A], three: [B] }
+    const s = site(dns, [1, 2, 3])
+    dns.two = [C]
+    s.packet(2, C)
+    assert.deepEqual(s.addresses(), [C, B])
+  })
+
+  it('stays for an answer alone, and for a packet alone', () => {
+    const dns = { two: [A], three: [B] }
+    const s = site(dns, [1, 2, 3])
+    s.packet(2, C)
+    s.pass(PROOF_MS + 1)
+    dns.two = [C]
+    s.packet(2, '10.0.0.77')
+    assert.equal(s.asked.length, 2)
+    assert.deepEqual(s.addresses(), [A, B])
+  })
+
+  it('swaps addresses with another member', () => {
+    const dns = { two: [A], three: [B] }
+    const s = site(dns, [1, 2, 3])
+    Object.assign(dns, { two: [B], three: [A] })
+    s.packet(2, B)
+    assert.deepEqual(s.addresses(), [B, A])
+  })
+
+  it('keeps its address when the name of an absent node gets it', () => {
+    const dns = { two: [A], three: [B] }
+    const s = site(dns, [1, 3])
+    dns.two = [B]
+    s.pass(60_000)
+    assert.deepEqual(s.addresses(), [A, B])
+  })
+})
+
+describe('an absent node', () => {
+  it('loses its address to a node that reuses it, and a stale answer does not bring it back', () => {
+    const dns = { two: [A], three: [B] }
+    const s = site(dns, [1])
+    dns.three = [A]
+    s.pass(60_000)
+    assert.deepEqual(s.addresses(), ['', A])
+    assert.equal(s.lines.length, 2)
+  })
+
+  it('gets an address that two names share if its packets come from there', () => {
+    const s = site({ two: [A], three: [A] }, [1])
+    assert.deepEqual(s.addresses(), ['', A])
+    s.packet(2, A)
+    s.pass(60_000)
+    assert.deepEqual(s.addresses(), [A, ''])
+  })
+
+  it('never gets the address of this node, or the numeric address of another', () => {
+    const dns = { two: [OWN] }
+    const s = site(dns, [1])
+    s.setList(OWN, 'two', B)
+    s.packet(2, OWN)
+    dns.two = [B]
+    s.pass(60_000)
+    assert.deepEqual(s.addresses(), ['', B])
+  })
+
+  it('gets the one of its addresses from which it sends, in whatever order they come', () => {
+    const dns = { two: [A, C], three: [B] }
+    const s = site(dns, [1])
+    s.packet(2, C)
+    dns.two = [C, A]
+    s.pass(10_000)
+    dns.two = [A, C]
+    s.pass(10_000)
+    assert.deepEqual(s.addresses(), [C, B])
+  })
+
+  it('is looked up at once for a packet without a node id, but only about once a second in a flood', () => {
+    const s = site({ two: [A], three: [B] }, [1])
+    s.pass(20_100)
+    const before = s.asked.length
+    s.packet(0, C)
+    assert.equal(s.asked.length, before + 1)
+    for (let i = 0; i < 10 * TRIGGER_MAX_MS; i++) {
+      s.packet(2, `10.1.${i >> 8}.${i & 255}`)
+      s.pass(1)
+    }
+    assert.equal(s.asked.length, before + 13)
+  })
+
+  it('is not looked up again without live names', () => {
+    const s = site({ two: [A], three: [B] }, [1], false)
+    s.packet(2, C)
+    s.pass(60_000)
+    assert.deepEqual(s.asked, [])
+  })
+})
+
+describe('a hint', () => {
+  it('holds until the answer changes', () => {
+    const dns = { two: [A], three: [B] }
+    const s = site(dns, [1])
+    s.hint(2, C)
+    s.pass(60_000)
+    s.setList(OWN, 'two', 'three')
+    assert.deepEqual(s.addresses(), [C, B])
+    dns.two = ['10.0.0.5']
+    s.pass(BACKOFF_MAX_MS)
+    assert.deepEqual(s.addresses(), ['10.0.0.5', B])
+  })
+
+  it('is not undone by a late packet from the stale address', () => {
+    const s = site({ two: [A], three: [B] }, [1, 2, 3])
+    s.hint(2, C)
+    s.pass(60_000)
+    s.packet(2, A)
+    assert.deepEqual(s.addresses(), [C, B])
+  })
+
+  it('ends when the absent node sends from the address of its name again', () => {
+    const s = site({ two: [A], three: [B] }, [1])
+    s.hint(2, C)
+    s.pass(PROOF_MS)
+    s.packet(2, A)
+    assert.deepEqual(s.addresses(), [A, B])
+  })
+
+  it('takes the address from a member that has it', () => {
+    const s = site({ two: [A], three: [B] }, [1, 2, 3])
+    s.hint(2, B)
+    s.pass(60_000)
+    assert.deepEqual(s.addresses(), [B, ''])
+  })
+})
+
+describe('the rate of side datagrams', () => {
+  it('is limited for each source and for all', () => {
+    const limit = new SideLimit()
+    const admitted = (now: number, from: (i: number) => string) =>
+      Array.from({ length: 1000 }, (_, i) => limit.admits(now, from(i))).filter(Boolean).length
+    assert.equal(
+      admitted(0, () => A),
+      SIDE_PER_SOURCE_MAX,
+    )
+    assert.equal(admitted(0, String), SIDE_TOTAL_MAX - SIDE_PER_SOURCE_MAX)
+    assert.equal(
+      admitted(SIDE_WINDOW_MS, () => A),
+      SIDE_PER_SOURCE_MAX,
+    )
+  })
+})
