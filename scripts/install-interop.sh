@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the interoperation tests need on Debian or Ubuntu: the real corosync, its headers, its notification and
 # quorum device daemons, Pacemaker, services to fail over, tools for networks, a browser for pages, and what checks
-# metrics. Starts no service: packages ask policy-rc.d, which says no while they are installed and is put back afterwards.
+# metrics and packages. Starts no service: policy-rc.d says no while they are installed, and is put back afterwards.
 set -euo pipefail
 
 packages=(
@@ -10,6 +10,7 @@ packages=(
   pacemaker pacemaker-cli-utils pacemaker-resource-agents resource-agents fence-agents redis-server nginx-light
   dbus snmptrapd smitools procps systemd
   tshark iproute2 nftables ethtool util-linux chromium prometheus
+  augeas-tools rpm rpmlint dnf zypper
 )
 
 missing=()

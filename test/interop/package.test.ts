@@ -7,12 +7,12 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { fileURLToPath } from 'node:url'
-import { type CommandResult, type Host, interopSkip, Testbed } from '../support/testbed/testbed.js'
+import { buildPackage } from '../support/packages/build-package.js'
+import { MachineCopy } from '../support/packages/machine-copy.js'
+import { type Host, interopSkip, Testbed } from '../support/testbed/testbed.js'
 import { brokenLinks, pagesBelow } from '../support/tools/page-links.js'
 
-const SCRIPT = fileURLToPath(new URL('../../../scripts/package-deb.sh', import.meta.url))
-const COMMAND_MS = 60_000
+const NOTIFIER = '/etc/init.d/corosync-notifyd'
 const DPKG = ['dpkg', '--no-triggers', '--force-depends', '--force-confold']
 const CONFIGURATION = '/etc/corosync/corosync.conf'
 const EXAMPLE = '/usr/lib/corosync-ts/conf/corosync.conf.example.one-node'
@@ -20,27 +20,12 @@ const EXAMPLE = '/usr/lib/corosync-ts/conf/corosync.conf.example.one-node'
 describe('the Debian package', { skip: interopSkip() }, () => {
   let testbed: Testbed
   let host: Host
-  /** The root of the machine's copy, as the host's own namespace sees it. */
-  let root: string
+  let copy: MachineCopy
   let deb: string
 
-  function run(...command: string[]): Promise<CommandResult> {
-    return host.run(
-      'chroot',
-      [root, 'env', '-u', 'COROSYNC_IPC_PREFIX', 'DEBIAN_FRONTEND=noninteractive', ...command],
-      COMMAND_MS,
-    )
-  }
-
-  async function succeeds(...command: string[]): Promise<string> {
-    const { code, stdout, stderr } = await run(...command)
-    assert.equal(code, 0, `${command.join(' ')}\n${stdout}${stderr}`)
-    return stdout
-  }
-
-  async function isThere(path: string): Promise<boolean> {
-    return (await run('test', '-e', path)).code === 0
-  }
+  const run = (...command: string[]) => copy.run(...command)
+  const succeeds = (...command: string[]) => copy.succeeds(...command)
+  const isThere = (path: string) => copy.has(path)
 
   /** Installs a package that has only one conffile: `path`, as a copy of /conffile. */
   async function installStandIn(name: string, path: string): Promise<void> {
@@ -57,20 +42,9 @@ describe('the Debian package', { skip: interopSkip() }, () => {
   before(async () => {
     testbed = await Testbed.create({ hosts: 1 })
     host = testbed.host(1)
-    root = join(host.directory, 'copy/root')
-    const env = { ...process.env, DPKG_DEB_COMPRESSOR_TYPE: 'none' }
-    const built = spawnSync(SCRIPT, [host.directory], { encoding: 'utf8', env })
-    assert.equal(built.status, 0, built.stderr)
-    deb = built.stdout.trim()
-    const { code, stderr } = await host.run('sh', [
-      '-ec',
-      `cd ${host.directory}; mkdir copy; mount -t tmpfs copy copy; cd copy; mkdir upper work root
-       mount -t overlay -o lowerdir=/,upperdir=upper,workdir=work copy root
-       mount -t proc proc root/proc; mount --rbind /dev root/dev; mount --bind /run root/run
-       [ -e root/usr/bin/node ] || ln -s ${process.execPath} root/usr/bin/node
-       echo '# mine' >>root${CONFIGURATION}; cp ${deb} root/corosync-ts.deb`,
-    ])
-    assert.equal(code, 0, stderr)
+    deb = buildPackage('deb', host.directory)
+    copy = await MachineCopy.create(host, { '/corosync-ts.deb': deb })
+    await succeeds('sh', '-c', `echo '# mine' >>${CONFIGURATION}`)
   })
   after(() => testbed?.down())
 
@@ -123,6 +97,11 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.equal((await run('/etc/init.d/corosync', 'status')).code, 3)
   })
 
+  it('does not start the notifier without the daemon, and says why', async () => {
+    const { code, stderr } = await run(NOTIFIER, 'start')
+    assert.deepEqual({ code, stderr }, { code: 1, stderr: 'corosync-notifyd needs a running corosync\n' })
+  })
+
   it('runs a cluster of one node with the configuration that it brings', async () => {
     await succeeds('cp', EXAMPLE, CONFIGURATION)
     await succeeds('sed', '-i', 's/^START=.*/START=yes/', '/etc/default/corosync')
@@ -144,6 +123,29 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await succeeds('mv', '/var/log/corosync/corosync.log', '/var/log/corosync/corosync.log.1')
     await succeeds('corosync-cfgtool', '-L')
     assert.ok(await isThere('/var/log/corosync/corosync.log'))
+  })
+
+  it('starts, restarts and stops the notifier with its init script', async () => {
+    const pid = async () => (await succeeds('cat', '/run/corosync-notifyd.pid')).trim()
+    await succeeds('sh', '-c', `echo 'OPTIONS="-l -n"' >/etc/default/corosync-notifyd`)
+    await succeeds(NOTIFIER, 'start')
+    const first = await pid()
+    assert.match(await succeeds('ps', '-o', 'args=', first), /corosync-notifyd -f -l -n$/m)
+    await succeeds(NOTIFIER, 'start')
+    assert.equal(await pid(), first)
+    await succeeds(NOTIFIER, 'restart')
+    assert.notEqual(await pid(), first)
+    await succeeds(NOTIFIER, 'status')
+    await succeeds(NOTIFIER, 'stop')
+    assert.equal((await run(NOTIFIER, 'status')).code, 3)
+  })
+
+  it('has a lens with which Augeas edits the configuration', async () => {
+    await succeeds('cp', CONFIGURATION, '/before')
+    await succeeds('augparse', '/usr/share/augeas/lenses/tests/test_corosync.aug')
+    await succeeds('augtool', '--autosave', 'set', `/files${CONFIGURATION}/totem/token`, '4321')
+    assert.match(await succeeds('corosync', '-t', '-v'), /token\b.*4321/)
+    await succeeds('mv', '/before', CONFIGURATION)
   })
 
   it('runs the coordination server if that is switched on, and stops it before the daemon', async () => {
@@ -180,6 +182,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
 
   it('creates the example on a host that never had corosync, and keeps it once it is edited', async () => {
     await install()
+    assert.match(await succeeds('sh', '-c', 'echo /etc/rc2.d/*corosync-notifyd'), /^\S+\/K\d+corosync-notifyd\n$/)
     await succeeds('cp', EXAMPLE, '/conffile')
     await succeeds('cmp', EXAMPLE, CONFIGURATION)
     await succeeds('sed', '-i', 's/: example/: production/', CONFIGURATION)

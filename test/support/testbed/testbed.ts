@@ -533,6 +533,7 @@ const TOOLS = [
   ...['corosync', 'corosync-cmapctl', 'corosync-cpgtool', 'corosync-notifyd', 'corosync-qdevice', 'corosync-qnetd'],
   ...['corosync-blackbox', 'qb-blackbox', 'pacemakerd', 'crm_mon', 'promtool'],
   ...['dbus-daemon', 'dbus-monitor', 'snmptrapd', 'smilint', 'pgrep', 'systemd-analyze'],
+  ...['augtool', 'rpmbuild', 'rpmlint', 'dnf', 'zypper'],
 ]
 const HEADERS = ['corosync/cpg', 'corosync/cmap', 'corosync/cfg', 'corosync/quorum', 'corosync/votequorum', 'qb/qbipcc']
 

@@ -1,0 +1,91 @@
+# Built by scripts/package-rpm.sh, which stages the files and defines the macros that are not defined here.
+# One package serves RHEL and SUSE, so it uses no macro of either distribution.
+
+%global program /usr/lib/%{name}
+%global units corosync.service corosync-notifyd.service corosync-services.service
+
+# The files are final: no stripping, no debug package, no rewritten interpreter lines.
+%global __os_install_post %{nil}
+%global debug_package %{nil}
+%global _build_id_links none
+# The binding is private, and the documents need nothing.
+%global __provides_exclude_from ^%{program}/
+%global __requires_exclude_from ^/usr/share/doc/
+
+Name:           corosync-ts
+Version:        %{package_version}
+Release:        1
+Summary:        Cluster engine: membership, ordered messages and quorum
+License:        BSD-3-Clause AND MIT
+Group:          Productivity/Clustering/HA
+
+# The second name is that of NodeSource's packages.
+Requires:       (nodejs(engine) >= 20.19 or nodejs >= 2:20.19)
+Requires(post): /usr/bin/node
+Recommends:     logrotate
+Provides:       corosync = %{corosync_version}
+Provides:       corosync%{?_isa} = %{corosync_version}
+# Not Obsoletes: an ordinary update must never replace the daemon of a cluster.
+Conflicts:      corosync
+
+%description
+The Corosync Cluster Engine, rewritten in TypeScript. It reads the same
+corosync.conf, speaks the wire protocol of corosync 3 and serves the same
+client libraries, so its nodes and those of the C engine form one cluster,
+and Pacemaker runs on either.
+
+This package contains the daemon, its tools and a simulator of clusters.
+
+%prep
+
+%build
+
+%install
+cp -a '%{staged}/.' '%{buildroot}'
+# rpm looks for the libraries that a file needs only if it is executable.
+find '%{buildroot}' -name '*.node' -exec chmod 755 {} +
+
+%post
+# Builds the compile cache for this host's Node.js. Without it, the commands start more slowly.
+/usr/bin/node %{program}/bin/compile.cjs || :
+
+%preun
+if [ "$1" -eq 0 ]; then
+    # rpm does not track these generated files.
+    rm -f %{program}/dist/programs/*.code*
+    if [ -d /run/systemd/system ]; then systemctl stop %{units} || :; fi
+    systemctl --no-reload disable %{units} >/dev/null 2>&1 || :
+fi
+
+%postun
+if [ -d /run/systemd/system ]; then
+    systemctl daemon-reload || :
+    if [ "$1" -ge 1 ]; then systemctl try-restart %{units} || :; fi
+fi
+
+%posttrans
+if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
+
+%files
+%{program}
+/usr/bin/*
+/usr/sbin/*
+/usr/lib/systemd/system/*.service
+%dir /etc/corosync
+%dir /etc/corosync/uidgid.d
+%config(noreplace) /etc/logrotate.d/corosync
+%config(noreplace) /etc/sysconfig/corosync
+%config(noreplace) /etc/sysconfig/corosync-notifyd
+%dir /var/lib/corosync
+%dir /var/log/cluster
+%dir /var/log/corosync
+/usr/share/augeas
+/usr/share/dbus-1/system.d/org.corosync.conf
+/usr/share/snmp
+%doc /usr/share/man/man*/*
+%doc /usr/share/doc/%{name}
+%license /usr/share/licenses/%{name}
+
+%changelog
+* %{release_date} %{packager} - %{version}-%{release}
+- Release %{version}.

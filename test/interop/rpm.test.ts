@@ -1,0 +1,113 @@
+// The rpm on a copy of this machine, with the real rpm, dnf and zypper. The distribution is not RHEL or SUSE: stand-ins
+// play their packages of corosync, Pacemaker and Node.js, and systemd does not run.
+
+import assert from 'node:assert/strict'
+import { basename } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { buildPackage } from '../support/packages/build-package.js'
+import { MachineCopy } from '../support/packages/machine-copy.js'
+import { interopSkip, Testbed, until } from '../support/testbed/testbed.js'
+
+const LINT_SETTINGS = fileURLToPath(new URL('../../../packaging/rpm/rpmlint.toml', import.meta.url))
+const CONFIGURATION = '/etc/corosync/corosync.conf'
+const DEFAULTS = '/etc/sysconfig/corosync'
+const DNF = ['dnf', '--assumeyes', '--releasever=9', '--setopt=reposdir=/nonexistent']
+const ZYPPER = ['zypper', '--non-interactive', '--no-refresh']
+
+describe('the rpm', { skip: interopSkip() }, () => {
+  let testbed: Testbed
+  let copy: MachineCopy
+  /** The path of the package in the copy. */
+  let rpm: string
+
+  /** Builds /NAME.rpm, whose files are empty configuration files. */
+  async function buildStandIn(name: string, version: string, tags: string[], files: string[] = []): Promise<void> {
+    const spec = [
+      `Name: ${name}\nVersion: ${version}\nRelease: 1\nSummary: stand-in\nLicense: MIT`,
+      ...tags,
+      '%description\n%install',
+      ...files.map(file => `install -D -m 644 /dev/null %{buildroot}${file}`),
+      '%files',
+      ...files.map(file => (file.startsWith('/etc/') ? `%config(noreplace) ${file}` : file)),
+    ].join('\n')
+    const script = `echo "$1" >/stand-in.spec
+      rpmbuild -bb -D '_rpmdir /' -D '_rpmfilename ${name}.rpm' -D '__os_install_post %{nil}' /stand-in.spec`
+    await copy.succeeds('sh', '-ec', script, 'sh', spec)
+  }
+
+  async function installed(): Promise<string[]> {
+    return (await copy.succeeds('rpm', '-qa', '--queryformat', '%{NAME}\\n')).trim().split('\n').sort()
+  }
+
+  before(async () => {
+    testbed = await Testbed.create({ hosts: 1 })
+    const host = testbed.host(1)
+    const built = buildPackage('rpm', host.directory)
+    rpm = `/${basename(built)}`
+    copy = await MachineCopy.create(host, { [rpm]: built, '/rpmlint.toml': LINT_SETTINGS })
+    await copy.succeeds('dpkg', '--no-triggers', '--force-depends', '--purge', 'corosync', 'corosync-notifyd')
+    // Debian's rpm keeps its database in the home directory, where dnf and zypper do not look.
+    await copy.succeeds('sh', '-c', 'mkdir -p /etc/rpm; echo "%_dbpath /var/lib/rpm" >/etc/rpm/macros')
+    const needs = (await copy.succeeds('rpm', '-qp', '--requires', rpm)).split('\n')
+    const system = new Set(needs.filter(each => /^(\/|ld-|lib|rtld)/.test(each)))
+    await buildStandIn('system', '1', [`Provides: ${[...system].join(' ')}`])
+    await buildStandIn('nodejs', '20.19.0', ['Epoch: 1', 'Provides: nodejs(engine) = 20.19.0'])
+    await buildStandIn('corosync', '3.1.9', [], ['/usr/sbin/corosync', DEFAULTS])
+    await buildStandIn('pacemaker', '2.1.9', ['Requires: corosync >= 3.1.1'])
+    await copy.succeeds('rpm', '--install', '/system.rpm', '/nodejs.rpm', '/corosync.rpm', '/pacemaker.rpm')
+    await copy.succeeds('sh', '-c', `echo '# mine' >${DEFAULTS}`)
+  })
+  after(() => testbed?.down())
+
+  it('passes rpmlint', async () => {
+    assert.match(await copy.succeeds('rpmlint', '--config', '/rpmlint.toml', rpm), / 0 errors, 0 warnings/)
+  })
+
+  it('does not replace corosync unless that is asked for', async () => {
+    const { code, stderr } = await copy.run('rpm', '--upgrade', rpm)
+    assert.equal(code, 1)
+    assert.match(stderr, /corosync conflicts with corosync-ts/)
+  })
+
+  it("replaces corosync with dnf, and keeps Pacemaker and the administrator's options", async () => {
+    await copy.succeeds(...DNF, 'install', '--allowerasing', rpm)
+    assert.deepEqual(await installed(), ['corosync-ts', 'nodejs', 'pacemaker', 'system'])
+    assert.equal(await copy.succeeds('cat', DEFAULTS), '# mine\n')
+    assert.equal(await copy.has(CONFIGURATION), false)
+  })
+
+  it('has units that systemd takes, and that read /etc/sysconfig', async () => {
+    for (const unit of ['corosync', 'corosync-notifyd', 'corosync-services']) {
+      const path = `/usr/lib/systemd/system/${unit}.service`
+      assert.equal(await copy.succeeds('systemd-analyze', 'verify', '--man=no', path), '')
+      assert.match(await copy.succeeds('cat', path), /^EnvironmentFile=-\/etc\/sysconfig\/corosync/m)
+    }
+  })
+
+  it('runs a cluster of one node that logs where pcs says', async () => {
+    await copy.succeeds('cp', '/usr/lib/corosync-ts/conf/corosync.conf.example.one-node', CONFIGURATION)
+    await copy.succeeds('sed', '-i', 's|/var/log/corosync/|/var/log/cluster/|', CONFIGURATION)
+    await copy.succeeds('corosync')
+    await until(
+      'quorum',
+      60_000,
+      async () => /^Quorate: +Yes$/m.exec((await copy.run('corosync-quorumtool')).stdout)?.[0],
+    )
+    assert.match(await copy.succeeds('cat', '/var/log/cluster/corosync.log'), /Corosync Cluster Engine/)
+    await copy.succeeds('corosync-cfgtool', '-H')
+  })
+
+  it('gives way to corosync again, and leaves configuration and state', async () => {
+    await copy.succeeds(...DNF, 'install', '--allowerasing', '/corosync.rpm')
+    assert.deepEqual(await installed(), ['corosync', 'nodejs', 'pacemaker', 'system'])
+    assert.equal(await copy.has('/usr/lib/corosync-ts'), false)
+    for (const path of [CONFIGURATION, '/var/lib/corosync/ringid_1']) assert.ok(await copy.has(path), path)
+  })
+
+  it('replaces corosync with zypper', async () => {
+    await copy.succeeds(...ZYPPER, 'install', '--allow-unsigned-rpm', '--force-resolution', rpm)
+    assert.deepEqual(await installed(), ['corosync-ts', 'nodejs', 'pacemaker', 'system'])
+    assert.match(await copy.succeeds('corosync', '-v'), /^Implementation: corosync-ts /m)
+  })
+})

@@ -1,0 +1,48 @@
+// A copy of this machine's root file system on a testbed host, in which packages can be installed. Its changes are in
+// memory, and disappear with the host.
+
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import type { CommandResult, Host } from '../testbed/testbed.js'
+
+const COMMAND_MS = 60_000
+
+export class MachineCopy {
+  readonly #host: Host
+  /** As the host's own namespace sees it. */
+  readonly #root: string
+
+  private constructor(host: Host) {
+    this.#host = host
+    this.#root = join(host.directory, 'copy/root')
+  }
+
+  /** `files` maps paths in the copy to the files of this machine that are put there. */
+  static async create(host: Host, files: Readonly<Record<string, string>>): Promise<MachineCopy> {
+    const copies = Object.entries(files).map(([to, from]) => `cp ${from} root${to}`)
+    const script = `cd ${host.directory}; mkdir copy; mount -t tmpfs copy copy; cd copy; mkdir upper work root
+      mount -t overlay -o lowerdir=/,upperdir=upper,workdir=work copy root
+      mount -t proc proc root/proc; mount --rbind /dev root/dev; mount --bind /run root/run
+      [ -e root/usr/bin/node ] || ln -s ${process.execPath} root/usr/bin/node
+      ${copies.join('\n')}`
+    const { code, stderr } = await host.run('sh', ['-ec', script])
+    assert.equal(code, 0, stderr)
+    return new MachineCopy(host)
+  }
+
+  run(...command: string[]): Promise<CommandResult> {
+    const environment = ['env', '-u', 'COROSYNC_IPC_PREFIX', 'DEBIAN_FRONTEND=noninteractive']
+    return this.#host.run('chroot', [this.#root, ...environment, ...command], COMMAND_MS)
+  }
+
+  /** Returns the standard output. */
+  async succeeds(...command: string[]): Promise<string> {
+    const { code, stdout, stderr } = await this.run(...command)
+    assert.equal(code, 0, `${command.join(' ')}\n${stdout}${stderr}`)
+    return stdout
+  }
+
+  async has(path: string): Promise<boolean> {
+    return (await this.run('test', '-e', path)).code === 0
+  }
+}
