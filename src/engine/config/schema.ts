@@ -298,7 +298,11 @@ export const SCHEMA: readonly KeySchema[] = [
   key('system.allow_knet_handle_fallback', 'str', '3', 'no', 'refused', 'silent', 'The C daemon needs this to start knet without privileges. This daemon does not.', { ro: true, words: parserWords('Invalid system.allow_knet_handle_fallback', 'yes', 'no') }),
   key('system.state_dir', 'str', '3', '/var/lib/corosync', 'refused', 'honour', 'Directory for the ring id and other state; also the working directory of the daemon.', RO),
   key('system.udp_offload', 'str', 'project', 'yes', 'refused', 'honour', 'Pass several packets to the kernel in one call; the kernel or network card splits them (UDP segmentation offload).', { ro: true, words: parserWords('Invalid system.udp_offload', 'yes', 'no') }),
-  key('system.status_listen', 'str', 'project', '', 'refused', 'honour', 'Loopback address and port of the status server, such as 127.0.0.1:9644. It serves a status page (/), metrics for Prometheus (/metrics) and /status.json.', RO),
+  key('system.status_listen', 'str', 'project', '', 'refused', 'honour', 'Address and port of the status server, such as 127.0.0.1:9644. It serves a status page (/), /livez, /readyz, metrics for Prometheus (/metrics), /explain and /status.json. An address that is not loopback needs status_token_file or status_client_ca_file.', RO),
+  key('system.status_token_file', 'str', 'project', '', 'refused', 'honour', 'File with a token of at least 16 characters, which clients of the status server must send as a bearer token or as a password.', RO),
+  key('system.status_cert_file', 'str', 'project', '', 'refused', 'honour', 'PEM file with the certificate chain of the status server, which then uses HTTPS. Needs status_key_file.', RO),
+  key('system.status_key_file', 'str', 'project', '', 'refused', 'honour', 'PEM file with the private key for status_cert_file.', RO),
+  key('system.status_client_ca_file', 'str', 'project', '', 'refused', 'honour', 'PEM file with certificate authorities. Clients of the status server must present a certificate that one of them has signed. Needs status_cert_file.', RO),
   key('qb.ipc_type', 'str', '2', 'native', 'refused', 'map', 'Deprecated name of system.qb_ipc_type.', { words: parserWords('Invalid qb ipc_type', 'native', 'shm', 'socket') }),
   // --- resources, nozzle, pload, cfg
   key('resources.watchdog_timeout', 'u32', '2 3', '6', 'live', 'later', 'Watchdog timeout, 2 to 120 s.'),

@@ -4,6 +4,7 @@
 import type { LogLevel } from '../../base/log-types.js'
 import type { TotemParameters } from '../totem/parameters.js'
 import type { ConfigMap } from './map.js'
+import type { StatusListen } from './status.js'
 
 /** A position in a file, counted from 1. Line 0 means the file as a whole (something is missing, not wrong). */
 export interface Place {
@@ -246,7 +247,7 @@ export interface Configuration {
   readonly blockUnlistedIps: boolean
   readonly udpOffload: boolean
   /** Address of the status server; undefined if there is none. */
-  readonly statusListen?: { readonly address: string; readonly port: number }
+  readonly statusListen?: StatusListen
   /** The DSCP value of outgoing packets: the IP type-of-service byte divided by four. */
   readonly ipDscp: number
   /** The knet settings. Present only with the knet transport. */

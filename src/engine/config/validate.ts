@@ -32,6 +32,7 @@ import type { ReadState } from './read.js'
 import { collectRefusals, readPriority, warnAboutOldKeys } from './refusals.js'
 import { PARSE_ERROR, type Settings } from './settings.js'
 import { checkSharedStateKey } from './shared-state.js'
+import { readStatusListen } from './status.js'
 import type { Configuration, IpVersion, LoggingConfiguration, Transport } from './types.js'
 import { chooseWire } from './wire-choice.js'
 
@@ -133,7 +134,7 @@ export function validate(
     netMtu,
     blockUnlistedIps: timers.blockUnlistedIps,
     udpOffload: settings.text('system.udp_offload') === 'yes',
-    ...statusListen(settings),
+    ...statusListen(settings, options),
     ipDscp: settings.number('totem.ip_dscp'),
     ...(knet === undefined ? {} : { knet }),
     ...(crypto === undefined
@@ -257,28 +258,9 @@ function ipcTypeOf(settings: Settings): Configuration['ipcType'] {
   return type as Configuration['ipcType']
 }
 
-const PORT_MAX = 65535
-
-/**
- * Reads the status server's address. Only loopback addresses are allowed, because any client that connects can read the
- * cluster's state.
- */
-function statusListen(settings: Settings): Pick<Configuration, 'statusListen'> {
-  const key = 'system.status_listen'
-  const text = settings.given(key)
-  if (text === undefined || text === '') return {}
-  const match = /^\[?([^\]]+)\]?:(\d+)$/.exec(text)
-  const address = match === null ? undefined : parseIp(match[1]!)
-  const port = Number(match?.[2])
-  if (address === undefined || port < 1 || port > PORT_MAX || !isLoopback(address)) {
-    const prefix = /\/\d+(?=\]?(:\d+)?$)/.exec(text)?.[0]
-    settings.fail(
-      key,
-      `${PARSE_ERROR}Invalid ${key} value ${text}`,
-      `${prefix === undefined ? '' : `remove the prefix length "${prefix}"; `}use a loopback address and a port, for example 127.0.0.1:9644 or [::1]:9644`,
-    )
-  }
-  return { statusListen: { address: address.text, port } }
+function statusListen(settings: Settings, options: LoadOptions): Pick<Configuration, 'statusListen'> {
+  const listen = readStatusListen(settings, options)
+  return listen === undefined ? {} : { statusListen: listen }
 }
 
 /** Whether every known address of the ring is a loopback address. */

@@ -5,17 +5,25 @@
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https'
 import { isIP } from 'node:net'
+import { isDeepStrictEqual } from 'node:util'
 import type { LogSink } from '../../base/log-types.js'
 import { connectionBound } from '../../base/sys/unix-socket.js'
-import type { Configuration } from '../../engine/config/types.js'
+import type { StatusListen } from '../../engine/config/status.js'
 import { membershipEvidence, membershipSentence } from '../../runtime/observe/explain-membership.js'
 import { Fresh } from '../../runtime/observe/fresh.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import type { NodeSnapshot } from '../../runtime/observe/snapshot.js'
 import type { Health } from './api.js'
+import {
+  credentialsRefusal,
+  loadStatusCredentials,
+  requiresCredentials,
+  type StatusCredentials,
+} from './credentials.js'
 import { EVENTS_HEADERS, EventFollowers } from './event-followers.js'
-import { HEALTH_PATHS, splitTarget } from './routes.js'
+import { checkReply, HEALTH_PATHS, type HttpReply, sendReply, splitTarget } from './routes.js'
 
 /** Maximum number of connections, /events included; fewer where the process may open few files. */
 export const STATUS_CONNECTIONS_MAX = 256
@@ -26,11 +34,13 @@ export const STATUS_CONNECTIONS_MAX = 256
 export const REQUEST_TIMEOUT_MS = 5000
 /** Refused connections are logged again only after this much time without any refusal. */
 const REFUSALS_APART_MS = 60_000
+/** How often the files with credentials are read again, so that renewing them needs no restart of the node. */
+const RELOAD_MS = 30_000
 const STATUS_SCHEMA = 'corosync-status/1'
 const AVAILABILITY_SCHEMA = 'corosync-availability/1'
 
 export interface StatusServerOptions {
-  readonly listen: NonNullable<Configuration['statusListen']>
+  readonly listen: StatusListen
   readonly log: LogSink
   /** Without it, only the routes of the health handler have data. */
   readonly monitor: NodeMonitor | undefined
@@ -41,66 +51,120 @@ export interface StatusServerOptions {
 
 export class StatusServer {
   readonly #options: StatusServerOptions
-  readonly #server: Server
   readonly #followers = new EventFollowers(() => this.#status())
   readonly #report: Fresh<object>
   readonly #reportFollowers = new EventFollowers(() => this.#availability())
+  readonly #maxConnections = connectionsMax()
+  #server: Server | HttpsServer | undefined
+  #credentials: StatusCredentials = { tokenDigest: undefined, tls: undefined }
+  #reloadTimer: NodeJS.Timeout | undefined
+  /** Why the last reload of the credentials failed, so that it is logged once. */
+  #reloadProblem: string | undefined
   #refusedAt = Number.NEGATIVE_INFINITY
+  #isClosed = false
 
   constructor(options: StatusServerOptions) {
     this.#options = options
     if (options.monitor !== undefined) options.monitor.onChange = () => this.#followers.tell()
     this.#report = new Fresh(async () => options.availability?.() ?? {})
+  }
+
+  /**
+   * Never rejects. If the port is in use or a credential is invalid, this is logged and the node continues without the
+   * status server.
+   */
+  async listen(): Promise<void> {
+    const { listen, log } = this.#options
+    const { address, port, tls, tokenFile } = listen
+    const failed = ({ message }: Error): void =>
+      log('error', 'MAIN', `Cannot serve the status page on ${address}:${port}: ${message}`)
+    try {
+      this.#credentials = await loadStatusCredentials(listen)
+      if (this.#isClosed) return
+      this.#server = this.#createServer()
+      await once(this.#server.listen(port, address).unref(), 'listening')
+    } catch (error) {
+      return failed(error as Error)
+    }
+    this.#server.on('error', failed)
+    if (tls !== undefined || tokenFile !== undefined)
+      this.#reloadTimer = setInterval(() => this.reloadCredentials(), RELOAD_MS).unref()
+    log(
+      'notice',
+      'MAIN',
+      `Serving the status page and metrics on ${tls ? 'https' : 'http'}://${hostPort(address, port)}/`,
+    )
+  }
+
+  /** Reads the credentials again. If they are invalid, the previous ones stay in use. Never rejects. */
+  async reloadCredentials(): Promise<void> {
+    const { listen, log } = this.#options
+    try {
+      const credentials = await loadStatusCredentials(listen)
+      this.#reloadProblem = undefined
+      if (isDeepStrictEqual(credentials, this.#credentials)) return
+      if (credentials.tls !== undefined) (this.#server as HttpsServer).setSecureContext(credentials.tls)
+      this.#credentials = credentials
+      // Open connections were authorized with the old credentials.
+      this.#server?.closeAllConnections()
+      log('notice', 'MAIN', 'The status server has loaded new credentials')
+    } catch (error) {
+      const { message } = error as Error
+      if (message !== this.#reloadProblem)
+        log('warning', 'MAIN', `The status server keeps its previous credentials: ${message}`)
+      this.#reloadProblem = message
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    clearInterval(this.#reloadTimer)
+    this.#followers.close()
+    this.#reportFollowers.close()
+    this.#server?.close()
+    this.#server?.closeAllConnections()
+  }
+
+  #createServer(): Server | HttpsServer {
+    const { tls } = this.#credentials
     const timeouts = {
       headersTimeout: REQUEST_TIMEOUT_MS,
       requestTimeout: REQUEST_TIMEOUT_MS,
       connectionsCheckingInterval: REQUEST_TIMEOUT_MS / 5,
     }
-    this.#server = createServer(timeouts, (request, response) => {
+    // Client certificates are checked for each request, because probes have none.
+    const handshake = {
+      handshakeTimeout: REQUEST_TIMEOUT_MS,
+      requestCert: tls?.ca !== undefined,
+      rejectUnauthorized: false,
+    }
+    const server = tls === undefined ? createServer(timeouts) : createHttpsServer({ ...timeouts, ...handshake, ...tls })
+    server.on('request', (request: IncomingMessage, response: ServerResponse) => {
       this.#answer(request, response).catch(error => {
         if (!response.headersSent) response.writeHead(503, { 'content-type': 'text/plain' })
         response.end(`${(error as Error).message}\n`)
       })
     })
-    this.#server.maxConnections = connectionsMax()
-    this.#server.on('drop', () => this.#refused())
-    this.#server.on('error', error =>
-      options.log(
-        'error',
-        'MAIN',
-        `Cannot serve the status page on ${options.listen.address}:${options.listen.port}: ${error.message}`,
-      ),
-    )
-  }
-
-  /** Never rejects. If the port is in use, this is logged and the node continues without the status server. */
-  async listen(): Promise<void> {
-    const { listen, log } = this.#options
-    this.#server.listen(listen.port, listen.address).unref()
-    const logUrl = (): void =>
-      log('notice', 'MAIN', `Serving the status page and metrics on http://${hostPort(listen.address, listen.port)}/`)
-    await once(this.#server, 'listening').then(logUrl, () => {})
-  }
-
-  close(): void {
-    this.#followers.close()
-    this.#reportFollowers.close()
-    this.#server.close()
-    this.#server.closeAllConnections()
+    server.maxConnections = this.#maxConnections
+    server.on('drop', () => this.#refused())
+    return server
   }
 
   /** Logs one warning per burst of refused connections. */
   #refused(): void {
     const now = performance.now()
     if (now - this.#refusedAt > REFUSALS_APART_MS) {
-      const { maxConnections } = this.#server
+      const maxConnections = this.#maxConnections
       this.#options.log('warning', 'MAIN', `The status page refuses connections: it has ${maxConnections}, its limit`)
     }
     this.#refusedAt = now
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    if (!namesThisHost(request.headers.host)) {
+    const [pathname] = splitTarget(request)
+    const refusal = credentialsRefusal(this.#credentials, request)
+    if (refusal !== undefined) return sendReply(response, (await this.#anonymousProbe(pathname)) ?? refusal)
+    if (!requiresCredentials(this.#credentials) && !namesThisHost(request.headers.host)) {
       response
         .writeHead(403, { 'content-type': 'text/plain' })
         .end('The status page is available under an IP address or localhost only, not under other host names.\n')
@@ -110,7 +174,6 @@ export class StatusServer {
       response.writeHead(405, { allow: 'GET, HEAD' }).end()
       return
     }
-    const [pathname] = splitTarget(request)
     // The availability pages exist only if the availability manager is enabled.
     const isKnown = !pathname.startsWith('/availability') || this.#options.availability !== undefined
     switch (isKnown ? pathname : undefined) {
@@ -138,6 +201,14 @@ export class StatusServer {
           response.writeHead(404, { 'content-type': 'text/plain' }).end(this.#notFound),
         )
     }
+  }
+
+  /** The kubelet and load balancers cannot present a certificate, so they get the result of a probe without reasons. */
+  async #anonymousProbe(path: string): Promise<HttpReply | undefined> {
+    if (path !== '/livez' && path !== '/readyz') return undefined
+    const { health } = this.#options
+    const { isOk } = path === '/livez' ? health.liveness() : await health.readiness()
+    return checkReply({ isOk, reasons: ['failed; the reasons require credentials'] })
   }
 
   get #notFound(): string {
@@ -202,7 +273,8 @@ function answerPage(response: ServerResponse, name: string): void {
 
 /**
  * Protects against DNS rebinding: a foreign web page can make its own host name resolve to this host, but its requests
- * then carry that name. Clients that send no name are not browsers.
+ * then carry that name. Clients that send no name are not browsers. Such a page has no credentials, so a server that
+ * requires them accepts any name.
  */
 function namesThisHost(host: string | undefined): boolean {
   if (host === undefined) return true

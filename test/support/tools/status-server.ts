@@ -28,5 +28,5 @@ export async function serveStatus({ port, snapshot, lines, availability, listen 
     server.close()
     monitor.close()
   }
-  return { monitor, close }
+  return { monitor, close, reloadCredentials: () => server.reloadCredentials() }
 }

@@ -1,0 +1,55 @@
+# Alert rules for corosync-ts daemons and embedded nodes. Add this file to `rule_files` of Prometheus, and scrape every
+# node at least once a minute. Clusters are told apart by job, namespace and totem.cluster_name. If all nodes are down
+# there are no metrics, so also alert on `up == 0`.
+groups:
+  - name: corosync
+    rules:
+      # Only nodes with a majority are asked, because a partitioned node sees all others as lost.
+      - alert: CorosyncNodeLost
+        expr: |
+          max by (job, namespace, cluster_name, node_id) (
+            corosync_node_member and on (job, namespace, instance) corosync_ring_has_majority == 1
+          ) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.node_id }} is missing from its cluster.
+          description: The cluster works, but tolerates fewer failures. See /explain/why-not-joining on another node.
+
+      # While a new ring forms, a node still reports the majority of its previous ring.
+      - alert: CorosyncQuorumLost
+        expr: corosync_ring_has_majority == 0 or corosync_ring_forming_seconds > 60
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} is not in a ring with a majority."
+          description: This node cannot commit writes. See /readyz and /explain on it.
+
+      # Four failures in 15 minutes; the threshold is lower because `increase` extrapolates. A restart of the peer also
+      # takes its links down, so restarts are subtracted. udp and udpu measure no links: there, the peer leaves the ring.
+      - alert: CorosyncLinkFlapping
+        expr: |
+          (
+              increase(corosync_link_failures_total[15m])
+            - on (job, namespace, instance, node_id) group_left ()
+              increase(corosync_node_stops_total[15m])
+          ) > 3.5
+          or on (job, namespace, instance, node_id)
+          increase(corosync_node_losses_total[15m]) > 3.5
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: The network from {{ $labels.instance }} to node {{ $labels.node_id }} keeps failing.
+          description: See /explain/membership on both nodes. With knet, the label `link` names the link.
+
+      - alert: CorosyncReplicaDiskError
+        expr: max without (name) (corosync_replica_disk_error) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot write replicated state to disk."
+          description: Its disk does not count toward a majority. /readyz on this node shows the error.
