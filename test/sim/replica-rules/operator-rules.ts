@@ -4,6 +4,8 @@
 import { type Change, force, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 import type { BrokenRule } from './rules.js'
 
+const STRAY_NODE = 'a stray node meets a working cluster'
+
 /** `firstSeed` only saves time, where few timings show the fault. */
 const TABLE: readonly (readonly [words: string, script: string, change: Change, firstSeed?: number])[] = [
   [
@@ -44,10 +46,9 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     3,
   ],
   [
-    "a non-voter's directory blocks the state of the voters",
+    'a non-voter stops although its voters have started a new state',
     'the voters get new disks, and a non-voter does not',
     force('directory-of-non-voter-yields', false),
-    9,
   ],
   [
     'a state in memory replaces the durable one',
@@ -120,6 +121,31 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     'a restored directory is overwritten',
     'a backup is restored on one node of a running cluster',
     skip('keep-restored-directory'),
+  ],
+
+  ['a directory of another cluster is overwritten', STRAY_NODE, skip('refuse-other-cluster')],
+  ['unrelated states are ranked by their terms', STRAY_NODE, skip('rank-unrelated-states')],
+  ['the lowest node wins over a larger cluster', STRAY_NODE, skip('larger-cluster-wins')],
+  [
+    'a minority blocks a smaller cluster that works',
+    'half of a cluster meets a cluster of one node',
+    skip('working-cluster-wins'),
+  ],
+  ['an unused state stops a used one', 'an unused node meets a used one', skip('used-cluster-wins')],
+  [
+    'a state in memory with a later era stops a working cluster',
+    'a stray node without a directory meets a working cluster',
+    rewrite('working-cluster-outlasts-memory', 'if ($1) return false'),
+  ],
+  [
+    'a replica that reports late stops at once',
+    'a cluster starts and meets a stray node',
+    force('halt-after-full-election', true),
+  ],
+  [
+    'a replica stops while its voters are busy',
+    'a stray node meets a busy cluster',
+    force('halt-waits-for-busy-voters', false),
   ],
 
   [

@@ -13,6 +13,7 @@ import type { ClusterPlan } from '../../../src/sim/replicas/operator/plan.js'
 import { snapshotOf, TURNS_PER_SECOND } from '../../../src/sim/replicas/operator/process.js'
 import { runOperatorHistory } from '../../../src/sim/replicas/operator/run.js'
 import { writeMissingIn } from '../../../src/sim/replicas/operator/state-tree.js'
+import * as twoClusters from './two-cluster-scripts.js'
 
 type Nodes = readonly [OperatedNode, OperatedNode, OperatedNode]
 
@@ -64,6 +65,11 @@ function watchForOpen({ host }: OperatedNode): () => boolean {
 function giveQuorumToOne(operator: Operator, one: OperatedNode): void {
   operator.cluster.giveVote(one)
   split(operator, one)
+}
+
+function apart(count: number, play: Script['play'], onDisk?: readonly number[]): Script {
+  const nodes = Array.from({ length: count }, (_, i) => i + 1)
+  return { plan: { ...DURABLE, nodes, voters: nodes, onDisk: onDisk ?? nodes }, startsNodes: true, play }
 }
 
 /** Acknowledges writes that are not on disk, and does not notice their loss. */
@@ -337,6 +343,20 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
       cluster.replaceDisk(one)
     },
   },
+
+  // Two clusters.
+
+  'a stray node meets a working cluster': apart(4, operator => twoClusters.strayNode(operator, 1)),
+
+  'a stray node meets a busy cluster': apart(4, operator => twoClusters.strayNode(operator, 5 * TURNS_PER_SECOND)),
+
+  'a cluster starts and meets a stray node': apart(4, twoClusters.lateCluster),
+
+  'half of a cluster meets a cluster of one node': apart(5, twoClusters.strayMinority),
+
+  'an unused node meets a used one': apart(2, twoClusters.unusedNode),
+
+  'a stray node without a directory meets a working cluster': apart(4, twoClusters.strayNodeInMemory, [3, 4]),
 
   // Following the quorum.
 

@@ -4,14 +4,7 @@
 
 import { BASE_LEVEL } from './features.js'
 import type { StatusReport } from './messages.js'
-import {
-  isBackup,
-  isVoter,
-  mayHaveWrites,
-  type PrecedenceRules,
-  restoredAtOf,
-  withoutSuperseded,
-} from './precedence.js'
+import { isBackup, isVoter, type PrecedenceRules, restoredAtOf, withoutSuperseded } from './precedence.js'
 import {
   addressKey,
   compareAddresses,
@@ -22,6 +15,7 @@ import {
   sameReplica,
 } from './replica-id.js'
 import { compareLogs, compareTerms, sameFingerprint, sameLog, type Term } from './term.js'
+import { mayHaveWrites } from './unrelated.js'
 import { blockingOf, majorityOf } from './voters.js'
 
 export interface ReplicaStatus {

@@ -55,9 +55,10 @@ export type WriteLoss =
 /**
  * Why a replica must not join the group. `diverged`: its committed history differs from the group's. `outdated`: the
  * group uses a higher feature level. `old cluster`: the group has since been restored from a backup. `restored`: this
- * replica was restored from a backup, and the group was not.
+ * replica was restored from a backup, and the group was not. `other cluster`: this replica has a durable state with
+ * writes, and the group's state was created independently of it.
  */
-export type HaltReason = 'diverged' | 'outdated' | 'old cluster' | 'restored'
+export type HaltReason = 'diverged' | 'outdated' | 'old cluster' | 'restored' | 'other cluster'
 
 /** A coordination service has feature levels, and becomes durable when all voters have a directory. */
 export interface ServiceOptions {
@@ -99,6 +100,8 @@ export interface ConsensusOptions {
    */
   readonly home?: ReplicaId
   readonly service?: ServiceOptions | undefined
+  /** Returns the nodes whose replicas run, but are excluded from the view because they have not answered. */
+  readonly excluded?: () => readonly number[]
   /** Bytes of state per message. */
   readonly chunkBytes?: number
   /** The largest state, in bytes, that this replica sends to others. */
@@ -131,5 +134,7 @@ export interface ReplicaContext {
   readonly securedLength: number
   /** How often this replica has been removed from the group. A command sent before the last removal is void. */
   readonly departures: number
+  /** Ends the open term, and starts another election on the same ring. */
+  electAgain(): void
   reportStatus(extra?: Partial<Pick<StatusReport, 'answered' | 'asks' | 'orders' | 'isTakeover'>>): void
 }

@@ -523,7 +523,10 @@ export class ConsensusCore implements ReplicaContext {
 
   /** Starts a new round if no member has the state. */
   #lookForHolders(): void {
-    if (!this.#term?.isAbandoned) return
+    if (this.#term?.isAbandoned) this.electAgain()
+  }
+
+  electAgain(): void {
     // A replica that is about to follow may append to the log until it hears of the new round.
     this.memory.stayBehind(false)
     this.#beginRound({ ...this.#ring!, round: this.#ring!.round + 1 })

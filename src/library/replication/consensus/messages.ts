@@ -8,6 +8,7 @@
 //                More flags: 256 unused, 512 restarted, 1024 takeover, 2048 becoming durable, 4096 damaged, 8192 in
 //                sync, and the supported feature level in the highest byte. Optional: level u32, restored at f64,
 //                root 8, written 20, unreadable u32, its term 20, its length f64
+//                Without the optional fields, the root is the last of the homes, as a directory of node 0
 //   OPEN     34  new state u32, state id 8, point 36, voters, homes, holders, members. Optional: level u32, loss u32
 //   COMMAND  35  number f64, bytes
 //   ENTRY    36  kind u32, place of the list to replace f64, voters, members
@@ -31,9 +32,11 @@ import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from 
 import {
   type Fingerprint,
   type LogPoint,
+  NO_FINGERPRINT,
   NO_TERM,
   readPoint,
   readTerm,
+  sameFingerprint,
   type Term,
   writePoint,
   writeTerm,
@@ -141,6 +144,8 @@ export interface StatusReport extends Header {
   readonly isInSync: boolean
   /** Optional fields, sent only above the base feature level or if the sender's last batch on disk is unreadable. */
   readonly details?: StatusDetails | undefined
+  /** The state's original id, in a report without `details`. Older releases do not send it. */
+  readonly root?: Fingerprint | undefined
 }
 
 export interface StatusDetails {
@@ -351,7 +356,7 @@ function writeStatus(fields: FieldWriter, status: StatusReport): void {
   writePoint(fields, status.point)
   writeTerm(fields, status.seen)
   fields.list(status.voters, node => fields.u32(node))
-  fields.list(status.homes, home => writeReplicaId(fields, home))
+  fields.list([...status.homes, ...rootAsHome(status)], home => writeReplicaId(fields, home))
   writeReplicaId(fields, status.home)
   writeTerm(fields, status.promised)
   if (status.details === undefined) return
@@ -450,7 +455,7 @@ function readStatus(fields: FieldReader, header: Header): StatusReport {
     voters: fields.list(4, () => fields.u32()),
     isDurable: (flags & StatusFlag.DURABLE) !== 0,
     votersMayChange: (flags & StatusFlag.CHANGING) !== 0,
-    homes: fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields)),
+    ...readHomesAndRoot(fields),
     home: readReplicaId(fields),
     promised: readTerm(fields),
     supportedLevel: flags >>> LEVEL_SHIFT,
@@ -463,6 +468,17 @@ function readStatus(fields: FieldReader, header: Header): StatusReport {
     isInSync: (flags & StatusFlag.IN_SYNC) !== 0,
     details: fields.isWhole ? undefined : readDetails(fields),
   }
+}
+
+/** Older releases drop a report with more fields, but ignore a directory that no replica has. */
+function rootAsHome({ root = NO_FINGERPRINT }: StatusReport): readonly ReplicaId[] {
+  return sameFingerprint(root, NO_FINGERPRINT) ? [] : [{ nodeId: 0, pid: root[0], incarnation: root[1] }]
+}
+
+function readHomesAndRoot(fields: FieldReader): Pick<StatusReport, 'homes' | 'root'> {
+  const homes = fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
+  const last = homes.at(-1)
+  return last?.nodeId === 0 ? { homes: homes.slice(0, -1), root: [last.pid, last.incarnation] } : { homes }
 }
 
 function readDetails(fields: FieldReader): StatusDetails {

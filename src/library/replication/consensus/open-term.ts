@@ -19,12 +19,13 @@ import {
   type TransferChunk,
   type TransferMarker,
 } from './messages.js'
-import { isOfLaterEra, mayHaveWrites, outlasts } from './precedence.js'
+import { isOfLaterEra, outlasts } from './precedence.js'
 import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { reportedLog } from './status.js'
 import { compareTerms, type LogPoint, NO_FINGERPRINT, NO_TERM, sameFingerprint, sameLog, type Term } from './term.js'
 import { IncomingState } from './transfer.js'
 import { decodeMissed, decodeTransferHistory, type Holders } from './transfer-history.js'
+import { areUnrelated, mayHaveWrites, winsOverUnrelated } from './unrelated.js'
 import { commonLevel, durableHomes } from './upgrade.js'
 
 /** Defaults for the fields that most entries do not use. */
@@ -58,6 +59,8 @@ export class OpenTerm {
   #rehomed = -1
   /** The stored log length that this replica last reported. */
   #reportedLength = 0
+  /** True if all members reported in the election of this term, and this replica's state did not win over theirs. */
+  #hasLostElection = false
 
   constructor(context: ReplicaContext, id: Term) {
     this.#context = context
@@ -94,6 +97,8 @@ export class OpenTerm {
     const { isNew, stateId, homes, voters } = message
     const holders = isNew ? [sender] : group.present(message.holders)
     group.setHolders(holders)
+    const isFull = statuses.length === group.members.length && !this.#hasBusyVoters
+    this.#hasLostElection = isFull && !winsOverSender(self, sender, statuses)
     // If the state gets a new id, only the named holders start with it.
     if (voters.length === 0) this.#continued = message.point
     for (const status of statuses) {
@@ -142,7 +147,15 @@ export class OpenTerm {
    */
   get #mustKeepLog(): boolean {
     const { memory, options } = this.#context
-    return options.service !== undefined && (memory.log.isDurable || memory.log.features.restoredAt > 0)
+    if (options.service === undefined) return this.#hasDurableWrites
+    return memory.log.isDurable || memory.log.features.restoredAt > 0
+  }
+
+  get #hasDurableWrites(): boolean {
+    const { log, remembers, unreadable } = this.#context.memory
+    // At the base feature level a report has no `details`, which show the writes beyond the commit index.
+    const hasWrites = mayHaveWrites(reportedLog(log, unreadable)) || compareTerms(log.written, NO_TERM) !== 0
+    return log.isDurable && remembers && hasWrites
   }
 
   membersLeft(left: readonly ReplicaAddress[]): void {
@@ -417,7 +430,8 @@ export class OpenTerm {
     if (memory.remembers && (outlasts(...logs) || isOfLaterEra(...logs))) return undefined
     const reason = this.#haltReason(log)
     if (reason !== undefined) {
-      halt(reason)
+      if (reason === 'other cluster') this.#refuseOtherCluster()
+      else halt(reason)
       return undefined
     }
     const isSameState = sameFingerprint(own.stateId, log.stateId)
@@ -451,11 +465,43 @@ export class OpenTerm {
     // rule: keep-restored-directory
     if (byRestore > 0) return 'restored'
     // rule: refuse-old-cluster
-    if (byRestore < 0 && own.isDurable && memory.remembers && mayHaveWrites(reportedLog(own, memory.unreadable)))
-      return 'old cluster'
+    if (byRestore < 0 && this.#hasDurableWrites) return 'old cluster'
+    // rule: refuse-other-cluster
+    if (byRestore === 0 && this.#hasDurableWrites && this.#isOfOtherCluster(log)) return 'other cluster'
     if (!sameFingerprint(own.stateId, log.stateId)) return undefined
     // rule: stop-when-diverged
     return own.committedIn(log) < own.committed || own.differsFrom(log) ? 'diverged' : undefined
+  }
+
+  /**
+   * Halts only after an election that has heard this replica's own cluster. A stray node may have opened this term
+   * while the replicas of a working cluster were slow to report.
+   */
+  #refuseOtherCluster(): void {
+    const context = this.#context
+    const { isCertain, halt } = context
+    // This replica asks for the state again after a timeout.
+    if (!isCertain || this.#hasBusyVoters) return
+    // rule: halt-after-full-election
+    if (this.#hasLostElection) halt('other cluster')
+    else context.electAgain()
+  }
+
+  get #hasBusyVoters(): boolean {
+    const { memory, options } = this.#context
+    // rule: halt-waits-for-busy-voters
+    return options.excluded?.().some(node => memory.log.voters.includes(node)) ?? false
+  }
+
+  #isOfOtherCluster(log: ReplicaLog): boolean {
+    const { memory, options } = this.#context
+    const { service, self } = options
+    const { voters } = memory.log
+    if (service?.followsQuorum || !areUnrelated(reportedLog(memory.log), reportedLog(log))) return false
+    // A non-voter has only a copy, and follows its voters if they have all started again with new directories.
+    // rule: directory-of-non-voter-yields
+    const yields = service !== undefined && !voters.includes(self.nodeId) && voters.every(id => log.voters.includes(id))
+    return !yields
   }
 
   #join({ holders, stored }: Holders, backlog: readonly (() => void)[]): void {
@@ -499,6 +545,11 @@ export class OpenTerm {
     this.#incoming = undefined
     this.#context.reportStatus()
   }
+}
+
+function winsOverSender(self: ReplicaId, sender: ReplicaId, statuses: readonly ReplicaStatus[]): boolean {
+  const [own, other] = [self, sender].map(id => statuses.find(({ replica }) => sameReplica(replica, id)))
+  return own !== undefined && other !== undefined && winsOverUnrelated(own, other, statuses)
 }
 
 function isSubmitted(kind: EntryKindCode): boolean {

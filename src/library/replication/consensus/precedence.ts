@@ -4,7 +4,8 @@
 import type { ReplicaStatus } from './choice.js'
 import { BASE_LEVEL } from './features.js'
 import type { StatusReport } from './messages.js'
-import { compareTerms, NO_TERM, sameFingerprint } from './term.js'
+import { compareTerms, sameFingerprint } from './term.js'
+import { winsOverUnrelated } from './unrelated.js'
 
 export interface PrecedenceRules {
   /**
@@ -20,11 +21,6 @@ type Reported = Pick<StatusReport, 'stateId' | 'isDurable' | 'isUnused' | 'point
 
 export function restoredAtOf({ details }: Pick<StatusReport, 'details'>): number {
   return details?.restoredAt ?? 0
-}
-
-/** True if a log may contain writes. Uncommitted and unreadable entries count: a stored commit index may be stale. */
-export function mayHaveWrites({ isUnused, details }: Pick<StatusReport, 'isUnused' | 'details'>): boolean {
-  return !isUnused || details?.unreadable !== undefined || compareTerms(details?.written ?? NO_TERM, NO_TERM) !== 0
 }
 
 export function isVoter({ replica, report }: ReplicaStatus): boolean {
@@ -88,6 +84,12 @@ function supersedes(
   const byRestore = restoredAtOf(first) - restoredAtOf(second)
   // rule: restored-cluster-wins
   if (byRestore !== 0) return byRestore > 0
+  // Both sides of a cluster that follows its quorum may create a state, so unrelated states are no mistake there.
+  // rule: rank-unrelated-states
+  if (!followsQuorum) {
+    if (winsOverUnrelated(a, b, answers)) return true
+    if (winsOverUnrelated(b, a, answers)) return false
+  }
   if (outlasts(first, second)) return true
   if (outlasts(second, first)) return false
   if (followsQuorum) return winsMerge(first, second)
@@ -95,12 +97,7 @@ function supersedes(
   // The voters may have restarted and lost their ring numbers, so the non-voter's terms may appear later.
   // rule: state-of-voters-wins
   if (!second.isDurable) return first.point.term.era >= second.point.term.era || isOrphaned(b, answers)
-  const areUnrelated =
-    first.details !== undefined &&
-    second.details !== undefined &&
-    !sameFingerprint(first.details.root, second.details.root)
-  // rule: directory-of-non-voter-yields
-  return first.isDurable && areUnrelated && isOrphaned(b, answers)
+  return false
 }
 
 export function withoutSuperseded(answers: readonly ReplicaStatus[], rules: PrecedenceRules): readonly ReplicaStatus[] {

@@ -20,6 +20,7 @@ type ReportedLog = Pick<
   | 'isBecomingDurable'
   | 'isRecovering'
   | 'details'
+  | 'root'
 >
 
 export function reportedLog(log: ReplicaLog, unreadable?: LogBound): ReportedLog {
@@ -48,6 +49,7 @@ export function reportedLog(log: ReplicaLog, unreadable?: LogBound): ReportedLog
     isBecomingDurable,
     isRecovering,
     details,
+    root: details === undefined ? root : undefined,
   }
 }
 
@@ -84,5 +86,5 @@ export function statusReports(
   }
   if (report.details?.level !== BASE_LEVEL) return [report]
   // The report without details names no directory, so that it does not count toward a majority.
-  return [{ ...report, home: NO_REPLICA, details: undefined }, report]
+  return [{ ...report, home: NO_REPLICA, details: undefined, root: report.details.root }, report]
 }

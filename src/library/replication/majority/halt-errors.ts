@@ -16,6 +16,11 @@ const HALT_TEXTS: Record<HaltReason, string> = {
     'its directory was restored from a backup, but the other nodes run with another state. To use the backup, stop ' +
     'all nodes, move the state of every node away, and restore again. To join them, stop this node and move its ' +
     'state away',
+  'other cluster':
+    'the other nodes run with a state that was created independently of the one that this replica has, so two ' +
+    'clusters have met, or a recovery was forced without any copy of the state. Its files are unchanged. To keep the ' +
+    'data, correct the node list, the key or the directory, and restart. To discard it and join the other nodes, ' +
+    'stop this node and move its state away',
 }
 
 export function haltError(reason: HaltReason): ClusterError {

@@ -138,6 +138,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       },
       output: this,
       service,
+      excluded: () => this.#excluded,
       ...(quorum === undefined ? {} : { quorum }),
       ...(chunkBytes === undefined ? {} : { chunkBytes }),
       ...(directory === undefined ? {} : { storage: directory }),
@@ -212,15 +213,22 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (obstacle === undefined) return undefined
     const { configuration, order } = this.#options
     const { followsQuorum, memory } = this.#core
-    const replicas = this.#everyone.filter(member => !includesMember(this.#nonReplicas, member))
     return toObstacle(obstacle, {
       order,
       ring: this.#ringNodes,
-      replicas: replicas.map(({ nodeId }) => nodeId),
-      excluded: replicas.filter(member => !includesMember(this.members, member)).map(({ nodeId }) => nodeId),
+      replicas: this.#replicas.map(({ nodeId }) => nodeId),
+      excluded: this.#excluded,
       isConfigurable: this.isBlank && configuration?.() !== undefined,
       isOutOfSync: followsQuorum && !memory.isInSync,
     })
+  }
+
+  get #replicas(): readonly Member[] {
+    return this.#everyone.filter(member => !includesMember(this.#nonReplicas, member))
+  }
+
+  get #excluded(): readonly number[] {
+    return this.#replicas.filter(member => !includesMember(this.members, member)).map(({ nodeId }) => nodeId)
   }
 
   get voters(): readonly number[] {

@@ -33,6 +33,8 @@ export class OperatedNode {
   ignoresDisk = false
   /** True if the node's replica is expected to stop with an error. */
   isUnwelcome = false
+  /** The node's own configuration, if it differs from that of the cluster. */
+  lists: NodeLists | undefined
   /** Nodes on one side of a partition have the same number. */
   side = 0
   /** The id of the starting replica, while its directory opens. */
@@ -270,7 +272,7 @@ export class OperatedCluster {
     const directory = node.disk?.directory
     if (node.host.ring === undefined || (directory === undefined && this.#usesDisk(node))) return
     const { plan, judge } = this
-    const configuration = () => this.lists
+    const configuration = () => node.lists ?? this.lists
     node.starting = undefined
     node.process = new ServiceProcess({ self, plan, judge, isOld: node.isOld, directory, configuration })
     this.tell(`${node.process.name} starts${directory === undefined ? ' without a directory' : ''}`)
