@@ -14,6 +14,7 @@ export { BackupError } from './library/backup/file-system.js'
 export type { RestoreInfo } from './library/backup/restore.js'
 export type { BackupInfo } from './library/backup.js'
 export type { Cluster } from './library/cluster.js'
+export type { MemberStatus } from './library/cluster-membership.js'
 export { connect } from './library/connect.js'
 export type { ServiceStatus } from './library/coordination/backend/service-status.js'
 export type {
@@ -124,6 +125,7 @@ export type { EvsConfiguration } from './library/evs/state.js'
 export type { Health, HealthCheck, HealthHandler, MetricsOptions } from './library/health/api.js'
 export type { ExplainOptions, ExplainTopic } from './library/health/explain/options.js'
 export type { Explained } from './library/health/explain/session.js'
+export { type JoinClusterOptions, joinCluster } from './library/join.js'
 export {
   type ComponentHandlers,
   type ManagedComponent,
@@ -131,6 +133,8 @@ export {
   managedComponent,
   type QuiescedWork,
 } from './library/managed-component.js'
+export { NotAMemberError } from './library/membership/errors.js'
+export type { ClusterMember } from './library/membership/node-list.js'
 export type { ConnectOptions } from './library/remote/connect.js'
 export type { ReplicaObstacle } from './library/replication/machine/blocking-reason.js'
 export type { AppliedCommand } from './library/replication/machine/history.js'

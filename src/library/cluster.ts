@@ -4,6 +4,7 @@
 import type { Availability, AvailabilityOptions } from './availability/api.js'
 import type { BackupInfo } from './backup.js'
 import { healthOf } from './cluster-health.js'
+import { addNode, type MemberStatus, nodeList, removeNode, setNodeAddress } from './cluster-membership.js'
 import type { ServiceStatus } from './coordination/backend/service-status.js'
 import { type EventChannel, openChannel } from './coordination/channels/api.js'
 import {
@@ -24,6 +25,7 @@ import type { ByteOptions, JsonOptions, ValueOptions } from './core/values.js'
 import type { WaitOptions } from './core/wait-options.js'
 import { OpenGroups } from './evs/api.js'
 import type { Health } from './health/api.js'
+import type { ClusterMember } from './membership/node-list.js'
 import { ready, serviceStatus } from './readiness.js'
 import { forceQuorum, keepReplica } from './services.js'
 
@@ -46,6 +48,33 @@ export class Cluster extends ClusterHandle {
   /** Whether each built-in service of this node is ready, and whether its state is on disk. */
   serviceStatus(): Promise<readonly ServiceStatus[]> {
     return serviceStatus(this)
+  }
+
+  /** The node list of an embedded node, as this node knows it. */
+  nodeList(): readonly MemberStatus[] {
+    return nodeList(this)
+  }
+
+  /**
+   * Adds a node to a cluster of embedded nodes, and resolves when that is committed. Start the node afterwards. It
+   * becomes a voter when it has the state. Rejects if the running nodes would be no majority.
+   */
+  addNode(node: ClusterMember): Promise<void> {
+    return addNode(this, node)
+  }
+
+  /**
+   * Removes a node, which may be down or this one, and resolves when no replica counts it as a voter. A running node
+   * closes with NotAMemberError. Rejects if the others would be no majority. After `waitMs` (default: 60 000), it
+   * rejects with WaitTimeoutError, and the removal continues.
+   */
+  removeNode(nodeId: number, options?: WaitOptions): Promise<void> {
+    return removeNode(this, nodeId, options)
+  }
+
+  /** Gives a node that is down a new address. Without a majority, this node uses it at once and commits it later. */
+  setNodeAddress(nodeId: number, address: string): Promise<void> {
+    return setNodeAddress(this, nodeId, address)
   }
 
   /**

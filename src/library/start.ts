@@ -27,6 +27,7 @@ import { levelRank } from '../runtime/log/settings.js'
 import { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { Cluster } from './cluster.js'
 import { startHealth } from './cluster-health.js'
+import { engineControlOf, withMembership } from './cluster-membership.js'
 import { nodeDirectoryPath, storageNameOf } from './coordination/backend/service-directories.js'
 import { unusedGroups } from './coordination/backend/service-replica.js'
 import { storageOf } from './coordination/backend/service-storage.js'
@@ -52,6 +53,7 @@ import { checkDescription, configurationText, type NodeDescription } from './emb
 import { reportUnknownFields } from './embedded/unknown-fields.js'
 import { WorkerConnection } from './embedded/worker-connection.js'
 import { healthSourceOf } from './health/cluster-source.js'
+import type { KnownList } from './membership/gossip.js'
 import { holdServicesOnVoter, preloadServices } from './services.js'
 
 export interface StartOptions {
@@ -108,7 +110,12 @@ export class ConfigurationError extends ClusterError {
 const DESCRIPTION_FILE = '(description)'
 
 /** Starts a node; resolves when it is on a ring and groups can be joined. See also `ready` of the cluster. */
-export async function startNode(options: StartOptions): Promise<Cluster> {
+export function startNode(options: StartOptions): Promise<Cluster> {
+  return launchNode(options, undefined)
+}
+
+/** `joined` is the node list from which `joinCluster` has built the description. */
+export async function launchNode(options: StartOptions, joined: KnownList | undefined): Promise<Cluster> {
   checkStart(options)
   const rank = levelRank(options.logLevel ?? 'info')
   const log = (record: LogRecord): void => {
@@ -141,8 +148,20 @@ export async function startNode(options: StartOptions): Promise<Cluster> {
     context.alert('warning', 'stateDir is empty, so this node keeps shared state in memory only.')
   } else if (stateDir === undefined) storage.useMemory('startNode has no stateDir; pass one, or memoryOnly: true')
   else storage.useFolder(nodeDirectoryPath(stateDir, clusterName, nodeId))
-  await holdServicesOnVoter(cluster)
-  await startHealth(cluster, configuration)
+  const startServices = async (): Promise<void> => {
+    await holdServicesOnVoter(cluster)
+    await startHealth(cluster, configuration)
+  }
+  const { config } = options
+  try {
+    if (typeof config === 'string') await startServices()
+    else
+      await withMembership(cluster, { description: config, configuration, folder: storage.path, joined }, startServices)
+  } catch (error) {
+    context.departure.handOverMs = 0
+    await cluster.close()
+    throw error
+  }
   return cluster
 }
 
@@ -244,7 +263,7 @@ async function onRing(
   let connection: EngineConnection | undefined
   const cluster = new Cluster(listener => {
     try {
-      connection = attach(listener)
+      connection = attach({ ...listener, ended: error => listener.ended(error ?? engineControlOf(cluster).endReason) })
       return connection
     } catch (error) {
       const { message } = error as Error
@@ -254,6 +273,7 @@ async function onRing(
   })
   cluster.context.logger = log
   healthSourceOf(cluster).monitor = connection?.monitor
+  engineControlOf(cluster).peers = connection?.peers
   await new Promise<void>((resolve, reject) => {
     cluster.once('ring', () => resolve())
     cluster.once('end', error => reject(error ?? new EngineError('the node has left the ring')))
@@ -261,8 +281,7 @@ async function onRing(
   return cluster
 }
 
-const START_CHECKS: OptionChecks<StartOptions> = {
-  config: unchecked,
+export const NODE_CHECKS: OptionChecks<Omit<StartOptions, 'config'>> = {
   encryption: unchecked,
   engine: (name, value) => checkWord(name, value, ['auto', 'native', 'dgram']),
   stateDir: checkText,
@@ -274,6 +293,7 @@ const START_CHECKS: OptionChecks<StartOptions> = {
   maxQueuedBytes: checkAmount,
   strict: checkBoolean,
 }
+const START_CHECKS: OptionChecks<StartOptions> = { config: unchecked, ...NODE_CHECKS }
 
 /** Checks types. `startConfiguration` reports unknown fields, after the errors about misplaced encryption settings. */
 export function checkStart(options: StartOptions): void {

@@ -43,7 +43,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library/coordination': 'engine/config engine/services runtime/observe library/codecs library/core library/replication',
   'library/health':       `engine/config runtime/observe runtime/executive library/core library/remote
                            library/replication library/coordination`,
-  'library/membership':   'library/codecs library/core library/replication',
+  'library/membership':   `engine/config runtime/executive library/codecs library/core library/embedded
+                           library/replication library/coordination`,
   'library/evs':          'engine/services library/codecs library/core',
   'library/supervision':  'library/core',
   'library/availability': 'engine/config library/core library/coordination',
@@ -54,7 +55,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library':              `engine/config engine/services runtime/log runtime/recorder
                            runtime/executive library/core library/embedded library/remote
                            library/coordination library/health library/evs library/availability library/saforum
-                           library/backup`,
+                           library/membership library/backup`,
   'testing':              `engine/config engine/node runtime/log runtime/net runtime/executive library/core
                            library/embedded library/replication library/coordination library`,
   'sim':                  `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services

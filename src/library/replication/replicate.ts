@@ -66,6 +66,11 @@ export async function replicate<Result>(
   }
 }
 
+/** The open replicas of `replicate`, and whether the voters of each follow the configuration. */
+export function applicationReplicas(cluster: ClusterHandle): Map<ReplicaDriver<unknown>, boolean> {
+  return cluster.context.feature('application replicas', () => new Map())
+}
+
 export class Replica<Result> {
   readonly name: string
   readonly #driver: ReplicaDriver<Result>
@@ -78,7 +83,11 @@ export class Replica<Result> {
       quorumTimeoutMs: options.quorumTimeoutMs,
       directory: setup.directory,
       path: options.directory,
-      onChange: (state, members) => options.onChange?.(state, members, this),
+      onChange: (state, members) => {
+        if (state === 'closed') applicationReplicas(cluster).delete(this.#driver)
+        else applicationReplicas(cluster).set(this.#driver, setup.configured !== undefined)
+        options.onChange?.(state, members, this)
+      },
       onEnd: error => options.onEnd?.(error, this),
       onDiscarded: lost => options.onDiscarded?.(lost, this),
     })

@@ -1,0 +1,130 @@
+// A member's side of `joinCluster`. In: requests of nodes that want to join. Out: replies, and additions to the list. A
+// node repeats its request until it gets `welcome` or `refused`, so no reply has to be reliable.
+
+import { CsError } from '../../base/cs-errors.js'
+import { ClusterError } from '../core/errors.js'
+import type { ClusterHandle } from '../core/handle.js'
+import type { PeerControl } from '../core/peer-control.js'
+import { unusedNodeId } from './changes.js'
+import { NotAMemberError } from './errors.js'
+import type { ListGossip } from './gossip.js'
+import type { ListEditor } from './list-editor.js'
+import { checkedMember } from './member-checks.js'
+import type { MessageOfKind } from './messages.js'
+import { findNode, type NodeEntry, type NodeList } from './node-list.js'
+import type { ClusterSettings } from './settings.js'
+
+/** A member adds at most this many nodes at a time. Others are told to wait. */
+const ADDING_MAX = 8
+
+type JoinRequest = MessageOfKind<'join'>
+export type JoinReply = MessageOfKind<'welcome' | 'wait' | 'refused'>
+
+export interface AdmissionParts {
+  readonly gossip: ListGossip
+  readonly editor: ListEditor
+  readonly peers: PeerControl
+  readonly settings: ClusterSettings
+  /** True if a request proves that its sender has the cluster's key. */
+  readonly isAuthenticated: boolean
+}
+
+export class Admission {
+  readonly #cluster: ClusterHandle
+  readonly #parts: AdmissionParts
+  readonly #adding = new Set<string>()
+
+  constructor(cluster: ClusterHandle, parts: AdmissionParts) {
+    this.#cluster = cluster
+    this.#parts = parts
+  }
+
+  receive(source: string, join: JoinRequest, reply: (reply: JoinReply) => void): void {
+    if (this.#adding.has(join.request)) return
+    const answer = this.#answer(source, join)
+    if (answer !== 'add') {
+      reply(answer)
+      return
+    }
+    this.#adding.add(join.request)
+    this.#add(source, join).then(result => {
+      this.#adding.delete(join.request)
+      if (!this.#cluster.context.departure.isClosed) reply(result)
+    })
+  }
+
+  #answer(source: string, join: JoinRequest): JoinReply | 'add' {
+    const { gossip, editor, isAuthenticated } = this.#parts
+    const { list } = gossip
+    if (join.clusterId !== '' && list.id.clusterId !== '' && join.clusterId !== list.id.clusterId) {
+      return refused(join, 'its state directory belongs to another cluster')
+    }
+    const known = this.#find(list, join)
+    if (known !== undefined) return this.#answerListed(source, join, known)
+    // This node may have missed the addition.
+    if (!editor.hasMajority) return wait(join, `node ${this.#cluster.nodeId} has no majority`)
+    const wasRemoved = list.removed.includes(join.nodeId)
+    if (wasRemoved && !join.rejoin) return { ...refused(join, ''), wasRemoved }
+    if (!isAuthenticated) return refused(join, 'the cluster has no encryption, so a member must call addNode first')
+    if (this.#adding.size >= ADDING_MAX) return wait(join, 'other nodes are joining')
+    const { version } = list.id
+    return join.version === version ? 'add' : { ...wait(join, 'the node list has changed'), version }
+  }
+
+  /** Finds the node by its id or, if the request has none, by its address. */
+  #find(list: NodeList, { nodeId, address }: JoinRequest): NodeEntry | undefined {
+    const { gossip, peers } = this.#parts
+    if (nodeId !== 0) return findNode(list, nodeId)
+    return list.nodes.find(node => gossip.addressFor(node) === address || peers.addressOf(node.nodeId) === address)
+  }
+
+  #answerListed(source: string, join: JoinRequest, node: NodeEntry): JoinReply {
+    const { gossip, peers, settings, isAuthenticated } = this.#parts
+    const { nodeId } = node
+    const [listed, current] = [gossip.addressFor(node), peers.addressOf(nodeId)]
+    if (current !== source) peers.lookUpNow(nodeId)
+    if (!isAuthenticated && current !== source) {
+      return wait(join, `node ${nodeId} is listed at ${listed}, but this request comes from ${source}`)
+    }
+    if (this.#cluster.members.includes(nodeId) && join.address !== listed && join.address !== current) {
+      // After a crash, the ring soon loses that node.
+      return { ...wait(join, `node ${nodeId} is already running at ${current}`), version: gossip.list.id.version }
+    }
+    if (nodeId === this.#cluster.nodeId) return refused(join, `node ${nodeId} is already running at ${current}`)
+    // Pass on the addresses that this node uses, because those that it was given win over the stored ones.
+    const nodes = gossip.list.nodes.map(each => ({ ...each, address: gossip.addressFor(each) }))
+    const list = { ...gossip.list, nodes }
+    return { kind: 'welcome', request: join.request, nodeId, settings: JSON.stringify(settings), list }
+  }
+
+  async #add(source: string, join: JoinRequest): Promise<JoinReply> {
+    const { gossip, editor } = this.#parts
+    const { address, name, sharedState, rejoin } = join
+    try {
+      await editor.change(list => {
+        const nodeId = join.nodeId || (this.#find(list, join)?.nodeId ?? unusedNodeId(list, editor.limits.nodeIdMax))
+        const isRemoved = list.removed.includes(nodeId) || findNode(list, nodeId)?.isLeaving === true
+        if (isRemoved && !rejoin) throw new NotAMemberError(nodeId, true)
+        const node = checkedMember({ nodeId, address, sharedState, ...(name !== undefined && { name }) }, editor.limits)
+        return { kind: 'add', node, isRunning: true }
+      })
+    } catch (error) {
+      const { message } = error as Error
+      if (error instanceof NotAMemberError) return { ...refused(join, message), wasRemoved: true }
+      const isFinal = !(error instanceof ClusterError) || FINAL_ERRORS.includes(error.number)
+      return isFinal ? refused(join, message) : wait(join, message)
+    }
+    const node = this.#find(gossip.list, join)
+    return node === undefined ? wait(join, 'the node list has changed') : this.#answerListed(source, join, node)
+  }
+}
+
+const FINAL_ERRORS: readonly number[] = [CsError.EXIST, CsError.NO_SPACE, CsError.INVALID_PARAM]
+
+function wait({ request }: JoinRequest, reason: string): MessageOfKind<'wait'> {
+  return { kind: 'wait', request, version: undefined, reason }
+}
+
+function refused({ request, nodeId }: JoinRequest, reason: string): MessageOfKind<'refused'> {
+  return { kind: 'refused', request, wasRemoved: false, nodeId, reason }
+}

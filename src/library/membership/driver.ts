@@ -1,0 +1,248 @@
+// Runs the gossip of an embedded node on its engine: side datagrams, timers, the list file, and the engine's node list.
+// In: the node's description, and events of the cluster. Out: calls of the engine. list-editor.ts changes the list, and
+// admission.ts answers nodes that join.
+
+import { CsError } from '../../base/cs-errors.js'
+import { ClusterError } from '../core/errors.js'
+import type { ClusterHandle } from '../core/handle.js'
+import type { PeerControl } from '../core/peer-control.js'
+import type { Timer } from '../core/timers.js'
+import { Admission } from './admission.js'
+import { MembershipDatagrams } from './datagrams.js'
+import { NotAMemberError } from './errors.js'
+import { describeList, type GossipOutput, type KnownList, ListGossip } from './gossip.js'
+import { ListEditor } from './list-editor.js'
+import { writeListFile } from './list-file.js'
+import type { MembershipMessage } from './messages.js'
+import { findNode, type NodeList } from './node-list.js'
+import type { ClusterSettings } from './settings.js'
+
+/**
+ * How long a start waits for a peer to report a newer list: if the node has no stored list, if it has one, and if it was
+ * removed. A later report ends the node with the same error.
+ */
+const CONTACT_MS = { given: 50, stored: 300, removed: 3000 } as const
+const CONTACT_POLL_MS = 5
+/** The interval of `ListEditor.review` while it has work. */
+const REVIEW_MS = 50
+
+export interface MembershipSetup {
+  readonly peers: PeerControl
+  /** The list with which the engine has started. */
+  readonly given: NodeList
+  /** If true, the addresses of the peers come from the cluster, not from the application. */
+  readonly hasJoined: boolean
+  readonly stored: KnownList | undefined
+  readonly settings: ClusterSettings
+  readonly clusterName: string
+  readonly port: number
+  readonly nodeIdMax: number
+  readonly ringKey: Uint8Array | undefined
+  /** The node's folder; undefined if it keeps its state in memory only. */
+  readonly folder: string | undefined
+  /** Closes the cluster, with this error as the argument of `end`. */
+  readonly stop: (error: NotAMemberError) => void
+}
+
+/** Throws if the node list of this cluster handle cannot be changed. */
+export function membershipOf(cluster: ClusterHandle): MembershipDriver {
+  const { membership } = slotOf(cluster)
+  if (membership !== undefined) return membership
+  throw new ClusterError(
+    CsError.NOT_SUPPORTED,
+    'only a unicast node from joinCluster, or from startNode with a description, can change its node list. ' +
+      'With corosync.conf, edit the file on all nodes, then reload each daemon and restart each embedded node',
+  )
+}
+
+function slotOf(cluster: ClusterHandle): { membership?: MembershipDriver } {
+  return cluster.context.feature('membership', () => ({}))
+}
+
+export class MembershipDriver {
+  readonly gossip: ListGossip
+  readonly editor: ListEditor
+  readonly #cluster: ClusterHandle
+  readonly #setup: MembershipSetup
+  readonly #datagrams: MembershipDatagrams
+  readonly #admission: Admission
+  #timer: Timer | undefined
+  #dueAt = Number.POSITIVE_INFINITY
+  /** Settles when the engine has the latest nodes. */
+  #applied: Promise<void> = Promise.resolve()
+  /** What could not be written, and is tried again. */
+  #unstored: KnownList | undefined
+  #exclusion: NotAMemberError | undefined
+
+  constructor(cluster: ClusterHandle, setup: MembershipSetup) {
+    const { peers, given, hasJoined, stored, clusterName, ringKey, settings, nodeIdMax } = setup
+    const { nodeId } = cluster
+    const isAuthenticated = ringKey !== undefined
+    this.#cluster = cluster
+    this.#setup = setup
+    this.#datagrams = new MembershipDatagrams(ringKey)
+    this.gossip = new ListGossip({
+      nodeId,
+      clusterName,
+      given: hasJoined ? { ...given, nodes: given.nodes.filter(node => node.nodeId === nodeId) } : given,
+      stored,
+      isAuthenticated,
+      output: this.#output,
+    })
+    const limits = { nodeIdMax, ownAddress: peers.addressOf(nodeId) ?? '' }
+    const changed = (): Promise<void> => {
+      this.#schedule()
+      return this.#applied
+    }
+    this.editor = new ListEditor(cluster, { gossip: this.gossip, peers, limits, changed })
+    this.#admission = new Admission(cluster, {
+      gossip: this.gossip,
+      editor: this.editor,
+      peers,
+      settings,
+      isAuthenticated,
+    })
+    slotOf(cluster).membership = this
+  }
+
+  /** Applies the stored list, and starts to talk to the peers. Call it before the services start. */
+  async start(): Promise<void> {
+    const { peers, given, stored, hasJoined } = this.#setup
+    const cluster = this.#cluster
+    peers.onDatagram((bytes, address, port) => this.#receive(bytes, address, port))
+    cluster.on('ring', ({ members }) => {
+      this.gossip.ringChanged(this.#now, members)
+      this.#schedule()
+    })
+    if (hasJoined && stored !== undefined) this.#store(stored)
+    if (hasJoined || this.gossip.list.id.version > 0) this.#apply()
+    await this.#applied
+    if (stored !== undefined && stored.list.id.version > 0 && stored.list.id.configVersion < given.id.configVersion) {
+      const higher = `config_version ${given.id.configVersion} is higher than that of the stored node list`
+      cluster.context.log(
+        'notice',
+        `The given node list replaces the stored one (${describeList(stored.list)}): ${higher}.`,
+      )
+    }
+    this.gossip.ringChanged(this.#now, cluster.members)
+    this.#tick()
+  }
+
+  /** Waits briefly for news from a peer. Rejects with NotAMemberError if the cluster does not list this node. */
+  async confirm(): Promise<void> {
+    const { gossip } = this
+    const { nodeId, context } = this.#cluster
+    const known = gossip.isRemoved ? 'removed' : gossip.list.id.version > 0 ? 'stored' : 'given'
+    const until = this.#now + CONTACT_MS[known]
+    const isWaiting = (): boolean => gossip.isRemoved || (!gossip.hasHeard && gossip.list.nodes.length > 1)
+    while (this.#exclusion === undefined && isWaiting() && this.#now < until)
+      await context.timers.pause(CONTACT_POLL_MS)
+    await this.#applied
+    this.checkListed()
+    if (gossip.isRemoved) throw new NotAMemberError(nodeId, true)
+    gossip.started()
+    if (!this.#setup.hasJoined) this.#logDifferences()
+  }
+
+  checkListed(): void {
+    if (this.#exclusion !== undefined) throw this.#exclusion
+  }
+
+  #logDifferences(): void {
+    const { given } = this.#setup
+    const { list } = this.gossip
+    const { context } = this.#cluster
+    if (describeList(list) !== describeList(given)) {
+      const lists = `The stored node list (${describeList(list)}) wins over the given one (${describeList(given)}).`
+      context.log('notice', `${lists} A higher totem.config_version would override it.`)
+    }
+    for (const { nodeId, address } of given.nodes) {
+      const stored = findNode(list, nodeId)?.address ?? address
+      if (stored === address) continue
+      context.log('notice', `The given address ${address} of node ${nodeId} wins over the stored one, ${stored}.`)
+    }
+  }
+
+  get #now(): number {
+    return this.#cluster.context.timers.now()
+  }
+
+  get #isClosed(): boolean {
+    return this.#cluster.context.departure.isClosed
+  }
+
+  get #output(): GossipOutput {
+    const { peers, port, stop } = this.#setup
+    return {
+      send: (address, message) => this.#send(address, port, message),
+      addressOf: nodeId => peers.addressOf(nodeId),
+      hint: (nodeId, address) => this.#isUsable(nodeId, address) && peers.hint(nodeId, address),
+      lookUp: nodeId => peers.lookUpNow(nodeId),
+      nodesChanged: () => this.#apply(),
+      store: known => this.#store(known),
+      excluded: wasRemoved => {
+        this.#exclusion = new NotAMemberError(this.#cluster.nodeId, wasRemoved)
+        this.editor.excluded()
+        stop(this.#exclusion)
+      },
+      log: (level, message) => this.#cluster.context[level === 'error' ? 'alert' : 'log'](level, message),
+    }
+  }
+
+  /** False for an address that is not numeric or not of this node's family, or that a member of the ring has. */
+  #isUsable(nodeId: number, address: string): boolean {
+    const isTaken = this.#cluster.members.some(id => id !== nodeId && this.#setup.peers.addressOf(id) === address)
+    return !isTaken && this.editor.isNumeric(address)
+  }
+
+  #send(address: string, port: number, message: MembershipMessage): void {
+    for (const datagram of this.#datagrams.encode(message)) this.#setup.peers.send(address, port, datagram)
+  }
+
+  #receive(bytes: Uint8Array, address: string, port: number): void {
+    const message = this.#isClosed ? undefined : this.#datagrams.decode(bytes, address)
+    if (message?.kind === 'join') this.#admission.receive(address, message, reply => this.#send(address, port, reply))
+    if (message?.kind !== 'hello' && message?.kind !== 'excluded') return
+    this.gossip.receive(this.#now, address, message)
+    this.#schedule()
+  }
+
+  #tick(): void {
+    if (this.#isClosed) return
+    if (this.#unstored !== undefined) this.#store(this.#unstored)
+    this.editor.review()
+    this.gossip.expire(this.#now)
+    this.#schedule(true)
+  }
+
+  #schedule(isIdle = false): void {
+    const now = this.#now
+    const dueAt = Math.min(this.gossip.nextDeadline, this.editor.hasWork ? now + REVIEW_MS : Number.POSITIVE_INFINITY)
+    if (this.#isClosed || (!isIdle && dueAt >= this.#dueAt)) return
+    this.#dueAt = dueAt
+    this.#timer?.cancel()
+    this.#timer = this.#cluster.context.timers.after(Math.max(1, dueAt - now), () => this.#tick()).unref()
+  }
+
+  #apply(): void {
+    const apply = (): Promise<void> => this.#setup.peers.setNodes(this.gossip.nodes)
+    this.#applied = this.#applied.then(apply).catch(({ message }: Error) => {
+      if (!this.#isClosed) this.#cluster.context.alert('error', `This node cannot apply the node list: ${message}`)
+    })
+  }
+
+  #store(known: KnownList): void {
+    const { folder, settings } = this.#setup
+    const { nodeId, context } = this.#cluster
+    if (folder === undefined) return
+    try {
+      writeListFile(folder, { nodeId, settings, ...known })
+      this.#unstored = undefined
+    } catch (error) {
+      const effect = 'After a restart, it needs a running peer to get the list'
+      const message = `This node cannot store the node list: ${(error as Error).message}. ${effect}.`
+      if (this.#unstored === undefined) context.alert('error', message)
+      this.#unstored = known
+    }
+  }
+}

@@ -1,0 +1,152 @@
+// The new node's side of `joinCluster`: asks members until one admits it. In: the addresses of members, and what the node
+// knows of itself. Out: its id, its address, the settings and the node list. It runs before the engine, on its own socket.
+
+import { randomUUID } from 'node:crypto'
+import { createSocket, type Socket } from 'node:dgram'
+import { once } from 'node:events'
+import { CsError } from '../../base/cs-errors.js'
+import { escapeControls } from '../../base/printable.js'
+import { parseIp } from '../../engine/config/ip.js'
+import { addressesOfName } from '../../runtime/executive/name-service.js'
+import { ClusterError, EngineError, WaitTimeoutError } from '../core/errors.js'
+import type { JoinReply } from './admission.js'
+import { MembershipDatagrams } from './datagrams.js'
+import { NotAMemberError } from './errors.js'
+import type { MessageOfKind } from './messages.js'
+import { findNode, type NodeList } from './node-list.js'
+import { type ClusterSettings, parseSettings } from './settings.js'
+
+/** How long each member has to reply before the next one is asked. */
+const REPLY_MS = 250
+const LOOKUP_MS = 2000
+
+export interface JoinAttempt
+  extends Pick<MessageOfKind<'join'>, 'clusterId' | 'nodeId' | 'name' | 'sharedState' | 'rejoin'> {
+  readonly members: readonly string[]
+  readonly port: number
+  /** Undefined for the local address that reaches the member. */
+  readonly address: string | undefined
+  readonly ringKey: Uint8Array | undefined
+  /** The time limit, which may grow after `mustWait`. */
+  readonly waitMs: () => number
+  /** A member has yet to add this node, or has another node with its id in the ring. */
+  readonly mustWait: () => void
+  readonly signal: AbortSignal | undefined
+}
+
+export interface Welcome {
+  readonly nodeId: number
+  readonly address: string
+  readonly settings: ClusterSettings
+  readonly list: NodeList
+}
+
+/** Rejects with WaitTimeoutError, whose message has the last reason, if no member admits or refuses the node in time. */
+export async function requestJoin(attempt: JoinAttempt): Promise<Welcome> {
+  const { members, port, waitMs, signal, ringKey } = attempt
+  const start = performance.now()
+  const isLate = (): boolean => performance.now() - start >= waitMs()
+  const request = new JoinRequest(attempt)
+  const advice = `check that it runs on UDP port ${port}, ${ringKey ? 'with the same key' : 'without encryption'}`
+  let reason: string | undefined
+  do {
+    const lookUp = (member: string): Promise<readonly string[]> | string[] =>
+      parseIp(member) === undefined ? addressesOfName(member, { timeoutMs: LOOKUP_MS, signal }) : [member]
+    const hosts = (await Promise.all(members.map(lookUp))).flat()
+    if (hosts.length === 0) await new Promise(resolve => setTimeout(resolve, REPLY_MS))
+    for (const host of hosts) {
+      signal?.throwIfAborted()
+      const result = await request.ask(host)
+      if (typeof result === 'object') return result
+      reason = result ?? reason
+    }
+    signal?.throwIfAborted()
+    if (isLate()) reason ??= hosts.length === 0 ? 'the name does not resolve' : `no reply; ${advice}`
+  } while (!isLate() || reason === undefined)
+  throw new WaitTimeoutError(`cannot join the cluster of ${members.join(', ')} within ${waitMs()} ms: ${reason}`)
+}
+
+/** The local address that has a route to this numeric address; undefined if there is none. */
+export async function localAddressTowards(host: string, port: number): Promise<string | undefined> {
+  const socket = createSocket(parseIp(host)?.family === 6 ? 'udp6' : 'udp4')
+  try {
+    socket.connect(port, host)
+    await once(socket, 'connect')
+    return socket.address().address
+  } catch {
+    return undefined
+  } finally {
+    socket.close()
+  }
+}
+
+class JoinRequest {
+  readonly #attempt: JoinAttempt
+  readonly #datagrams: MembershipDatagrams
+  readonly #id = randomUUID()
+
+  constructor(attempt: JoinAttempt) {
+    this.#attempt = attempt
+    this.#datagrams = new MembershipDatagrams(attempt.ringKey)
+  }
+
+  /** Resolves with the welcome, the reason to wait, or undefined without a reply. Rejects if the node is refused. */
+  async ask(host: string): Promise<Welcome | string | undefined> {
+    const { port, address: given } = this.#attempt
+    const family = parseIp(host)?.family
+    const own = parseIp(given ?? '')
+    const address = given ?? (await localAddressTowards(host, port))
+    const socket = createSocket(family === 6 ? 'udp6' : 'udp4')
+    try {
+      // A member without encryption checks the source address.
+      socket.bind(0, own?.family === family ? given : undefined)
+      await once(socket, 'listening').catch(({ message }: Error) => {
+        throw new EngineError(`cannot use the address ${given} on this host: ${message}`)
+      })
+      socket.on('error', () => {})
+      let reply = await this.#exchange(socket, host, address, undefined)
+      if (reply?.kind === 'wait' && reply.version !== undefined) {
+        this.#attempt.mustWait()
+        reply = await this.#exchange(socket, host, address, reply.version)
+      }
+      if (reply?.kind === 'wait') await new Promise(resolve => setTimeout(resolve, REPLY_MS))
+      return reply && this.#outcome(reply, address!)
+    } finally {
+      socket.close()
+    }
+  }
+
+  #exchange(
+    socket: Socket,
+    host: string,
+    address: string | undefined,
+    version: number | undefined,
+  ): Promise<JoinReply | undefined> {
+    const { port, clusterId, nodeId, name, sharedState, rejoin } = this.#attempt
+    const request = this.#id
+    return new Promise(resolve => {
+      const timer = setTimeout(() => resolve(undefined), REPLY_MS)
+      socket.removeAllListeners('message').on('message', (bytes, source) => {
+        const message = this.#datagrams.decode(bytes, source.address)
+        if (message === undefined || !('request' in message) || message.kind === 'join') return
+        if (message.request !== request) return
+        clearTimeout(timer)
+        resolve(message)
+      })
+      if (address === undefined) return
+      const join = { kind: 'join', request, clusterId, nodeId, address, name, sharedState, rejoin, version } as const
+      for (const datagram of this.#datagrams.encode(join)) socket.send(datagram, port, host, () => {})
+    })
+  }
+
+  #outcome(reply: JoinReply, address: string): Welcome | string {
+    if (reply.kind === 'wait') return escapeControls(reply.reason)
+    if (reply.kind === 'refused') {
+      if (reply.wasRemoved) throw new NotAMemberError(reply.nodeId, true)
+      throw new ClusterError(CsError.ACCESS, `the cluster has refused this node: ${escapeControls(reply.reason)}`)
+    }
+    const { nodeId, list } = reply
+    if (findNode(list, nodeId) === undefined) return 'the reply is invalid'
+    return { nodeId, address, settings: parseSettings(reply.settings), list }
+  }
+}

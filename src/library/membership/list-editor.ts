@@ -1,0 +1,268 @@
+// Changes the node list: for the application, for nodes that join, and in the background to complete removals. In:
+// changes. Out: committed lists, which it passes to the gossip. changes.ts has the rules.
+
+import { randomUUID } from 'node:crypto'
+import { CsError } from '../../base/cs-errors.js'
+import { parseIp } from '../../engine/config/ip.js'
+import { addressesOfName } from '../../runtime/executive/name-service.js'
+import { ClosedError, NoQuorumError, WaitTimeoutError } from '../core/errors.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { nodesInWords } from '../core/members.js'
+import type { PeerControl } from '../core/peer-control.js'
+import type { WaitOptions } from '../core/wait-options.js'
+import { countVoters, majorityOf } from '../replication/consensus/voters.js'
+import { changedList, checkFree, droppableNodes, type ListChange, notListed, refusal } from './changes.js'
+import type { ListGossip } from './gossip.js'
+import { ListStore } from './list-store.js'
+import { followingReplicas, replicaThatNeeds, settledVoters, syncVoters } from './local-voters.js'
+import { checkedMember, type MemberLimits } from './member-checks.js'
+import { type ClusterMember, compareLists, findNode, listedVoters, type NodeList } from './node-list.js'
+
+/** How long a member of the ring may take to report its list, and how often it is asked. */
+const PEER_REPLY_MS = 5000
+const PEER_RETRY_MS = 100
+const REMOVAL_WAIT_MS = 60_000
+const REMOVAL_POLL_MS = 20
+/** The pause after a change in the background has failed. */
+const RETRY_MS = 1000
+
+export interface EditorParts {
+  readonly gossip: ListGossip
+  readonly peers: PeerControl
+  readonly limits: MemberLimits
+  /** Call this after each call of the gossip. Resolves when the engine has its nodes. */
+  readonly changed: () => Promise<void>
+}
+
+export class ListEditor {
+  /** True once the application has called `remove` for this node. */
+  isRemovingItself = false
+  readonly #cluster: ClusterHandle
+  readonly #parts: EditorParts
+  readonly #store: ListStore
+  /** Addresses that this node uses already, and commits when it has a majority. */
+  readonly #moves = new Map<number, string>()
+  #isBusy = false
+  #retryAt = 0
+  #isExcluded = false
+  #hasAnnounced = false
+
+  constructor(cluster: ClusterHandle, parts: EditorParts) {
+    this.#cluster = cluster
+    this.#parts = parts
+    this.#store = new ListStore(cluster)
+  }
+
+  get limits(): MemberLimits {
+    return this.#parts.limits
+  }
+
+  isNumeric(address: string): boolean {
+    return parseIp(address)?.family === parseIp(this.limits.ownAddress)?.family
+  }
+
+  get hasMajority(): boolean {
+    const voters = listedVoters(this.#parts.gossip.list)
+    return countVoters(voters, new Set(this.#cluster.members)) >= majorityOf(voters)
+  }
+
+  async add(node: ClusterMember): Promise<void> {
+    const member = checkedMember(node, this.limits)
+    await this.#checkHostIsFree(member.nodeId, member.address)
+    await this.change(() => ({ kind: 'add', node: member }))
+  }
+
+  async setAddress(nodeId: number, given: string): Promise<void> {
+    const { gossip, peers, changed } = this.#parts
+    const { address } = checkedMember({ nodeId, address: given }, this.limits)
+    this.#checkOpen()
+    const node = findNode(gossip.list, nodeId)
+    if (node === undefined) throw notListed(gossip.list, nodeId)
+    checkFree(gossip.list, nodeId, address)
+    const hosts = await this.#checkHostIsFree(nodeId, address)
+    const current = peers.addressOf(nodeId) ?? ''
+    const isElsewhere = address !== gossip.addressFor(node) && !hosts.includes(current)
+    // The ring may not have noticed yet that the node has stopped.
+    for (const until = this.#now + PEER_REPLY_MS; isElsewhere && this.#cluster.members.includes(nodeId); ) {
+      if (this.#now >= until || nodeId === this.#cluster.nodeId) {
+        throw refusal(CsError.BUSY, `node ${nodeId} is running at ${current}; stop it there first`)
+      }
+      await this.#cluster.context.timers.pause(PEER_RETRY_MS)
+      this.#checkOpen()
+    }
+    this.#moves.delete(nodeId)
+    if (this.hasMajority) {
+      await this.change(() => ({ kind: 'move', nodeId, address })).catch(error => {
+        if (!(error instanceof NoQuorumError)) throw error
+        this.#moves.set(nodeId, address)
+      })
+    } else this.#moves.set(nodeId, address)
+    if (this.#moves.has(nodeId)) {
+      const effect = `This node uses the address ${address} for node ${nodeId}`
+      this.#cluster.context.log('notice', `${effect}, and stores it when it has a majority.`)
+    }
+    if (nodeId !== this.#cluster.nodeId) gossip.giveAddress(this.#now, nodeId, address)
+    await changed()
+  }
+
+  /** Throws if a running node is at that address. Resolves with the numeric addresses of a name. */
+  async #checkHostIsFree(nodeId: number, address: string): Promise<readonly string[]> {
+    const hosts = parseIp(address) === undefined ? await addressesOfName(address) : [address]
+    const isThere = (id: number): boolean => id !== nodeId && hosts.includes(this.#parts.peers.addressOf(id) ?? '')
+    const other = this.#cluster.members.find(isThere)
+    if (other !== undefined) throw refusal(CsError.EXIST, `node ${other} has the address ${address}`)
+    return hosts
+  }
+
+  async remove(nodeId: number, { waitMs, signal }: WaitOptions): Promise<void> {
+    const cluster = this.#cluster
+    const { gossip, changed } = this.#parts
+    const limitMs = waitMs ?? REMOVAL_WAIT_MS
+    const until = this.#now + limitMs
+    signal?.throwIfAborted()
+    await this.change(list => {
+      const staying = cluster.members.filter(id => findNode(list, id)?.isLeaving === false)
+      const name = replicaThatNeeds(cluster, nodeId, staying)
+      if (name === undefined) return { kind: 'remove', nodeId }
+      const advice = 'call its removeVoter first, or start it with followConfiguration'
+      throw refusal(CsError.TRY_AGAIN, `the replica '${name}' has no majority without node ${nodeId}; ${advice}`)
+    })
+    this.isRemovingItself ||= nodeId === cluster.nodeId
+    for (;;) {
+      const node = findNode(gossip.list, nodeId)
+      if (nodeId === cluster.nodeId ? this.#isExcluded : !gossip.nodes.some(each => each.nodeId === nodeId)) break
+      if (node?.isLeaving === false) throw refusal(CsError.INTERRUPT, `node ${nodeId} was added again`)
+      this.#checkOpen()
+      signal?.throwIfAborted()
+      if (this.#now >= until) {
+        const reason = this.#whyNotDropped(nodeId)
+        throw new WaitTimeoutError(`node ${nodeId} is still being removed after ${limitMs} ms: ${reason}`)
+      }
+      await new Promise<void>(resolve => cluster.context.timers.after(REMOVAL_POLL_MS, resolve))
+    }
+    await (nodeId === cluster.nodeId ? cluster.close() : changed())
+  }
+
+  #whyNotDropped(nodeId: number): string {
+    const replicas = followingReplicas(this.#cluster)
+    const voters = settledVoters(replicas)
+    const names = replicas.filter((_, i) => voters[i]?.includes(nodeId) !== false).map(({ name }) => name)
+    return names.length > 0 ? `it may still be a voter of ${names.join(', ')}` : 'other nodes have yet to confirm that'
+  }
+
+  /** Commits one change. `changeOf` gets the current list, and may be called more than once. */
+  async change(changeOf: (list: NodeList) => ListChange): Promise<void> {
+    const { gossip, changed } = this.#parts
+    await this.#checkPeers()
+    const list = await this.#store.change(committed => {
+      const base = this.#baseOf(committed)
+      const clusterId = committed?.id.clusterId ?? randomUUID()
+      const next = changedList(base, changeOf(base), { present: this.#cluster.members, ...this.#store.log, clusterId })
+      return next === base ? undefined : next
+    })
+    if (list !== undefined) gossip.committed(this.#now, list)
+    await changed()
+  }
+
+  /** The entry is older than this node's list after a higher `config_version`, or after the maps have lost writes. */
+  #baseOf(committed: NodeList | undefined): NodeList {
+    const { list } = this.#parts.gossip
+    return committed !== undefined && compareLists(committed.id, list.id) >= 0 ? committed : list
+  }
+
+  /** Refuses a change that a member of the ring would not follow. */
+  async #checkPeers(): Promise<void> {
+    const { gossip } = this.#parts
+    const until = this.#now + PEER_REPLY_MS
+    for (;;) {
+      this.#checkOpen()
+      const peers = this.#cluster.members.filter(id => findNode(gossip.list, id) !== undefined)
+      const silent = peers.filter(id => gossip.listOf(id) === undefined)
+      const { configVersion } = gossip.list.id
+      const others = peers.filter(id => (gossip.listOf(id)?.configVersion ?? configVersion) !== configVersion)
+      if (silent.length + others.length === 0) return
+      if (this.#now >= until && silent.length > 0) {
+        const cause = 'it runs an older release, was started from a corosync.conf, or its event loop is blocked'
+        throw refusal(CsError.NOT_SUPPORTED, `no reply from ${nodesInWords(silent)}: ${cause}`)
+      }
+      if (this.#now >= until) {
+        throw refusal(CsError.TRY_AGAIN, `config_version differs on ${nodesInWords(others)}; finish the restart first`)
+      }
+      gossip.greetAll(this.#now)
+      await this.#cluster.context.timers.pause(PEER_RETRY_MS)
+    }
+  }
+
+  #checkOpen(): void {
+    if (this.#cluster.context.departure.isClosed) throw new ClosedError('the cluster')
+  }
+
+  get #now(): number {
+    return this.#cluster.context.timers.now()
+  }
+
+  // Work in the background.
+
+  excluded(): void {
+    this.#isExcluded = true
+  }
+
+  /** Records this node's address in a stored list that has another, once after each start. */
+  #announceOwnAddress(): void {
+    const { gossip } = this.#parts
+    const own = findNode(gossip.list, this.#cluster.nodeId)
+    if (this.#hasAnnounced || own === undefined || gossip.list.id.version === 0) return
+    this.#hasAnnounced = true
+    if (gossip.addressFor(own) !== own.address) this.#moves.set(own.nodeId, gossip.addressFor(own))
+  }
+
+  get hasWork(): boolean {
+    return this.hasMajority && (this.#moves.size > 0 || (this.#completesRemovals && this.#hasLeavingNodes))
+  }
+
+  get #hasLeavingNodes(): boolean {
+    return this.#parts.gossip.list.nodes.some(({ isLeaving }) => isLeaving)
+  }
+
+  get #completesRemovals(): boolean {
+    const { members, nodeId } = this.#cluster
+    return listedVoters(this.#parts.gossip.list).find(voter => members.includes(voter)) === nodeId
+  }
+
+  /** Call this periodically. It also finds a list whose sender has failed before it could pass it on. */
+  review(): void {
+    const { local } = this.#store
+    if (local !== undefined) this.#parts.gossip.committed(this.#now, local)
+    this.#announceOwnAddress()
+    if (this.#isBusy || this.#now < this.#retryAt || !this.hasWork) return
+    this.#isBusy = true
+    this.#work()
+      .catch(() => {
+        this.#retryAt = this.#now + RETRY_MS
+      })
+      .finally(() => {
+        this.#isBusy = false
+      })
+  }
+
+  async #work(): Promise<void> {
+    if (this.#completesRemovals && this.#hasLeavingNodes) await this.#drop()
+    for (const [nodeId, address] of this.#moves) {
+      if (findNode(this.#parts.gossip.list, nodeId) !== undefined) {
+        await this.change(() => ({ kind: 'move', nodeId, address }))
+      }
+      if (this.#moves.get(nodeId) === address) this.#moves.delete(nodeId)
+    }
+  }
+
+  async #drop(): Promise<void> {
+    const { gossip } = this.#parts
+    const { list } = gossip
+    const replicas = followingReplicas(this.#cluster)
+    // A node with an older list could make the leaving node a voter again.
+    if (!gossip.isListEverywhere || droppableNodes(list, settledVoters(replicas)).length === 0) return
+    await syncVoters(replicas)
+    const nodeIds = droppableNodes(list, settledVoters(replicas))
+    if (nodeIds.length > 0) await this.change(() => ({ kind: 'drop', nodeIds, version: list.id.version }))
+  }
+}

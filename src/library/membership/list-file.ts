@@ -1,0 +1,86 @@
+// The file nodes.json in a node's folder: the node list, and all else that `joinCluster` needs to restart the node while
+// no member is running. It is replaced atomically, and has no key.
+
+import {
+  closeSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs'
+import { dirname, join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { CsError } from '../../base/cs-errors.js'
+import { decodeWith, encodeWith, optional, recordOf, U32 } from '../codecs/codecs.js'
+import { ClusterError } from '../core/errors.js'
+import type { KnownList } from './gossip.js'
+import { LIST_ID, LIST_RECORD } from './node-list.js'
+import { type ClusterSettings, parseSettings } from './settings.js'
+
+const FILE_NAME = 'nodes.json'
+const FORMAT = 1
+/** Used only to check the types of the fields. */
+const CONTENT = recordOf({ nodeId: U32, list: LIST_RECORD, removedAt: optional(LIST_ID) })
+
+export interface StoredNode extends KnownList {
+  readonly nodeId: number
+  readonly settings: ClusterSettings
+}
+
+export function writeListFile(folder: string, stored: StoredNode): void {
+  const path = join(folder, FILE_NAME)
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  writeFileSync(`${path}.new`, `${JSON.stringify({ format: FORMAT, ...stored }, undefined, 2)}\n`)
+  sync(`${path}.new`)
+  renameSync(`${path}.new`, path)
+  sync(folder)
+  sync(dirname(folder))
+}
+
+function sync(path: string): void {
+  const fd = openSync(path, 'r')
+  try {
+    fsyncSync(fd)
+  } finally {
+    closeSync(fd)
+  }
+}
+
+/** Undefined if there is no file. Throws a ClusterError that names the file if it cannot be used. */
+export function readListFile(folder: string): StoredNode | undefined {
+  const path = join(folder, FILE_NAME)
+  try {
+    const { format, settings, ...fields } = JSON.parse(readFileSync(path, 'utf8').replace(/^\uFEFF/, ''))
+    if (format > FORMAT) throw new Error(`it has format ${format}, which needs a later release`)
+    return { ...checkedContent(format, fields), settings: parseSettings(JSON.stringify(settings)) }
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
+    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined
+    const advice = 'If it is damaged, delete it while other nodes are running: the node then gets the list from them'
+    throw new ClusterError(CsError.LIBRARY, `cannot read the node list ${path}: ${message}. ${advice}`, {
+      cause: error,
+    })
+  }
+}
+
+function checkedContent(format: unknown, fields: Omit<StoredNode, 'settings'>): Omit<StoredNode, 'settings'> {
+  try {
+    const content = decodeWith(CONTENT, encodeWith(CONTENT, fields))
+    if (format === FORMAT && isDeepStrictEqual(JSON.parse(JSON.stringify(content)), fields)) return content
+  } catch {
+    // The codec's own message would not help.
+  }
+  throw new Error('a field is missing or invalid')
+}
+
+/** The nodes that have a list in a state directory, which several nodes may share. */
+export function storedNodes(stateDir: string, nodeId: number | undefined): readonly StoredNode[] {
+  const isWanted = (name: string): boolean =>
+    name.startsWith('services-') && name.endsWith(nodeId === undefined ? '' : `-${nodeId}`)
+  return readdirSync(stateDir)
+    .filter(isWanted)
+    .flatMap(name => readListFile(join(stateDir, name)) ?? [])
+}

@@ -1,0 +1,69 @@
+// The committed node list: one entry in the maps service, which every cluster has from its first start. In: functions
+// that compute the next list. Out: committed lists. Reading the local copy does not count as a use of the service.
+
+import { encodeWith, recordOf, tryDecodeWith, U53, versioned } from '../codecs/codecs.js'
+import { mapServiceOf } from '../coordination/maps/api.js'
+import type { SharedEntry } from '../coordination/maps/state.js'
+import { CommandOutdatedError, ResultUnknownError } from '../core/errors.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { LIST_RECORD, type NodeList } from './node-list.js'
+
+const NODE_LIST_MAP = 'corosync-ts/nodes'
+const KEY = 'list'
+/** `restoredAt` ties the entry to its cluster: a backup has the entry too, but may be restored on other nodes. */
+const ENTRY = versioned(1, 'the node list', recordOf({ restoredAt: U53, list: LIST_RECORD }))
+
+export class ListStore {
+  readonly #cluster: ClusterHandle
+
+  constructor(cluster: ClusterHandle) {
+    this.#cluster = cluster
+  }
+
+  /** The list in this node's replica, which may be stale. */
+  get local(): NodeList | undefined {
+    const { replica } = mapServiceOf(this.#cluster)
+    return replica.isActive ? this.#listOf(replica.machine.find(NODE_LIST_MAP, KEY)) : undefined
+  }
+
+  /** The voters and the era of the log. */
+  get log(): { readonly voters: readonly number[]; readonly era: number } {
+    const { driver } = mapServiceOf(this.#cluster).replica
+    return { voters: driver?.algorithm.voters ?? [], era: driver?.status.era ?? 0 }
+  }
+
+  /**
+   * Commits the result of `next`, unless that is undefined. `next` is called again after a conflict or a lost result,
+   * so it must be idempotent. Resolves with the list that is committed then.
+   */
+  async change(next: (committed: NodeList | undefined) => NodeList | undefined): Promise<NodeList | undefined> {
+    let result: NodeList | undefined
+    const decide = (entry: SharedEntry | undefined): { value: Uint8Array } | undefined => {
+      const committed = this.#listOf(entry)
+      const list = next(committed)
+      result = list ?? committed
+      return list && { value: encodeWith(ENTRY, { restoredAt: this.#restoredAt, list }).slice() }
+    }
+    for (;;) {
+      try {
+        await mapServiceOf(this.#cluster).modify(NODE_LIST_MAP, KEY, decide, {})
+        return result
+      } catch (error) {
+        // Without a majority, the read of the next attempt fails, which ends the loop.
+        if (!(error instanceof ResultUnknownError || error instanceof CommandOutdatedError)) throw error
+        await mapServiceOf(this.#cluster)
+          .replica.sync()
+          .catch(() => Promise.reject(error))
+      }
+    }
+  }
+
+  get #restoredAt(): number {
+    return mapServiceOf(this.#cluster).replica.driver?.status.restoredAt ?? 0
+  }
+
+  #listOf(entry: SharedEntry | undefined): NodeList | undefined {
+    const value = entry && tryDecodeWith(ENTRY, entry.value)
+    return value?.restoredAt === this.#restoredAt ? value.list : undefined
+  }
+}

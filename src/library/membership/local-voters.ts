@@ -1,0 +1,48 @@
+// The voters of the replicas in this process, as far as they decide whether a node can be removed. In: a cluster handle.
+// Out: lists of voters, and the reason why a removal would stop a replica.
+
+import { loadedReplicas } from '../coordination/backend/service-replica.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { syncReplica } from '../replication/commands.js'
+import { countVoters, majorityOf } from '../replication/consensus/voters.js'
+import type { ReplicaDriver } from '../replication/driver.js'
+import { applicationReplicas } from '../replication/replicate.js'
+
+export interface FollowingReplica {
+  readonly name: string
+  /** Undefined while a service restarts. */
+  readonly driver: ReplicaDriver<unknown> | undefined
+}
+
+/** The replicas whose voters follow the node list. */
+export function followingReplicas(cluster: ClusterHandle): readonly FollowingReplica[] {
+  const services = [...loadedReplicas(cluster)].filter(([, replica]) => replica.status !== undefined)
+  const others = [...applicationReplicas(cluster)].filter(([, follows]) => follows)
+  return [
+    ...services.map(([name, { driver }]) => ({ name, driver })),
+    ...others.map(([driver]) => ({ name: driver.name, driver })),
+  ]
+}
+
+export function settledVoters(replicas: readonly FollowingReplica[]): readonly (readonly number[] | undefined)[] {
+  return replicas.map(({ driver }) => driver?.status.settledVoters)
+}
+
+/** Resolves when the replicas have every change of voters that was committed before the call. */
+export async function syncVoters(replicas: readonly FollowingReplica[]): Promise<void> {
+  await Promise.all(replicas.map(({ driver }) => driver && syncReplica(driver)))
+}
+
+/** The name of a replica with fixed voters that has a majority only with this node. */
+export function replicaThatNeeds(
+  cluster: ClusterHandle,
+  nodeId: number,
+  staying: readonly number[],
+): string | undefined {
+  const rest = new Set(staying.filter(id => id !== nodeId))
+  for (const [{ name, algorithm }, follows] of applicationReplicas(cluster)) {
+    const { voters = [] } = algorithm
+    if (!follows && voters.includes(nodeId) && countVoters(voters, rest) < majorityOf(voters)) return name
+  }
+  return undefined
+}

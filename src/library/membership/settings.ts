@@ -1,0 +1,30 @@
+// The settings that all nodes of a cluster share, which a member passes to a node that joins. They never have a key.
+
+import { checkDescription, type NodeDescription } from '../embedded/node-description.js'
+
+export type ClusterSettings = Omit<NodeDescription, 'nodeId' | 'nodes'>
+
+/** The `encryption` option of each node sets these. */
+const KEY_SETTINGS = ['key', 'keyfile', 'secauth']
+
+export function settingsOf({
+  port,
+  token,
+  continueAfterMs,
+  clusterName,
+  totem,
+  quorum,
+}: ClusterSettings): ClusterSettings {
+  const shared = Object.entries(totem ?? {}).filter(([name]) => !KEY_SETTINGS.includes(name))
+  // JSON drops the fields that are undefined.
+  return JSON.parse(
+    JSON.stringify({ port, token, continueAfterMs, clusterName, totem: Object.fromEntries(shared), quorum }),
+  )
+}
+
+/** Throws if the text is not JSON, or a field has the wrong type. */
+export function parseSettings(text: string): ClusterSettings {
+  const settings = settingsOf(JSON.parse(text))
+  checkDescription({ ...settings, nodeId: 1, nodes: [] })
+  return settings
+}
