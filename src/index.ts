@@ -106,6 +106,7 @@ export type {
   QuorumTrackOptions,
   RingId,
 } from './library/core/quorum.js'
+export type { MissedEvents, ReconnectEvent } from './library/core/reconnector.js'
 export type { ByteOptions, JsonOptions } from './library/core/values.js'
 export type {
   ExpectedVotesChange,

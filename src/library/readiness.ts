@@ -2,7 +2,7 @@
 // the status of each service, from the coordination server of this host or from the replicas of this process.
 
 import { askServerStatus } from './coordination/backend/server-requests.js'
-import { runningStatus } from './coordination/backend/service-replica.js'
+import { runningStatus, SERVER_IS_DOWN } from './coordination/backend/service-replica.js'
 import { linesByText, type ServiceStatus, unavailableStatus } from './coordination/backend/service-status.js'
 import { storageOf } from './coordination/backend/service-storage.js'
 import { ClosedError, WaitTimeoutError } from './core/errors.js'
@@ -18,14 +18,18 @@ const REPLY_MS = 2000
 
 /** Queries the status from the coordination server. Undefined if this host has none. */
 export async function statusOnServer(cluster: ClusterHandle): Promise<readonly ServiceStatus[] | 'older' | undefined> {
-  const { departure, serverSocket } = cluster.context
+  const { departure, serverSocket, reconnector, awaitsServer } = cluster.context
   if (departure.isClosed) throw new ClosedError('the cluster')
+  const unavailable = (reason: string): readonly ServiceStatus[] =>
+    SERVICE_NAMES.map(service => unavailableStatus(service, reason))
+  if (reconnector?.cause !== undefined) return unavailable(reconnector.cause.message)
   if (serverSocket === undefined) return undefined
   try {
     const status = await askServerStatus(serverSocket, AbortSignal.timeout(REPLY_MS))
+    if (status === undefined && awaitsServer) return unavailable(SERVER_IS_DOWN)
     return typeof status === 'object' ? status.services : status
   } catch (error) {
-    return SERVICE_NAMES.map(service => unavailableStatus(service, (error as Error).message))
+    return unavailable((error as Error).message)
   }
 }
 

@@ -63,6 +63,14 @@ export class Availability {
     checkOptions(options, { node: checkName, model: checkModel, socket: checkText }, 'availability', cluster.context)
     const model = options.model === undefined ? undefined : loadAmfModel(options.model, warningsTo(cluster))
     const { node } = options
+    if (node !== undefined && cluster.context.reconnector !== undefined) {
+      const reason =
+        'an agent stops its components when the daemon exits, and needs a handle without the option reconnect'
+      throw new ClusterError(
+        CsError.NOT_SUPPORTED,
+        `availability with the option node is not supported here: ${reason}`,
+      )
+    }
     const problem = node === undefined ? undefined : guardProblem()
     if (problem !== undefined) throw new EngineError(`no components can be started: ${problem}`)
     if (node !== undefined && model !== undefined) checkNode(node, model)

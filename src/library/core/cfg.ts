@@ -129,13 +129,22 @@ export class ClusterConfiguration {
    */
   async trackShutdown(): Promise<Tracking<ShutdownQuestion>> {
     if (this.#questions !== undefined) throw callError(CsError.EXIST, 'following shutdowns')
+    let unsubscribe = async (): Promise<void> => {}
     const stream = new EventStream<ShutdownQuestion>('following shutdowns', async () => {
       if (this.#questions === stream) this.#questions = undefined
-      await this.#bare(CfgRequest.trackStop, 'the end of following shutdowns')
+      await unsubscribe()
     })
     this.#questions = stream
     try {
-      await this.#word(CfgRequest.trackStart, 0, 'following shutdowns')
+      unsubscribe = await this.#client.subscribe({
+        kind: 'shutdown',
+        name: '',
+        start: async call => {
+          await call('following shutdowns', cfgWordRequest(CfgRequest.trackStart, 0))
+        },
+        stop: call => call('the end of following shutdowns', cfgRequest(CfgRequest.trackStop)),
+        failed: error => stream.end(error),
+      })
     } catch (error) {
       this.#questions = undefined
       throw error
@@ -157,11 +166,13 @@ export class ClusterConfiguration {
   #asked(buf: Uint8Array, off: number, len: number): void {
     if (readS32(buf, off, HOST_LITTLE_ENDIAN) !== CfgResponse.testShutdown) return
     const flags = readCfgWord(buf, off, len)
+    // A late reply must not answer a question of the next daemon.
+    const call = this.#client.pinned()
     this.#questions?.push({
       kind: flags === ShutdownFlag.regardless ? 'regardless' : 'request',
       reply: async agree => {
         checkBoolean('agree', agree)
-        await this.#word(CfgRequest.replyToShutdown, agree ? 1 : 0, 'answering about shutdown')
+        await call('answering about shutdown', cfgWordRequest(CfgRequest.replyToShutdown, agree ? 1 : 0))
       },
     })
   }

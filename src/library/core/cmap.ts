@@ -79,11 +79,13 @@ export class ConfigurationMap {
   readonly #client: ServiceClient
   readonly #trackings = new Map<number, EventStream<MapChange>>()
   readonly #strictness: Strictness
+  readonly #kind: 'cmap' | 'stats'
   #serial = 0
 
   /** Created by `connect`. */
   constructor(map: keyof typeof CmapMapId, access: ServiceAccess, strictness = LENIENT) {
     this.#strictness = strictness
+    this.#kind = map === 'stats' ? 'stats' : 'cmap'
     this.#client = new ServiceClient(
       'cmap',
       access,
@@ -189,15 +191,22 @@ export class ConfigurationMap {
     new DataView(instance.buffer).setUint32(0, serial, true)
     const what = `tracking ${key === '' ? 'all keys' : key}`
     let handle: Uint8Array | undefined
+    let unsubscribe = async (): Promise<void> => {}
     const stream = new EventStream<MapChange>(what, async () => {
-      if (handle === undefined) return
-      await this.#client.call(`end of ${what}`, cmapHandleRequest(CmapRequest.trackDelete, handle))
+      await unsubscribe()
       this.#trackings.delete(serial)
     })
     this.#trackings.set(serial, stream)
     try {
-      const request = cmapTrackRequest(key, mask, instance)
-      handle = readCmapHandleAnswer(await this.#client.call(what, request, TRACKERS_LIMIT))
+      unsubscribe = await this.#client.subscribe({
+        kind: this.#kind,
+        name: key,
+        start: async call => {
+          handle = readCmapHandleAnswer(await call(what, cmapTrackRequest(key, mask, instance), TRACKERS_LIMIT))
+        },
+        stop: async call => handle && call(`end of ${what}`, cmapHandleRequest(CmapRequest.trackDelete, handle)),
+        failed: error => stream.end(error),
+      })
     } catch (error) {
       this.#trackings.delete(serial)
       throw error
@@ -221,19 +230,20 @@ export class ConfigurationMap {
     if (prefix.length > CMAP_KEY_LENGTH_MAX)
       throw callError(CsError.NAME_TOO_LONG, `iterating over ${prefix}`, keyLimit(prefix))
     const what = `iterating over '${prefix}'`
-    const handle = readCmapHandleAnswer(await this.#client.call(what, cmapIterationRequest(prefix), ITERATORS_LIMIT))
+    const call = this.#client.pinned()
+    const handle = readCmapHandleAnswer(await call(what, cmapIterationRequest(prefix), ITERATORS_LIMIT))
     if (handle === undefined) throw callError(CsError.MESSAGE_ERROR, what)
     try {
       const next = cmapHandleRequest(CmapRequest.iterNext, handle)
       for (;;) {
-        const entry = readCmapIterNextAnswer(await this.#client.call(what, next))
+        const entry = readCmapIterNextAnswer(await call(what, next))
         if (entry === undefined) throw callError(CsError.MESSAGE_ERROR, what)
         yield entry
       }
     } catch (error) {
       if (!isCode(error, CsError.NO_SECTIONS)) throw error
     } finally {
-      await this.#client.call(what, cmapHandleRequest(CmapRequest.iterFinalize, handle)).catch(() => {})
+      await call(what, cmapHandleRequest(CmapRequest.iterFinalize, handle)).catch(() => {})
     }
   }
 

@@ -57,6 +57,8 @@ export class ConfiguredNodes {
   }
 
   async #start(): Promise<this> {
+    // A restarted daemon may have read another file, which no tracking reports.
+    this.#cluster.on('reconnect', () => this.#load())
     await this.#follow(NODE_LIST)
     if (this.#source === 'members') await this.#follow(SEEN_NODES)
     return this

@@ -5,6 +5,7 @@ import type { LogLevel } from '../../base/log-types.js'
 import { escapeControls } from '../../base/printable.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import { ReplicaDeparture } from './departure.js'
+import type { Reconnector } from './reconnector.js'
 import { SYSTEM_TIMERS, type Timers } from './timers.js'
 
 export class ClusterContext {
@@ -21,6 +22,10 @@ export class ClusterContext {
    * if this process is the server, and after the cluster has closed.
    */
   serverSocket: string | undefined
+  /** Set with the `reconnect` option of `connect`. */
+  reconnector: Reconnector | undefined
+  /** True once a reconnecting client has used the coordination server. It then waits for a server that has exited. */
+  awaitsServer = false
   /** Controls whether the connections to a daemon keep the process alive. Initially they do. */
   loopHold: { hold(isHeld: boolean): void } | undefined
   /** The groups to hide from listings: those of built-in services that an embedded node runs but no node uses. */

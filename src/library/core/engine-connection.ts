@@ -33,9 +33,10 @@ export interface EngineConnection {
   readonly monitor?: NodeMonitor | undefined
   /**
    * Opens the connection for a new group membership. `rung` is called asynchronously whenever the node has completed
-   * requests, queued events or freed buffer space for this connection.
+   * requests, queued events or freed buffer space for this connection. With `mayRejoin`, the membership survives an
+   * outage if the connection reconnects.
    */
-  open(rung: () => void): MemberConnection
+  open(rung: () => void, mayRejoin?: boolean): MemberConnection
   /** Closes the connection. An embedded node leaves the ring cleanly and stops. */
   stop(): Promise<void>
 }

@@ -195,6 +195,13 @@ export class OwnershipLostError extends ClusterError {
  */
 export class ReplicaFilesError extends ClusterError {}
 
+/** A copy of the error with another `applied`. The original may be shared with calls that had another outcome. */
+export function withFate(error: Error, applied: CommandFate): Error {
+  if (!(error instanceof ClusterError)) return error
+  const copy = new ClusterError(error.number, error.message, { cause: error.cause })
+  return Object.assign(Object.setPrototypeOf(copy, Object.getPrototypeOf(error)), error, { applied })
+}
+
 /** Creates the error for an error code from a service. `limit` describes the exceeded limit, if there is one. */
 export function callError(number: number, what: string, limit?: string): ClusterError {
   const known = NAMES.has(number) ? (number as CsErrorCode) : CsError.LIBRARY

@@ -62,12 +62,13 @@ export class GroupDirectory {
   async #iterate(type: number): Promise<GroupMember[]> {
     const what = 'iterating over groups'
     const request = iterationRequest(new Uint8Array(0), type)
-    const handle = readIterationHandle(await this.#client.call(what, request, ITERATIONS_LIMIT))
+    const call = this.#client.pinned()
+    const handle = readIterationHandle(await call(what, request, ITERATIONS_LIMIT))
     const found: GroupMember[] = []
     try {
       const next = iterationHandleRequest(CpgRequest.iterationNext, handle)
       for (;;) {
-        const entry = readIterationEntry(await this.#client.call(what, next))
+        const entry = readIterationEntry(await call(what, next))
         if (entry === undefined) throw callError(CsError.MESSAGE_ERROR, what)
         const { group, nodeId, pid } = entry
         found.push({ group: readText(group, 0, group.length), nodeId, pid })
@@ -75,7 +76,7 @@ export class GroupDirectory {
     } catch (error) {
       if (!(error instanceof ClusterError) || error.number !== CsError.NO_SECTIONS) throw error
     } finally {
-      await this.#client.call(what, iterationHandleRequest(CpgRequest.iterationFinalize, handle)).catch(() => {})
+      await call(what, iterationHandleRequest(CpgRequest.iterationFinalize, handle)).catch(() => {})
     }
     return found
   }

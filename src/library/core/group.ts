@@ -28,6 +28,7 @@ import {
 import type { GroupEvent, Member, MembershipEvent, RingEvent, SafeGroupEvent } from './events.js'
 import type { Strictness } from './ignored-input.js'
 import type { ConnectionEnd, MemberConnection } from './member-connection.js'
+import type { SendAnswer } from './open-sends.js'
 import { checkOptions } from './options.js'
 
 interface EventOptions<Event> {
@@ -62,6 +63,9 @@ const SEND_CHECKS = { safe: checkBoolean }
 
 /** An internal join option that only replicas use. It sets the JOIN_EARLY_RECEIPTS flag. */
 export const EARLY_RECEIPTS: unique symbol = Symbol('early receipts')
+
+/** An internal join option of replicas, which restart after an outage instead of rejoining with a gap. */
+export const NO_REJOIN: unique symbol = Symbol('no rejoin')
 
 const SAFE_LIMIT = 'this daemon (C corosync or an older corosync-ts) does not support safe delivery'
 const MEMBERS_LIMIT = `the group has ${CPG_MEMBERS_MAX} members, its limit while a node of C corosync is in the ring`
@@ -121,7 +125,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.#isSafe = options.delivery === 'safe'
     this.#hasEarlyReceipts = options.delivery === 'safe' && EARLY_RECEIPTS in options
     this.#onFinish = onFinish
-    this.#member = engine.open(() => this.service())
+    this.#member = engine.open(() => this.service(), !(NO_REJOIN in options))
   }
 
   /** All members of the group, as of the last event that was read. */
@@ -157,9 +161,13 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
 
   async #sendSafely(bytes: Uint8Array): Promise<CsErrorCode> {
     this.#safeSends++
-    const answer = await this.#member.mcastSafely(bytes)
-    this.#safeSends--
-    this.#changed()
+    let answer: SendAnswer
+    try {
+      answer = await this.#member.mcastSafely(bytes)
+    } finally {
+      this.#safeSends--
+      this.#changed()
+    }
     if (typeof answer !== 'number') throw new DeliveryUnknownError(answer)
     if (answer === CsError.NOT_SUPPORTED) throw callError(answer, `sending to '${this.name}'`, SAFE_LIMIT)
     return answer
@@ -305,6 +313,14 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   }
 
   /**
+   * The daemon has exited, and the cluster handle waits for the next one.
+   * @internal
+   */
+  interrupt(error: Error): void {
+    if (!this.#member.rejoins) this.cut(error)
+  }
+
+  /**
    * The application has closed the cluster.
    * @internal
    * @deprecated Use `leave`.
@@ -343,7 +359,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.#members = event.members
     const { nodeId, pid } = this.self
     const own = event.left.find(member => member.nodeId === nodeId && member.pid === pid)
-    if (own === undefined) return
+    if (own === undefined || (own.reason === 'nodedown' && this.#member.rejoins)) return
     // A live process sees its own `procdown` only if it was expelled from a full group when a C node joined.
     const isExpelled = own.reason === 'procdown' && !this.#left
     this.#finish(isExpelled ? callError(CsError.NO_RESOURCES, `the end of '${this.name}'`, MEMBERS_LIMIT) : undefined)

@@ -7,6 +7,7 @@
 
 import { EventEmitter } from 'node:events'
 import type { RingIdentity } from '../../engine/totem/types.js'
+import { invokeCallback } from './callbacks.js'
 import { ClusterConfiguration } from './cfg.js'
 import { ConfigurationMap } from './cmap.js'
 import { ClusterContext } from './context.js'
@@ -16,6 +17,7 @@ import type { GroupMember, Member, RingEvent, SafeGroupEvent } from './events.js
 import { Group, type JoinOptions, type SafeJoinOptions } from './group.js'
 import { GroupDirectory } from './group-directory.js'
 import { Quorum } from './quorum.js'
+import type { ReconnectEvent } from './reconnector.js'
 import { VoteQuorum } from './votequorum.js'
 
 /** Opens the connection to the node, with the handle as its listener. */
@@ -26,7 +28,7 @@ const LISTENERS_MAX = 32
 
 /** Acknowledged writes of a built-in service are lost, or may be. */
 export interface StateLostEvent {
-  /** The name of the service, such as `maps` or `queues`. */
+  /** The name of the service, such as `maps` or `queues`, or of a replica that has restarted after an outage. */
   readonly service: string
   readonly message: string
 }
@@ -38,6 +40,10 @@ export interface ClusterEvents {
   end: [error: Error | undefined]
   /** Acknowledged writes are lost, or may be. Example: all nodes that held an in-memory state have restarted. */
   stateLost: [event: StateLostEvent]
+  /** With the `reconnect` option: the connection to the daemon is lost, and so are all locks. */
+  disconnect: [error: Error]
+  /** With the `reconnect` option: groups are rejoined, and trackings continue. */
+  reconnect: [event: ReconnectEvent]
 }
 
 /** Closed process groups of this node. */
@@ -100,6 +106,13 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     this.quorum = new Quorum(services, this.#context)
     this.votequorum = new VoteQuorum(services, this.#context)
     this.#directory = new GroupDirectory(services)
+    this.#context.reconnector = services.reconnector
+    if (services.reconnector === undefined) return
+    services.reconnector.listener = {
+      disconnected: cause => this.#disconnected(cause),
+      retrying: ({ message }) => this.#context.log('info', `Cannot reconnect yet: ${message}.`),
+      reconnected: event => this.#reconnected(event),
+    }
   }
 
   /** Closes the service clients. `error` is the reason, or undefined if the application has closed the cluster. */
@@ -134,7 +147,12 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     return this.#engine.configuredNodeIds
   }
 
-  /** The node ids of the current ring's members, in ascending order. */
+  /** False after the node has stopped or `close` was called, and between `disconnect` and `reconnect`. */
+  get isConnected(): boolean {
+    return !this.#context.departure.isClosed && this.#context.reconnector?.cause === undefined
+  }
+
+  /** The node ids of the current ring's members, in ascending order. Empty while the daemon is restarting. */
   get members(): readonly number[] {
     return this.#ring.members
   }
@@ -187,8 +205,9 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     return items.filter(item => !unlisted.includes(groupOf(item)))
   }
 
-  #markClosed(): void {
+  #markClosed(error?: Error): void {
     this.#context.departure.isClosed = true
+    this.#context.reconnector?.close(error ?? new ClosedError('the cluster'))
     // Coordination services close with the cluster, even if the server keeps running.
     this.#context.serverSocket = undefined
   }
@@ -225,9 +244,21 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     this.emit('ring', this.#ring)
   }
 
+  #disconnected(cause: Error): void {
+    this.#ring = { ...this.#ring, members: [] }
+    for (const group of this.#groups) group.interrupt(cause)
+    invokeCallback(() => this.#context.log('warning', `Disconnected from the daemon: ${cause.message}.`))
+    invokeCallback(() => this.emit('disconnect', cause))
+  }
+
+  #reconnected(event: ReconnectEvent): void {
+    invokeCallback(() => this.#context.log('notice', `Reconnected to the daemon after ${event.downtimeMs} ms.`))
+    invokeCallback(() => this.emit('reconnect', event))
+  }
+
   #ended(error: Error | undefined): void {
     this.#end = { error }
-    this.#markClosed()
+    this.#markClosed(error)
     this.#closeServices(error)
     for (const group of this.#groups) group.cut(error ?? new ClosedError('the cluster'))
     this.emit('end', error)

@@ -41,6 +41,11 @@ export interface MemberConnection {
   mcastSafely(bytes: Uint8Array): Promise<SendAnswer>
   /** Calls `act`, and may pass its requests to the node as one batch. */
   together?(act: () => void): void
+  /**
+   * True if the membership continues after a restart of the daemon. Requests may then reject: with ConnectionLostError
+   * if they were in flight, and with ConnectionError if the daemon has not returned in time.
+   */
+  readonly rejoins?: boolean
   /** True once the node has released the membership. Unread events may remain. */
   readonly ended: boolean
   /** Why the connection was lost, if a result code is not specific enough. */

@@ -60,6 +60,8 @@ export interface QuorumTrackOptions {
 
 const TRACK_CHECKS = { model: (name: string, value: unknown) => checkWord(name, value, [0, 1]), current: unchecked }
 
+const WITHOUT_QUORUM: QuorumDecision = { type: 'quorum', quorate: false, ring: { nodeId: 0, seq: 0 }, members: [] }
+
 export class Quorum {
   readonly #client: ServiceClient
   readonly #strictness: Strictness
@@ -69,7 +71,7 @@ export class Quorum {
   constructor(access: ServiceAccess, strictness = LENIENT) {
     this.#strictness = strictness
     this.#client = new ServiceClient('quorum', access)
-    this.#trackings = new Trackings('quorum', access, readEvent)
+    this.#trackings = new Trackings('quorum', access, readEvent, WITHOUT_QUORUM)
   }
 
   /** Connects now instead of at the first call. Rejects with ConnectionError. */
@@ -91,11 +93,11 @@ export class Quorum {
   async track(options: QuorumTrackOptions = {}): Promise<Tracking<QuorumTrackEvent>> {
     checkOptions(options, TRACK_CHECKS, 'quorum.track', this.#strictness)
     const { model = 1, current = true } = options
-    return this.#trackings.start('tracking quorum', async client => {
+    return this.#trackings.start('tracking quorum', async (call, isResuming) => {
       const number = model === 1 ? QUORUM_MODEL_1 : QUORUM_MODEL_0
-      await client.call('choosing a model of quorum', quorumValueRequest(QuorumRequest.modelGetType, number))
-      const flags = TrackFlag.CHANGES | (current ? TrackFlag.CURRENT : TrackFlag.CHANGES_ONLY)
-      await client.call('tracking quorum', quorumValueRequest(QuorumRequest.trackStart, flags))
+      await call('choosing a model of quorum', quorumValueRequest(QuorumRequest.modelGetType, number))
+      const flags = TrackFlag.CHANGES | (current || isResuming ? TrackFlag.CURRENT : TrackFlag.CHANGES_ONLY)
+      await call('tracking quorum', quorumValueRequest(QuorumRequest.trackStart, flags))
     })
   }
 

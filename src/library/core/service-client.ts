@@ -7,6 +7,7 @@ import { HOST_LITTLE_ENDIAN } from '../../base/wire/cursor.js'
 import { RESPONSE_HEADER_LENGTH, responseError } from '../../base/wire/service.js'
 import { IpcError } from '../../runtime/ipc/errors.js'
 import { ClosedError, type ClusterError, ConnectionLostError, callError, QueueFullError } from './errors.js'
+import type { MissedEvents, Reconnector, Resumable } from './reconnector.js'
 import { SYSTEM_TIMERS, type Timers } from './timers.js'
 
 /** The initial and the maximum delay between retries. */
@@ -39,12 +40,35 @@ export interface ServiceAccess {
   readonly timeoutMs: number
   /** The timers for these retries. Defaults to the system timers. */
   readonly timers?: Timers
+  /** Set with the `reconnect` option of `connect`. */
+  readonly reconnector?: Reconnector | undefined
   /** Rejects with ConnectionError. */
   connect(service: string, listener: ServiceListener): Promise<ServiceConnection>
 }
 
 /** Maps an error code of a call to a description of the exceeded limit, because responses carry no text. */
 export type CallLimits = Readonly<Partial<Record<number, string>>>
+
+/** Sends a request, like `ServiceClient.call`. */
+export type ServiceCall = (what: string, request: Uint8Array, limits?: CallLimits) => Promise<Uint8Array>
+
+/** A subscription to events, which the service forgets when the connection is lost. */
+export interface Subscription extends Pick<MissedEvents, 'kind' | 'name'> {
+  /** Sends the requests that subscribe. With a reconnector, it is called again after each outage. */
+  start(call: ServiceCall, isResuming: boolean): Promise<void>
+  /** Sends the request that unsubscribes, on the connection of the last `start`. */
+  stop?(call: ServiceCall): Promise<unknown>
+  /** An outage has started. */
+  interrupted?(): void
+  /** The subscription cannot be resumed. */
+  failed(error: Error): void
+}
+
+interface Subscribed extends Resumable {
+  readonly subscription: Subscription
+  /** The calls on the connection that has the subscription. Undefined during an outage. */
+  call: ServiceCall | undefined
+}
 
 const DEAF: ServiceListener = { event: () => {}, lost: () => {} }
 
@@ -69,6 +93,7 @@ export class ServiceClient {
   #opening: Promise<ServiceConnection> | undefined
   #connection: ServiceConnection | undefined
   #end: ClusterError | undefined
+  readonly #subscribed = new Set<Subscribed>()
 
   /** `prepare` makes the first requests of a new connection. */
   constructor(
@@ -89,20 +114,104 @@ export class ServiceClient {
    */
   async call(what: string, request: Uint8Array, limits: CallLimits = {}): Promise<Uint8Array> {
     if (this.#end !== undefined) throw this.#end
-    const connection = this.#connection ?? (await this.#open())
+    const connection = this.#ready ?? (await this.#openWhenReady())
     return callOn(connection, what, request, this.#access, limits)
+  }
+
+  /**
+   * Returns a `call` whose requests all use the connection of the first one. Requests with a handle, such as that of an
+   * iterator, must fail after an outage, because the next daemon may have given that handle to something else.
+   */
+  pinned(): ServiceCall {
+    return this.#pinnedTo(this.#ready)
+  }
+
+  /** Starts a subscription, and keeps it through outages. Resolves with the function that stops it. */
+  async subscribe(subscription: Subscription): Promise<() => Promise<void>> {
+    const { reconnector } = this.#access
+    const { kind, name } = subscription
+    const entry: Subscribed = {
+      subscription,
+      call: undefined,
+      resume: async () => {
+        const connection = await this.#open()
+        const call = this.#pinnedTo(connection)
+        await subscription.start(call, true)
+        if (!this.#subscribed.has(entry)) await subscription.stop?.(call)
+        else if (connection === this.#connection) entry.call = call
+        else reconnector?.add(entry)
+      },
+      fail: error => {
+        this.#subscribed.delete(entry)
+        subscription.failed(error)
+      },
+      missed: () => ({ kind, name, unconfirmedSends: 0 }),
+    }
+    const call = this.pinned()
+    await subscription.start(call, false)
+    this.#subscribed.add(entry)
+    entry.call = call
+    // The connection may have been lost right after the response.
+    if (this.#connection === undefined && this.#end === undefined) this.#interrupt(entry)
+    return async () => {
+      this.#subscribed.delete(entry)
+      reconnector?.delete(entry)
+      if (entry.call === undefined) return
+      await subscription.stop?.(entry.call).catch(error => {
+        if (reconnector === undefined || !(error instanceof ConnectionLostError)) throw error
+      })
+    }
   }
 
   /** Connects now instead of at the first call. Rejects with ConnectionError. */
   async open(): Promise<void> {
     if (this.#end !== undefined) throw this.#end
-    await this.#open()
+    await this.#openWhenReady()
   }
 
   /** Closes the client. Later calls reject with `error`, or with ClosedError if the application closed the cluster. */
   close(error?: ClusterError): void {
     this.#end ??= error ?? new ClosedError('the cluster')
+    for (const entry of this.#subscribed) this.#access.reconnector?.delete(entry)
     this.#connection?.close(error === undefined ? undefined : new IpcError(Errno.ENOTCONN, error.message))
+  }
+
+  /** The connection, if a new call may use it at once. */
+  get #ready(): ServiceConnection | undefined {
+    return this.#access.reconnector?.mustWait ? undefined : this.#connection
+  }
+
+  #pinnedTo(first: ServiceConnection | undefined): ServiceCall {
+    let connection = first
+    return async (what, request, limits) => {
+      if (this.#end !== undefined) throw this.#end
+      connection ??= await this.#openWhenReady()
+      return callOn(connection, what, request, this.#access, limits)
+    }
+  }
+
+  #openWhenReady(): Promise<ServiceConnection> {
+    const { reconnector } = this.#access
+    if (!reconnector?.mustWait) return this.#open()
+    return reconnector.wait().then(() => this.#openWhenReady())
+  }
+
+  #lost(error: ConnectionLostError): void {
+    const { reconnector } = this.#access
+    if (reconnector === undefined || reconnector.end !== undefined) {
+      this.#end ??= error
+      this.#listener.lost(error)
+      return
+    }
+    this.#opening = undefined
+    this.#connection = undefined
+    for (const entry of this.#subscribed) if (entry.call !== undefined) this.#interrupt(entry)
+  }
+
+  #interrupt(entry: Subscribed): void {
+    entry.call = undefined
+    entry.subscription.interrupted?.()
+    this.#access.reconnector?.add(entry)
   }
 
   #open(): Promise<ServiceConnection> {
@@ -111,12 +220,13 @@ export class ServiceClient {
   }
 
   async #connect(): Promise<ServiceConnection> {
+    let isLost = false
     try {
       const connection = await this.#access.connect(this.service, {
         event: (buf, off, len) => this.#listener.event(buf, off, len),
         lost: error => {
-          this.#end ??= error
-          this.#listener.lost(error)
+          isLost = true
+          this.#lost(error)
         },
       })
       try {
@@ -126,7 +236,7 @@ export class ServiceClient {
         throw error
       }
       if (this.#end !== undefined) connection.close()
-      else this.#connection = connection
+      else if (!isLost) this.#connection = connection
       return connection
     } catch (error) {
       // The next call connects again, because the daemon may have started by then.

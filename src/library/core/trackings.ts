@@ -4,25 +4,28 @@
 
 import type { ClusterError } from './errors.js'
 import { EventStream, type Tracking } from './event-stream.js'
-import { type ServiceAccess, ServiceClient } from './service-client.js'
+import { type ServiceAccess, ServiceClient, type Subscription } from './service-client.js'
 
 /** Decodes an event. Returns undefined for an unknown or malformed one. */
 type ReadEvent<Event> = (buf: Uint8Array, off: number, len: number) => Event | undefined
 
 export class Trackings<Event> {
-  readonly #service: string
+  readonly #service: 'quorum' | 'votequorum'
   readonly #access: ServiceAccess
   readonly #read: ReadEvent<Event>
+  readonly #withoutQuorum: Event
   readonly #streams = new Set<EventStream<Event>>()
 
-  constructor(service: string, access: ServiceAccess, read: ReadEvent<Event>) {
+  /** `withoutQuorum` is the event at the start of an outage. The last decision must not stay in force meanwhile. */
+  constructor(service: 'quorum' | 'votequorum', access: ServiceAccess, read: ReadEvent<Event>, withoutQuorum: Event) {
+    this.#withoutQuorum = withoutQuorum
     this.#service = service
     this.#access = access
     this.#read = read
   }
 
   /** Starts a tracking. `what` names it in errors, and `begin` sends the requests that subscribe to the events. */
-  async start(what: string, begin: (client: ServiceClient) => Promise<void>): Promise<Tracking<Event>> {
+  async start(what: string, begin: Subscription['start']): Promise<Tracking<Event>> {
     const client = new ServiceClient(this.#service, this.#access, {
       event: (buf, off, len) => {
         const event = this.#read(buf, off, len)
@@ -37,7 +40,16 @@ export class Trackings<Event> {
     // Register the stream first, so that `close` closes the connection even if the service never responds.
     this.#streams.add(stream)
     try {
-      await begin(client)
+      await client.subscribe({
+        kind: this.#service,
+        name: '',
+        start: begin,
+        interrupted: () => stream.push(structuredClone(this.#withoutQuorum)),
+        failed: error => {
+          stream.end(error)
+          stream.stop()
+        },
+      })
     } catch (error) {
       this.#streams.delete(stream)
       client.close()

@@ -97,7 +97,7 @@ export class VoteQuorum {
   constructor(access: ServiceAccess, strictness = LENIENT) {
     this.#strictness = strictness
     this.#client = new ServiceClient('votequorum', access)
-    this.#trackings = new Trackings('votequorum', access, readEvent)
+    this.#trackings = new Trackings('votequorum', access, readEvent, { type: 'quorum', quorate: false, nodes: [] })
     this.device = new QuorumDevice((what, request, fields) => this.#call(what, request, fields))
   }
 
@@ -160,9 +160,9 @@ export class VoteQuorum {
   async track(options: { readonly current?: boolean } = {}): Promise<Tracking<VoteTrackEvent>> {
     checkOptions(options, { current: unchecked }, 'votequorum.track', this.#strictness)
     const { current = true } = options
-    const flags = TrackFlag.CHANGES | (current ? TrackFlag.CURRENT : TrackFlag.CHANGES_ONLY)
-    return this.#trackings.start('tracking votes', async client => {
-      await client.call('tracking votes', writeVotequorumRequest(VotequorumRequest.trackStart, { flags }))
+    return this.#trackings.start('tracking votes', async (call, isResuming) => {
+      const flags = TrackFlag.CHANGES | (current || isResuming ? TrackFlag.CURRENT : TrackFlag.CHANGES_ONLY)
+      await call('tracking votes', writeVotequorumRequest(VotequorumRequest.trackStart, { flags }))
     })
   }
 

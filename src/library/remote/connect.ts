@@ -4,16 +4,15 @@
 import { CPG_SAFETY_KEY } from '../../base/wire/cpg-safety-ipc.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import { checkAmount, checkBoolean, checkFunction, checkText } from '../core/arguments.js'
-import { ClusterConfiguration } from '../core/cfg.js'
 import { ConfigurationMap } from '../core/cmap.js'
 import { checkHandOver, HAND_OVER_MS } from '../core/departure.js'
-import { ClosedError } from '../core/errors.js'
 import type { AttachEngine, ClusterHandle } from '../core/handle.js'
 import { checkOptions } from '../core/options.js'
-import { Quorum } from '../core/quorum.js'
+import { Reconnector } from '../core/reconnector.js'
 import type { ServiceAccess } from '../core/service-client.js'
 import { type DaemonAddress, daemonAccess, daemonOptions } from './daemon-access.js'
-import { DaemonConnection, type RingWatch } from './daemon-connection.js'
+import { DaemonConnection } from './daemon-connection.js'
+import { shakeHands } from './handshake.js'
 
 export interface ConnectOptions extends DaemonAddress {
   /** Maximum size of a group's unread events. Beyond it, the membership is ended (64 MiB). */
@@ -24,6 +23,11 @@ export interface ConnectOptions extends DaemonAddress {
   readonly log?: (record: LogRecord) => void
   /** Unknown options and values that JSON would change throw a TypeError, instead of causing a process warning. */
   readonly strict?: boolean
+  /**
+   * The handle survives a restart of the daemon or the coordination server: it rejoins groups, and resumes trackings,
+   * watches and replicas. Locks are lost. Calls wait for the reconnection for at most `timeoutMs`.
+   */
+  readonly reconnect?: boolean
 }
 
 const MAX_QUEUED_BYTES = 64 << 20
@@ -46,28 +50,34 @@ export async function connectHandle<Handle extends ClusterHandle>(
       handOverMs: checkHandOver,
       log: checkFunction,
       strict: checkBoolean,
+      reconnect: checkBoolean,
     },
     'connect',
     { isStrict: options?.strict === true },
   )
   const daemon = daemonOptions(options)
   const access = daemonAccess(daemon)
-  const nodeId = await localNodeId(access)
-  const listed = await configuredNodes(access)
-  const watch = await watchRing(access)
+  const session = await shakeHands(access)
   const member = {
     ...daemon,
-    nodeId,
+    nodeId: session.nodeId,
     maxQueuedBytes: options.maxQueuedBytes ?? MAX_QUEUED_BYTES,
     tellsSafety: () => tellsSafety(access),
+    reconnector: options.reconnect === true ? new Reconnector(daemon.timeoutMs) : undefined,
   }
   let connection: DaemonConnection | undefined
-  const cluster = new HandleClass(listener => {
-    connection = new DaemonConnection(member, listed.length > 0 ? listed : [nodeId], watch, listener)
+  const cluster: Handle = new HandleClass(listener => {
+    connection = new DaemonConnection(member, session, {
+      ...listener,
+      ringChanged: (ring, members) => {
+        // A restarted daemon may have another configuration.
+        cluster.context.hasNodelist = connection?.hasNodelist === true
+        listener.ringChanged(ring, members)
+      },
+    })
     return connection
   })
   const { context } = cluster
-  context.hasNodelist = listed.length > 0
   context.isStrict = options.strict === true
   context.logger = options.log ?? undefined
   context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
@@ -84,29 +94,6 @@ function serverSocket(prefix: string): string | undefined {
   return (process.env[SOCKET_VARIABLE] ?? `/run/corosync-services${name}.sock`) || undefined
 }
 
-async function localNodeId(access: ServiceAccess): Promise<number> {
-  const cfg = new ClusterConfiguration(access)
-  try {
-    return await cfg.localNodeId()
-  } finally {
-    cfg.close()
-  }
-}
-
-/** Node ids in the daemon's nodelist. */
-async function configuredNodes(access: ServiceAccess): Promise<number[]> {
-  const map = new ConfigurationMap('default', access)
-  try {
-    const found: number[] = []
-    for await (const [key, value] of map.entries('nodelist.node.')) {
-      if (/^nodelist\.node\.\d+\.nodeid$/.test(key) && value.type === 'u32') found.push(value.value)
-    }
-    return found
-  } finally {
-    map.close()
-  }
-}
-
 /** Whether the daemon supports safe delivery. C corosync lacks the key. */
 async function tellsSafety(access: ServiceAccess): Promise<boolean> {
   const stats = new ConfigurationMap('stats', access)
@@ -115,11 +102,4 @@ async function tellsSafety(access: ServiceAccess): Promise<boolean> {
   } finally {
     stats.close()
   }
-}
-
-async function watchRing(access: ServiceAccess): Promise<RingWatch> {
-  const quorum = new Quorum(access)
-  const events = await quorum.track()
-  for await (const event of events) if (event.type === 'nodes') return { first: event, events }
-  throw new ClosedError('the daemon')
 }

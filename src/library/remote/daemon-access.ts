@@ -7,6 +7,7 @@ import { IpcError } from '../../runtime/ipc/errors.js'
 import { LoopHold } from '../../runtime/ipc/loop-hold.js'
 import { hostSocketDirectory } from '../../runtime/ipc/names.js'
 import { ConnectionError } from '../core/errors.js'
+import type { Reconnector } from '../core/reconnector.js'
 import {
   lostError,
   pause,
@@ -19,6 +20,8 @@ import {
 export interface DaemonAccessOptions extends IpcClientOptions {
   /** How long calls are retried while the daemon is starting or busy, in milliseconds. */
   readonly timeoutMs: number
+  /** Set with the `reconnect` option. It learns of every lost connection first. */
+  readonly reconnector?: Reconnector | undefined
 }
 
 /** The location of a daemon. */
@@ -56,7 +59,11 @@ export async function openConnection(
     try {
       return await IpcClient.connect(service, options, {
         event: (buf, off, len) => listener.event(buf, off, len),
-        lost: error => listener.lost(lostError(service, error)),
+        lost: cause => {
+          const error = lostError(service, cause)
+          options.reconnector?.lost(error)
+          listener.lost(error)
+        },
       })
     } catch (error) {
       if (!(error instanceof IpcError)) throw error
@@ -71,6 +78,7 @@ export async function openConnection(
 export function daemonAccess(options: DaemonAccessOptions): ServiceAccess {
   return {
     timeoutMs: options.timeoutMs,
+    reconnector: options.reconnector,
     connect: (service, listener) => openConnection(service, options, listener),
   }
 }

@@ -80,7 +80,7 @@ export class IpcMemberConnection implements MemberConnection {
   readonly #options: IpcMemberOptions
   /** Called when there are new events, or the connection has closed. */
   readonly #rung: () => void
-  readonly #events = new UnreadEvents<ConnectionEvent>(sizeOf)
+  readonly #events = new UnreadEvents<ConnectionEvent>(sizeOfEvent)
   readonly #assembly = new Assembly()
   /** The node ids of the last 'uncertain' event. */
   #companions: readonly number[] = []
@@ -408,6 +408,6 @@ export class IpcMemberConnection implements MemberConnection {
   }
 }
 
-function sizeOf(event: ConnectionEvent): number {
+export function sizeOfEvent(event: ConnectionEvent): number {
   return event.type === 'message' ? EVENT_OVERHEAD_BYTES + event.data.length : EVENT_OVERHEAD_BYTES
 }

@@ -4,7 +4,7 @@
 import { CsError } from '../../base/cs-errors.js'
 import { ClusterError, SlowConsumerError } from '../core/errors.js'
 import type { SafeGroupEvent } from '../core/events.js'
-import { EARLY_RECEIPTS, type Group, type SafeJoinOptions } from '../core/group.js'
+import { EARLY_RECEIPTS, type Group, NO_REJOIN, type SafeJoinOptions } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { ReplicationAlgorithm } from './machine/types.js'
 import { ReplicaPresence } from './presence.js'
@@ -63,7 +63,13 @@ export class ReplicaGroups {
     await this.presence.join()
     const onEnd = (error: Error | undefined): void => this.#ended(delivery, error)
     // The cast is safe: agreed delivery produces a subset of the events.
-    const options = { delivery, [EARLY_RECEIPTS]: true, onEvent: this.#onEvent, onEnd } as SafeJoinOptions
+    const options = {
+      delivery,
+      [EARLY_RECEIPTS]: true,
+      [NO_REJOIN]: true,
+      onEvent: this.#onEvent,
+      onEnd,
+    } as SafeJoinOptions
     this.#messages = await cpg.join(this.#name, options)
     this.wake()
   }

@@ -7,7 +7,7 @@ import { CPG_MAX_NAME_LENGTH } from '../../engine/services/cpg/types.js'
 import { FieldReader, FieldWriter } from '../codecs/fields.js'
 import { AlreadyJoinedError, SlowConsumerError } from '../core/errors.js'
 import type { GroupEvent, Member } from '../core/events.js'
-import type { Group } from '../core/group.js'
+import { type Group, NO_REJOIN } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { Timer } from '../core/timers.js'
 
@@ -50,7 +50,7 @@ export class ReplicaPresence {
       this.#endRoundTrips(false)
       if (error instanceof SlowConsumerError) this.#onOverflow(error)
     }
-    const options = { onEvent: this.#onEvent, onEnd }
+    const options = { [NO_REJOIN]: true, onEvent: this.#onEvent, onEnd }
     try {
       this.#group ??= await this.#cluster.cpg.join(replicasGroup(this.#name), options)
     } catch (error) {

@@ -13,6 +13,8 @@ import { relayCommand, submitCommand, syncReplica } from './commands.js'
 import { ReplicaDriver } from './driver.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type { Discarded, GivenSnapshot, ReplicaState, StateMachine } from './machine/types.js'
+import { observeCalls, RestartingDriver } from './restarting-driver.js'
+import type { ReplicaDirectory } from './storage/directory.js'
 import { type DiskOptions, openReplicaDirectory } from './storage/open.js'
 
 /** A replica with any result type. */
@@ -52,12 +54,15 @@ export async function replicate<Result>(
 ): Promise<Replica<Result>> {
   checkReplicate(cluster, name, machine, options)
   await checkSnapshot(machine)
+  if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
   const { quorum } = options
   const hasMajority = isMajority(cluster, quorumOf(cluster, quorum))
   const configured = options.followConfiguration ? await configuredVoters(cluster, hasMajority) : undefined
-  const directory = await openReplicaDirectory(cluster, name, options, hasMajority)
+  const openDirectory = (): Promise<ReplicaDirectory | undefined> =>
+    openReplicaDirectory(cluster, name, options, hasMajority)
+  const directory = await openDirectory()
   try {
-    const replica = new Replica(cluster, name, { machine, quorum, configured, directory }, options)
+    const replica = new Replica(cluster, name, { machine, quorum, configured, directory }, options, openDirectory)
     await replica.join()
     return replica
   } catch (error) {
@@ -73,28 +78,51 @@ export function applicationReplicas(cluster: ClusterHandle): Map<ReplicaDriver<u
 
 export class Replica<Result> {
   readonly name: string
-  readonly #driver: ReplicaDriver<Result>
+  readonly #drivers: RestartingDriver<Result>
 
-  /** Created by `replicate`. */
-  constructor(cluster: ClusterHandle, name: string, setup: AlgorithmOptions<Result>, options: ReplicaOptions) {
+  /** Created by `replicate`. `reopen` opens the directory again after an outage. */
+  constructor(
+    cluster: ClusterHandle,
+    name: string,
+    setup: AlgorithmOptions<Result>,
+    options: ReplicaOptions,
+    reopen?: () => Promise<ReplicaDirectory | undefined>,
+  ) {
+    const calls = cluster.context.reconnector && observeCalls(setup.machine)
+    const machine = calls?.machine ?? setup.machine
+    let { directory } = setup
     this.name = name
-    this.#driver = new ReplicaDriver(cluster, name, {
-      create: output => createAlgorithm(cluster, setup, output),
-      quorumTimeoutMs: options.quorumTimeoutMs,
-      directory: setup.directory,
-      path: options.directory,
+    this.#drivers = new RestartingDriver(cluster, {
+      create: callbacks =>
+        new ReplicaDriver(cluster, name, {
+          ...callbacks,
+          create: output => createAlgorithm(cluster, { ...setup, machine, directory }, output),
+          quorumTimeoutMs: options.quorumTimeoutMs,
+          directory,
+          path: options.directory,
+          onDiscarded: lost => options.onDiscarded?.(lost, this),
+        }),
+      prepare: async () => {
+        await calls?.settled()
+        directory = await reopen?.()
+      },
       onChange: (state, members) => {
-        if (state === 'closed') applicationReplicas(cluster).delete(this.#driver)
-        else applicationReplicas(cluster).set(this.#driver, setup.configured !== undefined)
+        // During an outage the driver is closed, although the replica is not.
+        const isOpen = state !== 'closed' && this.#driver.algorithm.state !== 'closed'
+        if (isOpen) applicationReplicas(cluster).set(this.#driver, setup.configured !== undefined)
+        else applicationReplicas(cluster).delete(this.#driver)
         options.onChange?.(state, members, this)
       },
       onEnd: error => options.onEnd?.(error, this),
-      onDiscarded: lost => options.onDiscarded?.(lost, this),
     })
   }
 
+  get #driver(): ReplicaDriver<Result> {
+    return this.#drivers.current
+  }
+
   get state(): ReplicaState {
-    return this.#driver.algorithm.state
+    return this.#drivers.state
   }
 
   /** All replicas, including those that do not have the state yet. */
@@ -140,7 +168,7 @@ export class Replica<Result> {
 
   /** Resolves when this replica holds the state and applies commands. Rejects if it closes first. */
   active(): Promise<void> {
-    return this.#driver.active()
+    return this.#drivers.active()
   }
 
   /**
@@ -156,7 +184,8 @@ export class Replica<Result> {
    */
   submit(command: Bytes, placed?: () => void): Promise<Result> {
     try {
-      return submitCommand(this.#driver, bytesOf('command', command), placed)
+      const bytes = bytesOf('command', command)
+      return this.#drivers.call(driver => submitCommand(driver, bytes, placed), bytes.length)
     } catch (error) {
       return Promise.reject(error)
     }
@@ -172,7 +201,7 @@ export class Replica<Result> {
 
   /** Resolves when this replica has applied every command that was acknowledged on any node before the call. */
   sync(): Promise<void> {
-    return syncReplica(this.#driver)
+    return this.#drivers.call(syncReplica)
   }
 
   /**
@@ -204,8 +233,12 @@ export class Replica<Result> {
 
   async #setVoter(nodeId: number, isVoter: boolean): Promise<void> {
     checkWhole('nodeId', nodeId, 1, U32_MAX)
-    const { algorithm } = this.#driver
-    if (this.#driver.isClosed) throw this.#driver.closeError('no')
+    return this.#drivers.call(driver => this.#submitVoter(driver, nodeId, isVoter))
+  }
+
+  async #submitVoter(driver: ReplicaDriver<Result>, nodeId: number, isVoter: boolean): Promise<void> {
+    const { algorithm } = driver
+    if (driver.isClosed) throw driver.closeError('no')
     if (algorithm.setVoter === undefined) {
       const reason = 'voters exist only with a majority as quorum'
       throw callError(CsError.NOT_SUPPORTED, `the voters of '${this.name}'`, reason)
@@ -215,7 +248,7 @@ export class Replica<Result> {
 
   /** Leaves the group, after the other members have received the state if they lack it. */
   close(): Promise<void> {
-    return this.#driver.leave()
+    return this.#drivers.leave()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -227,6 +260,6 @@ export class Replica<Result> {
    * @deprecated `replicate` has already joined.
    */
   join(): Promise<void> {
-    return this.#driver.joinAsLeaver()
+    return this.#drivers.join()
   }
 }

@@ -10,6 +10,7 @@ import { ReplicaDriver } from './driver.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type { ReplicaState } from './machine/types.js'
 import { MajorityReplica } from './majority/replica.js'
+import { RestartingDriver } from './restarting-driver.js'
 
 export interface WitnessOptions {
   /** `state` or `members` has changed. The first calls come before `witness` resolves. */
@@ -24,6 +25,7 @@ const NO_MACHINE = { apply: () => undefined, snapshot: () => new Uint8Array(), r
 /** Votes for the replicas of that name, which must have a majority as quorum. Resolves when the join is delivered. */
 export async function witness(cluster: ClusterHandle, name: string, options: WitnessOptions = {}): Promise<Witness> {
   checkWitness(cluster, name, options)
+  if (cluster.context.reconnector?.mustWait) await cluster.context.reconnector.wait()
   const joined = new Witness(cluster, name, options)
   await joined.join()
   return joined
@@ -31,30 +33,38 @@ export async function witness(cluster: ClusterHandle, name: string, options: Wit
 
 export class Witness {
   readonly name: string
-  readonly #driver: ReplicaDriver<undefined>
+  readonly #drivers: RestartingDriver<undefined>
 
   /** Created by `witness`. */
   constructor(cluster: ClusterHandle, name: string, options: WitnessOptions) {
     this.name = name
-    this.#driver = new ReplicaDriver(cluster, name, {
-      create: output =>
-        new MajorityReplica({
-          self: { nodeId: cluster.nodeId, pid: process.pid },
-          incarnation: FIRST_WITNESS + randomInt(FIRST_WITNESS),
-          machine: NO_MACHINE,
-          configured: cluster.nodes,
-          output,
+    this.#drivers = new RestartingDriver(cluster, {
+      create: callbacks =>
+        new ReplicaDriver(cluster, name, {
+          ...callbacks,
+          create: output =>
+            new MajorityReplica({
+              self: { nodeId: cluster.nodeId, pid: process.pid },
+              incarnation: FIRST_WITNESS + randomInt(FIRST_WITNESS),
+              machine: NO_MACHINE,
+              configured: cluster.nodes,
+              output,
+            }),
+          isWitness: true,
+          quorumTimeoutMs: Number.POSITIVE_INFINITY,
         }),
-      isWitness: true,
-      quorumTimeoutMs: Number.POSITIVE_INFINITY,
       onChange: (state, members) => options.onChange?.(state, members, this),
       onEnd: error => options.onEnd?.(error, this),
     })
   }
 
+  get #driver(): ReplicaDriver<undefined> {
+    return this.#drivers.current
+  }
+
   /** Like the state of a replica: `active` when it votes and commands are committed. */
   get state(): ReplicaState {
-    return this.#driver.algorithm.state
+    return this.#drivers.state
   }
 
   /** All replicas and witnesses. */
@@ -81,12 +91,12 @@ export class Witness {
 
   /** Resolves when the witness votes and commands are being committed. Rejects if the witness closes first. */
   active(): Promise<void> {
-    return this.#driver.active()
+    return this.#drivers.active()
   }
 
   /** Leaves the group. The replicas continue if they still have a majority. */
   close(): Promise<void> {
-    return this.#driver.leave()
+    return this.#drivers.leave()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -98,6 +108,6 @@ export class Witness {
    * @deprecated `witness` has already joined.
    */
   join(): Promise<void> {
-    return this.#driver.joinAsLeaver()
+    return this.#drivers.join()
   }
 }

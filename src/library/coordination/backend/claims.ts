@@ -5,10 +5,12 @@
 import {
   ClusterError,
   CommandOutdatedError,
+  NoQuorumError,
   OwnershipLostError,
   ResultUnknownError,
   WaitTimeoutError,
 } from '../../core/errors.js'
+import type { Restarter } from '../../core/restarter.js'
 import type { WaitOptions } from '../../core/wait-options.js'
 import type { OwnedMachine } from '../state/connections.js'
 import { GrantsPausedError } from '../state/grant-gate.js'
@@ -85,7 +87,36 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   // Methods called by the application.
 
   /** Resolves when the claim is granted. */
-  async claim(request: Request, options: WaitOptions): Promise<Claim<Request, Held>> {
+  claim(request: Request, options: WaitOptions): Promise<Claim<Request, Held>> {
+    const { restarter } = this.replica
+    if (restarter === undefined || options.waitMs === 0) return this.#claimOnce(request, options)
+    return this.#claimAcrossOutages(request, options, restarter)
+  }
+
+  /**
+   * Keeps waiting through outages. Each attempt is a new claim: the other replicas release whatever the previous one
+   * was granted, together with everything else that its owner held.
+   */
+  async #claimAcrossOutages(
+    request: Request,
+    options: WaitOptions,
+    restarter: Restarter,
+  ): Promise<Claim<Request, Held>> {
+    const { timers } = this.replica
+    const start = timers.now()
+    for (let spentMs = 0; ; spentMs = timers.now() - start) {
+      try {
+        return await this.#claimOnce(request, options, spentMs)
+      } catch (error) {
+        // A client that was already waiting also keeps waiting while its restarted node has no majority.
+        const isWaiting = restarter.covers(error) || (spentMs > 0 && error instanceof NoQuorumError)
+        if (!isWaiting) throw error
+      }
+      await new Promise<void>(resolve => timers.after(RETRY_MS, resolve))
+    }
+  }
+
+  async #claimOnce(request: Request, options: WaitOptions, spentMs = 0): Promise<Claim<Request, Held>> {
     const waitMs = options.waitMs ?? undefined
     const signal = options.signal ?? undefined
     signal?.throwIfAborted()
@@ -96,7 +127,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const claim = new Claim<Request, Held>(this.#last, request, waitMs !== 0)
     this.#claims.set(claim.number, claim)
     const expire = (): void => this.#cancel(claim, this.#timeoutOf(claim, waitMs))
-    const timer = waitMs && waitMs <= WAIT_MAX_MS ? timers.after(waitMs, expire) : undefined
+    const timer = waitMs && waitMs <= WAIT_MAX_MS ? timers.after(Math.max(0, waitMs - spentMs), expire) : undefined
     const abort = (): void => this.#cancel(claim, signal?.reason)
     signal?.addEventListener('abort', abort)
     this.#request(claim)

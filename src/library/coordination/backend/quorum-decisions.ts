@@ -43,7 +43,14 @@ export class QuorumDecisions {
 
   async #start(): Promise<void> {
     const { cmap, quorum } = this.#cluster
-    if (!(await quorum.hasProvider())) return this.#decide(EVERY_RING, true)
+    if (!(await quorum.hasProvider())) {
+      // The next daemon may have a provider.
+      this.#cluster.once('disconnect', () => {
+        this.#started = undefined
+        this.#last = undefined
+      })
+      return this.#decide(EVERY_RING, true)
+    }
     const isYkd = String((await cmap.get('quorum.provider'))?.value).endsWith('_ykd')
     this.#follow(await quorum.track(), isYkd)
   }

@@ -11,6 +11,7 @@ import {
   NoQuorumError,
   QueueFullError,
   ResultUnknownError,
+  withFate,
 } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer } from '../../core/timers.js'
@@ -134,6 +135,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     this.#socket.on('error', () => {})
     this.#socket.on('close', () => this.#end())
     options.cluster.once('end', this.#clusterEnded)
+    options.cluster.once('disconnect', this.#clusterEnded)
   }
 
   now(): number | undefined {
@@ -310,13 +312,16 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     const wasOpen = this.state !== 'joining'
     this.state = 'closed'
     this.#options.cluster.off('end', this.#clusterEnded)
+    this.#options.cluster.off('disconnect', this.#clusterEnded)
     const error = this.#endError
     this.#watchdog?.cancel()
-    this.#rejectCalls(error, error)
+    // With `reconnect`, `applied` tells these commands from those that were never sent.
+    const reconnects = this.#options.cluster.context.reconnector !== undefined
+    this.#rejectCalls(reconnects ? withFate(error, 'unknown') : error, error)
     if (wasOpen) this.#options.ended(error)
   }
 
-  /** Closes the connection when the cluster handle ends. `error` is absent if the application closed the handle. */
+  /** Closes the connection when the cluster handle ends or loses its daemon. `error` is absent if the application closed the handle. */
   readonly #clusterEnded = (error: Error = new ClosedError(`the service of ${this.#options.service}`)): void => {
     this.#close(error)
   }

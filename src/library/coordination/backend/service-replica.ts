@@ -8,6 +8,7 @@ import { invokeCallback } from '../../core/callbacks.js'
 import type { Leaver } from '../../core/departure.js'
 import { ClosedError, ClusterError, ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { Restarter } from '../../core/restarter.js'
 import type { Timer, Timers } from '../../core/timers.js'
 import { BASE_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
@@ -31,6 +32,7 @@ const REFUSED_RESTART_MS = 60_000
 /** The retry interval and the timeout for reconnecting while the coordination server restarts. */
 const SERVER_RETRY_MS = 50
 const SERVER_TIMEOUT_MS = 10_000
+export const SERVER_IS_DOWN = 'the coordination server (corosync-services) is not running'
 const PARTITIONED = 'this node is partitioned from the majority'
 
 export interface StateListener {
@@ -42,8 +44,11 @@ export interface StateListener {
    * A second call without it may follow. It is never true for a state machine without `stakeOf`.
    */
   activeChanged(isActive: boolean, reason: string, keepsOwnership: boolean): void
-  /** The local state is gone. The next use starts the service again. */
-  closed(error: Error): void
+  /**
+   * The local state is gone. The next use starts the service again. With `willRestart`, it starts by itself when the
+   * outage is over; if that fails, a second call follows.
+   */
+  closed(error: Error, willRestart: boolean): void
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: code that relays commands does not know their results.
@@ -108,6 +113,8 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   #released: Promise<unknown> = Promise.resolve()
   readonly #deadline: StartDeadline
   #connected: ConnectedMachine<Result> | undefined
+  /** Set with the `reconnect` option of `connect`. */
+  readonly restarter: Restarter | undefined
 
   constructor(cluster: ClusterHandle, service: string, create: () => Machine, listener: StateListener) {
     this.clients = new ServedClients(service, this)
@@ -117,6 +124,21 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.#service = service
     this.#create = create
     this.#listener = listener
+    const { reconnector } = cluster.context
+    this.restarter =
+      reconnector &&
+      new Restarter(reconnector, {
+        start: async () => {
+          while (this.#isClosing) await new Promise<void>(resolve => this.#awaitingClose.push(resolve))
+          if (this.#isStopped) return
+          this.#backend ??= this.#start()
+          await this.#backend
+        },
+        failed: error => {
+          this.#notifyClosed(error)
+          this.#restartLater(error)
+        },
+      })
     loadedReplicas(cluster).set(service, this)
     cluster.context.departure.add(this)
   }
@@ -194,7 +216,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       return replicaStatus(service, driver, facts)
     }
     if (this.#ready !== undefined) return clientStatus(service, this.#ready)
-    if (this.#backend === undefined && !this.#keepsRunning) return undefined
+    if (this.#backend === undefined && !this.#keepsRunning && !this.restarter?.isRestarting) return undefined
     return unavailableStatus(service, this.#failure?.message ?? 'the service is starting')
   }
 
@@ -215,7 +237,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   /** Resolves when the command is committed and applied locally. Rejects like `submit` of `Replica`. */
   submit(command: CommandSource, placed?: () => void): Promise<Result> {
-    const ready = this.#ready
+    const ready = this.cluster.context.reconnector?.cause === undefined ? this.#ready : undefined
     // Preserve order: a command must not overtake those that wait for the backend.
     if (ready === undefined || ready.state === 'closed' || this.#waiting > 0 || !this.#isUsed || this.#isStopped) {
       return this.#submitWhenOpen(command, placed)
@@ -312,7 +334,10 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** Rejects further calls, so that the application loses its locks before other nodes can acquire them. */
   refuse(): void {
     this.#isStopped = true
-    if (this.#ready !== undefined) this.#notifyClosed(new ClosedError(`the service of ${this.#service}`))
+    const error = new ClosedError(`the service of ${this.#service}`)
+    const wasRunning = this.#ready !== undefined || this.restarter?.isRestarting
+    this.restarter?.stop(error)
+    if (wasRunning) this.#notifyClosed(error)
   }
 
   async handOver(timeoutMs: number, absentMs: number): Promise<void> {
@@ -353,9 +378,16 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   async #open(isLimited = false): Promise<ServiceBackend<Result>> {
     while (this.#isClosing) await new Promise<void>(resolve => this.#awaitingClose.push(resolve))
+    const { restarter } = this
+    // The backend closes a moment after the `disconnect` event.
+    if (restarter?.isRestarting === false) restarter.interrupted(this.cluster.context.reconnector?.cause)
+    if (restarter?.isRestarting) await restarter.wait()
     if (this.#isStopped) throw Object.assign(new ClosedError('the cluster'), { applied: 'no' })
     this.#backend ??= this.#start()
-    return isLimited ? this.#deadline.limit(this.#backend) : this.#backend
+    const backend = isLimited ? this.#deadline.limit(this.#backend) : this.#backend
+    if (restarter === undefined) return backend
+    // Nothing has been sent yet, so the call can wait for the restart.
+    return backend.catch(error => (restarter.interrupted(error) ? this.#open(isLimited) : Promise.reject(error)))
   }
 
   async #start(): Promise<ServiceBackend<Result>> {
@@ -377,8 +409,11 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   /** Connects to the coordination server. Resolves with undefined if this host has none. */
   async #connectToServer(machine: Machine): Promise<ServiceBackend<Result> | undefined> {
+    const { context } = this.cluster
     for (let waitedMs = 0; ; waitedMs += SERVER_RETRY_MS) {
-      const path = this.cluster.context.serverSocket
+      const outage = context.reconnector?.end ?? context.reconnector?.cause
+      if (outage !== undefined) throw outage
+      const path = context.serverSocket
       if (path === undefined) return undefined
       const connection = await ServerConnection.open({
         cluster: this.cluster,
@@ -392,6 +427,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
         changed: (state, keepsOwnership) => this.#changed(state, keepsOwnership),
         blocked: reason => {
           this.#serverReason = reason
+          this.restarter?.explain(reason)
         },
         levelChanged: level => {
           this.#level = level
@@ -399,7 +435,12 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
         lost: message => this.#lost(message, false),
         ended: error => this.#closed(error),
       })
-      if (connection instanceof ServerConnection) return connection
+      if (connection instanceof ServerConnection) {
+        context.awaitsServer = context.reconnector !== undefined
+        return connection
+      }
+      // A replica in this process would keep the client from returning to the server, and has no directory.
+      if (context.awaitsServer) throw new ConnectionLostError(SERVER_IS_DOWN)
       if (connection === undefined && !(await this.#isOnDiskOnly())) return undefined
       if (waitedMs >= SERVER_TIMEOUT_MS) {
         const reason =
@@ -462,7 +503,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     const isActive = state === 'active' && !this.#isStopped
     // Once ownership is lost, it is not regained until the replica is active again.
     const keeps = !isActive && keepsOwnership && !this.#isStopped && (this.#isActive || this.#keepsOwnership)
-    this.#setActive(isActive, PARTITIONED, keeps)
+    this.#setActive(isActive, this.cluster.context.reconnector?.cause?.message ?? PARTITIONED, keeps)
     if (state !== 'active') return
     this.#failure = undefined
     if (this.driver !== undefined && this.isInUse) storageOf(this.cluster).noteUse()
@@ -511,13 +552,14 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.#ready = undefined
     this.#connected = undefined
     this.clients.replica = undefined
-    this.#notifyClosed(error)
-    this.#restartLater(error)
+    const willRestart = this.restarter?.interrupted(error) === true
+    this.#notifyClosed(error, willRestart)
+    if (!willRestart) this.#restartLater(error)
   }
 
-  #notifyClosed(error: Error): void {
+  #notifyClosed(error: Error, willRestart = false): void {
     this.#setActive(false, error.message)
-    this.#listener.closed(error)
+    this.#listener.closed(error, willRestart)
     this.clients.close()
   }
 }

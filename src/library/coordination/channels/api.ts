@@ -7,7 +7,7 @@ import { randomInt } from 'node:crypto'
 import { CHANNEL_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { checkBoolean, checkFunction, U32_MAX } from '../../core/arguments.js'
 import type { ClusterContext } from '../../core/context.js'
-import { ClosedError } from '../../core/errors.js'
+import { ClosedError, ConnectionError, withFate } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { Member, MessageEvent } from '../../core/events.js'
 import type { Group, JoinOptions } from '../../core/group.js'
@@ -191,7 +191,10 @@ export class EventChannel<Value> {
       const time = retainMs === Number.POSITIVE_INFINITY ? {} : { ttlMs: retainMs }
       await this.#channels.retained.change(this.name, idOf(this.#channels.self, event), bytes, 'any', time)
     }
-    await group.send(bytes)
+    await group.send(bytes).catch(error => {
+      // Later subscribers get a retained event although it was not sent.
+      throw retainMs !== undefined && error instanceof ConnectionError ? withFate(error, 'unknown') : error
+    })
   }
 
   /** Subscribes to the channel. All subscribers see events in the same order, including those they publish. */

@@ -220,8 +220,9 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
     this.changed(undefined)
   }
 
-  override closed(error: Error): void {
+  override closed(error: Error, willRestart = false): void {
     super.closed(error)
+    if (willRestart) return
     for (const { stream } of this.#followers) stream.end(error)
     this.#followers.clear()
   }

@@ -30,6 +30,9 @@ const OWNER_FIRST_MS = 1000
 /** A read deletes at most this many expired entries. Its command advances the service time, which hides the rest. */
 const READ_EXPIRES_MAX = 10_000
 
+/** The delay before suspended watches try again to catch up. */
+const RESUME_RETRY_MS = 100
+
 type EntrySelector = (table: MapTable) => Iterable<SharedEntry | undefined>
 /** The new value of an entry, or undefined to leave it unchanged. */
 type Decide = (entry: SharedEntry | undefined) => { readonly value: Uint8Array | undefined } | undefined
@@ -71,10 +74,12 @@ export class MapService {
         if (!isActive && !keepsOwnership) queueMicrotask(() => this.watchers.quorumLost(reason))
         // Any command assigns deadlines to entries written before feature level 3.
         if (isActive && this.replica.machine.lacksDeadlines) queueMicrotask(() => this.#expireInBackground([]))
+        if (isActive && this.watchers.hasSuspended) queueMicrotask(() => this.#resumeWatches())
       },
-      closed: error => {
+      closed: (error, willRestart) => {
         this.#expiry.clear()
-        this.watchers.end(error)
+        if (willRestart) this.watchers.suspend(this.replica.machine, error.message)
+        else this.watchers.end(error)
       },
     })
   }
@@ -120,6 +125,8 @@ export class MapService {
   /** Opens a watch. `table` must be up to date. */
   watch<Value>(table: MapTable, request: WatchRequest<Value>): MapTracking<Value> {
     const watch = this.watchers.open(table, request)
+    // An outage may have started since the table was read.
+    if (this.replica.restarter?.isRestarting) this.watchers.suspend(table, this.replica.blockingReason ?? '')
     if (request.requireQuorum === true) {
       this.#lease.confirm(this.replica.timers.now())
       this.#lease.keep()
@@ -197,6 +204,16 @@ export class MapService {
     if (mustKeep) throw this.replica.unsupported("ttlMs: 'keep'")
     const lifetime = { isEphemeral: isEphemeral === true, ttlMs: ttlMs === 'keep' ? 0 : ttlMs }
     return changeCommand({ map, key, value, expected: version, ...lifetime, clock: this.#clock() })
+  }
+
+  /** Reads first, because a replica that has just started may be behind the table that the watches have seen. */
+  async #resumeWatches(): Promise<void> {
+    const { replica, watchers } = this
+    while (watchers.hasSuspended && replica.isActive) {
+      const table = await this.table().catch(() => undefined)
+      if (table === replica.machine && replica.isActive) watchers.resume(table)
+      else await new Promise<void>(resolve => replica.timers.after(RESUME_RETRY_MS, resolve).unref())
+    }
   }
 
   #clock(): number {

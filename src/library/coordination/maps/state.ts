@@ -406,8 +406,7 @@ export class MapTable {
     const { lastVersion, entries, history } = decodeMaps(snapshot)
     const old = this.#maps
     const { observer } = this.#options
-    const watched = new Map<string, number>()
-    for (const map of observer?.maps ?? []) watched.set(map, this.#isTimed ? this.revisionOf(map) : this.#version)
+    const watched = this.#revisionsOf(observer?.maps ?? [])
     this.#version = lastVersion
     this.#maps = new Map()
     this.#sorted.clear()
@@ -430,6 +429,15 @@ export class MapTable {
     }
     for (const entry of added) this.#changed(old.get(entry.map)?.get(entry.key), entry)
     if (observer?.isWatching) this.#catchUp(observer, old, watched)
+  }
+
+  /** Reports the changes since `earlier`, a table that has stopped receiving commands, as `restore` would. */
+  reportSince(earlier: MapTable, observer: MapObserver): void {
+    this.#catchUp(observer, earlier.#maps, earlier.#revisionsOf(observer.maps))
+  }
+
+  #revisionsOf(maps: Iterable<string>): ReadonlyMap<string, number> {
+    return new Map(Array.from(maps, map => [map, this.#isTimed ? this.revisionOf(map) : this.#version]))
   }
 
   /** Reports what watchers missed in a restore. `watched` has the revision of each watched map in the `old` state. */

@@ -53,6 +53,12 @@ export interface WatchRequest<Value> {
 
 export class MapWatchers implements MapObserver {
   readonly #watchers = new Set<Watcher<unknown>>()
+  /** The watches that an outage has interrupted, by the last table that they have seen. */
+  readonly #suspended = new Map<MapTable, MapWatchers>()
+
+  get hasSuspended(): boolean {
+    return this.#suspended.size > 0
+  }
 
   get isWatching(): boolean {
     return this.#watchers.size > 0
@@ -81,7 +87,7 @@ export class MapWatchers implements MapObserver {
     }
     const entries = new Map<string, Value>()
     for (const [key, { value }] of stored) entries.set(key, format.decode(value))
-    const watcher: Watcher<Value> = new Watcher(request, () => this.#watchers.delete(watcher))
+    const watcher: Watcher<Value> = new Watcher(request, () => this.#remove(watcher))
     this.#watchers.add(watcher)
     // rule: resume-replays-history
     for (const change of changes) watcher.changed(change)
@@ -107,6 +113,38 @@ export class MapWatchers implements MapObserver {
 
   end(error: Error): void {
     for (const watcher of this.#watchers) watcher.end(error)
+    for (const watchers of this.#suspended.values()) watchers.end(error)
+  }
+
+  /** The table receives no more changes. Its watches wait for `resume`, except those that require a quorum. */
+  suspend(table: MapTable, reason: string): void {
+    this.quorumLost(reason)
+    if (!this.isWatching) return
+    const suspended = this.#suspended.get(table) ?? new MapWatchers()
+    this.#suspended.set(table, suspended)
+    this.#moveTo(suspended)
+  }
+
+  /** Passes the suspended watches what they have missed. `table` must be up to date. */
+  resume(table: MapTable): void {
+    for (const [earlier, suspended] of this.#suspended) {
+      table.reportSince(earlier, suspended)
+      suspended.#moveTo(this)
+    }
+    this.#suspended.clear()
+  }
+
+  #moveTo(other: MapWatchers): void {
+    for (const watcher of this.#watchers) other.#watchers.add(watcher)
+    this.#watchers.clear()
+  }
+
+  #remove(watcher: Watcher<unknown>): void {
+    this.#watchers.delete(watcher)
+    for (const [table, suspended] of this.#suspended) {
+      suspended.#watchers.delete(watcher)
+      if (!suspended.isWatching) this.#suspended.delete(table)
+    }
   }
 }
 
