@@ -7,6 +7,7 @@ import { transportInForce } from '../../engine/config/transport-in-force.js'
 import type { LiveMap } from '../../engine/services/cmap/live-map.js'
 import { explainAbsence } from '../observe/explain-joining.js'
 import type { MtuReport } from '../observe/explain-mtu.js'
+import { unresolvedKey } from '../observe/keys.js'
 import type { Refusal } from '../observe/membership-record.js'
 import { refusalsOf } from '../observe/refused-packets.js'
 import type { LostHost } from './explanations.js'
@@ -115,6 +116,7 @@ export class Absences implements LoopWorker {
       nodeId,
       name: this.#listed().get(nodeId) ?? '',
       addresses: transport.addressesOf(nodeId),
+      unresolved: map.getString(unresolvedKey(nodeId)),
       links: links.map(link => ({ ...link, pingsSent: 0, pingsHeard: heard })),
       refusals,
       transport: transportInForce(map.getString('totem.transport'), map.getString('runtime.totem.wire')),

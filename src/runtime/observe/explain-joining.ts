@@ -13,6 +13,8 @@ export interface JoiningFacts {
   readonly name: string
   /** From the nodelist, by link number; '' if the node has no address on that link. */
   readonly addresses: readonly string[]
+  /** The node's host name, if its last lookup has failed. */
+  readonly unresolved?: string | undefined
   /** The state of each link to the node, with its ping counts over the last 1.6 s. */
   readonly links: readonly {
     readonly link: number
@@ -53,6 +55,9 @@ export function explainAbsence(facts: JoiningFacts): Explanation {
 
 function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
   const { nodeId, links, addresses, transport, hostAnswers, departure, refusedBy, cuts, mtu } = facts
+  if (facts.unresolved !== undefined && !links.some(link => link.connected)) {
+    return `has a name that does not resolve, '${facts.unresolved}': its container or host is not running, the name is misspelled, or the name server fails`
+  }
   if (addresses.every(address => address === '')) return 'has no address in the nodelist'
   const refused = refusalReason(nodeId, own)
   if (refused !== undefined) return refused

@@ -9,7 +9,7 @@ import { explainAbsence, type JoiningFacts } from '../../../runtime/observe/expl
 import { cutLines } from '../../../runtime/observe/explain-membership.js'
 import type { MtuReport } from '../../../runtime/observe/explain-mtu.js'
 import type { Explanation } from '../../../runtime/observe/explain-quorum.js'
-import { EXPLAIN_MTU } from '../../../runtime/observe/keys.js'
+import { EXPLAIN_MTU, unresolvedKey } from '../../../runtime/observe/keys.js'
 import type { Refusal } from '../../../runtime/observe/membership-record.js'
 import { explainStrangers } from '../../../runtime/observe/refused-packets.js'
 import {
@@ -58,11 +58,13 @@ export async function explainAbsences(
   const answers = await Promise.all(missing.map(node => hostAnswers(node.addresses)))
   const records = await session.records()
   const mtu = await readJsonStat<MtuReport>(session.stats, EXPLAIN_MTU)
+  const unresolved = await Promise.all(missing.map(node => session.cmap.get(unresolvedKey(node.nodeId))))
   const explanations = missing.map((node, i) => {
     const went = records.find(({ left }) => left.includes(node.nodeId))
     const facts: JoiningFacts = {
       ...node,
       name: node.name ?? '',
+      unresolved: unresolved[i]?.value.toString(),
       refusals,
       transport,
       links: links.get(node.nodeId) ?? [],
