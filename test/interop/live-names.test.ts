@@ -16,21 +16,24 @@ const IDS = [1, 2, 3]
 async function network(t: TestContext, isDual = false) {
   const testbed = await Testbed.create({ hosts: 3 })
   t.after(() => testbed.down())
-  const hosts = join(testbed.directory, 'hosts')
-  const published = new Map<number, number>()
-  writeFileSync(hosts, '')
-  writeFileSync(join(testbed.directory, 'nsswitch.conf'), 'hosts: files\n')
-  writeFileSync(join(testbed.directory, 'host.conf'), 'multi on\n')
+  const views = new Map(IDS.map(id => [id, new Map<number, number>()]))
+  const files = { hosts: '', 'nsswitch.conf': 'hosts: files\n', 'host.conf': 'multi on\n' }
   for (const host of testbed.hosts) {
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(host.directory, name), text)
     const script = 'for f in hosts nsswitch.conf host.conf; do mount --bind "$0/$f" "/etc/$f"; done'
-    const { code, stderr } = await host.run('sh', ['-ec', script, testbed.directory])
+    const { code, stderr } = await host.run('sh', ['-ec', script, host.directory])
     assert.equal(code, 0, stderr)
   }
-  const publish = (id: number, last: number | undefined) => {
+  /** Changes the name of node `id` for the hosts in `seenBy`. The others keep a stale answer. */
+  const publish = (id: number, last: number | undefined, seenBy = IDS) => {
+    for (const host of seenBy) publishFor(host, id, last)
+  }
+  const publishFor = (host: number, id: number, last: number | undefined) => {
+    const published = views.get(host)!
     if (last === undefined) published.delete(id)
     else published.set(id, last)
     const lines = [...published].map(([id, n]) => `10.77.0.${n} app-${id}\n${isDual ? `fd77::${n} app-${id}\n` : ''}`)
-    writeFileSync(hosts, lines.join(''))
+    writeFileSync(join(testbed.host(host).directory, 'hosts'), lines.join(''))
   }
   const move = (id: number, last: number) => {
     const add = `addr add 10.77.0.${last}/24 dev eth0\naddr add fd77::${last}/64 dev eth0 nodad\n`
@@ -49,7 +52,7 @@ const EMBEDDED = [
   { what: 'udpu over node:dgram', isDual: false, options: { encryption: false, engine: 'dgram' } },
 ]
 
-describe('live names', { skip: interopSkip() }, () => {
+describe('live names', { skip: interopSkip(), concurrency: true }, () => {
   for (const { what, isDual, options } of EMBEDDED) {
     it(`let embedded nodes start in any order, move and swap addresses (${what})`, async t => {
       const { testbed, publish, move, announce } = await network(t, isDual)
@@ -85,10 +88,12 @@ describe('live names', { skip: interopSkip() }, () => {
       const pauses = []
       for (const id of IDS.toReversed()) {
         await nodes.get(id)!.stop()
-        publish(id, undefined)
         move(id, 10 + id)
-        publish(id, 10 + id)
+        publish(id, 10 + id, id === 2 ? [2, 3] : IDS)
         start(id)
+        // Node 1 learns the address of node 2 late, as from a cache.
+        if (id === 2) await logged(2, 'A new membership')
+        publish(id, 10 + id)
         pauses.push(await allWrite())
       }
       t.diagnostic(`longest pause of writes in each step of the rolling update: ${pauses.join(', ')} ms`)
@@ -131,6 +136,7 @@ describe('live names', { skip: interopSkip() }, () => {
     await until('a failed lookup', LIMIT_MS, async () => (await one.cmap('runtime.unresolved.')).size || undefined)
     const { stdout } = await one.run(path('../../../bin/corosync-explain'), ['why-not-joining'], LIMIT_MS)
     assert.match(stdout.replace(/\s+/g, ' '), /has a name that does not resolve, 'app-2'/)
+    assert.match((await one.run('corosync-cfgtool', ['-s'])).stdout, /LINK ID 0/)
 
     publish(2, 2)
     two.start([path('../../../bin/corosync')])
@@ -148,5 +154,15 @@ describe('live names', { skip: interopSkip() }, () => {
     await ring('1,2')
     await reload()
     assert.equal((await one.cmap('runtime.members.2.ip')).get('runtime.members.2.ip')?.trim(), 'r(0) ip(10.77.0.12)')
+
+    await two.daemon!.stop()
+    move(2, 32)
+    for (const { configFile } of [one, two]) {
+      writeFileSync(configFile, readFileSync(configFile, 'utf8').replace('app-2', '10.77.0.32'))
+    }
+    await ring('1')
+    await reload()
+    two.start()
+    await ring('1,2')
   })
 })

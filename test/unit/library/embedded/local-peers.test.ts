@@ -85,7 +85,7 @@ describe('the peers of an embedded node', { concurrency: true }, () => {
       assert.equal(await one.value('nodelist.node.1.nodeid'), undefined)
     })
 
-    it(`exchange side datagrams with any host, and take hints (${kind})`, async t => {
+    it(`exchange side datagrams with any host, take hints, and drop a removed node (${kind})`, async t => {
       const port = await freeUdpPort()
       const nodes = [...list(1), { nodeId: 2, address: '127.0.0.99' }]
       const one = await start(t, kind, { nodeId: 1, port, nodes })
@@ -111,6 +111,14 @@ describe('the peers of an embedded node', { concurrency: true }, () => {
       one.peers.send('127.0.0.7', socket.address().port, side('out'))
       const [bytes, from] = await once(socket, 'message')
       assert.deepEqual([new Uint8Array(bytes), from.address, from.port], [side('out'), '127.0.0.1', port])
+
+      // Node 2 keeps running and sending, but is no longer heard.
+      await one.peers.setNodes(list(1))
+      await ringOf('1', one)
+      const { ring } = one.cluster
+      await ringOf('2', two)
+      await exchange('from a removed node')
+      assert.deepEqual(one.cluster.ring, ring)
     })
   }
 
