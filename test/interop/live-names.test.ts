@@ -136,7 +136,7 @@ describe('live names', { skip: interopSkip(), concurrency: true }, () => {
     await until('a failed lookup', LIMIT_MS, async () => (await one.cmap('runtime.unresolved.')).size || undefined)
     const { stdout } = await one.run(path('../../../bin/corosync-explain'), ['why-not-joining'], LIMIT_MS)
     assert.match(stdout.replace(/\s+/g, ' '), /has a name that does not resolve, 'app-2'/)
-    assert.match((await one.run('corosync-cfgtool', ['-s'])).stdout, /LINK ID 0/)
+    assert.match((await one.run('corosync-cfgtool', ['-s'])).stdout, /nodeid: +2:\tdisconnected/)
 
     publish(2, 2)
     two.start([path('../../../bin/corosync')])

@@ -61,7 +61,11 @@ export class KnetStatus implements LinkStatusSource {
     const { nodeId, addressesOf } = this.#options
     const [sources, destinations] = [addressesOf(nodeId), addressesOf(host.nodeId)]
     const links: (NodeLinkStatus | undefined)[] = []
-    for (const { link, enabled, connected, mtu } of host.links) {
+    // A peer whose name has no address has no link yet. Show it as disconnected, or tools would omit the whole link.
+    const missing = sources.flatMap((source, link) =>
+      source !== '' && destinations[link] === '' ? [{ link, enabled: true, connected: false, mtu: 0 }] : [],
+    )
+    for (const { link, enabled, connected, mtu } of [...missing, ...host.links]) {
       // The loopback link is always number 0, so report this node's first configured address for it.
       const place = host.nodeId === nodeId ? sources.findIndex(address => address !== '') : link
       links[link] = {
