@@ -84,6 +84,12 @@ await runNamed(
       what: 'real processes under load: rolling deploys, kills of all nodes, an upgrade',
       file: 'dist/test/support/deploys/campaign.js',
     },
+    {
+      name: 'statefulset',
+      what: 'embedded nodes as pods under load: update, scaling, lost volumes, and the pause of writes; needs root',
+      file: 'dist/test/support/statefulset/campaign.js',
+      usage: '[ROUNDS]',
+    },
     { name: 'fuzz-knet', what: 'forged packets on encrypted knet links', file: 'dist/bench/forged-packets.js' },
   ],
   RING,

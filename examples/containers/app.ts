@@ -1,0 +1,59 @@
+// A key-value service for a StatefulSet or Compose, with an embedded node. Pods 0 to 2 found the cluster, and later ones
+// join it. docs/how-to/containers.md explains how to run and scale it.
+
+import { existsSync, writeFileSync } from 'node:fs'
+import { createServer, type IncomingMessage } from 'node:http'
+import { hostname, tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { ClusterError, joinCluster, NotAMemberError, type StartOptions, startNode } from 'corosync-ts'
+
+const { PEER_DOMAIN = '', KEY_FILE = '/etc/app/authkey', STATE_DIR = '/var/lib/corosync' } = process.env
+const podOf = (ordinal: number): { nodeId: number; address: string } => ({
+  nodeId: ordinal + 1,
+  address: `app-${ordinal}${PEER_DOMAIN}`,
+})
+const founders = [0, 1, 2].map(podOf)
+const self = podOf(Number(hostname().split('.')[0]!.split('-').at(-1)))
+const options: Omit<StartOptions, 'config'> = {
+  encryption: { keyFile: KEY_FILE },
+  stateDir: STATE_DIR,
+  log: ({ level, message }) => console.log(`${level}: ${message}`),
+  logLevel: 'notice',
+}
+// /tmp lasts as long as the pod. So a removed pod stays out when its container restarts, and a new pod is added again.
+const removedMark = join(tmpdir(), 'removed')
+
+const cluster = await (self.nodeId <= founders.length
+  ? startNode({ ...options, config: { nodeId: self.nodeId, nodes: founders, clusterName: 'app' } })
+  : joinCluster({ ...options, ...self, member: founders.map(pod => pod.address), rejoin: !existsSync(removedMark) }))
+const values = cluster.map<string>('values')
+
+async function answer(request: IncomingMessage): Promise<[status: number, body?: string]> {
+  const [, kind, name = ''] = (request.url ?? '').split('/')
+  const call = `${request.method} ${kind}`
+  if (call === 'GET kv') return values.get(name).then(value => (value === undefined ? [404] : [200, value]))
+  if (call === 'PUT kv') await values.set(name, await text(request))
+  else if (call !== 'DELETE nodes') return [404]
+  else if (request.socket.remoteAddress?.endsWith('127.0.0.1')) await cluster.removeNode(Number(name))
+  else return [403]
+  return [204]
+}
+
+const server = createServer((request, response) =>
+  cluster.health.handler(request, response, async () => {
+    const [status, body] = await answer(request).catch((error: Error): [number, string] => [
+      error instanceof ClusterError ? 503 : 400,
+      `${error.message}\n`,
+    ])
+    response.writeHead(status).end(body)
+  }),
+).listen(8080)
+
+process.once('SIGTERM', () => cluster.close())
+cluster.once('end', error => {
+  if (error instanceof NotAMemberError) writeFileSync(removedMark, '')
+  process.exitCode = error === undefined ? 0 : 1
+  server.close()
+  setTimeout(() => server.closeAllConnections(), 1000).unref()
+})

@@ -1,0 +1,60 @@
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { describe, it } from 'node:test'
+import fc from 'fast-check'
+import { PROCESSOR_COUNT_MAX } from '../../../../src/base/wire/generation.js'
+import { SIDE_DATAGRAM_MAX, SIDE_MAGIC } from '../../../../src/base/wire/side-datagram.js'
+import { INCOMPLETE_MAX, MembershipDatagrams } from '../../../../src/library/membership/datagrams.js'
+import { givenList } from '../../../../src/library/membership/node-list.js'
+
+const KEY = randomBytes(128)
+const welcome = (count: number) => {
+  const nodes = Array.from({ length: count }, (_, i) => ({
+    nodeId: i + 1,
+    address: 'a'.repeat(253),
+    name: 'n'.repeat(128),
+  }))
+  return { kind: 'welcome', request: 'r', nodeId: 1, settings: '{}', list: givenList(nodes, 0) } as const
+}
+const decodeAll = (receiver: MembershipDatagrams, datagrams: readonly Uint8Array[]) =>
+  datagrams.flatMap(datagram => receiver.decode(datagram, 'peer') ?? [])
+
+describe('membership datagrams', () => {
+  for (const key of [KEY, undefined]) {
+    it(`carry the largest list in any order, ${key ? 'with' : 'without'} a key`, () => {
+      const message = welcome(PROCESSOR_COUNT_MAX)
+      const datagrams = new MembershipDatagrams(key).encode(message)
+      assert.ok(datagrams.every(({ length }) => length <= SIDE_DATAGRAM_MAX))
+      assert.equal(Buffer.concat(datagrams).includes('aaaaaaaa'), key === undefined)
+      assert.deepEqual(decodeAll(new MembershipDatagrams(key), [datagrams[1]!, ...datagrams.toReversed()]), [message])
+    })
+  }
+
+  it('are dropped with another key, without one, and after a change of any byte', () => {
+    const receiver = new MembershipDatagrams(KEY)
+    for (const key of [randomBytes(128), undefined]) {
+      assert.deepEqual(decodeAll(receiver, new MembershipDatagrams(key).encode(welcome(1))), [])
+    }
+    const [datagram] = receiver.encode(welcome(1)) as [Uint8Array]
+    const changed = Array.from(datagram, (_, i) => datagram.map((byte, j) => (i === j ? byte ^ 1 : byte)))
+    assert.deepEqual(decodeAll(receiver, changed), [])
+  })
+
+  it('never throw for malformed content', () => {
+    const receiver = new MembershipDatagrams(undefined)
+    fc.assert(
+      fc.property(fc.integer({ min: 0, max: 7 }), fc.uint8Array({ maxLength: 80 }), (tag, rest) => {
+        const datagram = Uint8Array.of(...SIDE_MAGIC, 0, 0, 0, 0, 0, 0, 1, tag, 0, 0, 0, ...rest.map(byte => byte % 3))
+        assert.doesNotThrow(() => receiver.decode(datagram, 'peer'))
+      }),
+    )
+  })
+
+  it('forget the oldest incomplete message at the limit', () => {
+    const codec = new MembershipDatagrams(KEY)
+    const messages = Array.from({ length: INCOMPLETE_MAX + 1 }, () => codec.encode(welcome(3)))
+    for (const [first] of messages) codec.decode(first!, 'peer')
+    assert.equal(decodeAll(codec, messages[1]!.slice(1)).length, 1)
+    assert.equal(decodeAll(codec, messages[0]!.slice(1)).length, 0)
+  })
+})

@@ -1,0 +1,42 @@
+import assert from 'node:assert/strict'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, describe, it } from 'node:test'
+import { readListFile, writeListFile } from '../../../../src/library/membership/list-file.js'
+import { settingsOf } from '../../../../src/library/membership/settings.js'
+
+const FORMAT_1 = readFileSync(new URL('../../../../../test/data/membership/nodes-1.json', import.meta.url), 'utf8')
+
+describe('the file of the node list', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'corosync-list-'))
+  after(() => rmSync(folder, { recursive: true }))
+  const read = (text: string) => {
+    writeFileSync(join(folder, 'nodes.json'), text)
+    return readListFile(folder)
+  }
+
+  it('is read and written in format 1, also after an editor of Windows has saved it', () => {
+    assert.equal(readListFile(folder), undefined)
+    const stored = read(`\uFEFF${FORMAT_1.replaceAll('\n', '\r\n')}`)!
+    writeListFile(folder, stored)
+    assert.deepEqual(JSON.parse(readFileSync(join(folder, 'nodes.json'), 'utf8')), JSON.parse(FORMAT_1))
+  })
+
+  it('is refused if it is truncated, of a later format, or has a wrong field', () => {
+    assert.throws(() => read(FORMAT_1.slice(0, 200)), /cannot read the node list .*nodes\.json: .*JSON/)
+    assert.throws(() => read(FORMAT_1.replace('"format": 1', '"format": 2')), /format 2, which needs a later release/)
+    for (const [from, to] of [
+      ['"version": 3', '"version": "3"'],
+      ['"nodeId": 1,', '"nodeId": -1,'],
+      ['"removed": [2]', '"remove": [2]'],
+    ] as const) {
+      assert.throws(() => read(FORMAT_1.replace(from, to)), /a field is missing or invalid/)
+    }
+  })
+
+  it('never gets the key', () => {
+    const totem = { key: 'secret', keyfile: '/etc/key', secauth: 'on', crypto_cipher: 'aes128' }
+    assert.deepEqual(settingsOf({ port: 7, totem }), { port: 7, totem: { crypto_cipher: 'aes128' } })
+  })
+})
