@@ -38,6 +38,7 @@ import { ClusterError, EngineError } from './core/errors.js'
 import { checkKnownOptions, type OptionChecks, unchecked } from './core/options.js'
 import { applicationRecord } from './embedded/application-log.js'
 import { createDgramConnection } from './embedded/dgram-connection.js'
+import { portableWarnings } from './embedded/dgram-limits.js'
 import {
   checkEncryption,
   clearTextWarning,
@@ -60,14 +61,13 @@ export interface StartOptions {
   /** The path of a corosync.conf, or a description of the cluster. */
   readonly config: string | NodeDescription
   /**
-   * Encrypts and authenticates all traffic with a key, which must be the same on every node. Requires the native
-   * engine, and a description as `config`. Without encryption, a node on a non-loopback address warns; `false`
-   * suppresses the warning.
+   * Encrypts and authenticates all traffic with a key, which must be the same on every node. Requires a description
+   * as `config`. Without encryption, a node on a non-loopback address warns; `false` suppresses the warning.
    */
   readonly encryption?: EncryptionOptions | false
   /**
    * `native`: a separate thread with the native loop (Linux, with the binding to the C library). `dgram`: this thread
-   * with node:dgram, transport udpu only. `auto` (default) is `native` where that works, otherwise `dgram`, and logs
+   * with node:dgram, knet and udpu only. `auto` (default) is `native` where that works, otherwise `dgram`, and logs
    * why. `engine` of the cluster says which one runs.
    */
   readonly engine?: 'auto' | 'native' | 'dgram'
@@ -203,20 +203,15 @@ function withStateDirAdvice(error: unknown, configuration: Configuration, option
 }
 
 async function startEngine(start: Start, options: StartOptions): Promise<Cluster> {
-  const isEncrypted = typeof options.encryption === 'object' && options.encryption !== null
-  if (options.engine === 'dgram') {
-    if (isEncrypted) throw new EngineError("encryption needs the native engine: remove engine: 'dgram'")
-    return startDgram(start)
-  }
+  if (options.engine === 'dgram') return startDgram(start, options)
   const started = await startNative(start)
   if (started instanceof Cluster) return started
   const problem = `the native engine does not run here: ${started.problem}`
   if (options.engine === 'native') throw new EngineError(problem, { cause: started.cause })
-  if (isEncrypted) throw new EngineError(`encryption is not available, because ${problem}`, { cause: started.cause })
   const message = `This node runs over node:dgram, on the application's thread, because ${problem}`
   start.log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   try {
-    return await startDgram(start)
+    return await startDgram(start, options)
   } catch (error) {
     throw new EngineError(`${(error as Error).message}; ${problem}`, { cause: error })
   }
@@ -250,7 +245,8 @@ async function startNative(start: Start): Promise<Cluster | NativeFailure> {
   }
 }
 
-function startDgram(start: Start): Promise<Cluster> {
+function startDgram(start: Start, options: StartOptions): Promise<Cluster> {
+  for (const message of portableWarnings(start.setup)) alert(options, start.log, message)
   const recording = recordingOf(start)
   return onRing(start, recording, listener => createDgramConnection(start.setup, listener, start.log, recording))
 }

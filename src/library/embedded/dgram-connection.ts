@@ -46,13 +46,22 @@ export function createDgramConnection(
     listener.ended(error)
     connection.ended()
   }
+  const fail = (error: Error): Promise<void> => end(new EngineError(error.message, { cause: error }))
   const ringId = openRingIdStore(setup)
-  const driver = new DgramDriver({
-    transport: setup.transport,
-    ringId,
-    log: sink,
-    shutdownRequested: reason => leaveFor(reason),
-  })
+  let driver: DgramDriver
+  try {
+    driver = new DgramDriver({
+      transport: setup.transport,
+      ringId,
+      log: sink,
+      shutdownRequested: reason => leaveFor(reason),
+      failed: fail,
+    })
+  } catch (error) {
+    ringId.close()
+    throw error
+  }
+  const { transport } = driver
   const leaveFor = (reason: string): void => {
     leave().then(() => end(new EngineError(`the node has left: ${reason}`)))
   }
@@ -60,7 +69,7 @@ export function createDgramConnection(
     recording === undefined
       ? undefined
       : new EngineRecorder(recording.memory, () => performance.timeOrigin + performance.now())
-  const links = { ports: () => [driver.port], addressesOf: (nodeId: number) => addressesOf(nodeId) }
+  const links = { ports: () => transport.ports, addressesOf: (nodeId: number) => addressesOf(nodeId) }
   const deathNotice = createDeathNotice(setup.nodeId, links, notice => keeper.keep(notice), sink)
 
   const leave = async (): Promise<void> => {
@@ -80,6 +89,7 @@ export function createDgramConnection(
     output: { ...driver.output, deathNotice },
     observer,
     transport: driver,
+    links: transport.linkStatus(),
     lookUp: name => lookups.start(name),
     now: () => performance.now(),
     wake: () => driver.wake(),
@@ -87,7 +97,8 @@ export function createDgramConnection(
     fail: end,
     stop,
   })
+  transport.defineStats(node.cmap.stats)
   leaveAtSignal(stop)
-  driver.open(driven).catch(error => end(new EngineError((error as Error).message, { cause: error })))
+  driver.open(driven).catch(fail)
   return connection
 }

@@ -1,22 +1,21 @@
-// Drives an embedded node over node:dgram and ordinary timers, where Linux or the FFI is unavailable. It supports only
-// udpu, over IPv4 and IPv6, and follows the same rules as the native loop, with one system call per datagram. An
+// Drives an embedded node over node:dgram and ordinary timers, where Linux or the FFI is unavailable. It queues input
+// and keeps the deadlines by the same rules as the native loop; its transport, knet or udpu, owns the sockets. An
 // interface that goes down shows up as failed sends, which the protocol tolerates.
 
-import dgram from 'node:dgram'
-import { RateLimitedLog } from '../../base/log-rate-limit.js'
-import type { InterfaceAddress } from '../../base/sys/netlink.js'
-import { encodeSockaddr, SOCKADDR_SIZE } from '../../base/sys/sockaddr.js'
-import { announcerOf } from '../../base/wire/generation3.js'
+import { isDeathNotice } from '../../base/wire/death-notice.js'
 import { isSideDatagram } from '../../base/wire/side-datagram.js'
-import { ipFromBytes, isLinkLocal, parseIp } from '../../engine/config/ip.js'
+import { parseIp } from '../../engine/config/ip.js'
 import type { DrivenNode, NodeNetwork, NodeOutput } from '../../engine/node/types.js'
-import { type DriverOptions, TransportError } from '../../runtime/net/driver.js'
-import { hostAddresses } from '../../runtime/net/host-addresses.js'
-import { OPEN_ATTEMPTS_MAX, OPEN_PAUSE_MS, selectAddress } from '../../runtime/net/link-state.js'
-import { AddressBook, type MemberAddress } from '../../runtime/net/members.js'
+import type { TransportTuning } from '../../runtime/executive/transport/transport.js'
+import type { DriverOptions } from '../../runtime/net/driver.js'
+import { OPEN_ATTEMPTS_MAX, OPEN_PAUSE_MS } from '../../runtime/net/link-state.js'
 import type { PeerListener, PeerTransport } from '../../runtime/net/peer-transport.js'
 import { TransportStats } from '../../runtime/net/stats.js'
-import { type PlainTransportConfig, RECEIVE_BUFFER_BYTES, type TransportMember } from '../../runtime/net/transport.js'
+import type { TransportMember } from '../../runtime/net/transport.js'
+import { DgramKnet } from './dgram-knet.js'
+import { portableTransport } from './dgram-limits.js'
+import type { DgramEnvironment, DgramTransport } from './dgram-transport.js'
+import { DgramUdpu } from './dgram-udpu.js'
 
 /** The maximum number of received datagrams waiting for the node. Further ones are dropped, as the kernel would do. */
 const QUEUE_MAX = 8192
@@ -27,36 +26,34 @@ const EXPIRATIONS_PER_TURN = 16
 /** The longest delay that setTimeout accepts. */
 const TIMER_MAX_MS = 0x7fffffff
 
+export interface DgramDriverOptions extends DriverOptions {
+  /** Called when the transport throws. The driver does nothing further. If omitted, the error is uncaught. */
+  readonly failed?: (error: Error) => void
+}
+
 interface Waiting {
   readonly bytes: Uint8Array
   readonly from: string
-}
-
-interface Source {
-  /** The address in canonical form. */
-  readonly text: string
-  /** The member that has this address, or 0. */
-  readonly nodeId: number
+  /** The node has discarded its input. The transport still reads the datagram, because links need their heartbeats. */
+  isStale: boolean
 }
 
 export class DgramDriver implements NodeNetwork, PeerTransport {
   readonly output: NodeOutput
   readonly stats = new TransportStats()
-  readonly #options: DriverOptions
-  readonly #transport: PlainTransportConfig
+  /** For reading addresses and link states. Change it only through the driver. */
+  readonly transport: DgramTransport
+  readonly cutsAreMutual: boolean
+  readonly #options: DgramDriverOptions
   readonly #clock: () => number
-  readonly #book: AddressBook
-  /** A cache of the source addresses. */
-  readonly #sources = new Map<string, Source>()
-  readonly #failures: RateLimitedLog
-  readonly #rejections: RateLimitedLog
+  /** A cache of the canonical text of each source address. */
+  readonly #sources = new Map<string, string>()
   #queue: Waiting[] = []
-  /** The queue index of the datagram that the node is processing, or -1. */
+  /** The queue index of the datagram that is being processed, or -1. */
   #handing = -1
+  /** Undefined until the node has started, and after a failure. */
   #node: DrivenNode | undefined
   #peers: PeerListener | undefined
-  #socket: dgram.Socket | undefined
-  #own = ''
   #timer: NodeJS.Timeout | undefined
   #timerAt = Number.POSITIVE_INFINITY
   #turnPending = false
@@ -64,21 +61,23 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
   #droppedLately = false
   #closed = false
 
-  constructor(options: DriverOptions) {
-    const { transport, log } = options
-    if (transport.transport !== 'udpu') {
-      const need = 'Linux and the native binding to the C library'
-      throw new TransportError(
-        `without the native binding only the transport udpu is available; ${transport.transport} needs ${need}`,
-      )
-    }
+  /** Throws TransportError for a transport or a setting that needs the native engine. */
+  constructor(options: DgramDriverOptions) {
+    const { log } = options
+    const config = portableTransport(options.transport)
     this.#options = options
-    this.#transport = transport
     this.#clock = options.clock ?? (() => performance.now())
-    this.#failures = new RateLimitedLog(log, 'debug', 'TOTEM')
-    this.#rejections = new RateLimitedLog(log, 'debug', 'TOTEM')
-    this.#book = new AddressBook(transport.port)
-    this.setMembers(transport.members)
+    const environment: DgramEnvironment = {
+      log,
+      clock: this.#clock,
+      stats: this.stats,
+      peers: () => this.#peers,
+      received: (bytes, address, port) => this.#received(bytes, address, port),
+      deliver: (now, buf, off, len, from) => this.#deliver(now, buf, off, len, from),
+    }
+    this.transport =
+      config.transport === 'knet' ? new DgramKnet(config, environment) : new DgramUdpu(config, environment)
+    this.cutsAreMutual = this.transport.cutsAreMutual
     this.output = {
       network: this,
       persistRingSequence: seq => options.ringId.write(seq),
@@ -87,42 +86,21 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
     }
   }
 
-  /** The ring's UDP port. */
-  get port(): number {
-    return this.#transport.port
-  }
-
-  /** Binds the socket, with retries, and starts the node. Rejects with TransportError. */
+  /** Binds the sockets, with retries, and starts the node. Rejects with TransportError. */
   async open(node: DrivenNode): Promise<void> {
+    for (let attempt = 1; !this.#closed; attempt++) {
+      try {
+        await this.transport.open()
+        break
+      } catch (error) {
+        if (attempt >= OPEN_ATTEMPTS_MAX) throw error
+        await new Promise(resolve => setTimeout(resolve, attempt * OPEN_PAUSE_MS))
+      }
+    }
+    if (this.#closed) return this.transport.close()
     this.#node = node
-    for (let attempt = 1; ; attempt++) {
-      const problem = await this.#bind()
-      if (problem === undefined) break
-      if (attempt >= OPEN_ATTEMPTS_MAX || this.#closed) throw new TransportError(problem)
-      await new Promise(resolve => setTimeout(resolve, attempt * OPEN_PAUSE_MS))
-    }
     node.start(this.#clock(), this.#options.ringId.sequence)
-    this.#arm()
-  }
-
-  setMembers(members: readonly TransportMember[]): void {
-    for (const { nodeId } of [...this.#book.members()]) this.#book.remove(nodeId)
-    this.#sources.clear()
-    for (const { nodeId, addresses } of members) {
-      const address = addresses[0] ?? ''
-      if (nodeId === this.#transport.nodeId || address === '') continue
-      const parsed = parseIp(address)
-      if (parsed === undefined) throw new TransportError(`'${address}' is not a numeric address`)
-      if (!this.#book.set(nodeId, parsed)) throw new TransportError('too many members')
-    }
-  }
-
-  watchPeers(listener: PeerListener): void {
-    this.#peers = listener
-  }
-
-  sendSide(address: string, port: number, bytes: Uint8Array): void {
-    if (!this.#closed) this.#socket?.send(bytes, port, address, () => {})
+    this.#turnSoon()
   }
 
   /** Lets the node multicast its leave message. */
@@ -135,112 +113,101 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
     this.#arm()
   }
 
-  /** Closes the socket once pending sends have completed. */
+  setMembers(members: readonly TransportMember[]): void {
+    if (this.#closed) return
+    this.transport.setMembers(members)
+    this.#arm()
+  }
+
+  /** Applies the timers that follow from a new node list. */
+  tune(tuning: TransportTuning): void {
+    this.transport.tune(tuning)
+    this.#arm()
+  }
+
+  watchPeers(listener: PeerListener): void {
+    this.#peers = listener
+  }
+
+  sendSide(address: string, port: number, bytes: Uint8Array): void {
+    this.transport.sendSide(address, port, bytes)
+  }
+
+  /** Closes the sockets once pending sends have completed. */
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
     clearTimeout(this.#timer)
     this.#queue = []
-    const socket = this.#socket
-    if (socket !== undefined) await new Promise<void>(resolve => socket.close(resolve))
+    await this.transport.close()
   }
 
-  async #bind(): Promise<string | undefined> {
-    const transport = this.#transport
-    const { log } = this.#options
-    const bind = parseIp(transport.bindAddress)
-    if (bind === undefined) throw new TransportError(`'${transport.bindAddress}' is not a numeric address`)
-    const at = selectAddress(hostAddresses(), bind, transport.bindExact, undefined)
-    if (at === undefined) return `no active network interface has the address ${bind.text}`
-    const text = bindText(at)
-    const socket = dgram.createSocket({
-      type: at.family === 4 ? 'udp4' : 'udp6',
-      // Addresses are already numeric. Skipping the DNS lookup makes each send happen within the call.
-      lookup: (host, _options, callback) => callback(null, host, at.family),
-    })
-    const problem = await new Promise<string | undefined>(resolve => {
-      socket.once('error', error => resolve(error.message))
-      socket.bind({ address: text, port: transport.port, exclusive: true }, () => resolve(undefined))
-    })
-    if (problem !== undefined) {
-      socket.close()
-      return `cannot open ${text} port ${transport.port} (udpu): ${problem}`
-    }
-    socket.on('error', () => {})
-    socket.on('message', (bytes, { address, port }) => this.#received(bytes, address, port))
-    this.#own = text
-    this.#socket = socket
-    this.#sizeBuffer(socket, log)
-    return undefined
-  }
-
-  /** The size of the receive buffer. The system reports twice what it granted. */
   receiveRoom(): number {
-    return (this.#socket?.getRecvBufferSize() ?? 0) / 2
+    return this.transport.receiveRoom()
   }
 
-  #sizeBuffer(socket: dgram.Socket, log: DriverOptions['log']): void {
-    try {
-      socket.setRecvBufferSize(RECEIVE_BUFFER_BYTES)
-    } catch {
-      // Some systems reject an oversized buffer instead of clamping it.
+  unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    this.transport.unicast(nodeId, buf, off, len)
+  }
+
+  multicast(buf: Uint8Array, off: number, len: number): void {
+    this.transport.multicast(buf, off, len)
+  }
+
+  /** Discards the queued datagrams, and all further ones until the socket is found empty. */
+  discardInput(): number {
+    const fresh = this.#queue.slice(this.#handing + 1).filter(({ isStale }) => !isStale)
+    for (const waiting of fresh) waiting.isStale = true
+    if (!this.#dropping) {
+      this.#dropping = true
+      this.#droppedLately = true
+      const look = (): void => {
+        if (this.#droppedLately) {
+          this.#droppedLately = false
+          setImmediate(look)
+        } else this.#dropping = false
+      }
+      setImmediate(look)
     }
-    log('debug', 'TOTEM', `Receive buffer of the ring socket granted=${socket.getRecvBufferSize()}`)
+    return fresh.length
   }
 
   #received(bytes: Uint8Array, address: string, port: number): void {
-    const source = this.#sourceOf(address)
-    const from = source.text
+    if (this.#closed) return
+    const from = this.#canonical(address)
     if (isSideDatagram(bytes, 0, bytes.length) && this.#peers !== undefined) {
       this.#peers.sideDatagram(this.#clock(), bytes, from, port)
       return
     }
-    if (!this.#accepts(bytes, address, source)) return
+    if (!this.transport.admits(bytes, from)) return
     if (bytes.length === 0) {
       this.stats.empty++
       return
     }
-    if (this.#dropping || this.#queue.length >= QUEUE_MAX) {
-      this.#droppedLately = true
+    this.#droppedLately ||= this.#dropping
+    if (this.#queue.length >= QUEUE_MAX) {
       this.stats.discarded++
       return
     }
     this.stats.receivedDatagrams++
     this.stats.receivedBytes += bytes.length
-    this.#queue.push({ bytes, from })
+    this.#queue.push({ bytes, from, isStale: this.#dropping })
     this.#turnSoon()
   }
 
-  #accepts(bytes: Uint8Array, address: string, { text, nodeId }: Source): boolean {
-    const announcer = announcerOf(bytes, 0, bytes.length)
-    if (nodeId !== 0 && (announcer === 0 || announcer === nodeId)) return true
-    const now = this.#clock()
-    if (address === this.#own) this.stats.rejectedOwn++
-    else {
-      this.#peers?.unknownSender(now, text, announcer)
-      if (!this.#transport.blockUnlistedIps || (nodeId !== 0 && this.#peers?.checksSenders !== true)) return true
-      this.stats.rejectedSource++
-    }
-    if (this.#rejections.ready(now)) this.#rejections.write(now, `Packet rejected from ${address}`)
-    return false
-  }
-
-  #sourceOf(address: string): Source {
-    let source = this.#sources.get(address)
-    if (source === undefined) {
-      source = this.#classify(address)
+  #canonical(address: string): string {
+    let text = this.#sources.get(address)
+    if (text === undefined) {
+      text = parseIp(address.split('%')[0]!)?.text ?? address
       if (this.#sources.size >= SOURCES_MAX) this.#sources.clear()
-      this.#sources.set(address, source)
+      this.#sources.set(address, text)
     }
-    return source
+    return text
   }
 
-  #classify(address: string): Source {
-    const parsed = parseIp(address.split('%')[0]!)
-    if (parsed === undefined || address === this.#own) return { text: parsed?.text ?? address, nodeId: 0 }
-    const sockaddr = new Uint8Array(SOCKADDR_SIZE)
-    encodeSockaddr(sockaddr, 0, parsed.bytes, 0)
-    return { text: parsed.text, nodeId: this.#book.bySource(sockaddr, 0)?.nodeId ?? 0 }
+  #deliver(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
+    if (this.#queue[this.#handing]?.isStale) this.stats.discarded++
+    else this.#node?.receive(now, buf, off, len, from)
   }
 
   #turnSoon(): void {
@@ -253,29 +220,43 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
   }
 
   #turn(): void {
-    const node = this.#node!
-    const queue = this.#queue
-    const now = this.#clock()
-    for (let i = 0; i < queue.length && !this.#closed; i++) {
-      const { bytes, from } = queue[i]!
-      this.#handing = i
-      node.receive(now, bytes, 0, bytes.length, from)
-      // Stop if the node has discarded the queue during this call.
-      if (this.#queue !== queue) break
-    }
-    this.#handing = -1
-    if (this.#queue === queue) this.#queue = []
-    for (let i = 0; i < EXPIRATIONS_PER_TURN && !this.#closed; i++) {
-      const time = this.#clock()
-      if (node.nextDeadline() > time) break
-      node.expire(time)
+    const node = this.#node
+    if (node === undefined) return
+    try {
+      this.#read(node)
+      this.#expire(node)
+    } catch (error) {
+      this.#node = undefined
+      if (this.#options.failed === undefined) throw error
+      this.#options.failed(error as Error)
     }
     this.#arm()
   }
 
+  #read(node: DrivenNode): void {
+    const now = this.#clock()
+    for (this.#handing = 0; this.#handing < this.#queue.length; this.#handing++) {
+      const { bytes, from } = this.#queue[this.#handing]!
+      // Death notices bypass knet, because the process that sends them has no encryption key.
+      if (isDeathNotice(bytes, 0, bytes.length)) node.receive(now, bytes, 0, bytes.length, from)
+      else this.transport.receive(now, bytes, from)
+    }
+    this.#handing = -1
+    this.#queue = []
+  }
+
+  #expire(node: DrivenNode): void {
+    if (!this.#closed) this.transport.expire(this.#clock())
+    for (let i = 0; i < EXPIRATIONS_PER_TURN && !this.#closed; i++) {
+      const now = this.#clock()
+      if (node.nextDeadline() > now) break
+      node.expire(now)
+    }
+  }
+
   #arm(): void {
     if (this.#closed || this.#node === undefined || this.#turnPending) return
-    const at = this.#node.nextDeadline()
+    const at = Math.min(this.#node.nextDeadline(), this.transport.nextDeadline())
     const wait = at - this.#clock()
     if (wait <= 0) {
       this.#turnSoon()
@@ -293,55 +274,4 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
       Math.min(Math.ceil(wait), TIMER_MAX_MS),
     )
   }
-
-  unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
-    const member = this.#book.get(nodeId)
-    if (member !== undefined) this.#send(member, buf.slice(off, off + len))
-  }
-
-  multicast(buf: Uint8Array, off: number, len: number): void {
-    const bytes = buf.slice(off, off + len)
-    for (const member of this.#book.members()) this.#send(member, bytes)
-  }
-
-  /** Discards the queued datagrams, and all further ones until the socket is found empty. */
-  discardInput(): number {
-    const count = this.#queue.length - (this.#handing + 1)
-    this.#queue = []
-    this.stats.discarded += count
-    if (!this.#dropping) {
-      this.#dropping = true
-      this.#droppedLately = true
-      const look = () => {
-        if (this.#droppedLately) {
-          this.#droppedLately = false
-          setImmediate(look)
-        } else this.#dropping = false
-      }
-      setImmediate(look)
-    }
-    return count
-  }
-
-  #send(member: MemberAddress, bytes: Uint8Array): void {
-    this.stats.sendCalls++
-    this.#socket?.send(bytes, this.#transport.port, member.address.text, error => {
-      if (error === null) {
-        this.stats.sentDatagrams++
-        this.stats.sentBytes += bytes.length
-        this.stats.continuousSendFailures = 0
-        return
-      }
-      this.stats.sendFailures++
-      this.stats.continuousSendFailures++
-      const now = this.#clock()
-      if (this.#failures.ready(now)) this.#failures.write(now, `sendmsg(ucast) failed (non-critical): ${error.message}`)
-    })
-  }
-}
-
-/** Link-local addresses need the interface's name. */
-function bindText(at: InterfaceAddress): string {
-  const { text } = ipFromBytes(at.address)
-  return isLinkLocal(at.address) ? `${text}%${at.name}` : text
 }

@@ -2,7 +2,7 @@
 // no access to the host's files or programs. In: calls of the configuration service. Out: requests to stop the node.
 
 import type { CfgService } from '../../engine/services/cfg/service.js'
-import { type CfgEnvironment, NO_LINKS } from '../../engine/services/cfg/types.js'
+import { type CfgEnvironment, type LinkStatusSource, NO_LINKS } from '../../engine/services/cfg/types.js'
 
 export interface InlineEnds {
   /** Stops the node immediately, without notifying the other nodes. */
@@ -15,9 +15,13 @@ export interface InlineEnds {
  * Creates the cfg service's environment. `cfg` is a getter, because the service and its environment depend on each
  * other.
  */
-export function inlineEnvironment(ends: InlineEnds, cfg: () => CfgService): CfgEnvironment {
+export function inlineEnvironment(
+  ends: InlineEnds,
+  cfg: () => CfgService,
+  links: LinkStatusSource = NO_LINKS,
+): CfgEnvironment {
   return {
-    links: NO_LINKS,
+    links,
     killed: reason => ends.killed(reason),
     othersKilled() {},
     shutdown: reason => ends.leave(reason),

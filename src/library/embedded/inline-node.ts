@@ -5,6 +5,7 @@
 import { isDeathNotice } from '../../base/wire/death-notice.js'
 import { ClusterNode } from '../../engine/node/node.js'
 import type { DrivenNode, NodeOptions } from '../../engine/node/types.js'
+import type { LinkStatusSource } from '../../engine/services/cfg/types.js'
 import { deliverDeathNotice } from '../../runtime/executive/death-notice.js'
 import { LocalPrograms } from '../../runtime/executive/local-programs.js'
 import type { Peers } from '../../runtime/executive/peers.js'
@@ -20,6 +21,8 @@ import { createInlinePeers } from './inline-peers.js'
 export interface InlineDriver extends Pick<NodeOptions, 'output' | 'observer'> {
   /** `tune` is called when a new node list has changed the timers. */
   readonly transport: PeerTransport & { tune?(tuning: TransportTuning): void }
+  /** The link status for clients. If omitted, there are no links. */
+  readonly links?: LinkStatusSource
   /** Starts a lookup, whose result must come back through `answered` of the node, in a later call. */
   lookUp(name: string): void
   now(): number
@@ -50,6 +53,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
       leave: reason => driver.output.shutdownRequested(reason),
     },
     () => node.cfg,
+    driver.links,
   )
   const map = liveMap(setup.map)
   const run = (work: () => void): void => {

@@ -19,7 +19,7 @@ export const DIGEST_BYTES: Readonly<Record<string, number>> = { md5: 16, sha1: 2
 
 /**
  * Creates the cipher and HMAC for a key, which is copied. Without a cipher, packets are only signed. `direct`: false
- * forces node:crypto, for tests. Throws UnavailableAlgorithmError.
+ * forces node:crypto. Throws UnavailableAlgorithmError.
  */
 export function createPrimitives(
   cipher: Cipher | undefined,

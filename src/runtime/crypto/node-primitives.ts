@@ -2,7 +2,7 @@
 // several times slower, because each packet allocates a few objects.
 
 import type { Buffer } from 'node:buffer'
-import { createCipheriv, createDecipheriv, createHmac, getCiphers, timingSafeEqual } from 'node:crypto'
+import { createCipheriv, createDecipheriv, createHmac, timingSafeEqual } from 'node:crypto'
 import { type Cipher, type Primitives, UnavailableAlgorithmError } from './primitives.js'
 import { SALT_BYTES } from './salts.js'
 
@@ -22,7 +22,12 @@ export class NodePrimitives implements Primitives {
     this.#hash = hash
     this.#digestBytes = digestBytes
     this.#key = key
-    if (cipher !== undefined && !getCiphers().includes(cipher.name)) throw new UnavailableAlgorithmError(cipher.name)
+    try {
+      // Create the cipher instead of looking it up: Deno lists aes-192-cbc, but does not have it.
+      if (cipher !== undefined) createCipheriv(cipher.name, this.#cipherKey, new Uint8Array(cipher.blockBytes))
+    } catch (error) {
+      throw new UnavailableAlgorithmError(this.#cipher, { cause: error })
+    }
     try {
       createHmac(hash, key)
     } catch (error) {

@@ -19,7 +19,7 @@ export interface PacketSecurityOptions {
   readonly key: Uint8Array
   /** The source of salts. Defaults to the system's random generator; tests override it to reproduce a packet. */
   readonly salts?: SaltSource
-  /** Tests set this to false to force node:crypto instead of direct OpenSSL calls. */
+  /** False uses node:crypto instead of direct OpenSSL calls, as the portable engine does. */
   readonly direct?: boolean
 }
 

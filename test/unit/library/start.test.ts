@@ -96,18 +96,23 @@ describe('a recorded node', () => {
   })
 })
 
+const ENCRYPTION = { key: '3f9c1b7e5a2d48c6b0e7d1a49f82c53b' }
 const COMBINATIONS = [
-  ['native', 'native'],
-  ['dgram', 'dgram'],
-  ['native', 'dgram'],
+  [['native', 'native'], false],
+  [['dgram', 'dgram'], false],
+  [['native', 'dgram'], false],
+  [['dgram', 'dgram'], ENCRYPTION],
+  [['native', 'dgram'], ENCRYPTION],
 ] as const
 
-for (const engines of COMBINATIONS) {
-  describe(`a cluster of engines ${engines.join(' and ')}`, () => {
+for (const [engines, encryption] of COMBINATIONS) {
+  describe(`a cluster of engines ${engines.join(' and ')}${encryption ? ', encrypted' : ''}`, () => {
     it('forms a ring, carries messages of every size in one order, and loses a node that closes', async () => {
       // With node:dgram both nodes share this thread with the test: nothing here depends on how soon a token is missed.
       const describeNode = describeNodes(2, await freeUdpPort(), 5000)
-      const clusters = await Promise.all(engines.map((engine, i) => start({ config: describeNode(i + 1), engine })))
+      const clusters = await Promise.all(
+        engines.map((engine, i) => start({ config: describeNode(i + 1), engine, encryption })),
+      )
       const [one, two] = clusters as [Cluster, Cluster]
       assert.deepEqual(
         clusters.map(cluster => cluster.engine),
@@ -157,7 +162,7 @@ describe('a node where the native engine fails', () => {
   })
 
   it('runs over node:dgram without the binding to the C library, and logs why', async () => {
-    const { engine, log } = await startCopy({})
+    const { engine, log } = await startCopy({ encryption: ENCRYPTION })
     assert.equal(engine, 'dgram')
     assert.match(log, /runs over node:dgram.*the binding to the C library does not load: Cannot find module 'koffi'/)
     await assert.rejects(
@@ -194,14 +199,6 @@ describe('a cluster over knet', () => {
     await one!.send(new Uint8Array(100_000).fill(7))
     const [data] = await messages(two!, 1)
     assert.deepEqual([data?.length, data?.[99_999]], [100_000, 7])
-  })
-
-  it('cannot be had over node:dgram, which says so', async () => {
-    const config = (await describeKnet())(1)
-    await assert.rejects(
-      startNode({ config, engine: 'dgram' }),
-      /only the transport udpu is available; knet needs Linux/,
-    )
   })
 })
 

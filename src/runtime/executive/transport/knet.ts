@@ -4,7 +4,6 @@
 
 import { NativeMemory } from '../../../base/sys/native.js'
 import { SOCKADDR_SIZE } from '../../../base/sys/sockaddr.js'
-import { sameAddress } from '../../../engine/config/addresses.js'
 import type { CryptoConfiguration, KnetConfiguration } from '../../../engine/config/types.js'
 import { KnetEndpoint } from '../../../engine/knet/endpoint.js'
 import type { KnetSettings, PacketCompression, PacketSecurity } from '../../../engine/knet/types.js'
@@ -25,6 +24,7 @@ import { type KnetTransportConfig, knetSettings, type TransportMember } from '..
 import { deliverDeathNotice, type NoticeLinks } from '../death-notice.js'
 import { HostEcho } from './host-echo.js'
 import { KnetErrors } from './knet-errors.js'
+import { hostClockMs, linkReadings, listedRefusals } from './knet-readings.js'
 import { KnetReceiver } from './knet-receive.js'
 import { type KnetSocket, KnetSockets } from './knet-sockets.js'
 import { KnetStats } from './knet-stats.js'
@@ -138,7 +138,7 @@ export class KnetTransport implements RingTransport {
       log,
       security: this.#firstSecurity(crypto),
       compression: this.#compressionOf(compression),
-      hostClockMs: Number(process.hrtime.bigint()) / 1e6 - clock(),
+      hostClockMs: hostClockMs() - clock(),
       nanoseconds: () => performance.now() * 1e6,
     })
     this.#receiver = new KnetReceiver({
@@ -272,29 +272,11 @@ export class KnetTransport implements RingTransport {
   }
 
   readings(): MeasuredLink[] {
-    const others = this.endpoint.hosts().filter(host => host.nodeId !== this.#config.nodeId)
-    return others.flatMap(({ nodeId, links: own }) =>
-      own.map(({ link, connected, down, pings, mtu, blackHoleMtu = 0, stats }) => ({
-        nodeId,
-        link,
-        connected,
-        pings,
-        pongs: stats.rx_pong_packets,
-        down,
-        loss: stats.loss_between_outages,
-        shownLoss: stats.loss,
-        latency: stats.latency_ave,
-        mtu,
-        blackHoleMtu,
-      })),
-    )
+    return linkReadings(this.endpoint, this.#config.nodeId)
   }
 
   refusals(): ListedRefusal[] {
-    return this.endpoint.refusals.list.map(refusal => {
-      const has = ({ addresses }: TransportMember) => addresses.some(address => sameAddress(address, refusal.from))
-      return { ...refusal, listedAs: this.#members.find(has)?.nodeId }
-    })
+    return listedRefusals(this.endpoint, this.#members)
   }
 
   foreign(now: number, from: string): void {

@@ -65,8 +65,6 @@ describe('the encryption option', () => {
       await assert.rejects(load({ encryption }, { totem }), isRight, `${cause}`)
     }
     await assert.rejects(startNode({ config: '/srv/corosync.conf', encryption: { key } }), /only to a description/)
-    const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }] }
-    await assert.rejects(startNode({ config, encryption: { key }, engine: 'dgram' }), /needs the native engine/)
   })
 
   it('is suggested for a node on a non-loopback address only', async () => {
