@@ -21,7 +21,9 @@ import type { PreparedNotice } from './death-notice.js'
  * and the secret are in the environment, which other users cannot read and `pkill -f corosync` does not match.
  */
 const COMPANION =
-  'while read -r line; do NOTICE=$line; done; [ -n "$NOTICE" ] && export NOTICE && exec "$NODE" "$SENDER"'
+  'while read -r line; do NOTICE=$line; done; [ -n "$NOTICE" ] && export NOTICE && exec "$NODE" $FLAGS "$SENDER"'
+/** Deno grants a script only the permissions that its command line names. */
+const DENO_FLAGS = 'run --no-config --allow-read --allow-env --allow-net'
 /** A companion that was killed is started again after this time. */
 const RESTART_MS = 1000
 
@@ -87,6 +89,7 @@ export class DeathNoticeKeeper {
       env: {
         NODE: process.execPath,
         NODE_OPTIONS: inheritedNodeFlags().join(' '),
+        FLAGS: process.versions.deno === undefined ? '' : DENO_FLAGS,
         SENDER: sender,
         LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH,
       },
@@ -105,7 +108,9 @@ export class DeathNoticeKeeper {
     })
     const input = companion.stdin as Socket | undefined
     // A write fails only if the companion has exited, which is handled above.
-    input?.on('error', () => {}).unref()
+    input?.on('error', () => {})
+    // Bun's pipes have no `unref`.
+    input?.unref?.()
     companion.unref()
     return companion
   }
