@@ -1,6 +1,6 @@
 import { describeCombination, SHORT_TIMERS } from '../support/testbed/combination.js'
 
-// The driver over node:dgram knows udpu only.
+// The portable engine over udpu; portable.test.ts has knet.
 describeCombination({
   kinds: ['c', 'dgram', 'c'],
   ring: { transport: 'udpu', totem: SHORT_TIMERS },

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { readTrace } from '../../../src/cli/sim/check.js'
 import type { Life } from '../../../src/runtime/recorder/reader.js'
+import { RUNTIMES, type Runtime } from '../processes/runtimes.js'
 import { type Host, type HostProcess, type Seat, Testbed, type TestbedOptions, until } from './testbed.js'
 
 /** `dgram` is ours on the driver over node:dgram, `ours` the real loop in its thread, `daemon` our daemon. */
@@ -241,6 +242,8 @@ export class OurPeer extends Peer {
   readonly kind: 'ours' | 'dgram'
   /** The file that records all runs of this node's engine; none by default. Set it before `start`. */
   engineFile: string | undefined
+  /** Set it before `start`. */
+  runtime: Runtime = 'node'
   #member: HostProcess | undefined
   #requests = 0
   #tracing = false
@@ -263,8 +266,9 @@ export class OurPeer extends Peer {
 
   start(): void {
     const program = fileURLToPath(new URL('./member.js', import.meta.url))
-    const member = this.host.spawn(process.execPath, [
-      '--enable-source-maps',
+    const [command, ...flags] = RUNTIMES[this.runtime]
+    const member = this.host.spawn(command, [
+      ...flags,
       program,
       this.host.configFile,
       this.kind === 'dgram' ? 'dgram' : 'native',
@@ -409,8 +413,9 @@ export async function createCluster(
   const tool = installCpgload(testbed.directory)
   const allC = process.env.INTEROP_OURS === 'c'
   const peers = testbed.hosts.map((host, i) => {
-    if (kinds[i] === 'c' || allC) return new CPeer(host, tool)
-    return kinds[i] === 'daemon' ? new DaemonPeer(host, tool, options.record) : new OurPeer(host)
+    const kind = kinds[i]!
+    if (kind === 'c' || allC) return new CPeer(host, tool)
+    return kind === 'daemon' ? new DaemonPeer(host, tool, options.record) : new OurPeer(host, kind)
   })
   return { testbed, peers }
 }
