@@ -158,6 +158,10 @@ export class DgramKnet implements DgramTransport {
     return listedRefusals(this.#endpoint, this.#members)
   }
 
+  foreign(now: number, from: string): void {
+    this.#endpoint.refusals.note(now, 'version', from, 0)
+  }
+
   defineStats(stats: StatsMap): void {
     this.#keys = new KnetStats(stats, this.#endpoint)
   }

@@ -47,6 +47,8 @@ export interface DgramTransport {
   linkStatus(): LinkStatusSource
   readings(): readonly MeasuredLink[]
   refusals(): readonly ListedRefusal[]
+  /** Records that the ring received a packet of another protocol. */
+  foreign(now: number, from: string): void
   /** Adds the transport's counters to the statistics map. */
   defineStats(stats: StatsMap): void
 }

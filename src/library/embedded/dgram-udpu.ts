@@ -112,5 +112,7 @@ export class DgramUdpu implements DgramTransport {
     return []
   }
 
+  foreign(): void {}
+
   defineStats(): void {}
 }
