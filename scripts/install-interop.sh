@@ -13,6 +13,8 @@ packages=(
   augeas-tools rpm rpmlint dnf zypper
 )
 
+"$(dirname "$0")/install-runtimes.sh"
+
 missing=()
 for package in "${packages[@]}"; do
   [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null || true)" = installed ] || missing+=("$package")

@@ -12,5 +12,6 @@ is_installed() {
 }
 
 is_installed && exit 0
+[ "$(id -u)" -eq 0 ] || { echo "interoperation tests need, installed by root: Deno and Bun" >&2; exit 1; }
 npm install --silent --no-audit --no-fund --prefix "$folder" "deno@$deno" "bun@$bun"
 is_installed || { echo "Deno $deno and Bun $bun do not run from $programs: npm must run their install scripts" >&2; exit 1; }
