@@ -80,6 +80,12 @@ await runNamed(
       file: 'dist/test/support/systemd/campaign.js',
     },
     {
+      name: 'arm64',
+      what: 'the arm64 packages under qemu-user, in a ring with a C daemon; needs root',
+      file: 'dist/test/support/packages/arm64-campaign.js',
+      usage: '',
+    },
+    {
       name: 'deploys',
       what: 'real processes under load: rolling deploys, kills of all nodes, an upgrade',
       file: 'dist/test/support/deploys/campaign.js',
