@@ -86,6 +86,12 @@ await runNamed(
       usage: '',
     },
     {
+      name: 'recipes',
+      what: 'the files in examples/containers, with the tools of Compose and Kubernetes; needs root',
+      file: 'dist/test/support/packages/recipes-campaign.js',
+      usage: '',
+    },
+    {
       name: 'deploys',
       what: 'real processes under load: rolling deploys, kills of all nodes, an upgrade',
       file: 'dist/test/support/deploys/campaign.js',

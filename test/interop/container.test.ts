@@ -1,0 +1,80 @@
+// The daemons of examples/containers/compose.daemon.yaml, replayed in namespaces: each runs the Containerfile's command
+// as its user, on a read-only root. As with Compose, a container's name resolves only once it has started.
+
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { appendFileSync, chownSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { Container, RECIPES } from '../support/packages/container.js'
+import { interopSkip, Testbed, until } from '../support/testbed/testbed.js'
+
+const WAIT_MS = 60_000
+const [, HEALTH_CHECK] = /test: \[CMD, node, -e, "(.*)"\]/.exec(
+  readFileSync(join(RECIPES, 'compose.daemon.yaml'), 'utf8'),
+)!
+
+describe("the daemon's container", { skip: interopSkip() }, () => {
+  let testbed: Testbed
+  let hosts: string
+  let nodes: Container[]
+
+  function start(index: number): void {
+    appendFileSync(hosts, `${testbed.host(index).address()} node${index}\n`)
+    nodes[index - 1]!.start()
+  }
+
+  const logs = () => nodes.map(node => node.log).join('\n')
+  const isHealthy = async (node: Container) => (await node.run('node', '-e', HEALTH_CHECK!)).code === 0
+
+  function hasMembers(node: Container, count: number): Promise<true> {
+    const look = async () => (await node.run('corosync-quorumtool')).stdout.includes(`Total votes:      ${count}\n`)
+    return until(`${count} members`, WAIT_MS, async () => (await look()) || undefined, logs, 200)
+  }
+
+  before(async () => {
+    testbed = await Testbed.create({ hosts: 3 })
+    hosts = join(testbed.directory, 'hosts')
+    writeFileSync(hosts, '', { mode: 0o644 })
+    const key = join(testbed.directory, 'authkey')
+    writeFileSync(key, randomBytes(256), { mode: 0o400 })
+    chownSync(key, 1000, 1000)
+    const files = {
+      '/etc/hosts': hosts,
+      '/etc/corosync/corosync.conf': join(RECIPES, 'corosync.conf'),
+      '/run/secrets/authkey': key,
+    }
+    nodes = testbed.hosts.map(host => new Container(host, { stage: 'daemon', hostname: `node${host.index}`, files }))
+  })
+  after(() => testbed?.down())
+
+  it('has no privileges, and can write only to its volume and to shared memory', async () => {
+    const script =
+      'id -u; grep CapBnd /proc/self/status; for d in / /tmp /run /opt/corosync-ts /var/lib/corosync /dev/shm; do test -w $d && echo $d; done'
+    const { stdout, stderr } = await nodes[0]!.run('sh', '-c', script)
+    assert.equal(stdout + stderr, '1000\nCapBnd:\t0000000000000000\n/var/lib/corosync\n/dev/shm\n')
+  })
+
+  it("starts before its peers' names exist, and is not healthy alone", async () => {
+    start(1)
+    await hasMembers(nodes[0]!, 1)
+    assert.equal(await isHealthy(nodes[0]!), false)
+  })
+
+  it('forms an encrypted ring with the others, and becomes healthy', async () => {
+    start(2)
+    start(3)
+    for (const node of nodes) {
+      await hasMembers(node, 3)
+      await until('health', WAIT_MS, async () => (await isHealthy(node)) || undefined, logs, 200)
+    }
+    assert.match((await nodes[0]!.run('corosync-cmapctl', '-g', 'totem.crypto_cipher')).stdout, /aes256/)
+  })
+
+  it('leaves on SIGTERM, and returns with its volume', async () => {
+    assert.equal(await nodes[2]!.stop(), 0)
+    await hasMembers(nodes[0]!, 2)
+    nodes[2]!.start()
+    await hasMembers(nodes[0]!, 3)
+  })
+})
