@@ -10,6 +10,7 @@ x-app: &app
   restart: unless-stopped
   init: true
   read_only: true
+  tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   stop_grace_period: 30s

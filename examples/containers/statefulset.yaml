@@ -138,7 +138,12 @@ spec:
             - name: key
               mountPath: /etc/app
               readOnly: true
+            - name: tmp
+              mountPath: /tmp
       volumes:
+        # app.ts notes here that its node was removed, so that a restart of the container does not add it again.
+        - name: tmp
+          emptyDir: {}
         - name: key
           secret:
             secretName: app-key

@@ -68,7 +68,7 @@ describe("the daemon's container", { skip: interopSkip() }, () => {
       await hasMembers(node, 3)
       await until('health', WAIT_MS, async () => (await isHealthy(node)) || undefined, logs, 200)
     }
-    assert.match((await nodes[0]!.run('corosync-cmapctl', '-g', 'totem.crypto_cipher')).stdout, /aes256/)
+    assert.match((await nodes[0]!.run('corosync', '-t', '-v')).stdout, /aes256/)
   })
 
   it('leaves on SIGTERM, and returns with its volume', async () => {
