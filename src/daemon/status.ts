@@ -7,6 +7,7 @@ import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
 import { serverReadings } from '../library/health/replicas.js'
 import { standingOf } from '../library/health/standing.js'
 import { StatusServer, type StatusServerOptions } from '../library/health/status-server.js'
+import { serverSocket } from '../library/remote/connect.js'
 import { Fresh } from '../runtime/observe/fresh.js'
 import { type MonitoredEngine, NodeMonitor } from '../runtime/observe/node-monitor.js'
 
@@ -29,7 +30,7 @@ export function serveDaemonStatus(
 }
 
 export function daemonHealth(daemon: MonitoredDaemon, monitor: NodeMonitor, ipcPrefix: string): Health {
-  const replicas = new Fresh(async () => (await serverReadings(serverSocketOf(ipcPrefix))) ?? [])
+  const replicas = new Fresh(async () => (await serverReadings(serverSocket(ipcPrefix))) ?? [])
   const source: HealthSource = {
     strictness: { isStrict: true },
     monitor,
@@ -43,10 +44,4 @@ export function daemonHealth(daemon: MonitoredDaemon, monitor: NodeMonitor, ipcP
     withClients: use => withDaemonClients({ prefix: ipcPrefix }, use),
   }
   return new Health(source)
-}
-
-/** The socket at which `connect` looks for the coordination server. */
-function serverSocketOf(prefix: string): string | undefined {
-  const name = prefix === '' ? '' : `-${encodeURIComponent(prefix)}`
-  return (process.env.COROSYNC_SERVICES_SOCKET ?? `/run/corosync-services${name}.sock`) || undefined
 }

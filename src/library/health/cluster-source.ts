@@ -9,7 +9,7 @@ import type { Strictness } from '../core/ignored-input.js'
 import { settledWithin } from '../core/wait-options.js'
 import type { HealthSource } from './api.js'
 import type { Explained, NodeClients } from './explain/session.js'
-import { serverReadings, serviceReadings } from './replicas.js'
+import { applicationReadings, serverReadings, serviceReadings } from './replicas.js'
 import { standingOf } from './standing.js'
 
 /** The quorum service defers requests while a ring forms, so a longer silence is taken to mean that. */
@@ -61,7 +61,7 @@ export class ClusterHealthSource implements HealthSource {
   async replicas(): Promise<readonly ReplicaReading[]> {
     const served = await serverReadings(this.#cluster.context.serverSocket)
     await this.servicesLoaded()
-    return served ?? serviceReadings(this.#cluster)
+    return [...(served ?? (await serviceReadings(this.#cluster))), ...(await applicationReadings(this.#cluster))]
   }
 
   withClients(use: (clients: NodeClients) => Promise<Explained>): Promise<Explained> {

@@ -9,6 +9,7 @@ import { storageOf } from '../coordination/backend/service-storage.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { ReplicaDriver } from '../replication/driver.js'
+import { applicationReplicas } from '../replication/replicate.js'
 
 /** How long the coordination server may take to report its status. */
 const REPLY_MS = 2000
@@ -26,8 +27,7 @@ interface Expectations {
 /** The replicas of the built-in services that this process runs. */
 export async function serviceReadings(cluster: ClusterHandle): Promise<readonly ReplicaReading[]> {
   const { nodeId } = cluster
-  const { lists } = await ConfiguredNodes.of(cluster)
-  const mustVote = lists?.voters.includes(nodeId) ?? false
+  const mustVote = await isConfiguredVoter(cluster)
   const storage = storageOf(cluster)
   const readings = [...loadedReplicas(cluster)].flatMap(([name, { driver, status }]) => {
     if (driver === undefined) return status === undefined ? [] : [readingOfStatus(status)]
@@ -35,6 +35,15 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
     return [readingOf(name, driver, { nodeId, mustVote, mustStore, failure: storage.failureOf(name) })]
   })
   return readings.sort((a, b) => a.name.localeCompare(b.name))
+}
+
+/** The open replicas of `replicate` in this process. The prefix keeps their names apart from those of services. */
+export async function applicationReadings(cluster: ClusterHandle): Promise<readonly ReplicaReading[]> {
+  const { nodeId } = cluster
+  const isVoter = await isConfiguredVoter(cluster)
+  return Array.from(applicationReplicas(cluster), ([driver, followsConfiguration]) =>
+    readingOf(`replica:${driver.name}`, driver, { nodeId, mustVote: isVoter && followsConfiguration, mustStore: true }),
+  )
 }
 
 /** The replicas of the coordination server at this socket. Undefined if no server listens, or it reports no status. */
@@ -46,6 +55,11 @@ export async function serverReadings(socket: string | undefined): Promise<readon
   } catch (error) {
     return [{ name: 'corosync-services', notReadyReason: (error as Error).message, isDurable: false }]
   }
+}
+
+async function isConfiguredVoter(cluster: ClusterHandle): Promise<boolean> {
+  const { lists } = await ConfiguredNodes.of(cluster)
+  return lists?.voters.includes(cluster.nodeId) ?? false
 }
 
 function readingOfStatus({ service, notReadyReason, storage }: ServiceStatus): ReplicaReading {
@@ -60,10 +74,13 @@ function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: Expec
 }
 
 function whyBehind(driver: ReplicaDriver<unknown>, { nodeId, mustVote, mustStore }: Expectations): string | undefined {
-  const { state, obstacle, voters } = driver.algorithm
-  const { isReady, isDurable, missingVoters } = driver.status
+  const { state, obstacle, control, voters = [] } = driver.algorithm
+  const { isReady, isDurable, missingVoters, settledVoters } = driver.status
   if (state !== 'active') return obstacle?.text ?? 'this node does not have the state yet'
-  if (mustVote && voters !== undefined && !voters.includes(nodeId)) return 'this node is not a voter yet'
+  // A replica without `control` runs the algorithm of older releases, which has no voters.
+  if (mustVote && control !== undefined && !settledVoters?.includes(nodeId)) {
+    return voters.includes(nodeId) ? 'a change of the voters is not committed yet' : 'this node is not a voter yet'
+  }
   if (missingVoters.includes(nodeId))
     return `this node does not ${isDurable ? 'store the state on disk' : 'hold the state'} yet`
   return isReady || (isDurable && !mustStore) ? undefined : 'this node is still catching up'

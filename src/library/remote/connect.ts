@@ -88,7 +88,7 @@ export async function connectHandle<Handle extends ClusterHandle>(
 }
 
 /** The socket of the coordination server beside the daemon whose sockets have this prefix. */
-function serverSocket(prefix: string): string | undefined {
+export function serverSocket(prefix: string): string | undefined {
   // The prefix may contain characters that are special in a path.
   const name = prefix === '' ? '' : `-${encodeURIComponent(prefix)}`
   return (process.env[SOCKET_VARIABLE] ?? `/run/corosync-services${name}.sock`) || undefined

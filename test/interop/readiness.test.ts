@@ -1,0 +1,71 @@
+// Readiness as the gate of changes to a cluster of embedded nodes, over real sockets on 127.0.0.x.
+
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { describe, it } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import type { Cluster } from '../../src/index.js'
+import { followingReplicas, settledVoters } from '../../src/library/membership/local-voters.js'
+import { addressed, changingCluster, eventually, KEY } from '../support/library/changing-cluster.js'
+import { freeUdpPort } from '../support/processes/free-port.js'
+import { interopSkip } from '../support/testbed/testbed.js'
+
+const SIGNALLED = fileURLToPath(new URL('../support/health/signalled-node.js', import.meta.url))
+
+/** Polls without a pause, to catch the earliest moment at which the node calls itself ready. */
+async function firstReady(node: Cluster): Promise<void> {
+  const limit = performance.now() + 60_000
+  for (;;) {
+    const { isOk, reasons } = await node.health.readiness()
+    if (isOk) return
+    assert.ok(performance.now() < limit, reasons.join('\n'))
+    await turn()
+  }
+}
+
+describe('readiness', { skip: interopSkip() }, () => {
+  it('lets the next node stop at once, although every node comes back without its volume', async t => {
+    const site = await changingCluster(t, { handOverMs: 0 })
+    const nodes = await site.found(1, 2, 3)
+    for (const id of [3, 2, 1]) {
+      await nodes[id - 1]!.close()
+      await nodes[id % 3]!.map('orders').set(`without ${id}`, 'x'.repeat(200_000))
+      site.wipe(id)
+      nodes[id - 1] = await site.start(id, addressed(1, 2, 3))
+      await firstReady(nodes[id - 1]!)
+    }
+    await nodes[1].close()
+    for (const key of ['first', 'without 1', 'without 2', 'without 3'])
+      assert.ok(await nodes[0].map('orders').get(key), key)
+  })
+
+  it('follows the node list, and waits until a new node votes', async t => {
+    const site = await changingCluster(t, { encryption: { key: KEY } })
+    const [one, two, three] = await site.found(1, 2, 3)
+    const four = await site.join(4)
+    await firstReady(four)
+    const voters = settledVoters(followingReplicas(four))
+    assert.deepEqual(voters, Array(9).fill([1, 2, 3, 4]))
+    const listed = async () => (await one.health.metrics()).match(/^corosync_node_member.*/gm)?.length
+    await eventually('four nodes are listed', async () => (await listed()) === 4)
+    await one.removeNode(3)
+    await eventually('three nodes are listed', async () => (await listed()) === 3)
+    await eventually('the removed node is not live', () => !three.health.liveness().isOk)
+    // Two of the four nodes that there were would be no majority.
+    await two.close()
+    await eventually('node 2 has left', () => one.members.length === 2)
+    await firstReady(one)
+  })
+
+  it('ends when a signal begins the handover', async () => {
+    const { stdout, signal } = spawnSync(process.execPath, [SIGNALLED, String(await freeUdpPort())], {
+      encoding: 'utf8',
+    })
+    assert.equal(signal, 'SIGTERM')
+    assert.deepEqual(JSON.parse(stdout), [
+      { isOk: true, reasons: [] },
+      { isOk: false, reasons: ['this node is shutting down'] },
+    ])
+  })
+})
