@@ -13,7 +13,7 @@ export const RECIPES = join(ROOT, 'examples/containers')
 const BASE_PATH = '/node:/usr/sbin:/usr/bin'
 const COMMAND_MS = 60_000
 
-/** Arguments: the root, the host name, pairs of source and target of read-only mounts, `--`, the volume and its target. */
+/** Arguments: root, host name, SOURCE TARGET of each read-only mount, `--`, those of the volume, a command. */
 const SETUP = `root=$1; hostname "$2"; shift 2
   mount -t tmpfs -o mode=755 root "$root"; cd "$root"
   mkdir -p proc dev run tmp etc var; chmod 1777 tmp; ln -s /run var/run
