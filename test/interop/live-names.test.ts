@@ -91,7 +91,7 @@ describe('live names', { skip: interopSkip(), concurrency: true }, () => {
         move(id, 10 + id)
         publish(id, 10 + id, id === 2 ? [2, 3] : IDS)
         start(id)
-        // Node 1 learns the address of node 2 late, as from a cache.
+        // Node 1 gets the new answer for node 2 late, as from a cache.
         if (id === 2) await logged(2, 'A new membership')
         publish(id, 10 + id)
         pauses.push(await allWrite())
