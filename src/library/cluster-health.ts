@@ -23,13 +23,14 @@ export async function startHealth(cluster: ClusterHandle, { statusListen }: Conf
     source.isSignalled = true
   }
   cluster.once('end', handOverAtSignal(signalled))
-  if (statusListen === undefined) return
+  const { monitor } = source
+  if (statusListen === undefined || monitor === undefined) return
   const { StatusServer } = await import('./health/status-server.js')
   if (source.endReason !== undefined) return
   const { context } = cluster
   const log: LogSink = (level, _subsystem, message) =>
     level === 'notice' ? context.log(level, message) : context.alert(level, message)
-  const server = new StatusServer({ listen: statusListen, monitor: source.monitor, health: healthOf(cluster), log })
+  const server = new StatusServer({ listen: statusListen, monitor, health: healthOf(cluster), log })
   cluster.once('end', () => server.close())
   await server.listen()
 }

@@ -254,7 +254,7 @@ async function flap(site: Site, timeline: AlertTimeline, kind: Kind): Promise<vo
 }
 
 describe('alerts on the metrics of real nodes', { skip: interopSkip(), concurrency: true }, () => {
-  for (const kind of ['daemon', 'native'] as readonly Kind[]) {
+  for (const kind of ['daemon', 'native', 'dgram'] as const) {
     it(`fire for each fault, and are quiet otherwise (${kind})`, async t => {
       const hosts = await ServiceCluster.create(['ours', 'ours', 'ours'], {}, { links: 2, moreHosts: 1 })
       t.after(() => hosts.down())

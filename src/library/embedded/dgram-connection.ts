@@ -14,6 +14,7 @@ import type { EngineConnection, EngineListener } from '../core/engine-connection
 import { EngineError } from '../core/errors.js'
 import { DgramDriver } from './dgram-driver.js'
 import { forgetSignal, leaveAtSignal } from './exit-signals.js'
+import { InlineMonitor } from './inline-monitor.js'
 import { createInlineNode } from './inline-node.js'
 
 /** How long a graceful shutdown waits for the services' final messages, and its polling interval. */
@@ -39,6 +40,7 @@ export function createDgramConnection(
     forgetSignal(stop)
     keeper.keep(undefined)
     lookups.close()
+    watch.close()
     await driver.close()
     ringId.close()
     if (error === undefined) recording?.end('left')
@@ -72,6 +74,20 @@ export function createDgramConnection(
   const links = { ports: () => transport.ports, addressesOf: (nodeId: number) => addressesOf(nodeId) }
   const deathNotice = createDeathNotice(setup.nodeId, links, notice => keeper.keep(notice), sink)
 
+  const watch: InlineMonitor = new InlineMonitor({
+    nodeId: setup.nodeId,
+    node: () => node,
+    transport: {
+      stats: driver.stats,
+      addressesOf: nodeId => addressesOf(nodeId),
+      readings: () => transport.readings(),
+      refusals: () => transport.refusals(),
+      foreign: (now, from) => transport.foreign(now, from),
+      rings: () => undefined,
+    },
+    log: sink,
+  })
+
   const leave = async (): Promise<void> => {
     node.prepareToLeave(performance.now())
     driver.wake()
@@ -88,6 +104,8 @@ export function createDgramConnection(
   const { node, connection, driven, addressesOf, answered } = createInlineNode(setup, listener, {
     output: { ...driver.output, deathNotice },
     observer,
+    ...watch.hooks,
+    monitor: watch.monitor,
     transport: driver,
     links: transport.linkStatus(),
     lookUp: name => lookups.start(name),
@@ -98,6 +116,7 @@ export function createDgramConnection(
     stop,
   })
   transport.defineStats(node.cmap.stats)
+  watch.defineStats()
   leaveAtSignal(stop)
   driver.open(driven).catch(fail)
   return connection

@@ -17,6 +17,7 @@ export interface InlineConnectionOptions {
   readonly configuredNodeIds: readonly number[]
   /** If given, it has the current list of nodes. */
   readonly peers?: LocalPeers
+  readonly monitor?: EngineConnection['monitor']
   readonly cpg: CpgConnector
   /** Creates the access to the node's services. Omit it if they are not needed. */
   readonly programs?: (tell: (message: FromService) => boolean) => LocalPrograms
@@ -33,6 +34,7 @@ export class InlineConnection implements EngineConnection, MailboxHost {
   readonly engine = 'dgram'
   readonly nodeId: number
   readonly peers?: LocalPeers
+  readonly monitor: EngineConnection['monitor']
   readonly services: LocalAccess
   readonly #programs: LocalPrograms | undefined
   readonly #options: InlineConnectionOptions
@@ -44,6 +46,7 @@ export class InlineConnection implements EngineConnection, MailboxHost {
   constructor(options: InlineConnectionOptions) {
     this.nodeId = options.nodeId
     if (options.peers !== undefined) this.peers = options.peers
+    this.monitor = options.monitor
     this.#options = options
     const bells = mailboxBells(new ArrayBuffer(BELLS_BYTES))
     this.#mailboxes = new Mailboxes(this, bells)

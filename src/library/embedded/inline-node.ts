@@ -12,13 +12,14 @@ import type { Peers } from '../../runtime/executive/peers.js'
 import { type ExecutiveSetup, liveMap, nodeConfig } from '../../runtime/executive/setup.js'
 import type { TransportTuning } from '../../runtime/executive/transport/transport.js'
 import type { PeerTransport } from '../../runtime/net/peer-transport.js'
-import type { EngineListener } from '../core/engine-connection.js'
+import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import { EngineError } from '../core/errors.js'
 import { InlineConnection } from './inline-connection.js'
 import { inlineEnvironment } from './inline-environment.js'
 import { createInlinePeers } from './inline-peers.js'
 
-export interface InlineDriver extends Pick<NodeOptions, 'output' | 'observer'> {
+export interface InlineDriver extends Pick<NodeOptions, 'output' | 'observer' | 'totemEvent' | 'tokenReceived'> {
+  readonly monitor?: EngineConnection['monitor']
   /** `tune` is called when a new node list has changed the timers. */
   readonly transport: PeerTransport & { tune?(tuning: TransportTuning): void }
   /** The link status for clients. If omitted, there are no links. */
@@ -83,6 +84,8 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     output: driver.output,
     random: Math.random,
     observer: driver.observer,
+    totemEvent: driver.totemEvent,
+    tokenReceived: driver.tokenReceived,
     map,
     host,
     addressesOf,
@@ -91,6 +94,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     nodeId: setup.nodeId,
     configuredNodeIds: setup.memberNodeIds,
     peers: control,
+    monitor: driver.monitor,
     cpg: node.cpg,
     programs: tell =>
       new LocalPrograms({

@@ -14,7 +14,6 @@ import type { StatusListen } from '../../engine/config/status.js'
 import { membershipEvidence, membershipSentence } from '../../runtime/observe/explain-membership.js'
 import { Fresh } from '../../runtime/observe/fresh.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
-import type { NodeSnapshot } from '../../runtime/observe/snapshot.js'
 import type { Health } from './api.js'
 import {
   credentialsRefusal,
@@ -42,8 +41,7 @@ const AVAILABILITY_SCHEMA = 'corosync-availability/1'
 export interface StatusServerOptions {
   readonly listen: StatusListen
   readonly log: LogSink
-  /** Without it, only the routes of the health handler have data. */
-  readonly monitor: NodeMonitor | undefined
+  readonly monitor: NodeMonitor
   readonly health: Health
   /** Fetches the availability manager's report, and rejects if there is none. Undefined if the manager is disabled. */
   readonly availability?: (() => Promise<object>) | undefined
@@ -65,7 +63,7 @@ export class StatusServer {
 
   constructor(options: StatusServerOptions) {
     this.#options = options
-    if (options.monitor !== undefined) options.monitor.onChange = () => this.#followers.tell()
+    options.monitor.onChange = () => this.#followers.tell()
     this.#report = new Fresh(async () => options.availability?.() ?? {})
   }
 
@@ -217,20 +215,14 @@ export class StatusServer {
     return `Not found. Available pages: ${pages.slice(0, -1).join(', ')} and ${pages.at(-1)}.\n`
   }
 
-  async #snapshot(): Promise<NodeSnapshot> {
-    const { monitor } = this.#options
-    if (monitor === undefined) throw new Error(`This engine has no status page. Use ${HEALTH_PATHS.join(', ')}.`)
-    return monitor.snapshot()
-  }
-
   async #status(): Promise<object> {
-    const changes = (this.#options.monitor?.records ?? []).map(record => ({
+    const changes = this.#options.monitor.records.map(record => ({
       time: record.time,
       summary: membershipSentence(record),
       evidence: membershipEvidence(record),
     }))
     const availability = this.#options.availability !== undefined
-    return { schema: STATUS_SCHEMA, ...(await this.#snapshot()), changes, availability }
+    return { schema: STATUS_SCHEMA, ...(await this.#options.monitor.snapshot()), changes, availability }
   }
 
   /**
@@ -239,7 +231,7 @@ export class StatusServer {
    */
   async #availability(): Promise<object> {
     const report = await this.#report.get().catch(error => ({ problem: (error as Error).message }))
-    const { forming } = await this.#snapshot()
+    const { forming } = await this.#options.monitor.snapshot()
     return { schema: AVAILABILITY_SCHEMA, time: Date.now(), forming, ...report }
   }
 }

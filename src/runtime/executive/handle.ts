@@ -14,7 +14,7 @@ import type { NodeSnapshot } from '../observe/snapshot.js'
 import type { EngineRecording } from '../recorder/engine-recording.js'
 import { DeathNoticeKeeper } from './death-notice-keeper.js'
 import type { LostHost } from './explanations.js'
-import { hostAnswers } from './host-answers.js'
+import { answeringNodes } from './host-answers.js'
 import type { FromService, ToService } from './local-programs.js'
 import { BELLS_BYTES } from './mailbox-bell.js'
 import { NameLookups } from './name-service.js'
@@ -229,8 +229,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   }
 
   async #askHosts(record: number, hosts: readonly LostHost[]): Promise<void> {
-    const answers = await Promise.all(hosts.map(({ addresses }) => hostAnswers(addresses)))
-    this.#post({ type: 'hostsAnswered', record, nodeIds: hosts.filter((_, i) => answers[i]).map(host => host.nodeId) })
+    this.#post({ type: 'hostsAnswered', record, nodeIds: await answeringNodes(hosts) })
   }
 
   #readConfiguration(): void {

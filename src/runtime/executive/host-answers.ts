@@ -21,6 +21,14 @@ export async function hostAnswers(addresses: readonly string[]): Promise<boolean
   return answers.includes(true)
 }
 
+/** The ids of the nodes whose hosts respond. */
+export async function answeringNodes(
+  nodes: readonly { readonly nodeId: number; readonly addresses: readonly string[] }[],
+): Promise<number[]> {
+  const answers = await Promise.all(nodes.map(({ addresses }) => hostAnswers(addresses)))
+  return nodes.filter((_, i) => answers[i]).map(({ nodeId }) => nodeId)
+}
+
 async function addressAnswers(address: string): Promise<boolean> {
   const [connection, datagram] = await Promise.all([refusesConnection(address), whoRefusesDatagram(address)])
   return datagram === undefined ? connection : datagram === 'host'

@@ -19,7 +19,7 @@ import type { RingTransport } from './transport/transport.js'
 
 export interface SnapshotSources {
   readonly node: ClusterNode
-  readonly transport: RingTransport
+  readonly transport: Pick<RingTransport, 'addressesOf' | 'stats' | 'readings' | 'rings'>
   readonly intervals: IntervalHistogram
   readonly delays: IntervalHistogram
   /** The number of connected client processes on this host. */

@@ -82,6 +82,9 @@ describe('the health of an embedded node', { concurrency: true }, () => {
       // The others stay in service while one node is away.
       await eventually(() => one.get('/metrics'), /^corosync_ready 1$.*node_id="3"\} 0$/ms)
 
+      await eventually(() => one.get('/metrics'), /^corosync_node_stops_total\{node_id="3"\} 1$/m)
+      assert.match(await one.get('/explain/membership'), /^200 .*Node 3 .*left/s)
+
       const again = await start(3)
       await eventually(() => again.get('/readyz'), /^200/)
       await two.cluster.close()
@@ -91,7 +94,7 @@ describe('the health of an embedded node', { concurrency: true }, () => {
       await eventually(() => one.get('/readyz'), /^503 the ring has no majority without nodes 2 3\n/)
       assert.equal(await one.get('/livez'), '200 ok\n')
       assert.match(await one.get('/metrics'), /^corosync_ring_has_majority 0$/m)
-      assert.match(await one.get('/explain/why-not-joining?nodeId=2'), /^200 Node 2 .*(left cleanly|sends nothing)/)
+      assert.match(await one.get('/explain/why-not-joining?nodeId=2'), /^200 Node 2 .*left cleanly/)
     })
   }
 
