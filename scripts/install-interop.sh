@@ -9,7 +9,7 @@ packages=(
   corosync-notifyd corosync-qdevice corosync-qnetd
   pacemaker pacemaker-cli-utils pacemaker-resource-agents resource-agents fence-agents redis-server nginx-light
   dbus snmptrapd smitools procps systemd
-  tshark iproute2 nftables ethtool util-linux chromium prometheus dnsmasq-base
+  tshark iproute2 nftables ethtool util-linux chromium prometheus openssl dnsmasq-base
   augeas-tools rpm rpmlint dnf zypper
 )
 
