@@ -30,7 +30,9 @@ describe('an encrypted ring of C, the native engine, and the portable engine on 
     portable[1]!.runtime = 'deno'
     portable[2]!.runtime = 'bun'
     const crypto = cryptoLines('aes256/sha256', writeKey(join(testbed.directory, 'authkey'), 1))
-    testbed.configure({ transport: 'knet', totem: `  token: 1500\n  token_coefficient: 0\n${crypto}${quickLinks(2)}` })
+    // Deno's receive buffer holds one frame of 64 KiB, but not two.
+    const timers = '  token: 1500\n  token_coefficient: 0\n  window_size: 1\n  max_messages: 1\n'
+    testbed.configure({ transport: 'knet', totem: `${timers}${crypto}${quickLinks(2)}` })
   })
   after(() => testbed?.down())
 
@@ -78,27 +80,42 @@ const PROCESSES: readonly (readonly [Runtime, engine: string])[] = [
   ['bun', 'native'],
 ]
 
-for (const [runtime, engine] of PROCESSES) {
-  describe(`a process on ${runtime} with the engine ${engine}`, { skip: interopSkip() }, () => {
-    it('leaves an encrypted ring without a timeout, at SIGKILL, SIGTERM and close()', async t => {
+describe('a process leaves by a death notice at SIGKILL, and cleanly at SIGTERM and close()', {
+  skip: interopSkip(),
+  concurrency: 2,
+}, () => {
+  for (const [runtime, engine] of PROCESSES) {
+    it(`on ${runtime} with the engine ${engine}`, async t => {
       const port = await freeUdpPort()
       const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
       const totem = { transport: 'knet', secauth: 'on', key: '3f9c1b7e5a2d48c6b0e7d1a49f82c53b'.repeat(5) }
-      // The token timeout is longer than any wait, so only a leave message or a death notice removes node 2.
-      const config = (nodeId: number): NodeDescription => ({ nodeId, nodes, port, token: 4 * WAIT_MS, totem })
-      const witness = await startNode({ config: config(1), engine: 'native' })
+      const config = (nodeId: number): NodeDescription => ({ nodeId, nodes, port, token: 5000, totem })
+      let log = ''
+      const witness = await startNode({
+        config: config(1),
+        engine: 'native',
+        log: ({ message }) => {
+          log += `${message}\n`
+        },
+      })
       t.after(() => witness.close())
       const [command, ...flags] = RUNTIMES[runtime]
       for (const end of ['SIGKILL', 'SIGTERM', 'close'] as const) {
+        log = ''
         const how = end === 'close' ? 'close' : 'wait'
         const child = new Child(command, [...flags, LIBRARY_PROCESS, JSON.stringify(config(2)), engine, how])
         t.after(() => child.stop())
         await child.until(/^ready$/m, WAIT_MS)
-        if (end !== 'close') child.kill(end)
+        if (end !== 'close') {
+          await until('a ring of two', WAIT_MS, () => witness.members.length === 2 || undefined)
+          child.kill(end)
+        }
         const { code, signal } = await child.ended
         assert.deepEqual([code, signal], end === 'close' ? [0, null] : [null, end], child.stderr)
         await until(`a ring of one after ${end}`, WAIT_MS, () => witness.members.length === 1 || undefined)
+        if (end === 'SIGKILL') assert.match(log, /its host sent a death notice/)
+        else assert.doesNotMatch(log, /A processor failed|Failed to receive the leave message/)
       }
     })
-  })
-}
+  }
+})
