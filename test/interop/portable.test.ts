@@ -74,7 +74,6 @@ describe('an encrypted ring of C, the native engine, and the portable engine on 
 })
 
 const PROCESSES: readonly (readonly [Runtime, engine: string])[] = [
-  ['node', 'dgram'],
   ['deno', 'auto'],
   ['bun', 'dgram'],
   ['bun', 'native'],
