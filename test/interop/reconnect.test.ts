@@ -49,6 +49,7 @@ describe('a client that reconnects', { skip: interopSkip(), concurrency: 4 }, ()
     it(`times out calls, and closes while ${daemon} is down`, () => passes('closing', kind))
     it(`ends if ${daemon} returns as another node or in another cluster`, () => passes('identity', kind))
     it(`reports the loss of a state that only it held, with ${daemon}`, () => passes('onlyCopy', kind))
+    it(`reports one outage if ${daemon} dies again during the reconnection`, () => passes('flapping', kind))
     it(`waits for the coordination server beside ${daemon}`, () => passes('serverOnly', kind))
   }
   it('closes while the daemon and the server are down', () => passes('closing', 'ours', { server: 'server' }))

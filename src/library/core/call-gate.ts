@@ -17,6 +17,13 @@ interface WaitingCall {
   readonly timer: Timer | undefined
 }
 
+/** The error for a call that an outage has kept from being sent. */
+export function unsentError(reason: string): ConnectionError {
+  const error = new ConnectionError(Errno.EAGAIN, `${reason}; the call was not sent`)
+  error.applied = 'no'
+  return error
+}
+
 export class CallGate {
   /** Why calls wait. Undefined while they pass. */
   reason: string | undefined
@@ -40,8 +47,7 @@ export class CallGate {
       const expire = (): void => {
         this.#calls.delete(call)
         this.#bytes -= bytes
-        const message = `the call was not sent, after waiting ${this.#timeoutMs} ms for a reconnection: ${this.reason}`
-        reject(Object.assign(new ConnectionError(Errno.EAGAIN, message), { applied: 'no' }))
+        reject(unsentError(`there was no reconnection within ${this.#timeoutMs} ms: ${this.reason}`))
       }
       const timer = this.#timeoutMs > MAX_TIMER_MS ? undefined : this.#timers.after(this.#timeoutMs, expire)
       const call: WaitingCall = { resolve, reject, timer }

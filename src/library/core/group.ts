@@ -64,7 +64,7 @@ const SEND_CHECKS = { safe: checkBoolean }
 /** An internal join option that only replicas use. It sets the JOIN_EARLY_RECEIPTS flag. */
 export const EARLY_RECEIPTS: unique symbol = Symbol('early receipts')
 
-/** An internal join option of replicas, which restart after an outage instead of rejoining with a gap. */
+/** An internal join option: the membership ends with the daemon, even with `reconnect`. Replicas cannot have a gap. */
 export const NO_REJOIN: unique symbol = Symbol('no rejoin')
 
 const SAFE_LIMIT = 'this daemon (C corosync or an older corosync-ts) does not support safe delivery'

@@ -3,8 +3,8 @@
 // In: the error that closed it. Out: attempts to start it.
 
 import { CsError } from '../../base/cs-errors.js'
-import type { CallGate } from './call-gate.js'
-import { ClusterError, withFate } from './errors.js'
+import { type CallGate, unsentError } from './call-gate.js'
+import { ClusterError, ResultUnknownError, withFate } from './errors.js'
 import { isOutageError, isTemporaryError, type Reconnector } from './reconnector.js'
 
 const ATTEMPT_MS = 100
@@ -54,6 +54,23 @@ export class Restarter {
     this.#gate.reason = (error as Error).message
     if (!isRestarting) this.#restart()
     return true
+  }
+
+  /** Repeats a read that an outage has interrupted. `again` must wait for the restart. */
+  read<Value>(reading: Promise<Value>, again: () => Promise<Value>): Promise<Value> {
+    return reading.catch(error => (this.#hasInterrupted(error) ? again() : Promise.reject(error)))
+  }
+
+  /** Gives a command that an outage has interrupted the same error codes as a partition would. It is not repeated. */
+  write<Value>(writing: Promise<Value>): Promise<Value> {
+    return writing.catch((error: ClusterError) => {
+      if (!this.#hasInterrupted(error)) throw error
+      throw error.applied === 'no' ? unsentError(error.message) : new ResultUnknownError('unknown', error.message)
+    })
+  }
+
+  #hasInterrupted(error: unknown): boolean {
+    return this.covers(error) && (this.isRestarting || this.#reconnector.cause !== undefined)
   }
 
   /** Updates the reason that calls give when they time out. */

@@ -9,7 +9,7 @@ import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { type AlgorithmOptions, createAlgorithm } from './algorithm.js'
 import { checkReplicate, checkSnapshot, configuredVoters, isMajority, quorumOf } from './arguments.js'
-import { relayCommand, submitCommand, syncReplica } from './commands.js'
+import { relayCommand, submitCommand } from './commands.js'
 import { ReplicaDriver } from './driver.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type { Discarded, GivenSnapshot, ReplicaState, StateMachine } from './machine/types.js'
@@ -185,7 +185,7 @@ export class Replica<Result> {
   submit(command: Bytes, placed?: () => void): Promise<Result> {
     try {
       const bytes = bytesOf('command', command)
-      return this.#drivers.call(driver => submitCommand(driver, bytes, placed), bytes.length)
+      return this.#drivers.write(driver => submitCommand(driver, bytes, placed), bytes.length)
     } catch (error) {
       return Promise.reject(error)
     }
@@ -201,7 +201,7 @@ export class Replica<Result> {
 
   /** Resolves when this replica has applied every command that was acknowledged on any node before the call. */
   sync(): Promise<void> {
-    return this.#drivers.call(syncReplica)
+    return this.#drivers.sync()
   }
 
   /**
@@ -233,7 +233,7 @@ export class Replica<Result> {
 
   async #setVoter(nodeId: number, isVoter: boolean): Promise<void> {
     checkWhole('nodeId', nodeId, 1, U32_MAX)
-    return this.#drivers.call(driver => this.#submitVoter(driver, nodeId, isVoter))
+    return this.#drivers.write(driver => this.#submitVoter(driver, nodeId, isVoter))
   }
 
   async #submitVoter(driver: ReplicaDriver<Result>, nodeId: number, isVoter: boolean): Promise<void> {

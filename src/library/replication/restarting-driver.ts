@@ -8,6 +8,7 @@ import { ClosedError, withFate } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { Restarter } from '../core/restarter.js'
+import { syncReplica } from './commands.js'
 import type { ReplicaDriver, ReplicaDriverOptions } from './driver.js'
 import type { GivenSnapshot, ReplicaState, StateMachine } from './machine/types.js'
 
@@ -63,13 +64,26 @@ export class RestartingDriver<Result> {
     this.#hasJoined = true
   }
 
-  /** Runs a call on the current driver. During an outage, it waits for the next one, and rejects like `CallGate.pass`. */
-  call<Value>(act: (driver: ReplicaDriver<Result>) => Promise<Value>, bytes = 0): Promise<Value> {
+  /** Submits a command to the current driver. During an outage it waits, and may reject like `CallGate.pass`. */
+  write<Value>(act: (driver: ReplicaDriver<Result>) => Promise<Value>, bytes = 0): Promise<Value> {
+    return this.#call(driver => this.#restarter?.write(act(driver)) ?? act(driver), bytes)
+  }
+
+  /** Like `syncReplica`. It is repeated if an outage closes the driver first. */
+  sync(): Promise<void> {
+    return this.#call(driver => {
+      const reading = syncReplica(driver)
+      if (driver.isClosed || this.#restarter === undefined) return reading
+      return this.#restarter.read(reading, () => this.sync())
+    }, 0)
+  }
+
+  #call<Value>(act: (driver: ReplicaDriver<Result>) => Promise<Value>, bytes: number): Promise<Value> {
     const restarter = this.#restarter
     if (restarter === undefined) return act(this.current)
     if (this.#end !== undefined) return Promise.reject(withFate(this.#end, 'no'))
     this.#interrupted(this.#cluster.context.reconnector?.cause)
-    return restarter.isRestarting ? restarter.wait(bytes).then(() => this.call(act, bytes)) : act(this.current)
+    return restarter.isRestarting ? restarter.wait(bytes).then(() => this.#call(act, bytes)) : act(this.current)
   }
 
   /** Resolves when a driver is active. Rejects if the last one closes first. */

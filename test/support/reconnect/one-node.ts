@@ -10,6 +10,7 @@ import {
   type GroupEvent,
   OwnershipLostError,
   type QuorumTrackEvent,
+  ResultUnknownError,
   RevisionUnavailableError,
   replicate,
   type VoteTrackEvent,
@@ -125,7 +126,7 @@ async function closing(site: Site): Promise<void> {
     cluster.lock('l', { waitMs: 0 }),
     replica.submit('x'),
   ]
-  const unsent = { name: ConnectionError.name, code: 'CS_ERR_TRY_AGAIN', applied: 'no', message: /waiting 200 ms/ }
+  const unsent = { name: ConnectionError.name, code: 'CS_ERR_TRY_AGAIN', applied: 'no', message: /within 200 ms/ }
   await Promise.all(calls().map(call => assert.rejects(call, unsent)))
   await assert.rejects(cluster.lock('l', { waitMs: 450 }), WaitTimeoutError)
   await assert.rejects(cluster.lock('l', { signal: AbortSignal.timeout(1) }), { name: 'TimeoutError' })
@@ -186,9 +187,15 @@ async function onlyCopy(site: Site): Promise<void> {
     await replica.submit('a')
     replicas.push({ machine, replica })
   }
-  await site.stop('SIGKILL')
-  await eventually('the outage', () => !cluster.isConnected)
-  await Promise.all([site.start(), ...replicas.flatMap(({ replica }) => [replica.submit('b'), replica.active()])])
+  await freeze(site)
+  const inFlight = replicas.map(({ replica }) => assert.rejects(replica.submit('never'), ResultUnknownError))
+  const reads = [map.get('k'), ...replicas.map(({ replica }) => replica.sync())]
+  await Promise.all([site.stop('SIGKILL'), ...inFlight])
+  await Promise.all([
+    site.start(),
+    ...reads,
+    ...replicas.flatMap(({ replica }) => [replica.submit('b'), replica.active()]),
+  ])
   for (const { machine } of replicas) assert.deepEqual(machine.list, ['a', 'b'])
   await eventually('the resync', () => changes.events.length > 0 && exact.end !== undefined)
   assert.deepEqual(
@@ -215,17 +222,19 @@ async function serverOnly(site: Site): Promise<void> {
     await map.set('mine', 1, { ephemeral: true })
     await queue.info()
     let inFlight: Promise<void> | undefined
+    let reading = Promise.resolve(false)
     if (signal === 'SIGKILL') {
       site.server!.kill('SIGSTOP')
       await eventually('a frozen server', () => isStopped(site.server!.process.pid!))
-      inFlight = assert.rejects(map.increment('n'), { name: ConnectionLostError.name, applied: 'unknown' })
+      inFlight = assert.rejects(map.increment('n'), { name: ResultUnknownError.name, applied: 'unknown' })
+      reading = map.has('none')
     }
     await site.stopServer(signal)
     await inFlight
     await eventually('the loss of the lock', () => lock.signal.reason instanceof OwnershipLostError)
     await assert.rejects(cluster.ready({ waitMs: 0 }), /is not running/)
     await Promise.all([map.increment('n'), queue.put(signal), site.startServer()])
-    assert.equal((await job).value, signal)
+    assert.deepEqual([(await job).value, await reading], [signal, false])
     assert.ok((await waiter).fence > lock.fence)
     await Promise.all([(await job).done(), (await waiter).release()])
     assert.deepEqual(
@@ -247,6 +256,24 @@ async function serverOnly(site: Site): Promise<void> {
   await cluster.close()
 }
 
+/** Daemons die before the client has resumed. It is still one outage. */
+async function flapping(site: Site): Promise<void> {
+  const cluster = await connect({ reconnect: true, timeoutMs: 60_000 })
+  const seen: string[] = []
+  for (const name of ['disconnect', 'reconnect'] as const) cluster.on(name, () => seen.push(name))
+  const group = await cluster.cpg.join('g')
+  const [events, keys] = [collect(group), collect(await cluster.cmap.track('my.key'))]
+  await site.stop('SIGKILL')
+  await eventually('the outage', () => !cluster.isConnected)
+  const waiting = [group.send('x'), cluster.cmap.set('my.key', { type: 'u8', value: 1 })]
+  cluster.once('ring', () => site.daemon!.kill('SIGKILL'))
+  await site.spawnDaemon().ended
+  const [{ missed }] = await Promise.all([nextReconnect(cluster), site.start(), ...waiting])
+  await eventually('the events', () => events.events.map(brief).includes('x') && keys.events.length > 0)
+  assert.deepEqual([seen, missed.length, keys.events.length], [['disconnect', 'reconnect'], 2, 1])
+  await cluster.close()
+}
+
 /** The next daemon lacks safe delivery and votequorum. Only these subscriptions end. */
 async function downgrade(site: Site): Promise<void> {
   const cluster = await connect({ reconnect: true, timeoutMs: 1000 })
@@ -263,4 +290,4 @@ async function downgrade(site: Site): Promise<void> {
   await cluster.close()
 }
 
-export const ONE_NODE = { subscriptions, closing, identity, onlyCopy, serverOnly, downgrade }
+export const ONE_NODE = { subscriptions, closing, identity, onlyCopy, serverOnly, flapping, downgrade }

@@ -25,10 +25,15 @@ export class Site {
     this.hasServer = hasServer
   }
 
-  /** Resolves when the daemon accepts clients. */
-  async startDaemon(kind = this.kind): Promise<void> {
+  spawnDaemon(kind = this.kind): Child {
     const [program, ...args] = daemonCommand(kind)
     this.daemon = new Child(program!, [...args, '-f', '-c', this.#file])
+    return this.daemon
+  }
+
+  /** Resolves when the daemon accepts clients. */
+  async startDaemon(kind = this.kind): Promise<void> {
+    this.spawnDaemon(kind)
     const probe = (): Promise<Cluster | undefined> =>
       connect().catch(error => {
         if (!(error instanceof ConnectionError)) throw error

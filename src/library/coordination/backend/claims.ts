@@ -109,7 +109,8 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
         return await this.#claimOnce(request, options, spentMs)
       } catch (error) {
         // A client that was already waiting also keeps waiting while its restarted node has no majority.
-        const isWaiting = restarter.covers(error) || (spentMs > 0 && error instanceof NoQuorumError)
+        const lacksQuorum = error instanceof NoQuorumError || error instanceof ResultUnknownError
+        const isWaiting = restarter.covers(error) || (lacksQuorum && (spentMs > 0 || restarter.isRestarting))
         if (!isWaiting) throw error
       }
       await new Promise<void>(resolve => timers.after(RETRY_MS, resolve))

@@ -11,7 +11,6 @@ import {
   NoQuorumError,
   QueueFullError,
   ResultUnknownError,
-  withFate,
 } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer } from '../../core/timers.js'
@@ -315,9 +314,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     this.#options.cluster.off('disconnect', this.#clusterEnded)
     const error = this.#endError
     this.#watchdog?.cancel()
-    // With `reconnect`, `applied` tells these commands from those that were never sent.
-    const reconnects = this.#options.cluster.context.reconnector !== undefined
-    this.#rejectCalls(reconnects ? withFate(error, 'unknown') : error, error)
+    this.#rejectCalls(error, error)
     if (wasOpen) this.#options.ended(error)
   }
 

@@ -242,7 +242,12 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     if (ready === undefined || ready.state === 'closed' || this.#waiting > 0 || !this.#isUsed || this.#isStopped) {
       return this.#submitWhenOpen(command, placed)
     }
-    return ready.submit(command, placed)
+    return this.#send(ready, command, placed)
+  }
+
+  #send(backend: ServiceBackend<Result>, command: CommandSource, placed: (() => void) | undefined): Promise<Result> {
+    const result = backend.submit(command, placed)
+    return this.restarter?.write(result) ?? result
   }
 
   async #submitWhenOpen(command: CommandSource, placed: (() => void) | undefined): Promise<Result> {
@@ -253,7 +258,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     } finally {
       this.#waiting--
     }
-    return backend.submit(command, placed)
+    return this.#send(backend, command, placed)
   }
 
   /**
@@ -268,8 +273,13 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
   async sync(): Promise<Machine> {
     // rule: sync-before-read
-    await (await this.#use()).sync()
+    await this.#read(await this.#use())
     return this.machine
+  }
+
+  #read(backend: ServiceBackend<Result>): Promise<void> {
+    const reading = backend.sync()
+    return this.restarter?.read(reading, async () => this.#read(await this.#use())) ?? reading
   }
 
   /** Resolves when a majority has heard from this node after the call. */
@@ -281,7 +291,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   async open(): Promise<Machine> {
     const backend = await this.#use()
     // Without a state, this waits for a majority until the quorum timeout.
-    if (backend.state !== 'active' && backend.state !== 'readonly') await backend.sync()
+    if (backend.state !== 'active' && backend.state !== 'readonly') await this.#read(backend)
     return this.machine
   }
 

@@ -6,7 +6,7 @@ import { uptime } from 'node:os'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { ClosedError } from '../../core/errors.js'
 import type { GroupEvent } from '../../core/events.js'
-import type { Group } from '../../core/group.js'
+import { type Group, NO_REJOIN } from '../../core/group.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { type Closable, RefCounted } from '../../core/ref-counted.js'
 import { NodeDirectory } from './node-directory.js'
@@ -95,6 +95,8 @@ export class Memberships implements Closable {
     })
     await this.#names.follow()
     this.#group = await cluster.cpg.join(GROUP, {
+      // As in C, handles of the SA Forum services end with the daemon.
+      ...{ [NO_REJOIN]: true },
       onEvent: event => this.#happened(event),
       onEnd: error => this.#ended(error ?? new ClosedError('the cluster')),
     })
