@@ -64,6 +64,12 @@ await runNamed(
       usage: '[FAULTS [SEED [TITLE_PATTERN]]]',
     },
     {
+      name: 'reconnect',
+      what: 'reconnecting clients of our daemon and of C corosync: all scenarios, knet, random kills; needs root',
+      file: 'dist/test/support/reconnect/campaign.js',
+      usage: '[TITLE_PATTERN]',
+    },
+    {
       name: 'mutations',
       what: 'the rules of storage, fencing tokens, size limits and backups, each broken to see that a test fails',
       file: 'dist/test/support/mutants/test-campaign.js',

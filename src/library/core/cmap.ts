@@ -80,11 +80,13 @@ export class ConfigurationMap {
   readonly #trackings = new Map<number, EventStream<MapChange>>()
   readonly #strictness: Strictness
   readonly #kind: 'cmap' | 'stats'
+  readonly #access: ServiceAccess
   #serial = 0
 
   /** Created by `connect`. */
   constructor(map: keyof typeof CmapMapId, access: ServiceAccess, strictness = LENIENT) {
     this.#strictness = strictness
+    this.#access = access
     this.#kind = map === 'stats' ? 'stats' : 'cmap'
     this.#client = new ServiceClient(
       'cmap',
@@ -99,6 +101,14 @@ export class ConfigurationMap {
         await callOn(connection, 'choosing a map', cmapMapRequest(CmapMapId[map]), access)
       },
     )
+  }
+
+  /**
+   * Changes with every outage, after which the keys that clients have written may be gone.
+   * @internal
+   */
+  get generation(): number {
+    return this.#access.reconnector?.losses ?? 0
   }
 
   /** Connects now instead of at the first call. Rejects with ConnectionError. */

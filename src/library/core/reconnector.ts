@@ -91,6 +91,11 @@ export class Reconnector {
     return this.#cause
   }
 
+  /** The number of lost connections so far. */
+  get losses(): number {
+    return this.#losses
+  }
+
   /** Why the handle has closed. Nothing reconnects after that. */
   get end(): Error | undefined {
     return this.#end
@@ -138,7 +143,7 @@ export class Reconnector {
     this.#interrupted.set(subscription, false)
   }
 
-  /** The application has ended the subscription. */
+  /** The application has stopped the subscription. */
   delete(subscription: Resumable): void {
     this.#interrupted.delete(subscription)
   }

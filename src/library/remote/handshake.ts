@@ -1,5 +1,5 @@
-// The first requests to a daemon, at `connect` and after each outage. In: access to its services. Out: its identity, its
-// nodes, and a tracking of its ring.
+// The first requests to a daemon, at `connect` and after each outage. In: access to its services. Out: its identity,
+// its nodes, and a tracking of its ring.
 
 import type { RingIdentity } from '../../engine/totem/types.js'
 import { ClusterConfiguration } from '../core/cfg.js'

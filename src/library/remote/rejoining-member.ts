@@ -1,5 +1,5 @@
-// A group membership that outlives its daemon. In: the events of one connection after another. Out: one stream, in which
-// an outage appears as it does to the other members: this process leaves with its node, and later joins again.
+// A group membership that outlives its daemon. In: the events of one connection after another. Out: one stream, in
+// which an outage appears as it does to the other members: this process leaves with its node, and later joins again.
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { readText } from '../../base/wire/text.js'

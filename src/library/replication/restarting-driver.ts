@@ -1,6 +1,6 @@
 // The driver of an application's replica or witness. With the `reconnect` option, an outage does not close it: a new
-// driver takes over, exactly as if the process had restarted, so the algorithms need no rule for outages. In: a function
-// that creates a driver. Out: the current driver, and callbacks that hide the change.
+// driver takes over, exactly as if the process had restarted, so the algorithms need no rule for outages. In: a
+// function that creates a driver. Out: the current driver, and callbacks that hide the change.
 
 import { isPromise } from '../core/arguments.js'
 import { invokeCallback } from '../core/callbacks.js'
@@ -176,7 +176,7 @@ export class RestartingDriver<Result> {
     if (previous === undefined || previous.index === 0) return
     if (previous.stateId === undefined ? algorithm.index >= previous.index : status.stateId === previous.stateId) return
     const cluster = this.#cluster
-    const message = `The replicas '${name}' have started a new history during an outage. Acknowledged commands may be lost.`
+    const message = `The replicas '${name}' have a new history after an outage. Acknowledged commands may be lost.`
     if (cluster.context.logger !== undefined || cluster.listenerCount('stateLost') === 0)
       cluster.context.alert('error', message)
     invokeCallback(() => cluster.emit('stateLost', { service: name, message }))

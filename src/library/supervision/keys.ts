@@ -2,7 +2,7 @@
 // reads its health (spec: services 8.3, config 18.2). In: states, heartbeats. Out: sequential key writes. Must not
 // know: what leads to a state.
 
-import type { ConfigurationMap } from '../core/cmap.js'
+import { ConfigurationMap } from '../core/cmap.js'
 import type { RecoveryPolicy, SupervisedState } from './recovery.js'
 
 /** The methods of the configuration map that ProcessKeys needs. */
@@ -20,6 +20,9 @@ export class ProcessKeys {
   readonly #intervalMs: number
   #last: Promise<void> = Promise.resolve()
   #isTouching = false
+  #state: SupervisedState = 'stopped'
+  /** The policy in the map, and the generation of the map that has it. */
+  #registered: { readonly policy: RecoveryPolicy; readonly generation: number } | undefined
 
   /** `onError` receives the errors of writes that are not awaited. */
   constructor(map: ProcessKeysMap, intervalMs: number, onError: (error: Error) => void) {
@@ -36,11 +39,7 @@ export class ProcessKeys {
   /** Rejects if the keys cannot be written. */
   async register(policy: RecoveryPolicy): Promise<void> {
     try {
-      // The watchdog starts monitoring a resource when it has a state, so write that key last.
-      await this.#map.set(this.#key('recovery'), { type: 'str', value: policy })
-      await this.#map.set(this.#key('poll_period'), { type: 'u64', value: BigInt(Math.ceil(this.#intervalMs)) })
-      await this.#map.set(this.#key('last_updated'), { type: 'u64', value: 0n })
-      await this.#map.set(this.#key('state'), { type: 'str', value: 'stopped' })
+      await this.#writeAll(policy)
     } catch (error) {
       names.delete(this.#name)
       throw error
@@ -48,7 +47,10 @@ export class ProcessKeys {
   }
 
   state(value: SupervisedState): void {
-    this.#write(() => this.#map.set(this.#key('state'), { type: 'str', value }))
+    this.#write(() => {
+      this.#state = value
+      return this.#map.set(this.#key('state'), { type: 'str', value })
+    })
   }
 
   /** Records a heartbeat in `last_updated`. */
@@ -69,11 +71,35 @@ export class ProcessKeys {
     if (!hasFailed) names.delete(this.#name)
   }
 
+  async #writeAll(policy: RecoveryPolicy): Promise<void> {
+    const generation = this.#generation
+    // The watchdog starts monitoring a resource when it has a state, so write that key last.
+    await this.#map.set(this.#key('recovery'), { type: 'str', value: policy })
+    await this.#map.set(this.#key('poll_period'), { type: 'u64', value: BigInt(Math.ceil(this.#intervalMs)) })
+    await this.#map.set(this.#key('last_updated'), { type: 'u64', value: 0n })
+    await this.#map.set(this.#key('state'), { type: 'str', value: this.#state })
+    this.#registered = { policy, generation }
+  }
+
+  get #generation(): number {
+    return this.#map instanceof ConfigurationMap ? this.#map.generation : 0
+  }
+
+  /** A daemon that has restarted has none of the keys, so its watchdog would not monitor the process. */
+  async #restore(): Promise<void> {
+    const registered = this.#registered
+    if (registered === undefined || registered.generation === this.#generation) return
+    await this.#writeAll(registered.policy).catch(this.#onError)
+  }
+
   #key(key: (typeof KEYS)[number]): string {
     return `resources.process.${this.#name}.${key}`
   }
 
   #write(write: () => Promise<void>): void {
-    this.#last = this.#last.then(write).catch(this.#onError)
+    this.#last = this.#last
+      .then(() => this.#restore())
+      .then(write)
+      .catch(this.#onError)
   }
 }

@@ -1,7 +1,7 @@
 // Scenarios for a reconnecting client on a cluster of one node. Each starts with a running daemon.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync } from 'node:fs'
+import { mkdtempSync, readdirSync, truncateSync, writeFileSync } from 'node:fs'
 import {
   ClosedError,
   ConnectionError,
@@ -13,10 +13,12 @@ import {
   ResultUnknownError,
   RevisionUnavailableError,
   replicate,
+  supervise,
   type VoteTrackEvent,
   WaitTimeoutError,
 } from '../../../src/index.js'
 import { isStopped } from '../processes/stopped.js'
+import { exampleOf } from '../tools/page-examples.js'
 import { collect, eventually, listMachine, nextReconnect, type Site } from './site.js'
 
 function brief(event: GroupEvent): string {
@@ -216,7 +218,13 @@ async function serverOnly(site: Site): Promise<void> {
   const [map, queue] = [cluster.map<number>('m'), cluster.queue<string>('q')]
   const changes = collect(await map.watch())
   const exact = collect(await map.watch('', { requireQuorum: true }))
+  const code = exampleOf('docs/reference/coordination.md', 'register')
+  const { register } = await import(`data:text/javascript,${encodeURIComponent(code)}`)
+  const registry = cluster.map('registry')
+  const registering = register(registry, 'me', 1)
   for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
+    await eventually('the registration', () => registry.has('me'))
+    const { version } = (await registry.getEntry('me'))!
     const lock = await cluster.lock('l')
     const [waiter, job] = [cluster.lock('l'), queue.take()]
     await map.set('mine', 1, { ephemeral: true })
@@ -236,6 +244,7 @@ async function serverOnly(site: Site): Promise<void> {
     await Promise.all([map.increment('n'), queue.put(signal), site.startServer()])
     assert.deepEqual([(await job).value, await reading], [signal, false])
     assert.ok((await waiter).fence > lock.fence)
+    await eventually('a new registration', async () => ((await registry.getEntry('me'))?.version ?? 0) > version)
     await Promise.all([(await job).done(), (await waiter).release()])
     assert.deepEqual(
       new Set((await cluster.cpg.processes()).map(({ pid }) => pid)),
@@ -253,7 +262,7 @@ async function serverOnly(site: Site): Promise<void> {
   )
   assert.deepEqual([changes.events.some(({ isResync }) => isResync), events], [false, []])
   assert.equal((exact.end as Error).name, 'NoQuorumError')
-  await cluster.close()
+  await Promise.all([cluster.close(), registering])
 }
 
 /** Daemons die before the client has resumed. It is still one outage. */
@@ -274,6 +283,49 @@ async function flapping(site: Site): Promise<void> {
   await cluster.close()
 }
 
+/** A supervised process stops with the quorum, and the next daemon's watchdog gets its keys. */
+async function supervision(site: Site): Promise<void> {
+  const cluster = await connect({ reconnect: true, timeoutMs: 60_000 })
+  const { cmap, quorum } = cluster
+  const reasons: string[] = []
+  writeFileSync('/run/idle.js', 'setInterval(() => {}, 1000)')
+  const service = await supervise('/run/idle.js', [], {
+    cmap,
+    quorum,
+    intervalMs: 0,
+    onWarning: ({ reason }) => reasons.push(reason),
+  })
+  await eventually('the process', () => service.pid)
+  const { pid } = service
+  await site.stop('SIGKILL')
+  await eventually('the process to stop', () => service.pid !== pid)
+  await site.start()
+  await eventually('the next process', () => service.pid)
+  await eventually('its keys', () => cmap.get(`resources.process.${process.pid}.recovery`))
+  assert.deepEqual(reasons, ['quorum'])
+  await service.stop()
+  await cluster.close()
+}
+
+/** The daemon keeps running, and closes one connection because its shared memory is damaged. */
+async function oneConnection(): Promise<void> {
+  const cluster = await connect({ reconnect: true, timeoutMs: 60_000 })
+  const files = (): string[] => readdirSync('/dev/shm', { recursive: true, encoding: 'utf8' })
+  const intact = await cluster.cpg.join('intact')
+  const replica = await replicate(cluster, 'r', listMachine())
+  const before = files()
+  const group = await cluster.cpg.join('g')
+  const [events, intactEvents] = [collect(group), collect(intact)]
+  const reconnected = nextReconnect(cluster)
+  truncateSync(`/dev/shm/${files().find(name => !before.includes(name) && /event.*data$/.test(name))}`)
+  await group.send('lost')
+  assert.deepEqual((await reconnected).missed, [{ kind: 'group', name: 'g', unconfirmedSends: 1 }])
+  await Promise.all([group.send('x'), intact.send('x'), replica.submit('x')])
+  await eventually('the messages', () => [events, intactEvents].every(each => each.events.map(brief).includes('x')))
+  assert.ok(!intactEvents.events.map(brief).includes('0 nodedown'))
+  await cluster.close()
+}
+
 /** The next daemon lacks safe delivery and votequorum. Only these subscriptions end. */
 async function downgrade(site: Site): Promise<void> {
   const cluster = await connect({ reconnect: true, timeoutMs: 1000 })
@@ -290,4 +342,14 @@ async function downgrade(site: Site): Promise<void> {
   await cluster.close()
 }
 
-export const ONE_NODE = { subscriptions, closing, identity, onlyCopy, serverOnly, flapping, downgrade }
+export const ONE_NODE = {
+  subscriptions,
+  closing,
+  identity,
+  onlyCopy,
+  serverOnly,
+  flapping,
+  supervision,
+  oneConnection,
+  downgrade,
+}

@@ -5,7 +5,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { type Cluster, ClusterError, connect, OwnershipLostError, replicate, witness } from '../../../src/index.js'
 import { collect, eventually, listMachine, nextReconnect, type Site } from './site.js'
 
-const WRITE_PAUSE_MS = 20
+const RANDOM_KILLS = 15
+const WRITE_PAUSE_MS = 50
 
 /** Every client holds a replica of each service, because there may be no coordination server. */
 async function useServices(cluster: Cluster): Promise<void> {
@@ -46,7 +47,39 @@ async function peer(): Promise<void> {
   }
 }
 
-async function restarts(site: Site): Promise<void> {
+/** Kills daemons at random points of the reconnection, while a client keeps taking a lock. */
+async function killAtRandom(site: Site, cluster: Cluster, kills: number): Promise<void> {
+  const fences: number[] = []
+  let isStopped = false
+  const compete = async (): Promise<void> => {
+    while (!isStopped) {
+      const lock = await cluster.lock('l')
+      fences.push(lock.fence)
+      await pause(WRITE_PAUSE_MS)
+      await lock.release()
+    }
+  }
+  const competing = compete()
+  for (let n = 0; n < kills; n++) {
+    if (site.hasServer && Math.random() < 0.3) {
+      await site.stopServer('SIGKILL')
+      await site.startServer()
+    } else {
+      await site.stop(Math.random() < 0.5 ? 'SIGKILL' : 'SIGTERM')
+      await site.start()
+    }
+    await pause(Math.random() ** 3 * 3000)
+  }
+  isStopped = true
+  await competing
+  await useServices(cluster)
+  assert.deepEqual(
+    fences,
+    [...new Set(fences)].sort((a, b) => a - b),
+  )
+}
+
+async function restarts(site: Site, kills = 0): Promise<void> {
   const cluster = await connect({ reconnect: true, timeoutMs: 60_000 })
   const lost: unknown[] = []
   cluster.on('stateLost', event => lost.push(event))
@@ -105,6 +138,8 @@ async function restarts(site: Site): Promise<void> {
     await Promise.all([nextLock.release(), nextLead.resign(), nextJob.done()])
   }
 
+  if (kills > 0) await killAtRandom(site, cluster, kills)
+  await Promise.all([replica.active().then(() => replica.sync()), optimistic.active(), third.active()])
   count.isStopped = true
   await writing
   const own = (await map.get('own'))!
@@ -127,4 +162,4 @@ async function restarts(site: Site): Promise<void> {
   await cluster.close()
 }
 
-export const THREE_NODES = { peer, restarts }
+export const THREE_NODES = { peer, restarts, kills: (site: Site) => restarts(site, RANDOM_KILLS) }

@@ -318,7 +318,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     if (wasOpen) this.#options.ended(error)
   }
 
-  /** Closes the connection when the cluster handle ends or loses its daemon. `error` is absent if the application closed the handle. */
+  /** Closes the connection when the handle ends or loses its daemon. `error` is absent after `close`. */
   readonly #clusterEnded = (error: Error = new ClosedError(`the service of ${this.#options.service}`)): void => {
     this.#close(error)
   }
