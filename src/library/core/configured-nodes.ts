@@ -18,6 +18,8 @@ export interface NodeLists {
 }
 
 export class ConfiguredNodes {
+  /** False while these voters may come from an outdated list. Set on nodes whose list changes at run time. */
+  confirmsVoters: ((voters: readonly number[]) => boolean) | undefined
   readonly #cluster: ClusterHandle
   #lists: NodeLists | undefined
   #source: SharedStateSetup['list'] | undefined

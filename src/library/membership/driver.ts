@@ -3,6 +3,7 @@
 // admission.ts answers nodes that join.
 
 import { CsError } from '../../base/cs-errors.js'
+import { ConfiguredNodes } from '../core/configured-nodes.js'
 import { ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { PeerControl } from '../core/peer-control.js'
@@ -125,6 +126,8 @@ export class MembershipDriver {
       )
     }
     this.gossip.ringChanged(this.#now, cluster.members)
+    const configured = await ConfiguredNodes.of(cluster)
+    configured.confirmsVoters = voters => this.gossip.confirmsVoters(this.#now, voters)
     this.#tick()
   }
 
@@ -179,6 +182,9 @@ export class MembershipDriver {
       hint: (nodeId, address) => this.#isUsable(nodeId, address) && peers.hint(nodeId, address),
       lookUp: nodeId => peers.lookUpNow(nodeId),
       nodesChanged: () => this.#apply(),
+      catchUp: done => {
+        this.editor.catchUp().then(isCurrent => done(isCurrent && !this.#isClosed))
+      },
       store: known => this.#store(known),
       excluded: wasRemoved => {
         this.#exclusion = new NotAMemberError(this.#cluster.nodeId, wasRemoved)

@@ -25,6 +25,8 @@ const HELLO_MAX_MS = 2000
 const HEARD_MS = 2 * HELLO_MAX_MS + 1000
 /** A removed node stays reachable this long, so that it can leave the ring without causing a token timeout. */
 export const PARTING_MS = 3000
+/** A member of the ring that reports no list for this long is taken to run an older release. */
+const SILENT_MS = 5000
 
 export type GossipMessage = MessageOfKind<'hello' | 'excluded'>
 
@@ -46,6 +48,11 @@ export interface GossipOutput {
   lookUp(nodeId: number): void
   /** `nodes` has changed. */
   nodesChanged(): void
+  /**
+   * Passes every list that was committed before this call to `committed`. Calls back once, with false if that has
+   * failed.
+   */
+  catchUp(done: (isCurrent: boolean) => void): void
   /** Must be durable when it returns, because the peers are then told that this node has the list. */
   store(known: KnownList): void
   /** This node is not a member, and must stop. */
@@ -69,6 +76,7 @@ export class ListGossip {
   #list: NodeList
   #removedAt: ListId | undefined
   #present: readonly number[] = []
+  #ringChangedAt = 0
   /** Addresses that the application has given. Each wins until a list above its version sets another. */
   readonly #addresses = new Map<number, { readonly address: string; version: number }>()
   /** The list that each peer has reported last. */
@@ -79,6 +87,7 @@ export class ListGossip {
   #intervalMs = HELLO_MIN_MS
   #helloAt = Number.NEGATIVE_INFINITY
   #hasStopped = false
+  #isCatchingUp = false
 
   constructor(options: GossipOptions) {
     const { given, stored } = options
@@ -134,6 +143,22 @@ export class ListGossip {
     return this.#present.every(nodeId => findNode(this.#list, nodeId) === undefined || this.#hasList(nodeId))
   }
 
+  /**
+   * True if these are the voters of this node's list, and no member of the ring has a newer one. A node that has
+   * restarted with an old list could otherwise make a removed node a voter again.
+   */
+  confirmsVoters(now: number, voters: readonly number[]): boolean {
+    const listed = listedVoters(this.#list)
+    if (voters.length !== listed.length || !voters.every(voter => listed.includes(voter))) return false
+    const mayBeOlderRelease = this.#list.id.version === 0 && now - this.#ringChangedAt >= SILENT_MS
+    return this.#present.every(nodeId => {
+      const id = this.listOf(nodeId)
+      // A node that has been removed does not report to this one.
+      if (id === undefined) return mayBeOlderRelease || findNode(this.#list, nodeId) === undefined
+      return id.version === 0 || compareLists(id, this.#list.id) <= 0
+    })
+  }
+
   /** The start is complete. Later changes of address win over the given addresses. */
   started(): void {
     for (const given of this.#addresses.values()) given.version = Math.min(given.version, this.#list.id.version)
@@ -163,6 +188,7 @@ export class ListGossip {
   ringChanged(now: number, members: readonly number[]): void {
     for (const nodeId of this.#present) if (!members.includes(nodeId)) this.#peers.delete(nodeId)
     this.#present = members
+    this.#ringChangedAt = now
     // A node that has restarted elsewhere may have announced that before the ring lost it.
     for (const [nodeId, { address, at }] of this.#heard) if (now - at < HEARD_MS) this.#follow(nodeId, address)
     this.#part(now)
@@ -224,18 +250,32 @@ export class ListGossip {
   }
 
   #answerUnlisted(now: number, source: string, hello: MessageOfKind<'hello'>, isTrusted: boolean): void {
-    const { nodeId, clusterName, output } = this.#options
+    const { nodeId, output } = this.#options
     const list = this.#list
     if (compareLists(hello.id, list.id) > 0) {
       // The reply shows that this node is behind, so the sender passes its list on.
       if (isTrusted && !hello.isReply) output.send(source, this.#hello(now, true))
       return
     }
-    // rule: only-majority-excludes
-    if (list.id.version === 0 || !this.#hasMajority || this.isRemoved) return
+    // A node without a vote may have no replica to catch up from.
+    const mayExclude = list.id.version > 0 && listedVoters(list).includes(nodeId)
+    if (!mayExclude || this.isRemoved || this.#isCatchingUp) return
+    this.#isCatchingUp = true
+    // The sender may have been added by a list that this node has yet to receive.
+    // rule: only-current-list-excludes
+    output.catchUp(isCurrent => {
+      this.#isCatchingUp = false
+      if (isCurrent) this.#sendExclusion(source, hello.nodeId, isTrusted)
+    })
+  }
+
+  #sendExclusion(source: string, target: number, isTrusted: boolean): void {
+    const { nodeId, clusterName, output } = this.#options
+    const list = this.#list
+    if (findNode(list, target) !== undefined) return
     const id = isTrusted ? list.id : { ...list.id, clusterId: '' }
-    const wasRemoved = list.removed.includes(hello.nodeId)
-    output.send(source, { kind: 'excluded', clusterName, nodeId, id, target: hello.nodeId, wasRemoved })
+    const wasRemoved = list.removed.includes(target)
+    output.send(source, { kind: 'excluded', clusterName, nodeId, id, target, wasRemoved })
   }
 
   #hearExclusion({ id, wasRemoved }: MessageOfKind<'excluded'>): void {
@@ -335,7 +375,8 @@ export class ListGossip {
   #greet(now: number, isWanted: (nodeId: number) => boolean): void {
     if (this.#hasStopped) return
     const hello = this.#hello(now, false)
-    for (const { nodeId } of this.#list.nodes) {
+    // A parting node may have restarted, and know nothing of its removal.
+    for (const { nodeId } of [...this.#list.nodes, ...this.#parting.map(({ node }) => node)]) {
       if (isWanted(nodeId)) this.#send(nodeId, { ...hello, list: this.#listFor(this.#peers.get(nodeId)) })
     }
   }

@@ -229,6 +229,18 @@ export class ListEditor {
     return listedVoters(this.#parts.gossip.list).find(voter => members.includes(voter)) === nodeId
   }
 
+  /** Passes the committed list to the gossip. Resolves with false if it cannot be read. */
+  async catchUp(): Promise<boolean> {
+    try {
+      const list = await this.#store.change(() => undefined)
+      if (list !== undefined) this.#parts.gossip.committed(this.#now, list)
+      await this.#parts.changed()
+      return true
+    } catch {
+      return false
+    }
+  }
+
   /** Call this periodically. It also finds a list whose sender has failed before it could pass it on. */
   review(): void {
     const { local } = this.#store

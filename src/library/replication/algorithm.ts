@@ -2,7 +2,7 @@
 // (majority/). With a smaller quorum or none, it is acknowledged when it is applied locally (optimistic/).
 
 import { randomInt } from 'node:crypto'
-import type { NodeLists } from '../core/configured-nodes.js'
+import type { ConfiguredNodes } from '../core/configured-nodes.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { isMajority, quorumOf } from './arguments.js'
 import type { ServiceOptions } from './consensus/context.js'
@@ -19,7 +19,7 @@ export interface AlgorithmOptions<Result> {
   readonly machine: StateMachine<Result, GivenSnapshot>
   readonly quorum: number | 'majority' | undefined
   /** Set if the voters follow the configuration. */
-  readonly configured: { readonly lists: NodeLists | undefined } | undefined
+  readonly configured: (Pick<ConfiguredNodes, 'lists'> & Partial<Pick<ConfiguredNodes, 'confirmsVoters'>>) | undefined
   /** Set for a coordination service, which always runs the majority algorithm. */
   readonly service?: Pick<
     ServiceOptions,
@@ -49,6 +49,7 @@ export function createAlgorithm<Result>(
     configured: cluster.nodes,
     order: recoveryHint,
     configuration: () => configured?.lists,
+    confirmsVoters: voters => configured?.confirmsVoters?.(voters) ?? true,
     // With 'majority' there is no fixed minimum: the quorum follows the number of voters, which can shrink.
     quorum: options.quorum === 'majority' ? 0 : quorum,
     oldQuorum: quorum,

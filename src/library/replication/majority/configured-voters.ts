@@ -11,6 +11,7 @@ import { compareTerms, type Term } from '../consensus/term.js'
 export class ConfiguredVoters {
   readonly #core: ConsensusCore
   readonly #wanted: () => NodeLists | undefined
+  readonly #isConfirmed: (voters: readonly number[]) => boolean
   /** The inputs of the last review that found nothing to do. Reviews are skipped until one of them changes. */
   #done: {
     readonly wanted: readonly number[]
@@ -21,9 +22,10 @@ export class ConfiguredVoters {
   #proposed: { readonly term: Term; readonly votersAt: number } | undefined
 
   /** `wanted` must return the same list object until it changes, and undefined or an empty list while it is unknown. */
-  constructor(core: ConsensusCore, wanted: () => NodeLists | undefined) {
+  constructor(core: ConsensusCore, wanted: () => NodeLists | undefined, isConfirmed = (_: readonly number[]) => true) {
     this.#core = core
     this.#wanted = wanted
+    this.#isConfirmed = isConfirmed
   }
 
   /** Call this after each event of the core, and periodically, because the configuration may have changed. */
@@ -45,6 +47,8 @@ export class ConfiguredVoters {
       // A partial node list does not prove that a voter was removed from the configuration, so keep all current voters.
       const target = lists?.isPartial ? [...new Set([...voters, ...wanted])] : wanted
       for (const next of stepsTowards(target, voters, missing)) {
+        // rule: voters-follow-confirmed-list
+        if (!this.#isConfirmed(wanted)) return
         const answer = core.changeVoters(next)
         if (answer === 'proposed') this.#proposed = { term: point.term, votersAt }
         if (answer === 'proposed' || answer === 'not now') return

@@ -51,6 +51,8 @@ export interface MajorityReplicaOptions<Result> {
   readonly configured: readonly number[]
   /** The current configuration, if the voters follow it. Returns undefined while it is unknown. */
   readonly configuration?: (() => NodeLists | undefined) | undefined
+  /** The voters do not move towards a list for which this returns false. */
+  readonly confirmsVoters?: ((voters: readonly number[]) => boolean) | undefined
   /** Nodes that must hold the state for commands to be committed, if that is more than a majority of the voters. */
   readonly quorum?: number
   readonly output: ReplicaOutput
@@ -146,7 +148,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     })
     this.#group = new ConfirmedDelivery(this.#core, true)
     this.#voters = new VoterChanges(this.#core)
-    this.#configuredVoters = new ConfiguredVoters(this.#core, () => options.configuration?.())
+    this.#configuredVoters = new ConfiguredVoters(this.#core, () => options.configuration?.(), options.confirmsVoters)
     this.#quorumFollower = service?.followsQuorum ? new QuorumFollower(this.#core) : undefined
     this.#machine = new MachineQueue(
       options.machine,
