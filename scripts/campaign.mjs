@@ -34,6 +34,12 @@ await runNamed(
       args: ['operator', '--resume'],
     },
     {
+      name: 'membership',
+      what: 'changes of the node list of embedded nodes, under faults; resumable',
+      file: SIMULATOR,
+      args: ['membership', '--resume'],
+    },
+    {
       name: 'operator-storage',
       what: 'the same on the real storage code',
       file: 'dist/test/support/replication/storage-campaign.js',

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { BROKEN_MEMBERSHIP_RULES } from '../sim/replica-rules/membership-rules.js'
 import { BROKEN_OPERATOR_RULES } from '../sim/replica-rules/operator-rules.js'
 import { BROKEN_RULES } from '../sim/replica-rules/rules.js'
 import { BROKEN_VIEW_RULES } from '../sim/replica-rules/view-rules.js'
@@ -20,6 +21,7 @@ describe('it shows when', { concurrency: 2 }, () => {
     ...BROKEN_RULES,
     ...BROKEN_VIEW_RULES,
     ...BROKEN_OPERATOR_RULES,
+    ...BROKEN_MEMBERSHIP_RULES,
   ]) {
     it(words, async () => {
       const mutation = mutate(change)

@@ -53,6 +53,7 @@ const USAGE = `usage: corosync-sim run [--seeds A..B] [options]     run scenario
        corosync-sim votequorum [options]            compare votequorum with its reference model
        corosync-sim replicas [SEED] [options]       look for committed commands that replicas lose
        corosync-sim operator [SEED] [options]       the same during restarts, upgrades, restores and disk damage
+       corosync-sim membership [SEED] [options]     the same while embedded nodes are added and removed
        corosync-sim check TRACE...                  check recordings of real rings
        corosync-sim record --group G --out FILE     record a group of this host's daemon, as one of its members
 
@@ -93,7 +94,7 @@ options of votequorum:
   --scenarios N       seeds 1 to N on whole nodes, with faults (${DEFAULT_SCENARIOS})
   --minutes M         stop after M minutes
   --resume [FILE]     continue from the state in FILE (${DEFAULT_VOTEQUORUM_STATE_FILE}), and update it
-options of replicas and operator (not with SEED, which prints one history):
+options of replicas, operator and membership (not with SEED, which prints one history):
   --histories N       seeds 1 to N (${DEFAULT_HISTORIES})
   --minutes M         stop after M minutes
   --resume [FILE]     continue from the state in FILE (.campaign/COMMAND.json), and update it
@@ -130,10 +131,10 @@ async function dispatch(argv: readonly string[]): Promise<number> {
   if (argv[0] === 'votequorum' && !argv.includes('--help') && !argv.includes('-h')) {
     return runVotequorum(votequorumOptions(argv.slice(1)), line => process.stdout.write(`${line}\n`))
   }
-  if ((argv[0] === 'replicas' || argv[0] === 'operator') && !argv.includes('--help') && !argv.includes('-h')) {
+  if (Object.hasOwn(HISTORY_KINDS, argv[0] ?? '') && !argv.includes('--help') && !argv.includes('-h')) {
     const print = (line: string) => process.stdout.write(`${line}\n`)
-    const options = replicasOptions(argv[0], argv.slice(1))
-    const kind = HISTORY_KINDS[argv[0]]
+    const options = replicasOptions(argv[0]!, argv.slice(1))
+    const kind = HISTORY_KINDS[argv[0] as keyof typeof HISTORY_KINDS]
     return typeof options === 'number' ? tellReplicas(kind, options, print) : runReplicas(kind, options, print)
   }
   const { values, positionals } = readArguments(argv)

@@ -1,6 +1,8 @@
 // Aggregates the results of many replica histories. Input: one seed at a time. Output: counts and failures.
 
 import { REPLICA_SIGHTS } from './judge.js'
+import { MEMBERSHIP_SIGHTS } from './membership/judge.js'
+import { runMembershipHistory } from './membership/run.js'
 import { OPERATOR_SIGHTS } from './operator/judge.js'
 import { runOperatorHistory } from './operator/run.js'
 import { runReplicaHistory } from './run.js'
@@ -22,6 +24,7 @@ export interface HistoryOutcome {
 export const HISTORY_KINDS = {
   replicas: { sights: REPLICA_SIGHTS, run: runReplicaHistory },
   operator: { sights: OPERATOR_SIGHTS, run: (seed, tell) => runOperatorHistory(seed, { tell }) },
+  membership: { sights: MEMBERSHIP_SIGHTS, run: (seed, tell) => runMembershipHistory(seed, { tell }) },
 } as const satisfies Record<string, HistoryKind>
 
 export interface ReplicaCounts {

@@ -14,7 +14,7 @@ export interface BrokenRule {
   readonly shown: string | number
   /** The delivery modes of the replicas in that history. */
   readonly deliveries?: readonly SimDelivery[]
-  /** `shown` is a script of test/support/replication/operator-scripts.ts. */
+  /** `shown` is a script of test/support/replication/operator-scripts.ts or membership-scripts.ts. */
   readonly isScript?: true
   /** Where a search among seeds starts (1). A seed that is known to fail only saves time. */
   readonly firstSeed?: number

@@ -15,7 +15,7 @@ export interface ReplicaMutantTask {
   readonly shown: string | number
   /** The delivery modes of the replicas, in simulated and scripted histories. By default each history chooses. */
   readonly deliveries?: readonly SimDelivery[] | undefined
-  /** True if `shown` names an operator script. */
+  /** True if `shown` names an operator script or a membership script. */
   readonly isScript?: true | undefined
   /** Where a search among seeds starts. */
   readonly firstSeed?: number | undefined
@@ -36,8 +36,10 @@ async function run({
   register('../mutants/mutant-hooks.js', import.meta.url, { data: mutation })
   if (isScript) {
     const { playOperatorScript } = await import('./operator-scripts.js')
+    const { MEMBERSHIP_SCRIPTS, playMembershipScript } = await import('./membership-scripts.js')
+    const play = shown in MEMBERSHIP_SCRIPTS ? playMembershipScript : playOperatorScript
     for (let seed = firstSeed; seed < firstSeed + TIMINGS; seed++) {
-      const fault = playOperatorScript(String(shown), seed)
+      const fault = play(String(shown), seed)
       if (fault !== undefined) return { fault }
     }
     return {}

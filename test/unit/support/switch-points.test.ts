@@ -6,6 +6,7 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { runInNewContext } from 'node:vm'
 import { TABLE } from '../../mutations/engine/table.js'
+import { BROKEN_MEMBERSHIP_RULES } from '../../sim/replica-rules/membership-rules.js'
 import { BROKEN_OPERATOR_RULES } from '../../sim/replica-rules/operator-rules.js'
 import { RESET_ON_JOIN } from '../../sim/replica-rules/optimistic-rules.js'
 import { BROKEN_RULES as REPLICA_RULES } from '../../sim/replica-rules/rules.js'
@@ -24,7 +25,9 @@ describe('the switch points in src/', () => {
   const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, BROKEN_OPERATOR_RULES, MANAGER_RULES, COORDINATION_RULES]
   const changes = [
     RESET_ON_JOIN,
-    ...[...tables, TIMED_RULES, DURABILITY_MUTATIONS].flatMap(table => table.map(({ change }) => change)),
+    ...[...tables, BROKEN_MEMBERSHIP_RULES, TIMED_RULES, DURABILITY_MUTATIONS].flatMap(table =>
+      table.map(({ change }) => change),
+    ),
   ]
 
   it('are those that the mutations use, once each', () => {

@@ -9,7 +9,7 @@ import { CommitViolation } from '../judge.js'
 import { OperatorJudge } from './judge.js'
 import type { DiskFactory, NodeDisk, RestoredLog } from './node-disk.js'
 import type { ClusterPlan } from './plan.js'
-import { ServiceProcess, TURNS_PER_SECOND } from './process.js'
+import { type ProcessOptions, ServiceProcess, TURNS_PER_SECOND } from './process.js'
 import { isInWholeRing, SimQuorum } from './quorum.js'
 
 /** The maximum time for which a starting node stays on a single-node ring. */
@@ -35,6 +35,7 @@ export class OperatedNode {
   isUnwelcome = false
   /** The node's own configuration, if it differs from that of the cluster. */
   lists: NodeLists | undefined
+  confirmsVoters: ProcessOptions['confirmsVoters']
   /** Nodes on one side of a partition have the same number. */
   side = 0
   /** The id of the starting replica, while its directory opens. */
@@ -272,9 +273,10 @@ export class OperatedCluster {
     const directory = node.disk?.directory
     if (node.host.ring === undefined || (directory === undefined && this.#usesDisk(node))) return
     const { plan, judge } = this
+    const { isOld, confirmsVoters } = node
     const configuration = () => node.lists ?? this.lists
     node.starting = undefined
-    node.process = new ServiceProcess({ self, plan, judge, isOld: node.isOld, directory, configuration })
+    node.process = new ServiceProcess({ self, plan, judge, isOld, directory, configuration, confirmsVoters })
     this.tell(`${node.process.name} starts${directory === undefined ? ' without a directory' : ''}`)
     this.#lastEventAt = this.turns
     this.#bus.join(node.host, node.process)

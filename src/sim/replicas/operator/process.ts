@@ -30,6 +30,7 @@ export interface ProcessOptions {
   readonly isOld: boolean
   readonly directory: StateDirectory | undefined
   readonly configuration: () => NodeLists
+  readonly confirmsVoters?: ((voters: readonly number[]) => boolean) | undefined
 }
 
 const encoder = new TextEncoder()
@@ -63,7 +64,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   #turns = 0
   #repliesDueAt: number | undefined
 
-  constructor({ self, plan, judge, isOld, directory, configuration }: ProcessOptions) {
+  constructor({ self, plan, judge, isOld, directory, configuration, confirmsVoters }: ProcessOptions) {
     const { nodeId, pid, incarnation } = self
     const { commitsInMemory } = plan
     this.nodeId = nodeId
@@ -80,6 +81,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
       machine: this.#machine,
       configured: plan.nodes,
       configuration,
+      confirmsVoters,
       output: this.#output,
       directory,
       chunkBytes: plan.chunkBytes,

@@ -1,0 +1,231 @@
+// Hosts for embedded nodes whose list changes. Each service is a cluster of the operator histories, and all services
+// get the same rings and faults. In: what an operator or a fault does to a host, and turns. A ring forms only among
+// nodes that have each other's current address.
+
+import type { GossipMessage, KnownList } from '../../../library/membership/gossip.js'
+import { findNode, givenList, type NodeList } from '../../../library/membership/node-list.js'
+import { Prng } from '../../prng.js'
+import { OperatedCluster, type OperatedNode } from '../operator/cluster.js'
+import { modelDisk } from '../operator/node-disk.js'
+import type { ClusterPlan } from '../operator/plan.js'
+import { DatagramNetwork } from './datagrams.js'
+import { MembershipJudge } from './judge.js'
+import { MemberProcess } from './member.js'
+
+const HOST_IDS = [1, 2, 3, 4, 5, 6] as const
+/** The probability that the rings follow a change of the network in a turn. */
+const REFORM_RATE = 0.3
+const LOAD = 0.3
+
+export interface MembershipPlan {
+  /** The first nodes, and those of them that have no vote. */
+  readonly nodes: readonly number[]
+  readonly withoutVote: readonly number[]
+  readonly hasDisks: boolean
+  /** The first service holds the list. */
+  readonly services: readonly ('maps' | 'queues' | 'locks')[]
+  /** A new list takes up to this many turns to reach a further service. */
+  readonly lagTurns: number
+  readonly isAuthenticated: boolean
+}
+
+export interface MemberHost {
+  readonly id: number
+  /** The node's part in each service. */
+  readonly replicas: readonly OperatedNode[]
+  address: string
+  /** Hosts on one side of a partition have the same number. */
+  side: number
+  stored: KnownList | undefined
+  process: MemberProcess | undefined
+}
+
+/** A service whose rings are decided outside. */
+class Service extends OperatedCluster {
+  override followNetwork(): void {}
+}
+
+export class MembershipCluster {
+  readonly plan: MembershipPlan
+  readonly prng: Prng
+  readonly tell: (line: string) => void
+  readonly services: readonly OperatedCluster[]
+  readonly hosts: readonly MemberHost[]
+  readonly judge: MembershipJudge
+  readonly network: DatagramNetwork
+  turns = 0
+  #mustReform = false
+
+  constructor(plan: MembershipPlan, seed: number, tell: (line: string) => void) {
+    this.plan = plan
+    this.prng = new Prng(seed, 'hosts')
+    this.tell = tell
+    this.network = new DatagramNetwork(new Prng(seed, 'datagrams'))
+    this.services = plan.services.map(
+      name => new Service(servicePlan(plan, name), new Prng(seed, name), modelDisk, line => tell(`${name}: ${line}`)),
+    )
+    this.hosts = HOST_IDS.map((id, i) => {
+      const replicas = this.services.map(({ nodes }) => nodes[i]!)
+      return { id, replicas, address: `10.0.0.${id}`, side: 0, stored: undefined, process: undefined }
+    })
+    this.judge = new MembershipJudge(this.firstList, this.services[0]!.judge, tell)
+  }
+
+  /** The list with which the cluster was founded, with the current addresses. */
+  get firstList(): NodeList {
+    const { nodes, withoutVote } = this.plan
+    const members = nodes.map(nodeId => ({ nodeId, address: this.host(nodeId).address }))
+    return givenList(
+      members.map(member => ({ ...member, sharedState: !withoutVote.includes(member.nodeId) })),
+      0,
+    )
+  }
+
+  get listed(): readonly MemberHost[] {
+    return this.hosts.filter(({ id }) => this.judge.isListed(id))
+  }
+
+  get violation(): string | undefined {
+    return this.services.find(({ judge }) => judge.violation !== undefined)?.judge.violation
+  }
+
+  host(nodeId: number): MemberHost {
+    return this.hosts[nodeId - 1]!
+  }
+
+  /** Starts a node as `startNode` does. */
+  start(host: MemberHost, given: NodeList): void {
+    if (host.process !== undefined) return
+    this.tell(`node ${host.id} starts at ${host.address}, given ${given.nodes.map(({ nodeId }) => nodeId).join(' ')}`)
+    host.process = new MemberProcess(this, host, given)
+    this.#inServices(host, (service, node) => service.start(node))
+  }
+
+  /** Starts a node as `joinCluster` does, if the member can be reached and lists it. */
+  join(host: MemberHost, { process, side }: MemberHost): boolean {
+    if (host.process !== undefined || process === undefined || process.isExcluded || side !== host.side) return false
+    const { gossip } = process
+    const own = findNode(gossip.list, host.id)
+    if (own === undefined || gossip.list.id.version === 0) return false
+    const nodes = gossip.list.nodes.map(node => ({ ...node, address: gossip.addressFor(node) }))
+    const { stored } = host
+    const isStoredNewer = stored !== undefined && stored.list.id.version > gossip.list.id.version
+    host.stored = { list: isStoredNewer ? stored.list : { ...gossip.list, nodes }, removedAt: stored?.removedAt }
+    this.start(host, givenList([{ nodeId: host.id, address: host.address }], 0))
+    if (!this.plan.hasDisks) host.stored = undefined
+    return true
+  }
+
+  stop(host: MemberHost): void {
+    // A replica that is still opening its directory has nothing to hand over.
+    this.#inServices(host, (service, node) => (node.process === undefined ? service.kill(node) : service.stop(node)))
+  }
+
+  crash(host: MemberHost, isPowerCut: boolean): void {
+    if (host.process === undefined) return
+    this.#inServices(host, (service, node) => (isPowerCut ? service.cutPower(node) : service.kill(node)))
+    host.process = undefined
+    this.networkChanged()
+  }
+
+  /** Gives a stopped node an empty disk. */
+  replaceDisk(host: MemberHost): void {
+    this.tell(`node ${host.id} gets an empty disk`)
+    host.stored = undefined
+    this.#inServices(host, (service, node) => {
+      service.replaceDisk(node)
+      node.host.ringSeq = 1
+    })
+  }
+
+  /** Blocks the event loop of a node. Its engine keeps running. */
+  stall({ id, process, replicas }: MemberHost, turns: number): void {
+    if (process === undefined) return
+    this.tell(`node ${id} stalls for ${turns} turns`)
+    for (const each of [process, ...replicas.map(node => node.process)]) {
+      if (each !== undefined) each.stalledUntil = this.turns + turns
+    }
+  }
+
+  /** Unlisted hosts form one more side, so a call without arguments heals the partition. */
+  partition(...sides: readonly (readonly MemberHost[])[]): void {
+    for (const host of this.hosts) host.side = 1 + sides.findIndex(side => side.includes(host))
+    this.tell(`the sides of the network are ${this.hosts.map(({ side }) => side).join(' ')}`)
+    this.networkChanged()
+  }
+
+  networkChanged(): void {
+    this.#mustReform = true
+  }
+
+  send(from: MemberHost, target: string, message: GossipMessage): void {
+    const isReachable = this.hosts.some(({ address, side }) => address === target && side === from.side)
+    if (isReachable) this.network.send({ source: from.address, target, message })
+  }
+
+  turn(): void {
+    this.turns++
+    if (this.#mustReform && this.prng.chance(REFORM_RATE)) this.#reform()
+    for (const service of this.services) service.turn()
+    for (const datagram of this.network.turn()) {
+      this.hosts.find(({ address }) => address === datagram.target)?.process?.inbox.push(datagram)
+    }
+    for (const host of this.hosts) {
+      if (host.process === undefined) continue
+      const state = host.replicas[0]!.process?.state
+      if (state !== undefined) this.judge.entryIn(state, this.turns)
+      host.process.turn()
+      if (host.replicas.some(node => node.host.isUp)) continue
+      host.process = undefined
+      this.networkChanged()
+    }
+  }
+
+  #inServices({ replicas }: MemberHost, act: (service: OperatedCluster, node: OperatedNode) => void): void {
+    for (const [i, service] of this.services.entries()) act(service, replicas[i]!)
+  }
+
+  /** Groups the nodes so that all in a group reach each other. Well-connected nodes choose first. */
+  #reform(): void {
+    this.#mustReform = false
+    const running = this.hosts.filter(({ process }) => process !== undefined)
+    const linksOf = (host: MemberHost): number => running.filter(other => areConnected(host, other)).length
+    const groups: MemberHost[][] = []
+    for (const host of running.toSorted((a, b) => linksOf(b) - linksOf(a))) {
+      const group = groups.find(others => others.every(other => areConnected(host, other)))
+      if (group === undefined) groups.push([host])
+      else group.push(host)
+    }
+    for (const group of groups) this.#formRing(group.sort((a, b) => a.id - b.id))
+  }
+
+  #formRing(group: readonly MemberHost[]): void {
+    for (const [i, service] of this.services.entries()) {
+      const hosts = group.map(({ replicas }) => replicas[i]!.host).filter(({ isUp }) => isUp)
+      if (hosts.every(({ ring }) => ring === hosts[0]!.ring && ring?.hosts.length === hosts.length)) continue
+      service.formRings([hosts])
+    }
+    const ids = group.map(({ id }) => id)
+    for (const { process } of group)
+      if (`${process!.nextRing ?? process!.present}` !== `${ids}`) process!.nextRing = ids
+  }
+}
+
+function areConnected(a: MemberHost, b: MemberHost): boolean {
+  return a.side === b.side && a.process?.addressOf(b.id) === b.address && b.process?.addressOf(a.id) === a.address
+}
+
+function servicePlan({ hasDisks }: MembershipPlan, name: MembershipPlan['services'][number]): ClusterPlan {
+  return {
+    setup: hasDisks ? 'durable' : 'memory',
+    nodes: HOST_IDS,
+    voters: HOST_IDS,
+    onDisk: hasDisks ? HOST_IDS : [],
+    isEmbedded: true,
+    hasSafeDelivery: true,
+    commitsInMemory: name === 'locks',
+    quorum: undefined,
+    chunkBytes: 2000,
+    load: LOAD,
+  }
+}

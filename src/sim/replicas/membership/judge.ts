@@ -1,0 +1,108 @@
+// The committed node lists of one history, and the checks on them. The list is an entry of the replicated state, which
+// a write replaces by compare-and-set. Input: states of the service, stored lists, and nodes that stop. Output: the
+// entry of a state, and violations.
+
+import { describeList } from '../../../library/membership/gossip.js'
+import { compareLists, findNode, type NodeList } from '../../../library/membership/node-list.js'
+import type { OperatorJudge } from '../operator/judge.js'
+import type { StateNode } from '../operator/state-tree.js'
+
+/** The events that a history can cover. */
+export const MEMBERSHIP_SIGHTS = [
+  'add',
+  'join',
+  'removal of a present node',
+  'removal of an absent node',
+  'removal of itself',
+  'removal of the lowest node',
+  'return with the old disk',
+  'new address',
+  'lost disk',
+  'directory damaged',
+  'power cut',
+  'conflict of two changes',
+  'change refused',
+  'removed node refused',
+  'second service',
+] as const
+export type MembershipSight = (typeof MEMBERSHIP_SIGHTS)[number]
+
+/** A proposed list, with the entry that it replaces. */
+export interface ListEntry {
+  readonly list: NodeList
+  readonly previous: ListEntry | undefined
+}
+
+export class MembershipJudge {
+  readonly sights = new Set<MembershipSight>()
+  /** The newest committed list. */
+  latest: NodeList
+  readonly #judge: OperatorJudge
+  readonly #tell: (line: string) => void
+  /** By the text of their writes. */
+  readonly #proposals = new Map<string, ListEntry>()
+  readonly #entries = new Map<StateNode, ListEntry | undefined>()
+  readonly #versions = new Map<string, NodeList>()
+  /** The turn since which each node has been listed without a break. */
+  readonly #listedSince = new Map<number, number>()
+
+  constructor(first: NodeList, judge: OperatorJudge, tell: (line: string) => void) {
+    this.latest = first
+    this.#judge = judge
+    this.#tell = tell
+    this.#entries.set(judge.tree.root, undefined)
+    for (const { nodeId } of first.nodes) this.#listedSince.set(nodeId, Number.NEGATIVE_INFINITY)
+  }
+
+  isListed(nodeId: number): boolean {
+    return findNode(this.latest, nodeId) !== undefined
+  }
+
+  /** Returns the text of the write that proposes this entry. */
+  propose(entry: ListEntry): string {
+    const words = `list ${this.#proposals.size + 1}`
+    this.#proposals.set(words, entry)
+    return words
+  }
+
+  /** The entry in a state. A state that a replica has reached is committed, so this also records new lists. */
+  entryIn(state: StateNode, turn: number): ListEntry | undefined {
+    if (this.#entries.has(state)) return this.#entries.get(state)
+    const before = this.entryIn(state.parent!, turn)
+    const proposal = this.#proposals.get(state.event)
+    const isApplied = proposal !== undefined && proposal.previous === before
+    if (isApplied) this.#committed(proposal, turn)
+    else if (proposal !== undefined) this.sights.add('conflict of two changes')
+    this.#entries.set(state, isApplied ? proposal : before)
+    return isApplied ? proposal : before
+  }
+
+  #committed({ list, previous }: ListEntry, turn: number): void {
+    const version = versionOf(list)
+    this.#tell(`version ${version} is committed: ${describeList(list)}`)
+    if (this.#versions.has(version)) this.#judge.violated(`two lists have the version ${version}`)
+    const dropped = previous?.list.nodes.find(node => !node.isLeaving && findNode(list, node.nodeId) === undefined)
+    if (dropped !== undefined) this.#judge.violated(`node ${dropped.nodeId} is dropped, although it is not leaving`)
+    this.#versions.set(version, list)
+    if (compareLists(list.id, this.latest.id) <= 0) return
+    for (const { nodeId } of list.nodes) if (!this.isListed(nodeId)) this.#listedSince.set(nodeId, turn)
+    this.latest = list
+  }
+
+  /** Addresses are not compared, because a member passes its own on to a node that joins. */
+  stored(nodeId: number, list: NodeList): void {
+    const committed = this.#versions.get(versionOf(list))
+    if (list.id.version === 0 || (committed !== undefined && describeList(committed) === describeList(list))) return
+    this.#judge.violated(`node ${nodeId} stores a version ${versionOf(list)} that was not committed`)
+  }
+
+  /** A node has stopped as a non-member. What it has heard was sent after the turn `since`. */
+  excluded(nodeId: number, since: number): void {
+    if (!this.isListed(nodeId)) this.sights.add('removed node refused')
+    else if (this.#listedSince.get(nodeId)! < since) this.#judge.violated(`node ${nodeId} stops, although it is listed`)
+  }
+}
+
+function versionOf({ id }: NodeList): string {
+  return `${id.era}.${id.version}`
+}

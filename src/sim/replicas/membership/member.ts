@@ -1,0 +1,171 @@
+// The process of an embedded node, without its replicas. It runs the real gossip, as membership/driver.ts does, and a
+// model of the engine's peers. Input: datagrams, rings and turns. Output: datagrams, the stored list, and the lists that
+// the engine and the services use, each with a delay.
+
+import { type GossipMessage, type GossipOutput, ListGossip } from '../../../library/membership/gossip.js'
+import type { ClusterMember, NodeList } from '../../../library/membership/node-list.js'
+import type { OperatedNode } from '../operator/cluster.js'
+import { TURNS_PER_SECOND } from '../operator/process.js'
+import type { MemberHost, MembershipCluster } from './cluster.js'
+import { type Datagram, DELAY_MAX_TURNS } from './datagrams.js'
+import { EditorModel } from './editor.js'
+
+const MS_PER_TURN = 1000 / TURNS_PER_SECOND
+/** How long a node that knows of its removal waits for a newer list. */
+const CONTACT_TURNS = 3 * TURNS_PER_SECOND
+/** The engine keeps a removed node this long, if that node is on its ring. */
+const LINGER_TURNS = TURNS_PER_SECOND
+const APPLY_TURNS = 3
+
+interface Peer {
+  readonly listed: string
+  address: string
+  /** The turn at which the engine drops this peer. */
+  readonly until: number
+}
+
+export class MemberProcess {
+  readonly host: MemberHost
+  readonly gossip: ListGossip
+  readonly editor: EditorModel
+  readonly inbox: Datagram[] = []
+  /** The nodes of the ring, as this process has last heard. */
+  present: readonly number[] = []
+  /** The nodes of a ring that this process has yet to hear of. */
+  nextRing: readonly number[] | undefined
+  stalledUntil = 0
+  /** True once the node has stopped as a non-member. Its replicas may still be closing. */
+  isExcluded = false
+  readonly #cluster: MembershipCluster
+  readonly #startedAt: number
+  #peers = new Map<number, Peer>()
+  /** Changes that have yet to reach the engine or a service, in order. */
+  #pending: { readonly at: number; readonly apply: () => void }[] = []
+  #isConfirmed = false
+
+  constructor(cluster: MembershipCluster, host: MemberHost, given: NodeList) {
+    this.host = host
+    this.#cluster = cluster
+    this.#startedAt = cluster.turns
+    this.gossip = new ListGossip({
+      nodeId: host.id,
+      clusterName: 'simulated',
+      given,
+      stored: host.stored,
+      isAuthenticated: cluster.plan.isAuthenticated,
+      output: this.#output,
+    })
+    this.editor = new EditorModel(cluster, this)
+    this.#setPeers(this.gossip.nodes)
+    for (const replica of host.replicas) {
+      configure(replica, this.gossip.nodes)
+      replica.confirmsVoters = voters => this.gossip.confirmsVoters(this.now, voters)
+    }
+  }
+
+  get now(): number {
+    return this.#cluster.turns * MS_PER_TURN
+  }
+
+  addressOf(nodeId: number): string | undefined {
+    return nodeId === this.host.id ? this.host.address : this.#peers.get(nodeId)?.address
+  }
+
+  turn(): void {
+    const { gossip, now } = this
+    const { turns } = this.#cluster
+    for (const [nodeId, { until }] of this.#peers) {
+      if (until > turns) continue
+      this.#peers.delete(nodeId)
+      this.#cluster.networkChanged()
+    }
+    if (this.stalledUntil > turns || this.isExcluded) return
+    while (this.#pending.length > 0 && this.#pending[0]!.at <= turns) this.#pending.shift()!.apply()
+    if (this.nextRing !== undefined) {
+      this.present = this.nextRing
+      this.nextRing = undefined
+      gossip.ringChanged(now, this.present)
+    }
+    if (this.inbox.length > 0) for (const each of this.inbox.splice(0)) gossip.receive(now, each.source, each.message)
+    if (!this.#isConfirmed) this.#confirm()
+    this.editor.turn()
+    if (gossip.nextDeadline <= now) gossip.expire(now)
+  }
+
+  #confirm(): void {
+    const { gossip } = this
+    const turns = this.#cluster.turns - this.#startedAt
+    if (gossip.isRemoved) {
+      // A node that was added again cannot know that without a peer, so this stop is always permitted.
+      if (turns >= CONTACT_TURNS && !this.isExcluded) this.#stop()
+    } else if (gossip.hasHeard || turns >= CONTACT_TURNS / 10) {
+      this.#isConfirmed = true
+      gossip.started()
+      this.editor.announceOwnAddress()
+    }
+  }
+
+  #stop(): void {
+    this.isExcluded = true
+    this.#cluster.tell(`node ${this.host.id} is not a member`)
+    this.#cluster.stop(this.host)
+  }
+
+  get #output(): GossipOutput {
+    const cluster = this.#cluster
+    const { host } = this
+    return {
+      send: (target: string, message: GossipMessage) => cluster.send(host, target, message),
+      addressOf: nodeId => this.addressOf(nodeId),
+      hint: (nodeId, address) => {
+        const peer = this.#peers.get(nodeId)
+        if (peer !== undefined) peer.address = address
+        cluster.networkChanged()
+      },
+      lookUp: () => {},
+      nodesChanged: () => this.#apply(),
+      catchUp: done => this.editor.catchUp(done),
+      store: known => {
+        cluster.judge.stored(host.id, known.list)
+        if (cluster.plan.hasDisks) host.stored = known
+      },
+      excluded: () => {
+        cluster.judge.excluded(host.id, this.#startedAt - DELAY_MAX_TURNS)
+        this.#stop()
+      },
+      log: (_, message) => cluster.tell(`  node ${host.id}: ${message}`),
+    }
+  }
+
+  #apply(): void {
+    const { turns, prng, plan } = this.#cluster
+    const { nodes } = this.gossip
+    const later = (delay: number, apply: () => void): void => {
+      this.#pending.push({ at: turns + prng.int(delay), apply })
+    }
+    later(APPLY_TURNS, () => this.#setPeers(nodes))
+    for (const [i, replica] of this.host.replicas.entries()) {
+      later(i === 0 ? APPLY_TURNS : plan.lagTurns, () => configure(replica, nodes))
+    }
+  }
+
+  #setPeers(nodes: readonly ClusterMember[]): void {
+    const before = this.#peers
+    const until = this.#cluster.turns + LINGER_TURNS
+    this.#peers = new Map()
+    for (const [nodeId, peer] of before) {
+      if (this.present.includes(nodeId)) this.#peers.set(nodeId, { ...peer, until: Math.min(peer.until, until) })
+    }
+    for (const { nodeId, address: listed } of nodes) {
+      const known = before.get(nodeId)
+      const address = known?.listed === listed ? known.address : listed
+      this.#peers.set(nodeId, { listed, address, until: Number.POSITIVE_INFINITY })
+    }
+    this.#cluster.networkChanged()
+  }
+}
+
+function configure(replica: OperatedNode, members: readonly ClusterMember[]): void {
+  const idsOf = (some: readonly ClusterMember[]): number[] => some.map(({ nodeId }) => nodeId).sort((a, b) => a - b)
+  replica.lists = { nodes: idsOf(members), voters: idsOf(members.filter(({ sharedState }) => sharedState !== false)) }
+}

@@ -1,0 +1,34 @@
+// Changes of the node list under faults: random histories, and the scripts. What breaks when a rule is missing:
+// replica-rules/membership-rules.ts.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { countHistory, createReplicaCounts, HISTORY_KINDS } from '../../src/sim/replicas/campaign.js'
+import { runMembershipHistory } from '../../src/sim/replicas/membership/run.js'
+import { MEMBERSHIP_SCRIPTS, playMembershipScript } from '../support/replication/membership-scripts.js'
+
+const HISTORIES = 12
+
+describe('a cluster whose node list changes', () => {
+  it('loses no write, and converges by itself', () => {
+    const counts = createReplicaCounts(HISTORY_KINDS.membership)
+    for (let seed = 1; seed <= HISTORIES; seed++)
+      assert.equal(countHistory(runMembershipHistory(seed), counts), undefined)
+    for (const sight of ['add', 'join', 'removal of itself', 'conflict of two changes', 'removed node refused']) {
+      assert.ok(counts.sights[sight]! > 0, `no history with: ${sight}`)
+    }
+  })
+
+  it('repeats a history from its seed', () => {
+    const story = () => {
+      const lines: string[] = []
+      runMembershipHistory(7, { tell: line => lines.push(line) })
+      return lines
+    }
+    assert.deepEqual(story(), story())
+  })
+
+  for (const name of Object.keys(MEMBERSHIP_SCRIPTS)) {
+    it(`passes the script: ${name}`, () => assert.equal(playMembershipScript(name, 1), undefined))
+  }
+})

@@ -1,0 +1,148 @@
+// Scripted membership histories that each depend on one rule. A script fixes the steps, and a seed the timing.
+
+import type { ListChange } from '../../../src/library/membership/changes.js'
+import { CommitViolation } from '../../../src/sim/replicas/judge.js'
+import type { Administrator } from '../../../src/sim/replicas/membership/administrator.js'
+import type { MemberHost, MembershipPlan } from '../../../src/sim/replicas/membership/cluster.js'
+import { runMembershipHistory } from '../../../src/sim/replicas/membership/run.js'
+import type { Turns } from '../../../src/sim/replicas/operator/operator.js'
+import { TURNS_PER_SECOND } from '../../../src/sim/replicas/operator/process.js'
+
+type Hosts = readonly [MemberHost, MemberHost, MemberHost, MemberHost, MemberHost]
+
+interface Script {
+  readonly plan?: Partial<MembershipPlan>
+  play(administrator: Administrator, hosts: Hosts): Turns
+}
+
+const THREE: Partial<MembershipPlan> = { nodes: [1, 2, 3], withoutVote: [], hasDisks: true, services: ['maps'] }
+const CLUSTER_NAME = 'simulated'
+
+function add({ id, address }: MemberHost, sharedState = true): ListChange {
+  return { kind: 'add', node: { nodeId: id, address, sharedState } }
+}
+
+function remove({ id }: MemberHost): ListChange {
+  return { kind: 'remove', nodeId: id }
+}
+
+/** Repeats a call that times out, and requires it to end with that result. */
+function* expectResult(administrator: Administrator, caller: MemberHost, change: ListChange, expected = 'done'): Turns {
+  let result: string | undefined = 'failed'
+  for (let tries = 0; tries < 5 && result === 'failed'; tries++) result = yield* administrator.change(caller, change)
+  if (result !== expected) throw new CommitViolation(`${JSON.stringify(change)} ends as ${result}`)
+}
+
+export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
+  'a single node grows, and restarts with its first list': {
+    plan: { nodes: [1], isAuthenticated: false },
+    *play(administrator, [one, two]) {
+      const { cluster } = administrator
+      yield* expectResult(administrator, one, add(two))
+      yield* administrator.recover()
+      for (const host of [one, two]) cluster.crash(host, true)
+      cluster.start(one, cluster.firstList)
+    },
+  },
+
+  'one of two nodes is removed while a service lags': {
+    plan: { nodes: [1, 2], services: ['maps', 'locks'], lagTurns: TURNS_PER_SECOND },
+    *play(administrator, [one, two]) {
+      yield* expectResult(administrator, one, remove(two))
+    },
+  },
+
+  'a second node is added and removed at once while a service lags': {
+    plan: { nodes: [1], services: ['maps', 'locks'], lagTurns: TURNS_PER_SECOND },
+    *play(administrator, [one, two]) {
+      yield* expectResult(administrator, one, add(two))
+      administrator.start(two)
+      yield* administrator.operator.pause()
+      yield* expectResult(administrator, one, remove(two))
+    },
+  },
+
+  'a node is added while a member is behind': {
+    *play(administrator, [one, two, three, four, five]) {
+      const { cluster, operator } = administrator
+      yield* expectResult(administrator, one, add(five, false))
+      yield* administrator.recover()
+      cluster.partition([three, four])
+      yield* expectResult(administrator, two, add(four, false))
+      yield* operator.wait(2 * TURNS_PER_SECOND)
+      administrator.start(four)
+      yield* operator.wait(TURNS_PER_SECOND)
+    },
+  },
+
+  'an exclusion arrives after a newer list': {
+    *play(administrator, [one, two, three]) {
+      const { cluster, operator } = administrator
+      yield* expectResult(administrator, one, remove(three))
+      yield* administrator.recover()
+      const { id } = cluster.judge.latest
+      yield* expectResult(administrator, one, add(three))
+      yield* operator.wait(2 * TURNS_PER_SECOND)
+      yield* administrator.recover()
+      const message = { clusterName: CLUSTER_NAME, nodeId: two.id, id, target: three.id, wasRemoved: true }
+      cluster.send(two, three.address, { kind: 'excluded', ...message })
+      yield* operator.wait(TURNS_PER_SECOND)
+    },
+  },
+
+  'a node of another cluster has the address of a member': {
+    *play(administrator, [one, two, , four]) {
+      const { cluster, operator } = administrator
+      yield* expectResult(administrator, one, add(four))
+      const { latest } = cluster.judge
+      const id = { ...latest.id, clusterId: 'another', version: 9 }
+      const hello = { clusterName: CLUSTER_NAME, nodeId: two.id, id, isReply: false, addresses: [] }
+      cluster.send(two, one.address, { kind: 'hello', ...hello, list: { ...latest, id } })
+      yield* operator.wait(TURNS_PER_SECOND)
+    },
+  },
+
+  'a running node is removed while another is down': {
+    *play(administrator, [one, two, three]) {
+      administrator.cluster.crash(three, false)
+      yield* administrator.expectWrites([one, two])
+      yield* expectResult(administrator, one, remove(two), 'refused')
+    },
+  },
+
+  'a leaving node is added again before it is dropped': {
+    plan: { services: ['maps', 'locks'] },
+    *play(administrator, [one, two, three]) {
+      yield* expectResult(administrator, one, remove(three))
+      yield* administrator.operator.pause()
+      yield* expectResult(administrator, two, add(three))
+    },
+  },
+
+  'nodes with later changes return after a forced recovery': {
+    *play(administrator, [one, two, three, four, five]) {
+      const { cluster, operator } = administrator
+      const { judge } = operator.cluster
+      yield* expectResult(administrator, one, add(four, false))
+      yield* administrator.recover()
+      cluster.partition([three])
+      yield* expectResult(administrator, one, remove(four))
+      yield* operator.expect('4 is dropped', () => !cluster.judge.isListed(four.id))
+      for (const host of [one, two, four]) cluster.crash(host, false)
+      judge.excuse('forced')
+      three.replicas[0]!.process!.replica.begin()
+      yield* expectResult(administrator, three, add(five, false))
+      yield* administrator.recover()
+      if (!cluster.judge.isListed(five.id)) throw new CommitViolation('a list from before the recovery wins')
+    },
+  },
+}
+
+/** Returns the fault, if there is one. At the end, all listed nodes must recover. */
+export function playMembershipScript(name: string, seed: number, tell?: (line: string) => void): string | undefined {
+  const script = MEMBERSHIP_SCRIPTS[name]
+  if (script === undefined) throw new Error(`no script '${name}'`)
+  const play = (administrator: Administrator): Turns =>
+    script.play(administrator, administrator.cluster.hosts as unknown as Hosts)
+  return runMembershipHistory(seed, { plan: { ...THREE, ...script.plan }, tell, script: play }).fault
+}
