@@ -10,7 +10,7 @@ const USUAL_DELAY_TURNS = 3
 /** The probabilities of a loss, a long delay and a duplicate. The seed selects one. */
 const FAULT_RATES = [0.02, 0.1, 0.3] as const
 
-export interface Datagram {
+export interface GossipDatagram {
   readonly source: string
   readonly target: string
   readonly message: GossipMessage
@@ -20,7 +20,7 @@ export class DatagramNetwork {
   readonly #prng: Prng
   readonly #faultRate: number
   /** By the turn of their arrival. */
-  readonly #inFlight = new Map<number, Datagram[]>()
+  readonly #inFlight = new Map<number, GossipDatagram[]>()
   #turn = 0
   /** If false, no datagram is lost or late. */
   hasFaults = true
@@ -30,7 +30,7 @@ export class DatagramNetwork {
     this.#faultRate = prng.pick(FAULT_RATES)
   }
 
-  send(datagram: Datagram): void {
+  send(datagram: GossipDatagram): void {
     const isHit = (): boolean => this.hasFaults && this.#prng.chance(this.#faultRate)
     for (let copies = isHit() ? 2 : 1; copies > 0; copies--) {
       if (isHit()) continue
@@ -39,7 +39,7 @@ export class DatagramNetwork {
     }
   }
 
-  turn(): readonly Datagram[] {
+  turn(): readonly GossipDatagram[] {
     const arrived = this.#inFlight.get(++this.#turn) ?? []
     this.#inFlight.delete(this.#turn)
     return arrived

@@ -7,7 +7,7 @@ import type { ClusterMember, NodeList } from '../../../library/membership/node-l
 import type { OperatedNode } from '../operator/cluster.js'
 import { TURNS_PER_SECOND } from '../operator/process.js'
 import type { MemberHost, MembershipCluster } from './cluster.js'
-import { type Datagram, DELAY_MAX_TURNS } from './datagrams.js'
+import { DELAY_MAX_TURNS, type GossipDatagram } from './datagrams.js'
 import { EditorModel } from './editor.js'
 
 const MS_PER_TURN = 1000 / TURNS_PER_SECOND
@@ -28,7 +28,7 @@ export class MemberProcess {
   readonly host: MemberHost
   readonly gossip: ListGossip
   readonly editor: EditorModel
-  readonly inbox: Datagram[] = []
+  readonly inbox: GossipDatagram[] = []
   /** The nodes of the ring, as this process has last heard. */
   present: readonly number[] = []
   /** The nodes of a ring that this process has yet to hear of. */
