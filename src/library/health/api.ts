@@ -1,5 +1,5 @@
 // `cluster.health`: liveness, readiness, metrics and explanations, as calls and as an HTTP handler. The daemon's status
-// server uses the same class. In: a source of facts about one node, read anew for every call. Out: verdicts and text.
+// server uses the same class. In: a source of facts about one node, read again for every call. Out: verdicts and text.
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { CsError } from '../../base/cs-errors.js'
@@ -15,9 +15,9 @@ import { ClusterError, WaitTimeoutError } from '../core/errors.js'
 import type { Strictness } from '../core/ignored-input.js'
 import { checkOptions } from '../core/options.js'
 import { checkExplain, EXPLAIN_SCHEMA, type ExplainOptions, type ExplainTopic } from './explain/options.js'
-import { type Explained, explainSession, type NodeClients } from './explain/session.js'
+import { type Explained, explainSession, joinParts, type NodeClients } from './explain/session.js'
 import { answerHealthRequest } from './routes.js'
-import { hasMajority, whyUnready } from './standing.js'
+import { explainMajority, hasMajority, whyUnready } from './standing.js'
 
 /** A node is no longer live when its ring thread has been stalled for this long. A shorter stall is often just load. */
 export const DEAD_STALL_MS = 10_000
@@ -99,7 +99,7 @@ export class Health {
     return metricsText({ ring, replicas, isReady, hasMajority: hasMajority(ring) }, engine, options.format ?? 'text')
   }
 
-  /** What `corosync-explain` prints for this topic. Without a topic: the last membership change, and quorum. */
+  /** The output of `corosync-explain` for this topic. Without a topic: the last membership change, and quorum. */
   async explain(topic?: ExplainTopic, options: ExplainOptions = {}): Promise<Explained> {
     checkExplain(topic, options, this.#source.strictness)
     this.#checkRunning()
@@ -109,9 +109,10 @@ export class Health {
     this.#explanations++
     try {
       const { explainTopic } = await import('./explain/topics.js')
-      const { text, json } = await this.#source.withClients(clients =>
-        explainTopic(explainSession(clients), topic, options),
-      )
+      const explained = await this.#source.withClients(clients => explainTopic(explainSession(clients), topic, options))
+      const majority =
+        topic === undefined || topic === 'quorum' ? explainMajority(await inTime(this.#source.ring())) : []
+      const { text, json } = joinParts(explained, ...majority)
       return { text, json: { schema: EXPLAIN_SCHEMA, ...json } }
     } finally {
       this.#explanations--

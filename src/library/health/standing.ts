@@ -7,6 +7,7 @@ import type { NodeSnapshot } from '../../runtime/observe/snapshot.js'
 import { linesByText } from '../coordination/backend/service-status.js'
 import { nodesInWords } from '../core/members.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
+import { type Explained, explainedPart } from './explain/session.js'
 
 export function standingOf({ nodeId, clusterName, members, nodes, quorum, synchronised }: NodeSnapshot): RingStanding {
   return {
@@ -33,6 +34,15 @@ export function whyUnready(ring: RingStanding, replicas: readonly ReplicaReading
     notReadyReason === undefined ? [] : [[name, notReadyReason] as const],
   )
   return [...(problem === undefined ? [] : [problem]), ...linesByText(waiting)]
+}
+
+/** Without a quorum provider every ring is quorate, which would suggest that every ring can write. */
+export function explainMajority(ring: RingStanding): readonly Explained[] {
+  if (ring.isQuorate !== undefined) return []
+  const voters = votersOf(ring)
+  const [present, needed] = [countVoters(voters, new Set(ring.members)), majorityOf(voters)]
+  const summary = `Locks, maps and queues need ${needed} of the ${voters.length} voters, and this ring has ${present}.`
+  return [explainedPart('majority', { summary, details: [] }, { voters, present, needed })]
 }
 
 function votersOf({ voters, nodes }: RingStanding): readonly number[] {

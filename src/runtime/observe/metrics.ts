@@ -36,7 +36,7 @@ export interface RingStanding {
   readonly isForming: boolean
 }
 
-/** What every cluster handle can report, even without access to the engine. */
+/** The facts that every cluster handle can report, even without access to the engine. */
 export interface HealthFacts {
   readonly ring: RingStanding
   readonly hasMajority: boolean

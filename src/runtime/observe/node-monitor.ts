@@ -1,4 +1,4 @@
-// What the main thread knows about the engine of its process, in the daemon and in an embedded node. In: snapshots on
+// The main thread's view of the engine of its process, in the daemon and in an embedded node. In: snapshots on
 // request, membership records, stalls. Out: the facts for metrics, health checks and the status page. It requests at
 // most a few snapshots per second, plus one for each membership change.
 

@@ -1,4 +1,4 @@
-// What the topics of `corosync-explain` share: the service clients of one node, cached reads, and the form of a result.
+// Shared by the topics of `corosync-explain`: the service clients of one node, cached reads, and the form of a result.
 // The node may be embedded, our daemon or the C daemon. In: service clients. Out: a session for one explanation.
 
 import type { JoiningFacts } from '../../../runtime/observe/explain-joining.js'
@@ -22,9 +22,9 @@ export interface ExplainSession extends NodeClients {
 }
 
 export interface Explained {
-  /** What `corosync-explain --json` prints. */
+  /** The output of `corosync-explain --json`. */
   readonly json: object
-  /** What `corosync-explain` prints. */
+  /** The output of `corosync-explain`. */
   readonly text: string
 }
 

@@ -40,7 +40,7 @@ describe('readiness', () => {
     })
   }
 
-  it('reads the node list anew for every call', async () => {
+  it('reads the node list again for every call', async () => {
     const voters = [1, 2, 3]
     const { health } = node({ voters })
     assert.equal((await health.readiness()).isOk, true)

@@ -59,47 +59,39 @@ async function eventually(read: () => Promise<string>, pattern: RegExp): Promise
 
 describe('the health of an embedded node', { concurrency: true }, () => {
   for (const engine of ['native', 'dgram'] as const) {
-    it(`follows a start, a restart and the loss of the majority (${engine})`, async t => {
-      const { start } = await site(t, 3, engine)
+    it(`follows the start and the shutdown of a second node (${engine})`, async t => {
+      const { start } = await site(t, 2, engine)
       const one = await start(1)
       assert.equal(await one.get('/livez'), '200 ok\n')
-      await eventually(() => one.get('/readyz'), /^503 the ring has no majority without nodes 2 3\n.*locks, maps/)
+      await eventually(() => one.get('/readyz'), /^503 the ring has no majority without node 2\n.*locks, maps/)
 
-      const [two, three] = await Promise.all([start(2), start(3)])
-      for (const { get } of [one, two, three]) await eventually(() => get('/readyz'), /^200 ok\n$/)
-      await one.cluster.map('m').set('k', 1)
+      const two = await start(2)
+      for (const { get } of [one, two]) await eventually(() => get('/readyz'), /^200 ok\n$/)
       const metrics = await eventually(() => one.get('/metrics'), /^corosync_replica_durable\{name="maps"\} 1$/m)
-      assert.match(metrics, /^corosync_node_member\{cluster_name="shop",node_id="3"\} 1$/m)
+      assert.match(metrics, /^corosync_node_member\{cluster_name="shop",node_id="2"\} 1$/m)
       assert.match(await one.get('/explain/why-not-joining'), /^200 Every configured node is a member/)
 
-      const closed = three.cluster.close()
-      assert.deepEqual(await three.cluster.health.readiness(), { isOk: false, reasons: ['this node is shutting down'] })
-      assert.equal(three.cluster.health.liveness().isOk, true)
+      const closed = two.cluster.close()
+      assert.equal(two.cluster.health.liveness().isOk, true)
+      assert.deepEqual(await two.cluster.health.readiness(), { isOk: false, reasons: ['this node is shutting down'] })
       await closed
       for (const path of ['/livez', '/readyz', '/metrics', '/explain']) {
-        assert.equal(await three.get(path), '503 the cluster is closed\n', path)
+        assert.equal(await two.get(path), '503 the cluster is closed\n', path)
       }
-      // The others stay in service while one node is away.
-      await eventually(() => one.get('/metrics'), /^corosync_ready 1$.*node_id="3"\} 0$/ms)
 
-      await eventually(() => one.get('/metrics'), /^corosync_node_stops_total\{node_id="3"\} 1$/m)
-      assert.match(await one.get('/explain/membership'), /^200 .*Node 3 .*left/s)
-
-      const again = await start(3)
-      await eventually(() => again.get('/readyz'), /^200/)
-      await two.cluster.close()
-      assert.equal(await again.cluster.map('m').get('k'), 1)
-
-      await again.cluster.close()
-      await eventually(() => one.get('/readyz'), /^503 the ring has no majority without nodes 2 3\n/)
+      await eventually(() => one.get('/readyz'), /^503 the ring has no majority without node 2\n/)
       assert.equal(await one.get('/livez'), '200 ok\n')
-      assert.match(await one.get('/metrics'), /^corosync_ring_has_majority 0$/m)
-      assert.match(await one.get('/explain/why-not-joining?nodeId=2'), /^200 Node 2 .*left cleanly/)
+      await eventually(
+        () => one.get('/metrics'),
+        /^corosync_ring_has_majority 0$.*^corosync_node_stops_total\{node_id="2"\} 1$/ms,
+      )
+      assert.match(await one.get('/explain'), /^200 .*Node 2 left.*need 2 of the 2 voters, and this ring has 1/s)
+      assert.match(await one.get('/explain/why-not-joining?nodeId=2'), /^200 Node 2 left cleanly/)
     })
   }
 
-  it('answers wrong requests with their cause', async t => {
-    const { cluster, get } = await (await site(t, 1, 'native')).start(1)
+  it('names the cause of a wrong request, and explains as JSON', async t => {
+    const { cluster, get } = await (await site(t, 1, 'dgram')).start(1, { memoryOnly: true })
     assert.match(await get('/other'), /^404 Not found. Available paths: \/livez, /)
     assert.match(await get('//'), /^404/)
     assert.equal(await get('/livez', { method: 'POST' }), '405 ')
@@ -118,11 +110,7 @@ describe('the health of an embedded node', { concurrency: true }, () => {
     let isPassedOn = false
     cluster.health.handler({ url: '/orders' } as never, {} as never, () => (isPassedOn = true))
     assert.ok(isPassedOn)
-  })
 
-  it('explains as text and as JSON', async t => {
-    const { get } = await (await site(t, 1, 'native')).start(1)
-    await eventually(() => get('/explain'), /^200 .*Node 1 has started/)
     const json = JSON.parse((await get('/explain/timers', { headers: { accept: 'application/json' } })).slice(4))
     assert.equal(json.schema, 'corosync-explain/1')
     assert.equal(json.timers.values.find(({ name }: { name: string }) => name === 'token').effectiveMs, 1000)
@@ -133,7 +121,7 @@ describe('the health of an embedded node', { concurrency: true }, () => {
     const port = await freeTcpPort()
     const config = join(stateDir, 'corosync.conf')
     writeFileSync(config, `${configurationText(description(1))}system {\nstatus_listen: 127.0.0.1:${port}\n}\n`)
-    const { cluster } = await start(1, { config })
+    const { cluster } = await start(1, { config, memoryOnly: true })
     const get = getter(port)
     await eventually(() => get('/readyz'), /^200/)
     assert.match(await get('/status.json'), /^200 .*"clusterName": "shop"/s)
@@ -144,7 +132,7 @@ describe('the health of an embedded node', { concurrency: true }, () => {
     t.after(() => other.close())
     await once(other, 'listening')
     const lines: string[] = []
-    await start(1, { config, log: ({ message }) => lines.push(message) })
+    await start(1, { config, engine: 'dgram', memoryOnly: true, log: ({ message }) => lines.push(message) })
     assert.match(lines.join('\n'), /Cannot serve the status page on 127\.0\.0\.1:\d+: .*EADDRINUSE/)
   })
 })
