@@ -1,8 +1,8 @@
-// A key-value service for a StatefulSet or Compose, with an embedded node. Pods 0 to 2 found the cluster, and later ones
-// join it. docs/how-to/containers.md explains how to run and scale it.
+// A key-value service for a StatefulSet or Compose, with an embedded node. Pods 0 to 2 found the cluster, and later
+// ones join it. docs/how-to/containers.md explains how to run and scale it.
 
 import { existsSync, writeFileSync } from 'node:fs'
-import { createServer, type IncomingMessage } from 'node:http'
+import { createServer, type IncomingMessage, type RequestListener } from 'node:http'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -24,9 +24,14 @@ const options: Omit<StartOptions, 'config'> = {
 // /tmp lasts as long as the pod. So a removed pod stays out when its container restarts, and a new pod is added again.
 const removedMark = join(tmpdir(), 'removed')
 
+// A new pod waits for a majority to admit it. Liveness must not depend on that.
+let handle: RequestListener = (request, response) => response.writeHead(request.url === '/livez' ? 200 : 503).end()
+const server = createServer((request, response) => handle(request, response)).listen(8080)
+
+const member = founders.map(pod => pod.address)
 const cluster = await (self.nodeId <= founders.length
   ? startNode({ ...options, config: { nodeId: self.nodeId, nodes: founders, clusterName: 'app' } })
-  : joinCluster({ ...options, ...self, member: founders.map(pod => pod.address), rejoin: !existsSync(removedMark) }))
+  : joinCluster({ ...options, ...self, member, rejoin: !existsSync(removedMark), waitMs: 300_000 }))
 const values = cluster.map<string>('values')
 
 async function answer(request: IncomingMessage): Promise<[status: number, body?: string]> {
@@ -40,15 +45,14 @@ async function answer(request: IncomingMessage): Promise<[status: number, body?:
   return [204]
 }
 
-const server = createServer((request, response) =>
+handle = (request, response) =>
   cluster.health.handler(request, response, async () => {
     const [status, body] = await answer(request).catch((error: Error): [number, string] => [
       error instanceof ClusterError ? 503 : 400,
       `${error.message}\n`,
     ])
     response.writeHead(status).end(body)
-  }),
-).listen(8080)
+  })
 
 process.once('SIGTERM', () => cluster.close())
 cluster.once('end', error => {

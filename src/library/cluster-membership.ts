@@ -1,5 +1,6 @@
 // Connects the node list (membership/) to an embedded node: its start, and the calls of `Cluster`. In: the node's
-// configuration and engine, and arguments of the application. Out: a running `MembershipDriver`, and checked calls of it.
+// configuration and engine, and arguments of the application. Out: a running `MembershipDriver`, and checked calls of
+// it.
 
 import type { Configuration } from '../engine/config/index.js'
 import { checkObject, U32_MAX } from './core/arguments.js'

@@ -1,5 +1,6 @@
-// `joinCluster()`: starts an embedded node that gets its description from a running cluster, or from its state directory
-// after a restart. In: the address of a member, and the key. Out: a cluster handle. It never founds a cluster.
+// `joinCluster()`: starts an embedded node that gets its description from a running cluster, or from its state
+// directory after a restart. In: the address of a member, and the key. Out: a cluster handle. It never founds a
+// cluster.
 
 import { readFileSync } from 'node:fs'
 import { CsError } from '../base/cs-errors.js'

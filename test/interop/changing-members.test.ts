@@ -83,6 +83,18 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     await eventually('the new address', () => one.nodeList()[2]!.address === '127.0.0.33')
   })
 
+  it('follows two nodes that have swapped their addresses', async t => {
+    const site = await changingCluster(t, ENCRYPTED)
+    const [one] = await site.found(1)
+    const joined = [await site.join(2), await site.join(3)]
+    await untilVoters([1, 2, 3], one, ...joined)
+    await closeAll(...joined)
+    const swapped = await Promise.all([site.join(2, { address: '127.0.0.3' }), site.join(3, { address: '127.0.0.2' })])
+    await untilVoters([1, 2, 3], one, ...swapped)
+    const addresses = () => one.nodeList().map(({ address }) => address)
+    await eventually('the new addresses', () => `${addresses()}` === '127.0.0.1,127.0.0.3,127.0.0.2')
+  })
+
   it('admits no node with another key, a used id or the state of another cluster', async t => {
     const [site, other] = [await changingCluster(t, ENCRYPTED), await changingCluster(t, ENCRYPTED)]
     const [[one], [foreign]] = await Promise.all([site.found(1), other.found(1)])

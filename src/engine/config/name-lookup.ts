@@ -1,5 +1,6 @@
 // The rules of totem.name_lookup for loading a nodelist (docs/reference/network.md). With `live`, a peer's name need
-// not resolve, but this node's name must lead to this host. In: the settings and the host. Out: addresses, or a problem.
+// not resolve, but this node's name must lead to this host. In: the settings and the host. Out: addresses, or a
+// problem.
 
 import { addressBytes, type ResolvedAddress, resolveAddress, sameAddress } from './addresses.js'
 import { ExitCode } from './exit-codes.js'

@@ -12,10 +12,11 @@ export interface PeerControl {
   /** Why `setNodes` always rejects on this node: multicast, or an old wire. Undefined if the list can change. */
   readonly fixedReason: string | undefined
   /**
-   * Replaces the node list: `nodelist.*` in the map, the expected votes, the token timeouts and the transport's members.
-   * Other keys of a node that stays are kept. The list must contain the local node, whose address does not change.
-   * A removed node that is on the ring stays connected for at most a second, so that it can leave without a timeout.
-   * Rejects with the reason, and changes nothing, if the list is invalid or the transport cannot change its members.
+   * Replaces the node list: `nodelist.*` in the map, the expected votes, the token timeouts and the transport's
+   * members. Other keys of a node that stays are kept. The list must contain the local node, whose address does not
+   * change. A removed node that is on the ring stays connected for at most a second, so that it can leave without a
+   * timeout. Rejects with the reason, and changes nothing, if the list is invalid or the transport cannot change its
+   * members.
    */
   setNodes(nodes: readonly PeerNode[]): Promise<void>
   /**

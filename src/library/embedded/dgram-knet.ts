@@ -24,7 +24,8 @@ import type { DgramEnvironment, DgramTransport } from './dgram-transport.js'
 
 /**
  * The largest IP packet that path MTU discovery tries. node:dgram cannot forbid IP fragmentation, so a larger probe
- * would pass in fragments. This size fits the usual tunnels of cloud and container networks. totem.knet_mtu overrides it.
+ * would pass in fragments. This size fits the usual tunnels of cloud and container networks. totem.knet_mtu overrides
+ * it.
  */
 export const NETWORK_MTU_MAX = 1400
 /** The same on loopback. By default, macOS and BSD send datagrams of at most 9216 bytes. */

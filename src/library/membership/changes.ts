@@ -14,7 +14,8 @@ export const REMOVED_MAX = 1024
 export type ListChange =
   /** With `isRunning`, the node itself has asked to join, so it counts as present. */
   | { readonly kind: 'add'; readonly node: ClusterMember; readonly isRunning?: boolean }
-  | { readonly kind: 'move'; readonly nodeId: number; readonly address: string }
+  /** With `isRunning`, the node itself reports the address, so another node that is listed there has left it. */
+  | { readonly kind: 'move'; readonly nodeId: number; readonly address: string; readonly isRunning?: boolean }
   /** The first step of a removal, which takes the node's vote. */
   | { readonly kind: 'remove'; readonly nodeId: number }
   /** The second step. It applies only to the list for which `droppableNodes` has returned these nodes. */
@@ -52,6 +53,7 @@ function contentsAfter(list: NodeList, change: ListChange, facts: ChangeFacts, v
         version,
       )
     case 'move':
+      if (!change.isRunning) checkFree(list, change.nodeId, change.address)
       return moved(list, change.nodeId, change.address, version)
     case 'remove':
       return leaving(list, change.nodeId, facts)
@@ -93,7 +95,6 @@ function moved(list: NodeList, nodeId: number, address: string, version: number)
   const known = findNode(list, nodeId)
   if (known === undefined) throw notListed(list, nodeId)
   if (known.address === address) return undefined
-  checkFree(list, nodeId, address)
   return { ...list, nodes: list.nodes.map(node => (node === known ? { ...node, address, movedAt: version } : node)) }
 }
 

@@ -19,8 +19,8 @@ import { findNode, type NodeList } from './node-list.js'
 import type { ClusterSettings } from './settings.js'
 
 /**
- * How long a start waits for a peer to report a newer list: if the node has no stored list, if it has one, and if it was
- * removed. A later report ends the node with the same error.
+ * How long a start waits for a peer to report a newer list: if the node has no stored list, if it has one, and if it
+ * was removed. A later report ends the node with the same error.
  */
 const CONTACT_MS = { given: 50, stored: 300, removed: 3000 } as const
 const CONTACT_POLL_MS = 5

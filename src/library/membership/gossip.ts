@@ -86,6 +86,8 @@ export class ListGossip {
   readonly #foreign = new Set<number>()
   #intervalMs = HELLO_MIN_MS
   #helloAt = Number.NEGATIVE_INFINITY
+  #greetedAt = Number.NEGATIVE_INFINITY
+  #hasNewAddress = false
   #hasStopped = false
   #isCatchingUp = false
 
@@ -206,7 +208,10 @@ export class ListGossip {
     this.#intervalMs = Math.min(2 * this.#intervalMs, HELLO_MAX_MS)
     // Before the first change, a member of the ring may run an older release, which would count the message as invalid.
     const isBehind = (nodeId: number): boolean => this.#list.id.version > 0 && !this.#hasList(nodeId)
-    this.#greet(now, nodeId => !this.#present.includes(nodeId) || isBehind(nodeId))
+    const needsAddress = (nodeId: number): boolean => this.#hasNewAddress && this.#peers.has(nodeId)
+    this.#greet(now, nodeId => !this.#present.includes(nodeId) || isBehind(nodeId) || needsAddress(nodeId))
+    this.#hasNewAddress = false
+    this.#greetedAt = now
   }
 
   /** Asks all peers for their lists. */
@@ -301,8 +306,11 @@ export class ListGossip {
       const heard = this.#heard.get(nodeId)
       if (nodeId === sender) {
         this.#heard.set(nodeId, { address, at: now })
-        // Other nodes may not be able to hear it themselves.
-        if (heard?.address !== address) this.#greetSoon(now)
+        // Other nodes may not be able to hear it themselves, for example because their DNS cache is stale.
+        if (heard?.address !== address) {
+          this.#hasNewAddress = true
+          this.#greetSoon(now)
+        }
       } else if (heard !== undefined && now - heard.at < HEARD_MS) continue
       this.#follow(nodeId, address)
     }
@@ -369,7 +377,7 @@ export class ListGossip {
 
   #greetSoon(now: number): void {
     this.#intervalMs = HELLO_MIN_MS
-    this.#helloAt = Math.min(this.#helloAt, now)
+    this.#helloAt = Math.min(this.#helloAt, Math.max(now, this.#greetedAt + HELLO_MIN_MS))
   }
 
   #greet(now: number, isWanted: (nodeId: number) => boolean): void {

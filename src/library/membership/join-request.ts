@@ -1,5 +1,6 @@
-// The new node's side of `joinCluster`: asks members until one admits it. In: the addresses of members, and what the node
-// knows of itself. Out: its id, its address, the settings and the node list. It runs before the engine, on its own socket.
+// The new node's side of `joinCluster`: asks members until one admits it. In: the addresses of members, and what the
+// node knows of itself. Out: its id, its address, the settings and the node list. It runs before the engine, on its own
+// socket.
 
 import { randomUUID } from 'node:crypto'
 import { createSocket, type Socket } from 'node:dgram'
@@ -41,7 +42,9 @@ export interface Welcome {
   readonly list: NodeList
 }
 
-/** Rejects with WaitTimeoutError, whose message has the last reason, if no member admits or refuses the node in time. */
+/**
+ * Rejects with WaitTimeoutError, whose message has the last reason, if no member admits or refuses the node in time.
+ */
 export async function requestJoin(attempt: JoinAttempt): Promise<Welcome> {
   const { members, port, waitMs, signal, ringKey } = attempt
   const start = performance.now()

@@ -261,7 +261,7 @@ export class ListEditor {
     if (this.#completesRemovals && this.#hasLeavingNodes) await this.#drop()
     for (const [nodeId, address] of this.#moves) {
       if (findNode(this.#parts.gossip.list, nodeId) !== undefined) {
-        await this.change(() => ({ kind: 'move', nodeId, address }))
+        await this.change(() => ({ kind: 'move', nodeId, address, isRunning: nodeId === this.#cluster.nodeId }))
       }
       if (this.#moves.get(nodeId) === address) this.#moves.delete(nodeId)
     }

@@ -1,5 +1,5 @@
-// The file nodes.json in a node's folder: the node list, and all else that `joinCluster` needs to restart the node while
-// no member is running. It is replaced atomically, and has no key.
+// The file nodes.json in a node's folder: the node list, and all else that `joinCluster` needs to restart the node
+// while no member is running. It is replaced atomically, and has no key.
 
 import {
   closeSync,

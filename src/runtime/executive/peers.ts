@@ -103,7 +103,9 @@ export class Peers implements PeerListener {
     if (setup.hasLiveNames || fixedListReason(setup) === undefined) this.setMembers(setup.transport.members)
   }
 
-  /** Takes the members of a configuration that is in the map, with the addresses that their names had when it was read. */
+  /**
+   * Takes the members of a configuration that is in the map, with the addresses that their names had when it was read.
+   */
   setMembers(members: readonly TransportMember[]): void {
     const listed = listedAddresses(this.#options.map)
     const textsOf = (nodeId: number): readonly string[] =>

@@ -8,7 +8,9 @@ export interface PeerListener {
   readonly checksSenders: boolean
   /** The bytes are valid only during the call. */
   sideDatagram(now: number, bytes: Uint8Array, from: string, port: number): void
-  /** A packet came from an address that its sender does not have. `nodeId` is 0 if the packet does not name its sender. */
+  /**
+   * A packet came from an address that its sender does not have. `nodeId` is 0 if the packet does not name its sender.
+   */
   unknownSender(now: number, from: string, nodeId: number): void
 }
 

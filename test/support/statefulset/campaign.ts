@@ -1,5 +1,5 @@
-// `npm run campaign statefulset [ROUNDS]`: plays the life of a StatefulSet, and also requires that no write of a rolling
-// update takes more than 2 s. That depends on the machine, so the test in CI leaves it out.
+// `npm run campaign statefulset [ROUNDS]`: plays the life of a StatefulSet, and also requires that no write of a
+// rolling update takes more than 2 s. That depends on the machine, so the test in CI leaves it out.
 
 import { playLifeCycle } from './life-cycle.js'
 

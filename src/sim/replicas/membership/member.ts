@@ -1,6 +1,6 @@
 // The process of an embedded node, without its replicas. It runs the real gossip, as membership/driver.ts does, and a
-// model of the engine's peers. Input: datagrams, rings and turns. Output: datagrams, the stored list, and the lists that
-// the engine and the services use, each with a delay.
+// model of the engine's peers. Input: datagrams, rings and turns. Output: datagrams, the stored list, and the lists
+// that the engine and the services use, each with a delay.
 
 import { type GossipMessage, type GossipOutput, ListGossip } from '../../../library/membership/gossip.js'
 import type { ClusterMember, NodeList } from '../../../library/membership/node-list.js'
