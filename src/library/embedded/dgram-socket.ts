@@ -24,7 +24,7 @@ const TRIES_MAX = 3
 /** The smallest buffer size that is requested. Every system's default is about this large. */
 const BUFFER_BYTES_MIN = 64 * 1024
 
-/** What a socket needs from its driver. */
+/** The part of the driver that a socket uses. */
 export interface SocketEnvironment {
   readonly log: LogSink
   readonly clock: () => number
