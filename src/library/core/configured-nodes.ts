@@ -17,9 +17,17 @@ export interface NodeLists {
   readonly isPartial?: true
 }
 
+/** What the configuration map does not show of a node list that changes at run time. */
+export interface ChangingList {
+  /** False while these voters may come from an outdated list. */
+  confirmsVoters(voters: readonly number[]): boolean
+  /** The voters that are being removed. They may still have the only copy of a state. */
+  leavingVoters(): readonly number[]
+}
+
 export class ConfiguredNodes {
-  /** False while these voters may come from an outdated list. Set on nodes whose list changes at run time. */
-  confirmsVoters: ((voters: readonly number[]) => boolean) | undefined
+  /** Set on nodes whose list changes at run time. */
+  changing: ChangingList | undefined
   readonly #cluster: ClusterHandle
   #lists: NodeLists | undefined
   #source: SharedStateSetup['list'] | undefined

@@ -15,7 +15,7 @@ import { describeList, type GossipOutput, type KnownList, ListGossip } from './g
 import { ListEditor } from './list-editor.js'
 import { writeListFile } from './list-file.js'
 import type { MembershipMessage } from './messages.js'
-import { findNode, type NodeList } from './node-list.js'
+import { findNode, leavingVoters, type NodeList } from './node-list.js'
 import type { ClusterSettings } from './settings.js'
 
 /**
@@ -127,7 +127,10 @@ export class MembershipDriver {
     }
     this.gossip.ringChanged(this.#now, cluster.members)
     const configured = await ConfiguredNodes.of(cluster)
-    configured.confirmsVoters = voters => this.gossip.confirmsVoters(this.#now, voters)
+    configured.changing = {
+      confirmsVoters: voters => this.gossip.confirmsVoters(this.#now, voters),
+      leavingVoters: () => leavingVoters(this.gossip.list),
+    }
     this.#tick()
   }
 

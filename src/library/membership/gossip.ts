@@ -88,6 +88,8 @@ export class ListGossip {
   #helloAt = Number.NEGATIVE_INFINITY
   #greetedAt = Number.NEGATIVE_INFINITY
   #hasNewAddress = false
+  /** True once any node, listed or not, has reported a list above version 0. */
+  #hasHeardOfChange = false
   #hasStopped = false
   #isCatchingUp = false
 
@@ -207,7 +209,10 @@ export class ListGossip {
     this.#helloAt = now + this.#intervalMs
     this.#intervalMs = Math.min(2 * this.#intervalMs, HELLO_MAX_MS)
     // Before the first change, a member of the ring may run an older release, which would count the message as invalid.
-    const isBehind = (nodeId: number): boolean => this.#list.id.version > 0 && !this.#hasList(nodeId)
+    // A node that has lost its list must ask, because its peers may still take it to have one.
+    // rule: ask-ring-for-changed-list
+    const mustAsk = this.#hasHeardOfChange && this.#list.id.version === 0
+    const isBehind = (nodeId: number): boolean => mustAsk || (this.#list.id.version > 0 && !this.#hasList(nodeId))
     const needsAddress = (nodeId: number): boolean => this.#hasNewAddress && this.#peers.has(nodeId)
     this.#greet(now, nodeId => !this.#present.includes(nodeId) || isBehind(nodeId) || needsAddress(nodeId))
     this.#hasNewAddress = false
@@ -231,6 +236,7 @@ export class ListGossip {
       if (isAtAddress) this.#reportForeign(nodeId, source)
       return
     }
+    this.#hasHeardOfChange ||= id.version > 0
     const isOfCluster = id.clusterId !== '' && id.clusterId === this.#list.id.clusterId
     const isTrusted = isAtAddress || isAuthenticated || isOfCluster
     if (message.kind === 'excluded') {

@@ -72,6 +72,10 @@ export function listedVoters({ nodes }: NodeList): readonly number[] {
   return nodes.filter(hasVote).map(({ nodeId }) => nodeId)
 }
 
+export function leavingVoters({ nodes }: NodeList): readonly number[] {
+  return nodes.filter(({ sharedState, isLeaving }) => sharedState && isLeaving).map(({ nodeId }) => nodeId)
+}
+
 export function memberOf({ nodeId, address, name, sharedState }: NodeEntry): ClusterMember {
   return { nodeId, address, ...(name === undefined ? {} : { name }), ...(sharedState ? {} : { sharedState }) }
 }

@@ -19,7 +19,7 @@ export interface AlgorithmOptions<Result> {
   readonly machine: StateMachine<Result, GivenSnapshot>
   readonly quorum: number | 'majority' | undefined
   /** Set if the voters follow the configuration. */
-  readonly configured: (Pick<ConfiguredNodes, 'lists'> & Partial<Pick<ConfiguredNodes, 'confirmsVoters'>>) | undefined
+  readonly configured: (Pick<ConfiguredNodes, 'lists'> & Partial<Pick<ConfiguredNodes, 'changing'>>) | undefined
   /** Set for a coordination service, which always runs the majority algorithm. */
   readonly service?: Pick<
     ServiceOptions,
@@ -49,7 +49,7 @@ export function createAlgorithm<Result>(
     configured: cluster.nodes,
     order: recoveryHint,
     configuration: () => configured?.lists,
-    confirmsVoters: voters => configured?.confirmsVoters?.(voters) ?? true,
+    changing: configured?.changing,
     // With 'majority' there is no fixed minimum: the quorum follows the number of voters, which can shrink.
     quorum: options.quorum === 'majority' ? 0 : quorum,
     oldQuorum: quorum,

@@ -4,7 +4,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { SequenceMap } from '../../../base/sequence-map.js'
-import type { NodeLists } from '../../core/configured-nodes.js'
+import type { ChangingList, NodeLists } from '../../core/configured-nodes.js'
 import { ClusterError, CommandOutdatedError, NoQuorumError, ResultUnknownError } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, sameMember } from '../../core/members.js'
@@ -51,8 +51,7 @@ export interface MajorityReplicaOptions<Result> {
   readonly configured: readonly number[]
   /** The current configuration, if the voters follow it. Returns undefined while it is unknown. */
   readonly configuration?: (() => NodeLists | undefined) | undefined
-  /** The voters do not move towards a list for which this returns false. */
-  readonly confirmsVoters?: ((voters: readonly number[]) => boolean) | undefined
+  readonly changing?: ChangingList | undefined
   /** Nodes that must hold the state for commands to be committed, if that is more than a majority of the voters. */
   readonly quorum?: number
   readonly output: ReplicaOutput
@@ -148,7 +147,11 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     })
     this.#group = new ConfirmedDelivery(this.#core, true)
     this.#voters = new VoterChanges(this.#core)
-    this.#configuredVoters = new ConfiguredVoters(this.#core, () => options.configuration?.(), options.confirmsVoters)
+    this.#configuredVoters = new ConfiguredVoters(
+      this.#core,
+      () => options.configuration?.(),
+      options.changing?.confirmsVoters,
+    )
     this.#quorumFollower = service?.followsQuorum ? new QuorumFollower(this.#core) : undefined
     this.#machine = new MachineQueue(
       options.machine,
@@ -172,9 +175,12 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   /** The nodes and voters of a new state. */
   get #lists(): NodeLists {
-    const { configured, configuration } = this.#options
+    const { configured, configuration, changing } = this.#options
     const lists = configuration?.()
-    return lists === undefined || lists.voters.length === 0 ? { nodes: configured, voters: configured } : lists
+    if (lists === undefined || lists.voters.length === 0) return { nodes: configured, voters: configured }
+    // rule: new-state-needs-leaving-voters
+    if (changing === undefined || this.#core.memory.remembers) return lists
+    return { ...lists, voters: [...new Set([...lists.voters, ...changing.leavingVoters()])].sort((a, b) => a - b) }
   }
 
   /** This replica has no state, and has not seen one start. */
