@@ -19,6 +19,16 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change])
     skip('voters-follow-confirmed-list'),
   ],
   [
+    'a new state starts without the leaving voters',
+    'the only holder of a service is leaving, and is partitioned',
+    force('new-state-needs-leaving-voters', true),
+  ],
+  [
+    'a node without a list does not ask the members of its ring',
+    'a node loses its list unnoticed, and a node that it does not know is needed',
+    force('ask-ring-for-changed-list', false),
+  ],
+  [
     'a node is dropped from a list that has changed since',
     'a leaving node is added again before it is dropped',
     skip('drop-from-reviewed-list'),

@@ -52,9 +52,9 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   ],
   [
     'a state in memory replaces the durable one',
-    'clients start before their servers',
+    'clients start before servers that follow the quorum',
     force('durable-state-outlasts-memory', false),
-    20,
+    128,
   ],
 
   [
@@ -109,8 +109,8 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   [
     'terms decide between a restored cluster and the old one',
     'a restore, and a node of the old cluster',
-    skip('restored-cluster-wins'),
-    210,
+    rewrite('restored-cluster-wins', 'if ($1) return false'),
+    501,
   ],
   [
     'a directory of the old cluster is overwritten',

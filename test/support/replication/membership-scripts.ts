@@ -62,6 +62,41 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
+  'the only holder of a service is leaving, and is partitioned': {
+    plan: { nodes: [1], services: ['maps', 'queues'] },
+    *play(administrator, [one, two]) {
+      const { cluster, operator } = administrator
+      const queues = two.replicas[1]!
+      yield* expectResult(administrator, one, add(two))
+      administrator.start(two)
+      yield* operator.expect('2 starts', () => queues.process !== undefined)
+      queues.process!.stalledUntil = Number.POSITIVE_INFINITY
+      yield* administrator.operator.awaitReady([two.replicas[0]!])
+      yield* expectResult(administrator, two, remove(one))
+      cluster.crash(two, false)
+      cluster.partition([two])
+      administrator.start(two)
+      yield* operator.wait(TURNS_PER_SECOND)
+      cluster.services[1]!.write(queues)
+      yield* operator.wait(TURNS_PER_SECOND / 2)
+    },
+  },
+
+  'a node loses its list unnoticed, and a node that it does not know is needed': {
+    plan: { isAuthenticated: false },
+    *play(administrator, [one, two, three, four]) {
+      const { cluster, operator } = administrator
+      yield* expectResult(administrator, one, add(four))
+      yield* administrator.recover()
+      // The first greetings of node 3 are lost, and no ring forms without it.
+      cluster.crash(three, true)
+      cluster.replaceDisk(three)
+      cluster.start(three, cluster.firstList)
+      three.process!.nextRing = [one.id, two.id, three.id]
+      yield* operator.wait(TURNS_PER_SECOND / 2)
+    },
+  },
+
   'a node is added while a member is behind': {
     *play(administrator, [one, two, three, four, five]) {
       const { cluster, operator } = administrator

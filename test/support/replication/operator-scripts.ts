@@ -180,6 +180,15 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   'clients start before their servers': { plan: { ...DURABLE, ...DAEMONS }, play: operations.clientsFirst },
 
+  'clients start before servers that follow the quorum': {
+    plan: { ...DURABLE, ...DAEMONS, setup: 'device' },
+    *play(operator) {
+      // The clients' writes are on no disk, so no replica may be left to report their loss.
+      operator.hasLostDisk = true
+      yield* operations.clientsFirst(operator)
+    },
+  },
+
   'the replica of a forced recovery joins a term of the others': {
     plan: { ...DURABLE, ...DAEMONS },
     *play(operator, [one, two, three]) {

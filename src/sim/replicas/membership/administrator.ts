@@ -35,8 +35,9 @@ export class Administrator {
     const { latest } = cluster.judge
     const { firstList } = cluster
     if (running.length > 0 && prng.chance(0.3) && cluster.join(host, prng.pick(running))) return
-    // A node that is given only itself founds another cluster, unless it has a stored list.
-    const mayUseFirst = findNode(firstList, host.id) && (host.stored || listedVoters(firstList).length > 1)
+    // Without a stored list, a node that is given no other current voter belongs to another cluster.
+    const hasPeer = listedVoters(firstList).some(id => id !== host.id && listedVoters(latest).includes(id))
+    const mayUseFirst = findNode(firstList, host.id) && (hasPeer || (host.stored?.list.id.version ?? 0) > 0)
     if (latest.id.version === 0 ? findNode(firstList, host.id) : mayUseFirst && prng.chance(0.5)) {
       cluster.start(host, firstList)
       return

@@ -97,7 +97,8 @@ export class EditorModel {
 
   *#announce(): Turns {
     const { id, address } = this.#member.host
-    if ((yield* this.#change({ kind: 'move', nodeId: id, address })) === 'done') this.#mustAnnounce = false
+    if ((yield* this.#change({ kind: 'move', nodeId: id, address, isRunning: true })) === 'done')
+      this.#mustAnnounce = false
   }
 
   *#drop(): Turns {

@@ -3,7 +3,7 @@
 // that the engine and the services use, each with a delay.
 
 import { type GossipMessage, type GossipOutput, ListGossip } from '../../../library/membership/gossip.js'
-import type { ClusterMember, NodeList } from '../../../library/membership/node-list.js'
+import { type ClusterMember, leavingVoters, type NodeList } from '../../../library/membership/node-list.js'
 import type { OperatedNode } from '../operator/cluster.js'
 import { TURNS_PER_SECOND } from '../operator/process.js'
 import type { MemberHost, MembershipCluster } from './cluster.js'
@@ -59,7 +59,10 @@ export class MemberProcess {
     this.#setPeers(this.gossip.nodes)
     for (const replica of host.replicas) {
       configure(replica, this.gossip.nodes)
-      replica.confirmsVoters = voters => this.gossip.confirmsVoters(this.now, voters)
+      replica.changing = {
+        confirmsVoters: voters => this.gossip.confirmsVoters(this.now, voters),
+        leavingVoters: () => leavingVoters(this.gossip.list),
+      }
     }
   }
 

@@ -1,7 +1,7 @@
 // A cluster of nodes with one replica of a service each, on the idealised ring. In: what an operator or a fault does to
 // a node, and turns in which every node makes some progress. No call blocks: a start or a stop takes several turns.
 
-import type { NodeLists } from '../../../library/core/configured-nodes.js'
+import type { ChangingList, NodeLists } from '../../../library/core/configured-nodes.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
 import type { Prng } from '../../prng.js'
 import { type BusHost, SafeBus } from '../bus.js'
@@ -9,7 +9,7 @@ import { CommitViolation } from '../judge.js'
 import { OperatorJudge } from './judge.js'
 import type { DiskFactory, NodeDisk, RestoredLog } from './node-disk.js'
 import type { ClusterPlan } from './plan.js'
-import { type ProcessOptions, ServiceProcess, TURNS_PER_SECOND } from './process.js'
+import { ServiceProcess, TURNS_PER_SECOND } from './process.js'
 import { isInWholeRing, SimQuorum } from './quorum.js'
 
 /** The maximum time for which a starting node stays on a single-node ring. */
@@ -35,7 +35,7 @@ export class OperatedNode {
   isUnwelcome = false
   /** The node's own configuration, if it differs from that of the cluster. */
   lists: NodeLists | undefined
-  confirmsVoters: ProcessOptions['confirmsVoters']
+  changing: ChangingList | undefined
   /** Nodes on one side of a partition have the same number. */
   side = 0
   /** The id of the starting replica, while its directory opens. */
@@ -273,10 +273,10 @@ export class OperatedCluster {
     const directory = node.disk?.directory
     if (node.host.ring === undefined || (directory === undefined && this.#usesDisk(node))) return
     const { plan, judge } = this
-    const { isOld, confirmsVoters } = node
+    const { isOld, changing } = node
     const configuration = () => node.lists ?? this.lists
     node.starting = undefined
-    node.process = new ServiceProcess({ self, plan, judge, isOld, directory, configuration, confirmsVoters })
+    node.process = new ServiceProcess({ self, plan, judge, isOld, directory, configuration, changing })
     this.tell(`${node.process.name} starts${directory === undefined ? ' without a directory' : ''}`)
     this.#lastEventAt = this.turns
     this.#bus.join(node.host, node.process)

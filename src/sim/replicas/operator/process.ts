@@ -2,7 +2,7 @@
 // state machine whose state is a node in the checker's state tree. Input: group events, turns and client calls. Output:
 // messages, and client-visible events for the checker.
 
-import type { NodeLists } from '../../../library/core/configured-nodes.js'
+import type { ChangingList, NodeLists } from '../../../library/core/configured-nodes.js'
 import type { Member, MemberChange } from '../../../library/core/events.js'
 import { includesMember } from '../../../library/core/members.js'
 import { FEATURE_LEVEL } from '../../../library/replication/consensus/features.js'
@@ -30,7 +30,7 @@ export interface ProcessOptions {
   readonly isOld: boolean
   readonly directory: StateDirectory | undefined
   readonly configuration: () => NodeLists
-  readonly confirmsVoters?: ((voters: readonly number[]) => boolean) | undefined
+  readonly changing?: ChangingList | undefined
 }
 
 const encoder = new TextEncoder()
@@ -64,7 +64,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   #turns = 0
   #repliesDueAt: number | undefined
 
-  constructor({ self, plan, judge, isOld, directory, configuration, confirmsVoters }: ProcessOptions) {
+  constructor({ self, plan, judge, isOld, directory, configuration, changing }: ProcessOptions) {
     const { nodeId, pid, incarnation } = self
     const { commitsInMemory } = plan
     this.nodeId = nodeId
@@ -81,7 +81,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
       machine: this.#machine,
       configured: plan.nodes,
       configuration,
-      confirmsVoters,
+      changing,
       output: this.#output,
       directory,
       chunkBytes: plan.chunkBytes,
