@@ -3,6 +3,8 @@
 // it.
 
 import type { Configuration } from '../engine/config/index.js'
+import { parseIp } from '../engine/config/ip.js'
+import { refusalsOf } from './coordination/backend/service-replica.js'
 import { checkObject, U32_MAX } from './core/arguments.js'
 import type { ClusterHandle } from './core/handle.js'
 import { STRICT } from './core/ignored-input.js'
@@ -14,7 +16,7 @@ import { MembershipDriver, membershipOf } from './membership/driver.js'
 import type { KnownList } from './membership/gossip.js'
 import { readListFile } from './membership/list-file.js'
 import { checkNodeId, KNET_NODE_ID_MAX, MEMBER_CHECKS, normalAddress } from './membership/member-checks.js'
-import { type ClusterMember, givenList, memberOf } from './membership/node-list.js'
+import { type ClusterMember, givenList, memberOf, type NodeEntry } from './membership/node-list.js'
 import { settingsOf } from './membership/settings.js'
 
 export interface MemberStatus extends ClusterMember {
@@ -69,6 +71,17 @@ export async function withMembership(
   const given = givenList(nodes, joined?.list.id.configVersion ?? version)
   const file = joined === undefined && folder !== undefined ? readListFile(folder) : undefined
   let hasStarted = false
+  let refusal: Error | undefined
+  const stop = (error: Error): void => {
+    refusal ??= error
+    if (!hasStarted || cluster.context.departure.isClosed) return
+    control.endReason = error
+    const message = `This node stops: ${error.message}.`
+    // An application that has asked for it expects the end.
+    if (membership.editor.isRemovingItself) cluster.context.log('notice', message)
+    else cluster.context.alert('error', message)
+    cluster.close()
+  }
   const membership = new MembershipDriver(cluster, {
     peers,
     given,
@@ -81,29 +94,31 @@ export async function withMembership(
     nodeIdMax: transport === 'knet' ? KNET_NODE_ID_MAX : U32_MAX,
     ringKey: crypto?.key,
     folder,
-    stop: error => {
-      if (!hasStarted) return
-      control.endReason = error
-      const message = `This node stops: ${error.message}.`
-      // An application that has asked for it expects the end.
-      if (membership.editor.isRemovingItself) cluster.context.log('notice', message)
-      else cluster.context.alert('error', message)
-      cluster.close()
-    },
+    stop,
   })
+  // While it stays in the ring, this node keeps out the member that has the same id.
+  refusalsOf(cluster).onOtherCluster = error => {
+    cluster.context.departure.handOverMs = 0
+    stop(error)
+  }
   await membership.start()
   // A node that knows of its removal touches no replica, unless a peer has added it again.
   if (membership.gossip.isRemoved) await membership.confirm().then(startServices)
   else await Promise.all([startServices(), membership.confirm()])
-  membership.checkListed()
+  if (refusal !== undefined) throw refusal
   hasStarted = true
 }
 
 export function nodeList(cluster: ClusterHandle): readonly MemberStatus[] {
   const { gossip } = membershipOf(cluster)
+  // A node that has moved is followed before its address is committed.
+  const addressOf = (node: NodeEntry): string => {
+    const listed = gossip.addressFor(node)
+    return parseIp(listed) === undefined ? listed : (engineControlOf(cluster).peers?.addressOf(node.nodeId) ?? listed)
+  }
   return gossip.list.nodes
     .map(node => ({
-      ...memberOf({ ...node, address: gossip.addressFor(node) }),
+      ...memberOf({ ...node, address: addressOf(node) }),
       isRunning: cluster.members.includes(node.nodeId),
       isLeaving: node.isLeaving,
     }))

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import {
   type Cluster,
+  type ClusterMember,
   NotAMemberError,
   replicate,
   restoreBackup,
@@ -14,12 +15,14 @@ import {
   WaitTimeoutError,
 } from '../../src/index.js'
 import { configurationText } from '../../src/library/embedded/node-description.js'
+import { membershipOf } from '../../src/library/membership/driver.js'
 import { addressed, changingCluster, eventually, idsOf, KEY, untilVoters } from '../support/library/changing-cluster.js'
 
 const ENCRYPTED = { encryption: { key: KEY } }
 const CLEAR = { engine: 'dgram' } as const
 const REMOVED = { name: 'NotAMemberError', wasRemoved: true, message: /was removed from the cluster/ }
 const first = (node: Cluster) => node.map('orders').get('first')
+const storedAddresses = (node: Cluster) => membershipOf(node).gossip.list.nodes.map(({ address }) => address)
 const closeAll = (...nodes: Cluster[]) => Promise.all(nodes.map(node => node.close()))
 
 describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
@@ -80,7 +83,7 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     await closeAll(two, three)
     const moved = await site.start(3, [...addressed(1, 2), { nodeId: 3, address: '127.0.0.33' }])
     assert.equal(await first(moved), 1)
-    await eventually('the new address', () => one.nodeList()[2]!.address === '127.0.0.33')
+    await eventually('the new address', () => storedAddresses(one)[2] === '127.0.0.33')
   })
 
   it('follows two nodes that have swapped their addresses', async t => {
@@ -91,8 +94,57 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     await closeAll(...joined)
     const swapped = await Promise.all([site.join(2, { address: '127.0.0.3' }), site.join(3, { address: '127.0.0.2' })])
     await untilVoters([1, 2, 3], one, ...swapped)
-    const addresses = () => one.nodeList().map(({ address }) => address)
-    await eventually('the new addresses', () => `${addresses()}` === '127.0.0.1,127.0.0.3,127.0.0.2')
+    await eventually('the new addresses', () => `${storedAddresses(one)}` === '127.0.0.1,127.0.0.3,127.0.0.2')
+  })
+
+  it('stops a node with the data of another cluster, which frees its id and keeps all its services', async t => {
+    const site = await changingCluster(t, ENCRYPTED)
+    const own = { nodeId: 3, address: '127.0.0.13' }
+    const startStray = (...nodes: ClusterMember[]) => site.startIn('stray', 3, [...nodes, own])
+    const alone = await startStray()
+    await alone.map('orders').set('first', 'stray')
+    await alone.ready({ waitMs: 60_000 })
+    await alone.close()
+    const [one, two, three] = await site.found(1, 2, 3)
+    await three.close()
+    const ended = startStray(...addressed(1, 2)).then(stray => once(stray, 'end'))
+    const [error] = await ended.catch(refusal => [refusal])
+    assert.match(error.message, /two clusters have met/)
+    await untilVoters([1, 2, 3], one, two, await site.start(3, addressed(1, 2, 3)))
+    assert.equal(await first(one), 1)
+    const corrected = await startStray()
+    await untilVoters([3], corrected)
+    assert.equal(await first(corrected), 'stray')
+  })
+
+  it('keeps both rings when two clusters add a node of each other', async t => {
+    const site = await changingCluster(t, ENCRYPTED)
+    const [shop, other] = await Promise.all([site.found(1, 2, 3), site.found(4, 5)])
+    await shop[0].addNode(addressed(4)[0]!)
+    await other[0].addNode(addressed(1)[0]!)
+    const hasNoticed = (id: number) =>
+      site.lines.some(line => line.startsWith(`${id}: `) && /another cluster/.test(line))
+    await eventually('the reports', () => [1, 4].every(hasNoticed))
+    await eventually('two rings', () => `${shop[0].members} ${other[0].members}` === '1,2,3 4,5')
+    await Promise.all([shop[1], other[1]].map(node => node.map('orders').set('second', 2)))
+    await other[1].removeNode(1)
+    await shop[1].removeNode(4)
+    await Promise.all([untilVoters([1, 2, 3], ...shop), untilVoters([4, 5], ...other)])
+    assert.deepEqual(
+      [idsOf(shop[1]), idsOf(other[1])],
+      [
+        [1, 2, 3],
+        [4, 5],
+      ],
+    )
+  })
+
+  it('stays ready with one node, and admits another, while an added node has never run', async t => {
+    const site = await changingCluster(t, ENCRYPTED)
+    const [one] = await site.found(1)
+    await one.addNode(addressed(7)[0]!)
+    await eventually('readiness', async () => (await one.health.readiness()).isOk)
+    assert.equal(await first(await site.join(2, { nodeId: 2 })), 1)
   })
 
   it('admits no node with another key, a used id or the state of another cluster', async t => {

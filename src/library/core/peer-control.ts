@@ -33,6 +33,8 @@ export interface PeerControl {
    * `setNodes` changes its address. `addressOf` follows asynchronously.
    */
   hint(nodeId: number, address: string): void
+  /** Exchanges no ring traffic with these nodes. They stay listed, keep their addresses, and get side datagrams. */
+  block(nodeIds: readonly number[]): void
   /** Looks up the name of a listed peer without waiting for the backoff. */
   lookUpNow(nodeId: number): void
 }

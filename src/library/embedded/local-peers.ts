@@ -67,6 +67,10 @@ export class LocalPeers implements PeerControl {
     this.#post({ kind: 'hint', nodeId, address: canonical(address) })
   }
 
+  block(nodeIds: readonly number[]): void {
+    this.#post({ kind: 'block', nodeIds })
+  }
+
   lookUpNow(nodeId: number): void {
     this.#post({ kind: 'lookUpNow', nodeId })
   }

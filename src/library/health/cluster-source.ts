@@ -3,7 +3,9 @@
 
 import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
+import { loadedReplicas } from '../coordination/backend/service-replica.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
+import { ConnectionLostError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { Strictness } from '../core/ignored-input.js'
 import { settledWithin } from '../core/wait-options.js'
@@ -46,8 +48,9 @@ export class ClusterHealthSource implements HealthSource {
   }
 
   async ring(): Promise<RingStanding> {
-    if (this.monitor !== undefined) return standingOf(await this.monitor.snapshot())
+    if (this.monitor !== undefined) return this.#withoutFutureVoters(standingOf(await this.monitor.snapshot()))
     const cluster = this.#cluster
+    if (!cluster.isConnected) throw new ConnectionLostError('the daemon is not running')
     const [configured, name, quorum] = await Promise.all([
       ConfiguredNodes.of(cluster),
       cluster.cmap.get('totem.cluster_name'),
@@ -66,6 +69,14 @@ export class ClusterHealthSource implements HealthSource {
 
   withClients(use: (clients: NodeClients) => Promise<Explained>): Promise<Explained> {
     return use(this.#cluster)
+  }
+
+  /** A node that was added, and has never run, is no voter of any replica. The majority does not need it. */
+  #withoutFutureVoters(ring: RingStanding): RingStanding {
+    const lists = [...loadedReplicas(this.#cluster).values()].map(({ driver }) => driver?.status.settledVoters)
+    const counts = (nodeId: number): boolean =>
+      ring.members.includes(nodeId) || lists.some(voters => voters === undefined || voters.includes(nodeId))
+    return lists.length === 0 ? ring : { ...ring, voters: ring.voters.filter(counts) }
   }
 
   async #quorum(): Promise<Pick<RingStanding, 'isQuorate' | 'isForming'>> {

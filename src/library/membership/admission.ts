@@ -62,7 +62,7 @@ export class Admission {
     const known = this.#find(list, join)
     if (known !== undefined) return this.#answerListed(source, join, known)
     // This node may have missed the addition.
-    if (!editor.hasMajority) return wait(join, `node ${this.#cluster.nodeId} has no majority`)
+    if (!editor.hasMajority && !editor.canCommit) return wait(join, `node ${this.#cluster.nodeId} has no majority`)
     const wasRemoved = list.removed.includes(join.nodeId)
     if (wasRemoved && !join.rejoin) return { ...refused(join, ''), wasRemoved }
     if (!isAuthenticated) return refused(join, 'the cluster has no encryption, so a member must call addNode first')

@@ -144,14 +144,10 @@ export class MembershipDriver {
     while (this.#exclusion === undefined && isWaiting() && this.#now < until)
       await context.timers.pause(CONTACT_POLL_MS)
     await this.#applied
-    this.checkListed()
+    if (this.#exclusion !== undefined) throw this.#exclusion
     if (gossip.isRemoved) throw new NotAMemberError(nodeId, true)
     gossip.started()
     if (!this.#setup.hasJoined) this.#logDifferences()
-  }
-
-  checkListed(): void {
-    if (this.#exclusion !== undefined) throw this.#exclusion
   }
 
   #logDifferences(): void {
@@ -184,6 +180,7 @@ export class MembershipDriver {
       addressOf: nodeId => peers.addressOf(nodeId),
       hint: (nodeId, address) => this.#isUsable(nodeId, address) && peers.hint(nodeId, address),
       lookUp: nodeId => peers.lookUpNow(nodeId),
+      block: nodeIds => peers.block(nodeIds),
       nodesChanged: () => this.#apply(),
       catchUp: done => {
         this.editor.catchUp().then(isCurrent => done(isCurrent && !this.#isClosed))

@@ -46,6 +46,8 @@ export interface GossipOutput {
   hint(nodeId: number, address: string): void
   /** A message suggests that the name of this node has a new address. */
   lookUp(nodeId: number): void
+  /** The addresses of these nodes belong to another cluster now, so the engine must not form a ring with them. */
+  block(nodeIds: readonly number[]): void
   /** `nodes` has changed. */
   nodesChanged(): void
   /**
@@ -84,6 +86,8 @@ export class ListGossip {
   readonly #heard = new Map<number, { readonly address: string; readonly at: number }>()
   #parting: readonly { readonly node: NodeEntry; readonly until: number }[] = []
   readonly #foreign = new Set<number>()
+  /** When each blocked node last showed the id of another cluster. */
+  readonly #blocked = new Map<number, number>()
   #intervalMs = HELLO_MIN_MS
   #helloAt = Number.NEGATIVE_INFINITY
   #greetedAt = Number.NEGATIVE_INFINITY
@@ -205,6 +209,7 @@ export class ListGossip {
 
   expire(now: number): void {
     this.#part(now)
+    for (const [nodeId, at] of this.#blocked) if (now - at >= HEARD_MS) this.#unblock(nodeId)
     if (now < this.#helloAt) return
     this.#helloAt = now + this.#intervalMs
     this.#intervalMs = Math.min(2 * this.#intervalMs, HELLO_MAX_MS)
@@ -234,11 +239,13 @@ export class ListGossip {
     // rule: ignore-other-cluster
     if (areForeign(id, this.#list.id) || message.clusterName !== clusterName) {
       if (isAtAddress) this.#reportForeign(nodeId, source)
+      if (isAtAddress && areForeign(id, this.#list.id)) this.#block(now, nodeId)
       return
     }
     this.#hasHeardOfChange ||= id.version > 0
     const isOfCluster = id.clusterId !== '' && id.clusterId === this.#list.id.clusterId
     const isTrusted = isAtAddress || isAuthenticated || isOfCluster
+    if (isTrusted) this.#unblock(nodeId)
     if (message.kind === 'excluded') {
       if (message.target === self && (isAtAddress || isOfCluster)) this.#hearExclusion(message)
       return
@@ -356,6 +363,17 @@ export class ListGossip {
     if (staying.length === this.#parting.length) return
     this.#parting = staying
     this.#options.output.nodesChanged()
+  }
+
+  /** Totem cannot agree on a ring while only some nodes of two clusters list each other. */
+  #block(now: number, nodeId: number): void {
+    const wasBlocked = this.#blocked.has(nodeId)
+    this.#blocked.set(nodeId, now)
+    if (!wasBlocked) this.#options.output.block([...this.#blocked.keys()])
+  }
+
+  #unblock(nodeId: number): void {
+    if (this.#blocked.delete(nodeId)) this.#options.output.block([...this.#blocked.keys()])
   }
 
   #reportForeign(nodeId: number, source: string): void {

@@ -66,6 +66,11 @@ export class ListEditor {
     return countVoters(voters, new Set(this.#cluster.members)) >= majorityOf(voters)
   }
 
+  /** True even without `hasMajority` if the absent nodes have yet to become voters. */
+  get canCommit(): boolean {
+    return this.#store.isActive
+  }
+
   async add(node: ClusterMember): Promise<void> {
     const member = checkedMember(node, this.limits)
     await this.#checkHostIsFree(member.nodeId, member.address)
@@ -83,7 +88,8 @@ export class ListEditor {
     const current = peers.addressOf(nodeId) ?? ''
     const isElsewhere = address !== gossip.addressFor(node) && !hosts.includes(current)
     // The ring may not have noticed yet that the node has stopped.
-    for (const until = this.#now + PEER_REPLY_MS; isElsewhere && this.#cluster.members.includes(nodeId); ) {
+    const until = this.#now + (await this.#detectionMs())
+    while (isElsewhere && this.#cluster.members.includes(nodeId)) {
       if (this.#now >= until || nodeId === this.#cluster.nodeId) {
         throw refusal(CsError.BUSY, `node ${nodeId} is running at ${current}; stop it there first`)
       }
@@ -103,6 +109,13 @@ export class ListEditor {
     }
     if (nodeId !== this.#cluster.nodeId) gossip.giveAddress(this.#now, nodeId, address)
     await changed()
+  }
+
+  /** How long the ring may take to exclude a node that has stopped. */
+  async #detectionMs(): Promise<number> {
+    const keys = ['token', 'consensus'].map(name => `runtime.config.totem.${name}`)
+    const timers = await Promise.all(keys.map(key => this.#cluster.cmap.get(key)))
+    return timers.reduce((sum, timer) => sum + Number(timer?.value ?? 0), PEER_REPLY_MS)
   }
 
   /** Throws if a running node is at that address. Resolves with the numeric addresses of a name. */

@@ -26,6 +26,10 @@ export class ListStore {
     return replica.isActive ? this.#listOf(replica.machine.find(NODE_LIST_MAP, KEY)) : undefined
   }
 
+  get isActive(): boolean {
+    return mapServiceOf(this.#cluster).replica.isActive
+  }
+
   /** The voters and the era of the log. */
   get log(): { readonly voters: readonly number[]; readonly era: number } {
     const { driver } = mapServiceOf(this.#cluster).replica

@@ -23,7 +23,13 @@ export interface AlgorithmOptions<Result> {
   /** Set for a coordination service, which always runs the majority algorithm. */
   readonly service?: Pick<
     ServiceOptions,
-    'commitsInMemory' | 'followsQuorum' | 'majorityUpToLevel' | 'keepsAbsentOwners' | 'stallSeconds' | 'running'
+    | 'commitsInMemory'
+    | 'followsQuorum'
+    | 'majorityUpToLevel'
+    | 'keepsAbsentOwners'
+    | 'stallSeconds'
+    | 'running'
+    | 'mayBeOfOtherCluster'
   >
   readonly directory?: ReplicaDirectory | undefined
   /** How an administrator forces a recovery, for error messages. The default names `forceRecovery()`. */

@@ -28,6 +28,7 @@ const OPTIMISTIC_STATUS = {
   memoryOnlyReason: 'a replica runs an older release',
   missingVoters: [],
   settledVoters: undefined,
+  hasDurableWrites: false,
   era: 0,
 } as const
 

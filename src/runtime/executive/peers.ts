@@ -33,6 +33,7 @@ export type ToPeers =
   | { readonly kind: 'setNodes'; readonly nodes: readonly PeerNode[] }
   | { readonly kind: 'send'; readonly address: string; readonly port: number; readonly bytes: Uint8Array }
   | { readonly kind: 'hint'; readonly nodeId: number; readonly address: string }
+  | { readonly kind: 'block'; readonly nodeIds: readonly number[] }
   | { readonly kind: 'lookUpNow'; readonly nodeId: number }
   /** The result of a lookup; empty if it has failed. */
   | { readonly kind: 'answer'; readonly name: string; readonly addresses: readonly string[] }
@@ -82,6 +83,7 @@ export class Peers implements PeerListener {
   /** The removed nodes that are still members of the ring. Their votes count until they have left it. */
   #removedMembers: readonly number[] = []
   #areVotesStale = false
+  #blocked: readonly number[] = []
   /** The members that the transport has, as JSON. */
   #connected: string
   #unresolved: ReadonlyMap<number, string> = new Map()
@@ -140,6 +142,10 @@ export class Peers implements PeerListener {
         break
       case 'hint':
         this.#names.hint(clock(), message.nodeId, message.address)
+        break
+      case 'block':
+        this.#blocked = message.nodeIds
+        this.#changed()
         break
       case 'lookUpNow':
         this.#names.lookUpNow(clock(), message.nodeId)
@@ -216,8 +222,12 @@ export class Peers implements PeerListener {
   #changed(): void {
     const { transport, map, tell } = this.#options
     const { members, unresolved } = this.#names
-    const connected = JSON.stringify(members)
-    if (connected !== this.#connected) transport?.setMembers(members)
+    const allowed = members.map(({ nodeId, addresses }) => ({
+      nodeId,
+      addresses: this.#blocked.includes(nodeId) ? addresses.map(() => '') : addresses,
+    }))
+    const connected = JSON.stringify(allowed)
+    if (connected !== this.#connected) transport?.setMembers(allowed)
     this.#connected = connected
     for (const nodeId of this.#unresolved.keys()) if (!unresolved.has(nodeId)) map.delete(unresolvedKey(nodeId))
     for (const [nodeId, name] of unresolved) map.set(unresolvedKey(nodeId), { type: 'str', value: name })

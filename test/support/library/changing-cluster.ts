@@ -72,6 +72,9 @@ export async function changingCluster(t: TestContext, common: Omit<StartOptions,
     volume,
     describe,
     start,
+    /** Starts a node with the volume of that name. */
+    startIn: (name: string, ...args: Parameters<typeof describe>) =>
+      track(startNode({ ...describe(...args), ...optionsOf(name) })),
     wipe: (name: number) => rmSync(volume(name), { recursive: true }),
     /** Joins with the volume and the address of that number. */
     join: (host: number, more: Partial<JoinClusterOptions> = {}) =>

@@ -45,6 +45,7 @@ export interface LocalReplicaOptions
   readonly machine: ConnectedMachine<unknown>
   /** Returns true while commands are committed on this node and the service has not been stopped. */
   readonly isActive: () => boolean
+  readonly mayBeOfOtherCluster: () => boolean
   /** Reports whether the start now waits for the daemon, or for the directory. */
   readonly awaitsDaemon: (isWaiting: boolean) => void
 }
@@ -66,7 +67,16 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   /** Resolves when the join is delivered. The state may arrive later. */
   static async start<Result>(
     cluster: ClusterHandle,
-    { service, machine, isActive, awaitsDaemon, onChange, onEnd, ...callbacks }: LocalReplicaOptions,
+    {
+      service,
+      machine,
+      isActive,
+      mayBeOfOtherCluster,
+      awaitsDaemon,
+      onChange,
+      onEnd,
+      ...callbacks
+    }: LocalReplicaOptions,
   ): Promise<LocalReplica<Result>> {
     const group = `${SHARED_GROUP_PREFIX}${service}`
     awaitsDaemon(true)
@@ -88,7 +98,15 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       quorum: 'majority',
       configured: voters.configured,
       directory,
-      service: { commitsInMemory, followsQuorum, majorityUpToLevel, keepsAbsentOwners, stallSeconds, running },
+      service: {
+        commitsInMemory,
+        followsQuorum,
+        majorityUpToLevel,
+        keepsAbsentOwners,
+        stallSeconds,
+        running,
+        mayBeOfOtherCluster,
+      },
       recoveryHint: RECOVERY_HINT,
     } as const
     let unfollow = (): void => {}

@@ -13,6 +13,7 @@ import type { Timer, Timers } from '../../core/timers.js'
 import { BASE_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
+import { isOtherClusterError } from '../../replication/majority/halt-errors.js'
 import { ConnectedMachine, type MachineFollower, type OwnedMachine } from '../state/connections.js'
 import type { Owner, Ticket } from '../state/tickets.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
@@ -62,6 +63,11 @@ function isRefusal(error: unknown): boolean {
 /** The services that this process has loaded, by name. */
 export function loadedReplicas(cluster: ClusterHandle): Map<string, AnyServiceReplica> {
   return cluster.context.feature('service replicas', () => new Map())
+}
+
+/** `onOtherCluster` is called when a service has stopped, because its data is that of another cluster. */
+export function refusalsOf(cluster: ClusterHandle): { onOtherCluster?: (error: Error) => void } {
+  return cluster.context.feature('service refusals', () => ({}))
 }
 
 /** The groups of services that this process runs, and that no node has used. */
@@ -493,6 +499,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       service: this.#service,
       machine,
       isActive: () => this.#isActive,
+      mayBeOfOtherCluster: () => [...loadedReplicas(cluster).values()].some(other => other.#isUnconfirmed),
       onChange: status => this.#changed(status, this.clients.replica?.keepsOwnership ?? false),
       onEnd: error => this.#closed(error ?? new ClosedError(`the service of ${this.#service}`)),
       onLost: message => this.#lost(message, true),
@@ -505,6 +512,13 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.#connected = machine
     if (this.#isUsed) this.#markUsed()
     return replica
+  }
+
+  /** True while this service may have writes on disk, and the other nodes have not accepted them. */
+  get #isUnconfirmed(): boolean {
+    if (this.#isActive) return false
+    if (this.#ready !== undefined) return this.driver?.status.hasDurableWrites === true
+    return this.#failure === undefined ? this.#backend !== undefined : isOtherClusterError(this.#failure)
   }
 
   #changed(state: ReplicaState, keepsOwnership: boolean): void {
@@ -565,6 +579,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     const willRestart = this.restarter?.interrupted(error) === true
     this.#notifyClosed(error, willRestart)
     if (!willRestart) this.#restartLater(error)
+    if (isOtherClusterError(error)) refusalsOf(this.cluster).onOtherCluster?.(error)
   }
 
   #notifyClosed(error: Error, willRestart = false): void {

@@ -79,6 +79,8 @@ export interface ServiceOptions {
   readonly stallSeconds?: (() => number) | undefined
   /** Returns the processes on this ring that run a replica, including those excluded from the view. */
   readonly running?: (() => readonly ReplicaAddress[] | undefined) | undefined
+  /** Returns true while another service of this process may still turn out to have the data of another cluster. */
+  readonly mayBeOfOtherCluster?: (() => boolean) | undefined
   /** A snapshot that replicas without feature levels reject with a clear error. */
   readonly refusal?: Uint8Array | undefined
 }

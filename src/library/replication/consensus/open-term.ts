@@ -21,11 +21,11 @@ import {
 } from './messages.js'
 import { isOfLaterEra, outlasts } from './precedence.js'
 import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
-import { reportedLog } from './status.js'
+import { hasDurableWrites, reportedLog } from './status.js'
 import { compareTerms, type LogPoint, NO_FINGERPRINT, NO_TERM, sameFingerprint, sameLog, type Term } from './term.js'
 import { IncomingState } from './transfer.js'
 import { decodeMissed, decodeTransferHistory, type Holders } from './transfer-history.js'
-import { areUnrelated, mayHaveWrites, winsOverUnrelated } from './unrelated.js'
+import { areUnrelated, winsOverUnrelated } from './unrelated.js'
 import { commonLevel, durableHomes } from './upgrade.js'
 
 /** Defaults for the fields that most entries do not use. */
@@ -147,15 +147,8 @@ export class OpenTerm {
    */
   get #mustKeepLog(): boolean {
     const { memory, options } = this.#context
-    if (options.service === undefined) return this.#hasDurableWrites
+    if (options.service === undefined) return hasDurableWrites(this.#context.memory)
     return memory.log.isDurable || memory.log.features.restoredAt > 0
-  }
-
-  get #hasDurableWrites(): boolean {
-    const { log, remembers, unreadable } = this.#context.memory
-    // At the base feature level a report has no `details`, which show the writes beyond the commit index.
-    const hasWrites = mayHaveWrites(reportedLog(log, unreadable)) || compareTerms(log.written, NO_TERM) !== 0
-    return log.isDurable && remembers && hasWrites
   }
 
   membersLeft(left: readonly ReplicaAddress[]): void {
@@ -434,6 +427,10 @@ export class OpenTerm {
       else halt(reason)
       return undefined
     }
+    // This replica asks for the state again after a timeout.
+    if (own.isDurable && memory.remembers && this.#isOfOtherCluster(log) && options.service?.mayBeOfOtherCluster?.()) {
+      return undefined
+    }
     const isSameState = sameFingerprint(own.stateId, log.stateId)
     const entries = isSameState
       ? 0
@@ -465,9 +462,9 @@ export class OpenTerm {
     // rule: keep-restored-directory
     if (byRestore > 0) return 'restored'
     // rule: refuse-old-cluster
-    if (byRestore < 0 && this.#hasDurableWrites) return 'old cluster'
+    if (byRestore < 0 && hasDurableWrites(this.#context.memory)) return 'old cluster'
     // rule: refuse-other-cluster
-    if (byRestore === 0 && this.#hasDurableWrites && this.#isOfOtherCluster(log)) return 'other cluster'
+    if (byRestore === 0 && hasDurableWrites(this.#context.memory) && this.#isOfOtherCluster(log)) return 'other cluster'
     if (!sameFingerprint(own.stateId, log.stateId)) return undefined
     // rule: stop-when-diverged
     return own.committedIn(log) < own.committed || own.differsFrom(log) ? 'diverged' : undefined

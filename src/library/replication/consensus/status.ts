@@ -6,7 +6,8 @@ import type { LogBound } from './journal.js'
 import type { ReplicaLog } from './log.js'
 import { GroupMessage, type StatusReport } from './messages.js'
 import { NO_REPLICA } from './replica-id.js'
-import type { Term } from './term.js'
+import { compareTerms, NO_TERM, type Term } from './term.js'
+import { mayHaveWrites } from './unrelated.js'
 
 type ReportedLog = Pick<
   StatusReport,
@@ -51,6 +52,12 @@ export function reportedLog(log: ReplicaLog, unreadable?: LogBound): ReportedLog
     details,
     root: details === undefined ? root : undefined,
   }
+}
+
+export function hasDurableWrites({ log, remembers, unreadable }: ReplicaContext['memory']): boolean {
+  // At the base feature level a report has no `details`, which show the writes beyond the commit index.
+  const hasWrites = mayHaveWrites(reportedLog(log, unreadable)) || compareTerms(log.written, NO_TERM) !== 0
+  return log.isDurable && remembers && hasWrites
 }
 
 /**

@@ -117,6 +117,8 @@ export interface ReplicaHealth {
   readonly missingVoters: readonly number[]
   /** The voters, unless they may be changing or this replica does not follow the log. */
   readonly settledVoters: readonly number[] | undefined
+  /** True if the log is durable, and may contain writes. */
+  readonly hasDurableWrites: boolean
   /** The era of the log, which a forced recovery raises. */
   readonly era: number
 }

@@ -26,3 +26,7 @@ const HALT_TEXTS: Record<HaltReason, string> = {
 export function haltError(reason: HaltReason): ClusterError {
   return new ClusterError(CsError.BAD_OPERATION, `the replica has stopped: ${HALT_TEXTS[reason]}`)
 }
+
+export function isOtherClusterError({ message }: Error): boolean {
+  return message.endsWith(HALT_TEXTS['other cluster'])
+}

@@ -3,6 +3,7 @@
 import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
 import { FEATURE_LEVEL } from '../consensus/features.js'
+import { hasDurableWrites } from '../consensus/status.js'
 import { homesOf, withoutHome } from '../consensus/upgrade.js'
 import type { ReplicaHealth } from '../machine/types.js'
 
@@ -26,6 +27,7 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
     memoryOnlyReason: isDurable ? undefined : memoryOnlyReason(core),
     missingVoters: log.isDurable ? group.withoutStored(voters, log.homes) : group.withoutHolder(voters),
     settledVoters: isHolder && !log.votersMayChange && core.securedLength >= log.votersAt ? log.voters : undefined,
+    hasDurableWrites: hasDurableWrites(memory),
     era: log.point.term.era,
   }
 }

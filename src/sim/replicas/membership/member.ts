@@ -126,6 +126,7 @@ export class MemberProcess {
         cluster.networkChanged()
       },
       lookUp: () => {},
+      block: () => {},
       nodesChanged: () => this.#apply(),
       catchUp: done => this.editor.catchUp(done),
       store: known => {

@@ -11,6 +11,7 @@ async function listening(provider: string | undefined) {
   const events = new EventStream<QuorumTrackEvent>('quorum', async () => {})
   const cluster = {
     context: new ClusterContext(),
+    once: () => {},
     cmap: { get: async () => ({ value: provider }) },
     quorum: { hasProvider: async () => provider !== undefined, track: async () => events },
   } as unknown as ClusterHandle
