@@ -17,7 +17,7 @@ export interface NodeLists {
   readonly isPartial?: true
 }
 
-/** What the configuration map does not show of a node list that changes at run time. */
+/** The facts about a changing node list that the configuration map does not have. */
 export interface ChangingList {
   /** False while these voters may come from an outdated list. */
   confirmsVoters(voters: readonly number[]): boolean

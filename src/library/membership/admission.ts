@@ -14,7 +14,7 @@ import type { MessageOfKind } from './messages.js'
 import { findNode, type NodeEntry, type NodeList } from './node-list.js'
 import type { ClusterSettings } from './settings.js'
 
-/** A member adds at most this many nodes at a time. Others are told to wait. */
+/** A member adds at most this many nodes at a time. Further requests get `wait`. */
 const ADDING_MAX = 8
 
 type JoinRequest = MessageOfKind<'join'>

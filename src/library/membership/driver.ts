@@ -71,7 +71,7 @@ export class MembershipDriver {
   #dueAt = Number.POSITIVE_INFINITY
   /** Settles when the engine has the latest nodes. */
   #applied: Promise<void> = Promise.resolve()
-  /** What could not be written, and is tried again. */
+  /** The list that could not be written. Every tick tries again. */
   #unstored: KnownList | undefined
   #exclusion: NotAMemberError | undefined
 

@@ -30,7 +30,7 @@ const SILENT_MS = 5000
 
 export type GossipMessage = MessageOfKind<'hello' | 'excluded'>
 
-/** What a node keeps across restarts. */
+/** The state that a node keeps across restarts. */
 export interface KnownList {
   readonly list: NodeList
   /** The id of the list that has removed this node. Only a newer list brings it back. */

@@ -41,7 +41,7 @@ export const MEMBER_CHECKS = {
   sharedState: checkBoolean,
 }
 
-/** What the transport of this cluster can carry. */
+/** The ids and addresses that this cluster's transport supports. */
 export interface MemberLimits {
   readonly nodeIdMax: number
   /** The numeric address of this node. */

@@ -79,7 +79,7 @@ export class DaemonConnection implements EngineConnection {
     return member
   }
 
-  /** Resolves when the session has ended. */
+  /** Resolves when the session is closed. */
   async #follow(session: DaemonSession): Promise<void> {
     let failure: Error | undefined
     try {

@@ -76,7 +76,7 @@ export class ChangeRound {
     if (!isRunning) {
       sights.add('add')
       administrator.call(caller, { kind: 'add', node })
-      // A pod may start before the call has ended.
+      // A pod may start before the call returns.
       if (prng.chance(0.2)) administrator.start(host)
     } else if ((yield* administrator.change(caller, { kind: 'add', node, isRunning })) === 'done') {
       if (cluster.join(host, caller)) sights.add('join')
