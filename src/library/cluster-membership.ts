@@ -4,7 +4,7 @@
 
 import type { Configuration } from '../engine/config/index.js'
 import { parseIp } from '../engine/config/ip.js'
-import { refusalsOf } from './coordination/backend/service-replica.js'
+import { haltListenerOf } from './coordination/backend/service-replica.js'
 import { checkObject, U32_MAX } from './core/arguments.js'
 import type { ClusterHandle } from './core/handle.js'
 import { STRICT } from './core/ignored-input.js'
@@ -97,7 +97,7 @@ export async function withMembership(
     stop,
   })
   // While it stays in the ring, this node keeps out the member that has the same id.
-  refusalsOf(cluster).onOtherCluster = error => {
+  haltListenerOf(cluster).onOtherCluster = error => {
     cluster.context.departure.handOverMs = 0
     stop(error)
   }

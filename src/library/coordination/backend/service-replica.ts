@@ -66,7 +66,7 @@ export function loadedReplicas(cluster: ClusterHandle): Map<string, AnyServiceRe
 }
 
 /** `onOtherCluster` is called when a service has stopped, because its data is that of another cluster. */
-export function refusalsOf(cluster: ClusterHandle): { onOtherCluster?: (error: Error) => void } {
+export function haltListenerOf(cluster: ClusterHandle): { onOtherCluster?: (error: Error) => void } {
   return cluster.context.feature('service refusals', () => ({}))
 }
 
@@ -579,7 +579,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     const willRestart = this.restarter?.interrupted(error) === true
     this.#notifyClosed(error, willRestart)
     if (!willRestart) this.#restartLater(error)
-    if (isOtherClusterError(error)) refusalsOf(this.cluster).onOtherCluster?.(error)
+    if (isOtherClusterError(error)) haltListenerOf(this.cluster).onOtherCluster?.(error)
   }
 
   #notifyClosed(error: Error, willRestart = false): void {
