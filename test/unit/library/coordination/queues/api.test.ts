@@ -28,13 +28,15 @@ describe('a queue', () => {
     assert.equal(x.signal.aborted || y.signal.aborted, false)
   })
 
-  it('has nothing for a program that does not wait, or no longer', async () => {
-    const { a, b, run } = await programs()
-    const jobs = a.queue('jobs')
-    await assert.rejects(run(jobs.take({ waitMs: 0 })), { code: 'CS_ERR_TIMEOUT' })
-    await assert.rejects(run(jobs.take({ waitMs: 5 })), { message: "there was no job in 'jobs' within 5 ms" })
-    await run(b.queue('jobs').put(1))
-    assert.equal((await run(b.queue('jobs').take({ waitMs: 0 }))).value, 1)
+  it('times out without a job, and keeps the next job for another client', async t => {
+    const cluster = await createTestCluster({ nodes: 2 })
+    t.after(() => cluster.close())
+    const [jobs, other] = [cluster.node(1).queue('jobs'), cluster.node(2).queue('jobs')]
+    await assert.rejects(jobs.take({ waitMs: 0 }), { code: 'CS_ERR_TIMEOUT' })
+    const waiting = jobs.take({ waitMs: 5000 })
+    await assert.rejects(cluster.advanceUntil(waiting), { message: "there was no job in 'jobs' within 5000 ms" })
+    await other.put(1)
+    assert.equal((await other.take({ waitMs: 0 })).value, 1)
   })
 
   it('gives the jobs of a node that is cut off to others, before younger ones', async t => {
