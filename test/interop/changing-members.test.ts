@@ -22,6 +22,7 @@ const ENCRYPTED = { encryption: { key: KEY } }
 const CLEAR = { engine: 'dgram' } as const
 const REMOVED = { name: 'NotAMemberError', wasRemoved: true, message: /was removed from the cluster/ }
 const first = (node: Cluster) => node.map('orders').get('first')
+const ordersOf = async (node: Cluster) => Object.fromEntries(await node.map('orders').entries())
 const storedAddresses = (node: Cluster) => membershipOf(node).gossip.list.nodes.map(({ address }) => address)
 const closeAll = (...nodes: Cluster[]) => Promise.all(nodes.map(node => node.close()))
 
@@ -84,6 +85,7 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     const moved = await site.start(3, [...addressed(1, 2), { nodeId: 3, address: '127.0.0.33' }])
     assert.equal(await first(moved), 1)
     await eventually('the new address', () => storedAddresses(one)[2] === '127.0.0.33')
+    assert.equal(one.nodeList()[2]!.address, '127.0.0.33')
   })
 
   it('follows two nodes that have swapped their addresses', async t => {
@@ -95,6 +97,10 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     const swapped = await Promise.all([site.join(2, { address: '127.0.0.3' }), site.join(3, { address: '127.0.0.2' })])
     await untilVoters([1, 2, 3], one, ...swapped)
     await eventually('the new addresses', () => `${storedAddresses(one)}` === '127.0.0.1,127.0.0.3,127.0.0.2')
+    assert.deepEqual(
+      one.nodeList().map(({ address }) => address),
+      storedAddresses(one),
+    )
   })
 
   it('stops a node with the data of another cluster, which frees its id and keeps all its services', async t => {
@@ -103,18 +109,35 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     const startStray = (...nodes: ClusterMember[]) => site.startIn('stray', 3, [...nodes, own])
     const alone = await startStray()
     await alone.map('orders').set('first', 'stray')
+    await alone.map('orders').set('own', true)
     await alone.ready({ waitMs: 60_000 })
     await alone.close()
     const [one, two, three] = await site.found(1, 2, 3)
     await three.close()
-    const ended = startStray(...addressed(1, 2)).then(stray => once(stray, 'end'))
-    const [error] = await ended.catch(refusal => [refusal])
-    assert.match(error.message, /two clusters have met/)
+    const early: string[] = []
+    // The node is refused during its start, or stops soon after.
+    const refused = startStray(...addressed(1, 2)).then(async stray => {
+      const ended = once(stray, 'end')
+      // Until the rings merge, this node is the only voter of its own state.
+      await stray
+        .map('early')
+        .set('write', true)
+        .then(
+          () => early.push('write'),
+          () => {},
+        )
+      const [error] = await ended
+      await assert.rejects(async () => stray.map('orders').set('mistake', true))
+      throw error
+    })
+    await assert.rejects(refused, /two clusters have met/)
     await untilVoters([1, 2, 3], one, two, await site.start(3, addressed(1, 2, 3)))
-    assert.equal(await first(one), 1)
+    assert.deepEqual(await ordersOf(one), { first: 1 })
+    assert.equal(await one.map('early').get('write'), undefined)
     const corrected = await startStray()
     await untilVoters([3], corrected)
-    assert.equal(await first(corrected), 'stray')
+    assert.deepEqual(await ordersOf(corrected), { first: 'stray', own: true })
+    for (const key of early) assert.equal(await corrected.map('early').get(key), true)
   })
 
   it('keeps both rings when two clusters add a node of each other', async t => {

@@ -88,7 +88,7 @@ export class ListEditor {
     const current = peers.addressOf(nodeId) ?? ''
     const isElsewhere = address !== gossip.addressFor(node) && !hosts.includes(current)
     // The ring may not have noticed yet that the node has stopped.
-    const until = this.#now + (await this.#detectionMs())
+    const until = this.#now + (isElsewhere ? await this.#detectionMs() : 0)
     while (isElsewhere && this.#cluster.members.includes(nodeId)) {
       if (this.#now >= until || nodeId === this.#cluster.nodeId) {
         throw refusal(CsError.BUSY, `node ${nodeId} is running at ${current}; stop it there first`)

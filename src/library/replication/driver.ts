@@ -70,6 +70,8 @@ export class ReplicaDriver<Result> implements Leaver {
   relayedCommands = 0
   /** The application has closed the cluster, and this replica is only handing over. */
   isRefusing = false
+  /** The ring that the algorithm knows. The replicas of a process learn of a new ring one after the other. */
+  ringSeq = 0
   readonly #cluster: ClusterHandle
   readonly #options: ReplicaDriverOptions<Result>
   readonly #groups: ReplicaGroups
@@ -132,7 +134,8 @@ export class ReplicaDriver<Result> implements Leaver {
     return this.#groups.presence
   }
 
-  ringChanged(): void {
+  ringChanged(ringSeq: number): void {
+    this.ringSeq = ringSeq
     this.#options.onRing?.()
   }
 

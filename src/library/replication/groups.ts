@@ -19,7 +19,7 @@ export interface Algorithms {
   readonly front: ReplicationAlgorithm<unknown>
   readonly algorithm: ReplicationAlgorithm<unknown>
   readonly survivesOverflow: boolean
-  ringChanged(): void
+  ringChanged(ringSeq: number): void
 }
 
 export class ReplicaGroups {
@@ -80,7 +80,7 @@ export class ReplicaGroups {
     else if (event.type === 'membership') front.membershipChanged(event.members, event.left, event.joined)
     else if (event.type === 'ring') front.ringChanged?.(event.ring, event.members)
     else front.uncertain?.(event.nodes, event.torn)
-    if (event.type === 'ring') this.#algorithms.ringChanged()
+    if (event.type === 'ring') this.#algorithms.ringChanged(event.ring.seq)
   }
 
   #ended(delivery: 'agreed' | 'safe', error: Error | undefined): void {

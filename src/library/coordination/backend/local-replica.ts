@@ -45,6 +45,7 @@ export interface LocalReplicaOptions
   readonly machine: ConnectedMachine<unknown>
   /** Returns true while commands are committed on this node and the service has not been stopped. */
   readonly isActive: () => boolean
+  /** Returns true while a service of this process has writes on disk that the other nodes have not accepted. */
   readonly mayBeOfOtherCluster: () => boolean
   /** Reports whether the start now waits for the daemon, or for the directory. */
   readonly awaitsDaemon: (isWaiting: boolean) => void

@@ -67,7 +67,7 @@ export function loadedReplicas(cluster: ClusterHandle): Map<string, AnyServiceRe
 
 /** `onOtherCluster` is called when a service has stopped, because its data is that of another cluster. */
 export function haltListenerOf(cluster: ClusterHandle): { onOtherCluster?: (error: Error) => void } {
-  return cluster.context.feature('service refusals', () => ({}))
+  return cluster.context.feature('halt listener', () => ({}))
 }
 
 /** The groups of services that this process runs, and that no node has used. */
@@ -499,7 +499,8 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       service: this.#service,
       machine,
       isActive: () => this.#isActive,
-      mayBeOfOtherCluster: () => [...loadedReplicas(cluster).values()].some(other => other.#isUnconfirmed),
+      mayBeOfOtherCluster: () =>
+        [...loadedReplicas(cluster).values()].some(other => other.#isUnconfirmedIn(this.driver?.ringSeq)),
       onChange: status => this.#changed(status, this.clients.replica?.keepsOwnership ?? false),
       onEnd: error => this.#closed(error ?? new ClosedError(`the service of ${this.#service}`)),
       onLost: message => this.#lost(message, true),
@@ -514,10 +515,12 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return replica
   }
 
-  /** True while this service may have writes on disk, and the other nodes have not accepted them. */
-  get #isUnconfirmed(): boolean {
-    if (this.#isActive) return false
-    if (this.#ready !== undefined) return this.driver?.status.hasDurableWrites === true
+  /** True while this service may have writes on disk, and the nodes of that ring have not accepted them. */
+  #isUnconfirmedIn(ringSeq: number | undefined): boolean {
+    if (this.#ready !== undefined) {
+      const { driver } = this
+      return driver?.status.hasDurableWrites === true && !(driver.status.isReady && driver.ringSeq === ringSeq)
+    }
     return this.#failure === undefined ? this.#backend !== undefined : isOtherClusterError(this.#failure)
   }
 

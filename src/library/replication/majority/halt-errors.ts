@@ -23,10 +23,14 @@ const HALT_TEXTS: Record<HaltReason, string> = {
     'stop this node and move its state away',
 }
 
+const reasons = new WeakMap<Error, HaltReason>()
+
 export function haltError(reason: HaltReason): ClusterError {
-  return new ClusterError(CsError.BAD_OPERATION, `the replica has stopped: ${HALT_TEXTS[reason]}`)
+  const error = new ClusterError(CsError.BAD_OPERATION, `the replica has stopped: ${HALT_TEXTS[reason]}`)
+  reasons.set(error, reason)
+  return error
 }
 
-export function isOtherClusterError({ message }: Error): boolean {
-  return message.endsWith(HALT_TEXTS['other cluster'])
+export function isOtherClusterError(error: Error): boolean {
+  return reasons.get(error) === 'other cluster'
 }
