@@ -40,22 +40,24 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            runtime/ipc runtime/recorder runtime/observe runtime/executive library/core`,
   'library/remote':       'engine/totem engine/services runtime/log runtime/ipc library/core',
   'library/replication':  'engine/services library/codecs library/core',
-  'library/coordination': 'engine/config engine/services runtime/observe library/codecs library/core library/replication',
+  'library/calls':        'library/core',
+  'library/coordination': `engine/config engine/services runtime/observe library/codecs library/core library/replication
+                           library/calls`,
   'library/health':       `engine/config runtime/observe runtime/executive library/core library/remote
                            library/replication library/coordination`,
   'library/membership':   `engine/config runtime/executive library/codecs library/core library/embedded
                            library/replication library/coordination`,
   'library/evs':          'engine/services library/codecs library/core',
   'library/supervision':  'library/core',
-  'library/availability': 'engine/config library/core library/coordination',
-  'library/saforum':      `engine/config engine/services library/codecs library/core library/remote
+  'library/availability': 'engine/config library/core library/calls library/coordination',
+  'library/saforum':      `engine/config engine/services library/codecs library/core library/remote library/calls
                            library/coordination library/evs library/supervision library/availability`,
   'library/backup':       `engine/services library/codecs library/core library/replication
                            library/coordination library/availability library/saforum`,
   'library':              `engine/config engine/services runtime/log runtime/recorder
                            runtime/executive library/core library/embedded library/remote
                            library/coordination library/health library/evs library/availability library/saforum
-                           library/membership library/backup`,
+                           library/membership library/backup library/calls`,
   'testing':              `engine/config engine/node runtime/log runtime/net runtime/executive library/core
                            library/embedded library/replication library/coordination library`,
   'sim':                  `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services

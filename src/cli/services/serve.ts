@@ -11,6 +11,7 @@ import { storageOf } from '../../library/coordination/backend/service-storage.js
 import { CoordinationServer } from '../../library/coordination/server.js'
 import { serviceReadings } from '../../library/health/replicas.js'
 import { serviceStatus } from '../../library/readiness.js'
+import { SERVER_CALLS } from '../../library/server-calls.js'
 import { holdServices, keepReplica } from '../../library/services.js'
 import { Failure, type Terminal } from '../tool.js'
 import { deleteSharedCounts, publishSharedCounts } from './shared-counts.js'
@@ -55,6 +56,7 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
     gid: options.gid,
     authorize: (socket, service) => access.authorize(socket, service),
     replicaOf: service => keepReplica(cluster, service),
+    calls: { cluster, table: SERVER_CALLS },
     status: async () => ({ folder, services: await serviceStatus(cluster), replicas: await serviceReadings(cluster) }),
     log,
   })

@@ -7,7 +7,13 @@ import { randomInt } from 'node:crypto'
 import { chmodSync, chownSync, existsSync, rmSync, statSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { dirname } from 'node:path'
+import { CallDispatcher } from '../calls/dispatcher.js'
+import { FrameReader } from '../calls/frame-reader.js'
+import { CALLS_QUERY } from '../calls/messages.js'
+import type { CallTable } from '../calls/session.js'
+import type { ClusterHandle } from '../core/handle.js'
 import { ClientFeed } from './backend/client-feed.js'
+import { credentialsOfSocket } from './backend/server-access.js'
 import { serveSnapshots } from './backend/server-backup.js'
 import {
   CLIENT_FRAME_BYTES_MAX,
@@ -15,7 +21,6 @@ import {
   type ClientFrame,
   decodeFrame,
   encodeFrame,
-  FrameReader,
   SERVER_VERSION,
   type ServerFrame,
   STATUS_QUERY,
@@ -44,6 +49,8 @@ export interface CoordinationServerOptions {
   /** Rejects if the client may not use the service. Without it, the permissions of the socket alone decide. */
   readonly authorize?: (socket: Socket, service: string) => Promise<void>
   readonly replicaOf: OpenService
+  /** The calls of the call protocol, and the cluster on which they run. Without it, clients can only replicate. */
+  readonly calls?: { readonly cluster: ClusterHandle; readonly table: CallTable }
   readonly status?: () => Promise<ServerStatus>
   /** The server sends no updates to a client with more unread bytes than this, until the client has read them. */
   readonly unreadBytesMax?: number
@@ -118,6 +125,7 @@ class ServedClient {
   readonly #frames = new FrameReader(CLIENT_FRAME_BYTES_MAX)
   #replica: AnyServiceReplica | undefined
   #feed: ClientFeed | undefined
+  #calls: CallDispatcher | undefined
   #isOpening = false
   /** The client's commands that are not committed yet. */
   #commands = 0
@@ -138,7 +146,11 @@ class ServedClient {
 
   #take(chunk: Uint8Array): void {
     try {
-      for (const bytes of this.#frames.take(chunk)) this.#handle(decodeFrame(bytes) as ClientFrame | undefined)
+      for (const bytes of this.#frames.take(chunk)) {
+        if (this.#socket.destroyed) return
+        if (this.#calls !== undefined) this.#calls.take(bytes)
+        else this.#handle(decodeFrame(bytes) as ClientFrame | undefined)
+      }
     } catch (error) {
       this.#drop((error as Error).message)
     }
@@ -146,6 +158,7 @@ class ServedClient {
 
   #drop(reason: string): void {
     this.#options.log(`A client was disconnected: ${reason}.`)
+    this.#calls?.refuse(reason)
     this.#socket.destroy()
   }
 
@@ -232,6 +245,14 @@ class ServedClient {
     }
     this.#isOpening = true
     try {
+      const { calls } = this.#options
+      if (service === CALLS_QUERY && calls !== undefined) {
+        const socket = this.#socket
+        const authorize = async (name: string): Promise<void> => this.#options.authorize?.(socket, name)
+        const client = { socket, authorize, peer: credentialsOfSocket(socket), connection: this.#connection }
+        this.#calls = new CallDispatcher({ ...calls, ...client, wrote: () => {} })
+        return
+      }
       const suffix = CLIENT_LEVELS.find(each => service.endsWith(`?${each}`))
       const replica = await this.#serviceOf(suffix === undefined ? service : service.slice(0, service.lastIndexOf('?')))
       await this.#awaitState(replica, suffix === undefined)

@@ -2,7 +2,7 @@
 // is JSON with a length prefix, u32 little-endian.
 
 import type { ErrorRecovery } from '../../../engine/config/amf/model.js'
-import { FrameReader } from '../../coordination/backend/server-frames.js'
+import { FrameReader } from '../../calls/frame-reader.js'
 import type { HaState } from '../manager/state.js'
 
 /** A component service instance (a piece of work), in the form that is sent to the component. */

@@ -63,7 +63,7 @@ export class AdministratorCheck {
 }
 
 /** Node.js has no public API for the credentials of a peer, or for the descriptor of a socket. */
-function credentialsOfSocket(socket: Socket): PeerCredentials {
+export function credentialsOfSocket(socket: Socket): PeerCredentials {
   const fd = (socket as { _handle?: { fd?: number } | null })._handle?.fd
   if (fd === undefined) throw new Error('the connection is closed')
   return peerCredentials(fd)

@@ -2,9 +2,10 @@
 // services, on a connection of its own. Out: one frame for each snapshot (backup-snapshots.ts), then a last frame.
 
 import { connect, type Socket } from 'node:net'
+import { FrameReader } from '../../calls/frame-reader.js'
 import { ConnectionLostError } from '../../core/errors.js'
 import { type ServiceSnapshot, snapshotServices } from './backup-snapshots.js'
-import { decodeFrame, encodeFrame, FrameReader, SERVER_FRAME_BYTES_MAX } from './server-frames.js'
+import { decodeFrame, encodeFrame, SERVER_FRAME_BYTES_MAX } from './server-frames.js'
 import type { AnyServiceReplica } from './service-replica.js'
 
 /** The server side of a backup. Never rejects: errors are sent to the client. */

@@ -3,6 +3,7 @@
 
 import { connect, type Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
+import { FrameReader } from '../../calls/frame-reader.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
 import {
   ClosedError,
@@ -25,7 +26,6 @@ import {
   type ClientFrame,
   decodeFrame,
   encodeFrame,
-  FrameReader,
   SERVER_FRAME_BYTES_MAX,
   SERVER_VERSION,
   type ServerFrame,

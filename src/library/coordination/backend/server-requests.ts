@@ -3,12 +3,12 @@
 
 import { connect } from 'node:net'
 import type { ReplicaReading } from '../../../runtime/observe/metrics.js'
+import { FrameReader } from '../../calls/frame-reader.js'
 import { ConnectionLostError } from '../../core/errors.js'
 import {
   type ClientFrame,
   decodeFrame,
   encodeFrame,
-  FrameReader,
   SERVER_FRAME_BYTES_MAX,
   SERVER_VERSION,
   type ServerFrame,

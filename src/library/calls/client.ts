@@ -1,0 +1,112 @@
+// The client's end of the call protocol (spec: calls). In: calls. Out: their results, and the end of the connection.
+// Must not know what the calls mean.
+
+import { connect, type Socket } from 'node:net'
+import { CsError } from '../../base/cs-errors.js'
+import { ClosedError, ClusterError, ConnectionLostError } from '../core/errors.js'
+import { FrameReader } from './frame-reader.js'
+import {
+  CALLS_QUERY,
+  type CallMessage,
+  decodeCallMessage,
+  encodeCallMessage,
+  errorOfCallFailure,
+  isCallMessage,
+} from './messages.js'
+
+const SERVER = 'the coordination server (corosync-services)'
+const REPLY_BYTES_MAX = 2 ** 30
+/** The first frame of a connection (spec: calls 1). */
+export const CALLS_GREETING = Buffer.from(`\x12\0\0\0\x01\0\0\0\x01\0\0\0\x06\0\0\0${CALLS_QUERY}`, 'latin1')
+
+interface PendingCall {
+  readonly resolve: (result: never) => void
+  readonly reject: (error: Error) => void
+}
+
+export class CallClient {
+  readonly socket: Socket
+  /**
+   * Resolves with the server's `hello`. Rejects with CS_ERR_NOT_SUPPORTED if the server is of an older release, and
+   * with a ConnectionLostError, whose `cause` is the socket's error, if there is no server.
+   */
+  readonly ready: Promise<CallMessage>
+  /** Resolves with the reason when the connection has closed. */
+  readonly closed: Promise<Error>
+  /** Receives the messages that are not replies. */
+  onEvent: (message: CallMessage) => void = () => {}
+  readonly #frames = new FrameReader(REPLY_BYTES_MAX)
+  /** Id 0 stands for the greeting. */
+  readonly #pending = new Map<number, PendingCall>()
+  #lastId = 0
+  #end: Error | undefined
+
+  constructor(path: string) {
+    this.ready = new Promise((resolve, reject) => this.#pending.set(0, { resolve, reject }))
+    this.ready.catch(() => {})
+    this.socket = connect(path)
+    this.socket.write(CALLS_GREETING)
+    this.socket.on('data', chunk => this.#take(chunk))
+    this.socket.on('error', (cause: NodeJS.ErrnoException) => {
+      if (cause.syscall !== 'connect') return
+      this.close(new ConnectionLostError(`cannot connect to ${SERVER} at ${path}: ${cause.code}`, { cause }))
+    })
+    this.closed = new Promise(resolve => {
+      this.socket.on('close', () => {
+        this.close(new ConnectionLostError(`${SERVER} closed the connection`))
+        resolve(this.#end!)
+      })
+    })
+  }
+
+  /** `signal` asks the server to cancel the call, which may still succeed. */
+  call<Result = CallMessage>(call: string, args: object = {}, signal?: AbortSignal): Promise<Result> {
+    if (this.#end !== undefined) return Promise.reject(this.#end)
+    if (signal?.aborted) return Promise.reject(signal.reason)
+    const id = ++this.#lastId
+    const result = new Promise<Result>((resolve, reject) => {
+      this.socket.write(encodeCallMessage({ id, call, args }))
+      this.#pending.set(id, { resolve, reject })
+    })
+    if (signal === undefined) return result
+    const cancel = (): unknown => this.call('cancel', { id }).catch(() => {})
+    signal.addEventListener('abort', cancel)
+    return result.finally(() => signal.removeEventListener('abort', cancel))
+  }
+
+  /** Closes the connection. The server then releases everything that it owned. */
+  close(error: Error = new ClosedError(`the connection to ${SERVER}`)): void {
+    this.#end ??= error
+    this.socket.destroy()
+    for (const { reject } of this.#pending.values()) reject(this.#end)
+    this.#pending.clear()
+  }
+
+  #take(chunk: Uint8Array): void {
+    try {
+      for (const frame of this.#frames.take(chunk)) {
+        if (this.#pending.has(0) && !isCallMessage(frame)) {
+          this.close(new ClusterError(CsError.NOT_SUPPORTED, `${SERVER} runs an older release; restart it`))
+        } else if (this.#end === undefined) this.#handle(decodeCallMessage(frame))
+      }
+    } catch (cause) {
+      this.close(new ConnectionLostError(`${SERVER} sent an invalid reply: ${(cause as Error).message}`, { cause }))
+    }
+  }
+
+  #handle(message: CallMessage): void {
+    const { event, id, error, result } = message
+    if (event === 'hello') this.#settle(0)?.resolve(message as never)
+    else if (event === 'error') {
+      this.close(new ConnectionLostError(`${SERVER} closed the connection: ${errorOfCallFailure(error).message}`))
+    } else if (event !== undefined) this.onEvent(message)
+    else if (error !== undefined) this.#settle(id)?.reject(errorOfCallFailure(error))
+    else this.#settle(id)?.resolve(result as never)
+  }
+
+  #settle(id: unknown): PendingCall | undefined {
+    const pending = this.#pending.get(id as number)
+    this.#pending.delete(id as number)
+    return pending
+  }
+}

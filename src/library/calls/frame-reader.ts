@@ -1,0 +1,51 @@
+// Splits a byte stream into frames, each of which starts with its length as a little-endian u32.
+
+/** Throws a RangeError for a frame above `maxBytes`. */
+export class FrameReader {
+  readonly #maxBytes: number
+  readonly #chunks: Uint8Array[] = []
+  #bytes = 0
+
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes
+  }
+
+  /** The bytes of frames that are incomplete or not yet taken. */
+  get bufferedBytes(): number {
+    return this.#bytes
+  }
+
+  /** The first chunk, merged with the others if it is shorter than a length prefix. */
+  #peek(): Uint8Array {
+    const first = this.#chunks[0]!
+    if (first.length >= 4) return first
+    const joined = Buffer.concat(this.#chunks)
+    this.#chunks.splice(0, this.#chunks.length, joined)
+    return joined
+  }
+
+  /** Takes ownership of the chunk and yields the frames that it completes. */
+  *take(chunk: Uint8Array): Generator<Uint8Array> {
+    this.#chunks.push(chunk)
+    this.#bytes += chunk.length
+    while (this.#bytes >= 4) {
+      const head = this.#peek()
+      const length = new DataView(head.buffer, head.byteOffset).getUint32(0, true)
+      if (length > this.#maxBytes) throw new RangeError(`a frame of ${length} bytes is too long`)
+      if (this.#bytes < 4 + length) return
+      const { buffer, byteOffset } = this.#cut(4 + length)
+      // Not a Buffer: its `slice` does not copy, so decoded values would share memory with the frame.
+      yield new Uint8Array(buffer, byteOffset + 4, length)
+    }
+  }
+
+  #cut(length: number): Uint8Array {
+    const first = this.#chunks[0]!
+    const whole = first.length >= length ? first : Buffer.concat(this.#chunks)
+    if (whole !== first) this.#chunks.length = 0
+    else this.#chunks.shift()
+    if (whole.length > length) this.#chunks.unshift(whole.subarray(length))
+    this.#bytes -= length
+    return whole.subarray(0, length)
+  }
+}
