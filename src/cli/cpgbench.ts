@@ -27,9 +27,15 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
     return 1
   }
   try {
-    const load = await GroupLoad.join(cluster, [GROUP])
+    const load = new GroupLoad(cluster.nodeId)
+    const group = await cluster.cpg.join(GROUP, {
+      onEvent: event => {
+        if (event.type === 'message') load.arrived(event)
+      },
+      onEnd: error => load.ended(error),
+    })
     for (let bytes = FIRST_BYTES; bytes < BYTES_MAX; bytes *= GROWTH) {
-      const round = await load.round(seconds, bytes)
+      const round = await load.round(seconds, bytes, data => group.send(data))
       terminal.out(roundLine(round.received, 'messages received', bytes, round.seconds))
     }
     return 0

@@ -1,5 +1,5 @@
-// evsbench: reproduces the load and output of the corosync 1.x tool (spec: tools 10). The evs service was removed in
-// 2.0, so the messages go to closed process groups.
+// evsbench: measures the throughput of the EVS service, with the load and output of the corosync 1.x tool (spec: tools
+// 10).
 
 import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'
@@ -11,7 +11,7 @@ const ROUNDS = 50
 const GROWTH = 1000
 
 const WHAT = `Sends as many messages as possible, of 1, ${1 + GROWTH}, ${1 + 2 * GROWTH} bytes and so on, and prints how many the ring accepted.
-corosync 3 has no evs service, so the messages go to the process groups ${GROUPS.join(', ')} in turn.`
+Each message goes to the EVS groups ${GROUPS.join(', ')}.`
 
 export function evsbench(args: readonly string[], terminal: Terminal): Promise<number> {
   return statusOf(run(args, terminal), terminal)
@@ -29,33 +29,33 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   }
   try {
     terminal.out('Init result 1')
-    const load = await GroupLoad.join(cluster, GROUPS)
+    const { evs } = cluster
+    await evs.join(GROUPS)
     terminal.out('Join result 1')
-    let members: readonly number[] = []
-    const changed = (now: readonly number[]) => {
-      const nodes = (ids: readonly number[]) => ids.map(id => id.toString(16))
-      const left = members.filter(id => !now.includes(id))
-      const joined = now.filter(id => !members.includes(id))
-      members = now
-      const parts = [
-        'New configuration',
-        ...nodes(now),
-        'Members Left:',
-        ...nodes(left),
-        'Members Joined:',
-        ...nodes(joined),
-      ]
-      terminal.out(['CONFIGURATION CHANGE', '--------------------', ...parts].join('\n'))
-    }
-    changed(cluster.members)
-    cluster.on('ring', event => changed(event.members))
+    const load = new GroupLoad(cluster.nodeId)
+    receive(evs, load, terminal).catch(error => load.ended(error))
     for (let n = 0; n < ROUNDS; n++) {
       const bytes = 1 + n * GROWTH
-      const round = await load.round(seconds, bytes)
+      const round = await load.round(seconds, bytes, data => evs.multicast(data))
       terminal.out(roundLine(round.writes, 'Writes', bytes, round.seconds))
     }
     return 0
   } finally {
     await cluster.close()
+  }
+}
+
+async function receive(evs: Cluster['evs'], load: GroupLoad, terminal: Terminal): Promise<void> {
+  const list = (title: string, ids: readonly number[]): string => [title, ...ids.map(id => id.toString(16))].join('\n')
+  let isFirst = true
+  for await (const event of evs) {
+    if (event.type === 'message') {
+      load.arrived(event)
+      continue
+    }
+    terminal.out(list('CONFIGURATION CHANGE\n--------------------\nNew configuration', event.members))
+    terminal.out(list('Members Left:', event.left))
+    terminal.out(list('Members Joined:', isFirst ? event.members : event.joined))
+    isFirst = false
   }
 }

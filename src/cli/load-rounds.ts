@@ -1,9 +1,7 @@
 // Shared code of the throughput benchmarks cpgbench and evsbench (spec: tools 10): timed rounds that send messages of
 // one size as fast as the ring accepts them, and the result line of a round.
 
-import type { Cluster } from '../library/cluster.js'
 import type { Member } from '../library/core/events.js'
-import type { Group, JoinOptions } from '../library/core/group.js'
 import { getopt } from './getopt.js'
 import { Failure, type Terminal } from './tool.js'
 
@@ -44,12 +42,11 @@ export interface Round {
 }
 
 /**
- * Sends to several groups round-robin, paced by the delivery of its own messages. Without pacing, the daemon's queue
+ * Sends as fast as its own messages are delivered back. Without this pacing, the daemon's queue
  * would grow without bound.
  */
 export class GroupLoad {
   readonly #self: number
-  readonly #groups: Group[] = []
   #received = 0
   /** The number of messages sent but not yet delivered back. */
   #away = 0
@@ -57,26 +54,17 @@ export class GroupLoad {
   #lost: Error | undefined
   #room: { readonly most: number; resolve(): void; reject(error: Error): void } | undefined
 
-  private constructor(nodeId: number) {
+  constructor(nodeId: number) {
     this.#self = nodeId
   }
 
-  static async join(cluster: Cluster, names: readonly string[]): Promise<GroupLoad> {
-    const load = new GroupLoad(cluster.nodeId)
-    const options: JoinOptions = {
-      onEvent: event => {
-        if (event.type === 'message') load.#arrived(event)
-      },
-      onEnd: error => {
-        load.#lost = error
-        if (error !== undefined) load.#room?.reject(error)
-      },
-    }
-    for (const name of names) load.#groups.push(await cluster.cpg.join(name, options))
-    return load
+  /** Call this when delivery stops. */
+  ended(error: Error | undefined): void {
+    this.#lost = error
+    if (error !== undefined) this.#room?.reject(error)
   }
 
-  async round(seconds: number, bytes: number): Promise<Round> {
+  async round(seconds: number, bytes: number, send: (data: Uint8Array) => Promise<void>): Promise<Round> {
     const data = new Uint8Array(bytes)
     const batch = Math.max(1, Math.min(BATCH_MESSAGES, Math.floor(BATCH_BYTES / bytes)))
     const began = performance.now()
@@ -85,10 +73,7 @@ export class GroupLoad {
     this.#received = 0
     do {
       this.#away += batch
-      const sends = Array.from({ length: batch }, (_, i) =>
-        this.#groups[(writes + i) % this.#groups.length]!.send(data),
-      )
-      await Promise.all(sends)
+      await Promise.all(Array.from({ length: batch }, () => send(data)))
       writes += batch
       await this.#roomFor(BATCHES * batch)
       passed = (performance.now() - began) / 1000
@@ -96,7 +81,8 @@ export class GroupLoad {
     return { writes, received: this.#received, seconds: passed }
   }
 
-  #arrived({ nodeId, pid }: Member): void {
+  /** Call this for each delivered message. */
+  arrived({ nodeId, pid }: Member): void {
     this.#received++
     if (nodeId !== this.#self || pid !== process.pid) return
     this.#away--

@@ -285,6 +285,26 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
     assert.equal(exit, '0')
   })
 
+  it('evsbench sends through EVS', async () => {
+    const cluster = await connect()
+    try {
+      await cluster.evs.join(['key2'])
+      const path = fileURLToPath(new URL('../../../../bin/evsbench', import.meta.url))
+      const child = spawn(path, { stdio: 'ignore' })
+      child.on('exit', () => cluster.evs.close())
+      let first: number[] = []
+      for await (const event of cluster.evs) {
+        if (event.type !== 'message' || event.pid !== child.pid) continue
+        first = [...event.data]
+        break
+      }
+      child.kill()
+      assert.deepEqual(first, [0])
+    } finally {
+      await cluster.close()
+    }
+  })
+
   it('a load ends with a line when its daemon does', async () => {
     const loading = runTool(cpgbench, ['-t', '60'])
     await until('it to join', 10_000, async () =>
