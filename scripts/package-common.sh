@@ -94,7 +94,7 @@ stage_dependencies() (
 
 stage_commands() {
   local path command page to
-  mkdir -p "$root"/usr/{bin,sbin} "$root"/usr/share/man/man{1,5,8}
+  mkdir -p "$root"/usr/{bin,sbin} "$root"/usr/share/man/man{1,5,7,8}
   for path in bin/*; do
     command=$(basename "$path")
     # What the programs share.
@@ -106,6 +106,8 @@ stage_commands() {
     ln -s "../lib/$name/bin/$command" "$root/usr/$to/$command"
   done
   cp man/*.5 "$root/usr/share/man/man5/"
+  # Section 7, because the -dev packages of the C libraries have pages with some of these names in section 3.
+  cp man/*.7 "$root/usr/share/man/man7/"
   gzip -9n "$root"/usr/share/man/man*/*
 }
 

@@ -38,11 +38,16 @@ const modulesInPlace = {
 
 rmSync(made, { recursive: true, force: true })
 mkdirSync(made, { recursive: true })
+/** Programs with the same modules share a bundle. */
+const bundles = new Map(
+  readdirSync(bin)
+    .map(modulesOf)
+    .filter(Boolean)
+    .map(names => [basename(names.at(-1)), names]),
+)
 await Promise.all(
-  readdirSync(bin).map(async program => {
-    const names = modulesOf(program)
-    if (names === undefined) return
-    const outfile = join(made, `${basename(names.at(-1))}.js`)
+  [...bundles].map(async ([bundle, names]) => {
+    const outfile = join(made, `${bundle}.js`)
     await build({
       stdin: {
         contents: names.map((name, i) => `export * as _${i} from './${name}.js'`).join('\n'),

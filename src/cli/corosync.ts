@@ -8,7 +8,8 @@ import { testConfigurationHere } from './corosync-test-config.js'
 import { translateHere } from './corosync-translate.js'
 import { showDaemonCommandLine } from './daemon-command-line.js'
 
-export async function main(args: readonly string[]): Promise<void> {
+/** `withServer` also runs the coordination server, as `aisexec` does. */
+export async function main(args: readonly string[], { withServer = false } = {}): Promise<void> {
   const commandLine = parseCommandLine(args)
   if (commandLine.kind === 'version') {
     process.stdout.write(`${versionText()}\n`)
@@ -33,6 +34,7 @@ export async function main(args: readonly string[]): Promise<void> {
   if (options.foreground) showDaemonCommandLine(args)
   await start({
     options,
+    withServer,
     environment: process.env,
     foregroundArguments: [process.argv[1] ?? '', '-f', ...args],
   })

@@ -40,6 +40,7 @@ import { Daemon, type DaemonParts, exitWithStatus } from './daemon.js'
 import { absoluteLogFiles, LiveConfiguration, mapRules } from './live-configuration.js'
 import type { DaemonOptions } from './options.js'
 import { PidFile } from './pid-file.js'
+import { ServerProcess } from './server-process.js'
 import { ServiceManager } from './service-manager.js'
 import { programPath, ServicePrograms, together } from './service-programs.js'
 import { BUILT_IN_FEATURES, COROSYNC_VERSION, packageVersion } from './version.js'
@@ -56,6 +57,8 @@ export interface DaemonStartOptions {
   readonly environment: Readonly<Record<string, string | undefined>>
   /** Command line of the same program in the foreground, without the Node executable. */
   readonly foregroundArguments: readonly string[]
+  /** Also run the coordination server, as a child process. */
+  readonly withServer?: boolean
   /** Starts the executive. Defaults to the thread that runs the ring; tests override it. */
   readonly startExecutive?: typeof startExecutive
 }
@@ -64,6 +67,7 @@ export async function start({
   options,
   environment,
   foregroundArguments,
+  withServer = false,
   startExecutive: startThread = startExecutive,
 }: DaemonStartOptions): Promise<void> {
   const logger = new Logger({
@@ -116,6 +120,7 @@ export async function start({
   const programs = new ServicePrograms({ services, path: programPath(environment.PATH), logger })
   const agent =
     availability && new AvailabilityAgent({ logger, ipcPrefix, file: resolve(directory, availability.file) })
+  const clients = agent === undefined ? programs : together(agent, programs)
   new Daemon({
     logger,
     configFile,
@@ -123,7 +128,7 @@ export async function start({
     stateDirectory: configuration.stateDir,
     tokenTimeoutMs: configuration.totem.tokenTimeoutMs,
     pidFile,
-    programs: agent === undefined ? programs : together(agent, programs),
+    programs: withServer ? new ServerProcess({ logger, ipcPrefix, environment, clients }) : clients,
     serveStatus: await statusServer(configuration, logger, agent),
     startExecutive: listener => startThread(setupOf(configuration, logger.filter.state), listener, recording),
     serviceManager: new ServiceManager(environment, process.pid),

@@ -9,12 +9,13 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { buildPackage } from '../support/packages/build-package.js'
 import { MachineCopy } from '../support/packages/machine-copy.js'
-import { type Host, interopSkip, Testbed } from '../support/testbed/testbed.js'
+import { type Host, interopSkip, Testbed, until } from '../support/testbed/testbed.js'
 import { brokenLinks, pagesBelow } from '../support/tools/page-links.js'
 
 const NOTIFIER = '/etc/init.d/corosync-notifyd'
 const DPKG = ['dpkg', '--no-triggers', '--force-depends', '--force-confold']
 const CONFIGURATION = '/etc/corosync/corosync.conf'
+const SOCKET = '/run/corosync-services.sock'
 const EXAMPLE = '/usr/lib/corosync-ts/conf/corosync.conf.example.one-node'
 
 describe('the Debian package', { skip: interopSkip() }, () => {
@@ -146,6 +147,30 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await succeeds('augtool', '--autosave', 'set', `/files${CONFIGURATION}/totem/token`, '4321')
     assert.match(await succeeds('corosync', '-t', '-v'), /token\b.*4321/)
     await succeeds('mv', '/before', CONFIGURATION)
+  })
+
+  it('creates a key with ais-keygen, and warns if the daemon would read another one', async () => {
+    await succeeds('rm', '-f', '/etc/corosync/authkey')
+    assert.equal((await run('ais-keygen')).stderr, '')
+    assert.equal(await succeeds('stat', '-c', '%a %s', '/etc/ais/authkey'), '400 128\n')
+    await succeeds('cp', '/etc/ais/authkey', '/etc/corosync/')
+    assert.match((await run('ais-keygen')).stderr, /prefers \/etc\/corosync\/authkey/)
+    await succeeds('rm', '-r', '/etc/ais', '/etc/corosync/authkey')
+  })
+
+  it('runs the coordination server under aisexec, from before the availability agent until after it', async () => {
+    const log = () => succeeds('cat', '/var/log/corosync/corosync.log')
+    const logged = (line: RegExp) => until(`${line}`, 60_000, async () => line.exec(await log()) ?? undefined)
+    await succeeds('/etc/init.d/corosync', 'stop')
+    await succeeds('sh', '-c', `{ cat ${EXAMPLE}; printf 'amf {\nmode: enabled\n}\n'; } >/ais.conf`)
+    await succeeds('env', 'SERVICES_OPTIONS=--mode 600', 'aisexec', '-c', '/ais.conf')
+    const [, pid] = await logged(/Started the coordination server\. pid=(\d+).*Started the agent/s)
+    await succeeds('kill', '-KILL', pid!)
+    await logged(/server exited on SIGKILL.*Started the coordination server/s)
+    assert.equal(await succeeds('stat', '-c', '%a', SOCKET), '600\n')
+    await succeeds('/etc/init.d/corosync', 'stop')
+    assert.match(await log(), /availability manager exited.*coordination server exited with status 0/s)
+    await succeeds('sh', '-c', 'rm -r /var/lib/corosync/services-*')
   })
 
   it('runs the coordination server if that is switched on, and stops it before the daemon', async () => {

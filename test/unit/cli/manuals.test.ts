@@ -43,6 +43,12 @@ describe('the manual pages', () => {
     )
   })
 
+  it('can all be reached from the overview', () => {
+    const text = readFileSync(join(ROOT, 'man/corosync_overview.7'), 'utf8')
+    const named = new Set([...text.matchAll(/\bXr (\S+) (\d)/g)].map(([, name, section]) => `${name}.${section}`))
+    assert.deepEqual([...named, 'corosync_overview.7'].sort(), [...pages].sort())
+  })
+
   for (const program of programs) {
     it(`${program} knows every option of the program`, () => {
       const page = pages.find(name => name.replace(/\.[18]$/, '') === program)

@@ -1,0 +1,98 @@
+// Runs the coordination server as a child of the daemon, for `aisexec`, and restarts it with exponential backoff. The
+// daemon's other programs may be its clients, so they start after it and stop before it. In: the node's readiness and
+// shutdown. Out: a child process, its log lines. Must not know: the services.
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import { createInterface } from 'node:readline'
+import { fileURLToPath } from 'node:url'
+import { inheritedNodeFlags } from '../base/sys/jit.js'
+import type { Logger } from '../runtime/log/logger.js'
+import type { DaemonPrograms } from './service-programs.js'
+
+const PROGRAM = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
+const PAUSE_MS = 250
+const PAUSE_MAX_MS = 60_000
+/** The same stop timeout as under systemd and the init script. */
+const STOP_MS = 90_000
+
+export interface ServerProcessOptions {
+  readonly logger: Logger
+  /** The name prefix of the daemon's IPC sockets. */
+  readonly ipcPrefix: string
+  readonly environment: Readonly<Record<string, string | undefined>>
+  readonly clients: DaemonPrograms
+}
+
+export class ServerProcess implements DaemonPrograms {
+  readonly #options: ServerProcessOptions
+  #state: 'new' | 'started' | 'stopping' = 'new'
+  #child: ChildProcess | undefined
+  #pauseMs = PAUSE_MS
+  #restart: NodeJS.Timeout | undefined
+
+  constructor(options: ServerProcessOptions) {
+    this.#options = options
+  }
+
+  /** Also true between restarts, so that the daemon calls `stop`. */
+  get running(): boolean {
+    return this.#state !== 'new'
+  }
+
+  start(): void {
+    if (this.#state !== 'new') return
+    this.#state = 'started'
+    this.#spawn()
+  }
+
+  async stop(): Promise<void> {
+    await this.#options.clients.stop()
+    this.#state = 'stopping'
+    clearTimeout(this.#restart)
+    const child = this.#child
+    if (child === undefined) return
+    child.kill('SIGTERM')
+    const timer = setTimeout(() => child.kill('SIGKILL'), STOP_MS)
+    await new Promise(resolve => child.once('close', resolve))
+    clearTimeout(timer)
+  }
+
+  #spawn(): void {
+    const { logger, ipcPrefix, environment, clients } = this.#options
+    const options = environment.SERVICES_OPTIONS?.match(/\S+/g) ?? []
+    const begun = performance.now()
+    // A separate session, so that signals of the terminal reach only the daemon.
+    const child: ChildProcess = spawn(process.execPath, [...inheritedNodeFlags(), PROGRAM, 'serve', ...options], {
+      cwd: '/',
+      env: { ...environment, COROSYNC_IPC_PREFIX: ipcPrefix, NOTIFY_SOCKET: undefined },
+      detached: true,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    })
+    this.#child = child
+    // The server prints one line, when it accepts clients.
+    child.stdout?.once('data', () => {
+      logger.log('notice', 'MAIN', `Started the coordination server. pid=${child.pid}`)
+      clients.start()
+    })
+    if (child.stderr) createInterface(child.stderr).on('line', line => logger.log('warning', 'MAIN', line))
+    child.on('error', error => logger.log('error', 'MAIN', `Cannot start the coordination server: ${error.message}`))
+    child.on('close', (code, signal) => {
+      if (performance.now() - begun > PAUSE_MAX_MS) this.#pauseMs = PAUSE_MS
+      this.#exited(`The coordination server exited ${signal === null ? `with status ${code}` : `on ${signal}`}.`)
+    })
+  }
+
+  #exited(message: string): void {
+    const { logger, clients } = this.#options
+    this.#child = undefined
+    if (this.#state === 'stopping') {
+      logger.log('notice', 'MAIN', message)
+      return
+    }
+    logger.log('error', 'MAIN', `${message} Restarting it in ${this.#pauseMs} ms.`)
+    this.#restart = setTimeout(() => this.#spawn(), this.#pauseMs)
+    this.#pauseMs = Math.min(this.#pauseMs * 2, PAUSE_MAX_MS)
+    // A server that cannot start must not block programs that may not need it.
+    clients.start()
+  }
+}
