@@ -114,6 +114,12 @@ await runNamed(
       file: 'dist/test/support/statefulset/campaign.js',
       usage: '[ROUNDS]',
     },
+    {
+      name: 'fuzz-calls',
+      what: 'mutated frames of the call protocol, for the server and the Node.js client',
+      file: 'dist/test/support/calls/fuzz-campaign.js',
+      usage: '[FRAMES [SEED]]',
+    },
     { name: 'fuzz-knet', what: 'forged packets on encrypted knet links', file: 'dist/bench/forged-packets.js' },
   ],
   RING,

@@ -8,6 +8,7 @@ import { ClosedError, ClusterError } from '../core/errors.js'
 import { STRICT } from '../core/ignored-input.js'
 import { nearestOption } from '../core/nearest-option.js'
 import { checkOptions, unchecked } from '../core/options.js'
+import type { FrameReader } from './frame-reader.js'
 import {
   CALLS_VERSION,
   type CallMessage,
@@ -23,15 +24,25 @@ import { type CallHandler, CallSession, type CallSessionOptions, type CallTable,
 export const RUNNING_CALLS_MAX = 65_536
 /** With this many bytes of unread replies, or of running requests, the server stops reading from the client. */
 const PAUSE_BYTES = 16 << 20
-/** A request shorter than this is limited by RUNNING_CALLS_MAX only, so that waiting calls never block a release. */
+/** Shorter requests do not count for that, so that waiting calls never block a release. */
 const SMALL_REQUEST_BYTES = 1024
+/** An estimate of the memory of a running call or a handle. */
+const ITEM_BYTES = 2048
+/** After this many requests, other clients get their turn. */
+const REQUESTS_PER_TURN = 256
+/** While the server does not read, only a write reveals that the client has exited. */
+const PROBE_MS = 1000
 const REQUEST_FIELDS = { id: unchecked, call: unchecked, args: unchecked }
 
 export interface DispatcherOptions extends Omit<CallSessionOptions, 'notify'> {
   readonly socket: Socket
   readonly table: CallTable
-  /** Called after each write, so that the server can limit the memory of unread replies. */
-  readonly wrote: () => void
+  /** The bytes that have been read from the socket. */
+  readonly frames: FrameReader
+  /** Reports that `heldBytes` may have grown by this much. */
+  readonly grew: (bytes: number) => void
+  /** Closes the connection after a protocol error. */
+  readonly drop: (reason: string) => void
 }
 
 class Call implements RunningCall {
@@ -59,6 +70,9 @@ export class CallDispatcher {
   readonly #session: CallSession
   readonly #running = new Map<number, Call>()
   #requestBytes = 0
+  /** Runs while the socket is paused. */
+  #probe: NodeJS.Timeout | undefined
+  #nextTurn: NodeJS.Immediate | undefined
   readonly #builtIn: CallTable = {
     ping: args => checkOptions(args, {}, 'ping', STRICT),
     cancel: args => {
@@ -75,13 +89,55 @@ export class CallDispatcher {
     this.#options = options
     this.#socket = options.socket
     this.#session = new CallSession({ ...options, notify: message => this.#send(message) })
-    this.#socket.on('drain', () => this.#throttle())
+    this.#socket.on('drain', () => this.#readLater())
     this.#socket.on('close', () => this.#close())
     this.#send({ event: 'hello', version: CALLS_VERSION, nodeId: options.cluster.nodeId })
   }
 
-  /** Starts the call in a frame. Throws a RangeError if no reply is possible; the connection must then be closed. */
-  take(frame: Uint8Array): void {
+  /** The memory that this connection occupies, without `frames`. */
+  get heldBytes(): number {
+    const items = this.#running.size + this.#session.handleCount
+    return this.#socket.writableLength + this.#requestBytes + items * ITEM_BYTES
+  }
+
+  /** Starts the calls that have arrived, as far as the limits allow. */
+  read(): void {
+    const socket = this.#socket
+    for (let count = 0; !socket.destroyed; count++) {
+      if (this.#isAhead || count === REQUESTS_PER_TURN) {
+        socket.pause()
+        this.#probe ??= setInterval(() => socket.writableLength > 0 || this.#send({ event: 'busy' }), PROBE_MS).unref()
+        this.#readLater()
+        return
+      }
+      try {
+        const frame = this.#options.frames.next()
+        if (frame === undefined) break
+        this.#start(frame)
+      } catch (error) {
+        this.#options.drop((error as Error).message)
+      }
+    }
+    if (this.#probe === undefined) return
+    clearInterval(this.#probe)
+    this.#probe = undefined
+    socket.resume()
+  }
+
+  get #isAhead(): boolean {
+    return this.#socket.writableLength >= PAUSE_BYTES || this.#requestBytes >= PAUSE_BYTES
+  }
+
+  #readLater(): void {
+    if (this.#probe === undefined || this.#isAhead) return
+    this.#nextTurn ??= setImmediate(() => {
+      this.#nextTurn = undefined
+      this.read()
+    })
+  }
+
+  /** Throws a RangeError if no reply is possible. */
+  #start(frame: Uint8Array): void {
     const request = decodeCallMessage(frame, REQUEST_TEXT_BYTES_MAX)
     const { id } = request
     if (typeof id !== 'number' || !Number.isSafeInteger(id))
@@ -100,7 +156,7 @@ export class CallDispatcher {
     const call = new Call(this.#session)
     this.#running.set(id, call)
     this.#requestBytes += bytes
-    this.#throttle()
+    this.#options.grew(ITEM_BYTES)
     try {
       checkOptions(request, REQUEST_FIELDS, 'a request', STRICT)
       const args = request.args ?? {}
@@ -111,7 +167,7 @@ export class CallDispatcher {
     }
     this.#running.delete(id)
     this.#requestBytes -= bytes
-    this.#throttle()
+    this.#readLater()
   }
 
   #handlerOf(name: unknown): CallHandler {
@@ -138,17 +194,13 @@ export class CallDispatcher {
       socket.cork()
       process.nextTick(() => socket.uncork())
     }
-    socket.write(encodeCallMessage(message))
-    this.#options.wrote()
-  }
-
-  #throttle(): void {
-    const isAhead = this.#socket.writableLength >= PAUSE_BYTES || this.#requestBytes >= PAUSE_BYTES
-    if (isAhead) this.#socket.pause()
-    else if (this.#socket.isPaused()) this.#socket.resume()
+    const frame = encodeCallMessage(message)
+    socket.write(frame)
+    this.#options.grew(frame.length)
   }
 
   #close(): void {
+    clearInterval(this.#probe)
     const error = new ClosedError('the connection')
     for (const call of this.#running.values()) call.abort(error)
     this.#session.close()

@@ -1,5 +1,8 @@
 // Splits a byte stream into frames, each of which starts with its length as a little-endian u32.
 
+/** An estimate of the memory of a chunk without its bytes. It matters if the sender writes one byte at a time. */
+export const CHUNK_OVERHEAD_BYTES = 256
+
 /** Throws a RangeError for a frame above `maxBytes`. */
 export class FrameReader {
   readonly #maxBytes: number
@@ -10,9 +13,9 @@ export class FrameReader {
     this.#maxBytes = maxBytes
   }
 
-  /** The bytes of frames that are incomplete or not yet taken. */
+  /** The memory of frames that are incomplete or not yet taken. */
   get bufferedBytes(): number {
-    return this.#bytes
+    return this.#bytes + this.#chunks.length * CHUNK_OVERHEAD_BYTES
   }
 
   /** The first chunk, merged with the others if it is shorter than a length prefix. */
@@ -26,17 +29,26 @@ export class FrameReader {
 
   /** Takes ownership of the chunk and yields the frames that it completes. */
   *take(chunk: Uint8Array): Generator<Uint8Array> {
+    this.add(chunk)
+    for (let frame = this.next(); frame !== undefined; frame = this.next()) yield frame
+  }
+
+  /** Takes ownership of the chunk. */
+  add(chunk: Uint8Array): void {
     this.#chunks.push(chunk)
     this.#bytes += chunk.length
-    while (this.#bytes >= 4) {
-      const head = this.#peek()
-      const length = new DataView(head.buffer, head.byteOffset).getUint32(0, true)
-      if (length > this.#maxBytes) throw new RangeError(`a frame of ${length} bytes is too long`)
-      if (this.#bytes < 4 + length) return
-      const { buffer, byteOffset } = this.#cut(4 + length)
-      // Not a Buffer: its `slice` does not copy, so decoded values would share memory with the frame.
-      yield new Uint8Array(buffer, byteOffset + 4, length)
-    }
+  }
+
+  /** Removes the first frame, and returns it without its length. Undefined if it is incomplete. */
+  next(): Uint8Array | undefined {
+    if (this.#bytes < 4) return undefined
+    const head = this.#peek()
+    const length = new DataView(head.buffer, head.byteOffset).getUint32(0, true)
+    if (length > this.#maxBytes) throw new RangeError(`a frame of ${length} bytes is too long`)
+    if (this.#bytes < 4 + length) return undefined
+    const { buffer, byteOffset } = this.#cut(4 + length)
+    // Not a Buffer: its `slice` does not copy, so decoded values would share memory with the frame.
+    return new Uint8Array(buffer, byteOffset + 4, length)
   }
 
   #cut(length: number): Uint8Array {

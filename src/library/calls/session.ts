@@ -55,6 +55,10 @@ export class CallSession implements CallSessionOptions {
     this.notify = options.notify
   }
 
+  get handleCount(): number {
+    return this.#handles.size
+  }
+
   /** Returns a handle. If the connection has closed or has too many handles, closes the resource and throws. */
   add(resource: SessionResource): number {
     if (this.#isClosed || this.#handles.size >= SESSION_HANDLES_MAX) {

@@ -1,14 +1,16 @@
-// The coordination server: one replica of each service for all clients on this host. In: requests on a Unix socket.
-// Out: a snapshot of a service, then every command in order, and replies. The state outlives the clients. When a client
-// disconnects, its locks and other resources are released at a single position in the command order. ../services.ts
-// lists the services.
+// The coordination server: one replica of each service for all clients on this host. In: connections on a Unix socket.
+// Most clients send calls, which ../calls/ executes. A replicating client instead gets a snapshot of one service, then
+// every command in order. The state outlives the clients; what a client holds is released when it disconnects.
+// ../services.ts lists the services.
 
 import { randomInt } from 'node:crypto'
 import { chmodSync, chownSync, existsSync, rmSync, statSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { dirname } from 'node:path'
+import { SenderLog } from '../../base/log-rate-limit.js'
 import { CallDispatcher } from '../calls/dispatcher.js'
-import { FrameReader } from '../calls/frame-reader.js'
+import { CHUNK_OVERHEAD_BYTES, FrameReader } from '../calls/frame-reader.js'
+import { MemoryBudget } from '../calls/memory-budget.js'
 import { CALLS_QUERY } from '../calls/messages.js'
 import type { CallTable } from '../calls/session.js'
 import type { ClusterHandle } from '../core/handle.js'
@@ -36,6 +38,10 @@ const BLOCKED_MS = 250
 /** With this many commands or bytes in flight, the server stops reading from that client. */
 const COMMANDS_AHEAD = 4096
 const BYTES_AHEAD = 16 << 20
+/** The memory for all requests, handles and unread replies. It has room for several requests of the largest size. */
+const HELD_BYTES_MAX = 2 ** 30
+/** A process that leaks connections must not use up the server's file descriptors. */
+const PROCESS_CONNECTIONS_MAX = 1024
 
 /** Starts a service and returns its replica. Undefined for an unknown name. */
 export type OpenService = (service: string) => Promise<AnyServiceReplica | undefined>
@@ -54,19 +60,38 @@ export interface CoordinationServerOptions {
   readonly status?: () => Promise<ServerStatus>
   /** The server sends no updates to a client with more unread bytes than this, until the client has read them. */
   readonly unreadBytesMax?: number
+  readonly heldBytesMax?: number
+  readonly processConnectionsMax?: number
   readonly log: (line: string) => void
+}
+
+/** The limits that all clients of a server share. */
+interface SharedLimits {
+  readonly budget: MemoryBudget
+  logDrop(reason: string): void
 }
 
 export class CoordinationServer {
   readonly #options: CoordinationServerOptions
   readonly #server: Server
   readonly #clients = new Set<ServedClient>()
+  readonly #limits: SharedLimits
+  readonly #connectionsByPid = new Map<number, number>()
   /** Starts at a random number, so that the clients of two servers on one host get different owner ids. */
   #lastConnection = randomInt(FIRST_CONNECTION, FIRST_CONNECTION + CONNECTION_STARTS)
 
   constructor(options: CoordinationServerOptions) {
     this.#options = options
     this.#server = createServer(socket => this.#accept(socket))
+    const drops = new SenderLog((_level, _tag, line) => options.log(line), 'warning', 'MAIN')
+    this.#limits = {
+      budget: new MemoryBudget(options.heldBytesMax ?? HELD_BYTES_MAX, this.#clients),
+      logDrop: reason => {
+        const now = performance.now()
+        const line = drops.of(now, reason.replace(/\d+/g, ''))
+        if (line.ready(now)) line.write(now, `A client was disconnected: ${reason}.`)
+      },
+    }
   }
 
   /** Resolves when clients can connect. Rejects if another server listens on the socket. */
@@ -77,7 +102,8 @@ export class CoordinationServer {
     // A server that was killed leaves its socket behind.
     if (existsSync(path) && !(await isServed(path))) rmSync(path)
     await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', reject)
+      // The listener stays, because a failed `accept` must not terminate the server.
+      this.#server.on('error', reject)
       this.#server.listen(path, resolve)
     })
     try {
@@ -95,9 +121,25 @@ export class CoordinationServer {
   }
 
   #accept(socket: Socket): void {
-    const client = new ServedClient(socket, ++this.#lastConnection, this.#options)
+    const client = new ServedClient(socket, ++this.#lastConnection, this.#options, this.#limits)
     this.#clients.add(client)
     socket.on('close', () => this.#clients.delete(client))
+    if (this.#options.calls !== undefined) this.#limitConnections(socket, client)
+  }
+
+  #limitConnections(socket: Socket, client: ServedClient): void {
+    const { pid } = credentialsOfSocket(socket)
+    // All processes outside the server's pid namespace appear as 0.
+    if (pid === 0) return
+    const add = (change: number): number => {
+      const count = (this.#connectionsByPid.get(pid) ?? 0) + change
+      if (count === 0) this.#connectionsByPid.delete(pid)
+      else this.#connectionsByPid.set(pid, count)
+      return count
+    }
+    socket.on('close', () => add(-1))
+    const limit = this.#options.processConnectionsMax ?? PROCESS_CONNECTIONS_MAX
+    if (add(1) > limit) client.drop(`process ${pid} already has ${limit} connections`)
   }
 }
 
@@ -117,11 +159,12 @@ export function isServed(path: string): Promise<boolean> {
   })
 }
 
-/** The connection of one client. Each connection serves one service. */
+/** The connection of one client. It serves calls, or replicates one service. */
 class ServedClient {
   readonly #socket: Socket
   readonly #connection: number
   readonly #options: CoordinationServerOptions
+  readonly #limits: SharedLimits
   readonly #frames = new FrameReader(CLIENT_FRAME_BYTES_MAX)
   #replica: AnyServiceReplica | undefined
   #feed: ClientFeed | undefined
@@ -131,7 +174,8 @@ class ServedClient {
   #commands = 0
   #commandBytes = 0
 
-  constructor(socket: Socket, connection: number, options: CoordinationServerOptions) {
+  constructor(socket: Socket, connection: number, options: CoordinationServerOptions, limits: SharedLimits) {
+    this.#limits = limits
     this.#socket = socket
     this.#connection = connection
     this.#options = options
@@ -144,20 +188,27 @@ class ServedClient {
     this.#socket.destroy()
   }
 
-  #take(chunk: Uint8Array): void {
-    try {
-      for (const bytes of this.#frames.take(chunk)) {
-        if (this.#socket.destroyed) return
-        if (this.#calls !== undefined) this.#calls.take(bytes)
-        else this.#handle(decodeFrame(bytes) as ClientFrame | undefined)
-      }
-    } catch (error) {
-      this.#drop((error as Error).message)
-    }
+  get heldBytes(): number {
+    return this.#socket.destroyed ? 0 : this.#frames.bufferedBytes + (this.#calls?.heldBytes ?? 0)
   }
 
-  #drop(reason: string): void {
-    this.#options.log(`A client was disconnected: ${reason}.`)
+  #take(chunk: Uint8Array): void {
+    this.#frames.add(chunk)
+    this.#limits.budget.grew(chunk.length + CHUNK_OVERHEAD_BYTES)
+    try {
+      while (this.#calls === undefined && !this.#socket.destroyed) {
+        const bytes = this.#frames.next()
+        if (bytes === undefined) return
+        this.#handle(decodeFrame(bytes) as ClientFrame | undefined)
+      }
+    } catch (error) {
+      this.drop((error as Error).message)
+    }
+    this.#calls?.read()
+  }
+
+  drop(reason: string): void {
+    this.#limits.logDrop(reason)
     this.#calls?.refuse(reason)
     this.#socket.destroy()
   }
@@ -167,7 +218,7 @@ class ServedClient {
     else if (frame?.kind === 'open') this.#open(frame)
     else if (frame?.kind === 'begin') this.#begin(frame)
     else if (frame?.kind === 'backup') serveSnapshots(this.#socket, frame.services, name => this.#serviceOf(name))
-    else if (this.#replica === undefined || frame === undefined) this.#drop('it sent an invalid request')
+    else if (this.#replica === undefined || frame === undefined) this.drop('it sent an invalid request')
     else if (frame.kind === 'submit') {
       this.#submit(this.#replica, frame)
     } else if (frame.kind === 'sync' || frame.kind === 'heartbeat') {
@@ -236,21 +287,27 @@ class ServedClient {
     if (version !== SERVER_VERSION) {
       const reason = `it uses protocol version ${version}, but the server uses version ${SERVER_VERSION}`
       this.#fail(0, new Error(`the coordination server refused this client: ${reason}`))
-      this.#drop(reason)
+      this.drop(reason)
       return
     }
     if (this.#isOpening) {
-      this.#drop('it requested a second service on one connection')
+      this.drop('it requested a second service on one connection')
       return
     }
     this.#isOpening = true
     try {
       const { calls } = this.#options
       if (service === CALLS_QUERY && calls !== undefined) {
-        const socket = this.#socket
-        const authorize = async (name: string): Promise<void> => this.#options.authorize?.(socket, name)
-        const client = { socket, authorize, peer: credentialsOfSocket(socket), connection: this.#connection }
-        this.#calls = new CallDispatcher({ ...calls, ...client, wrote: () => {} })
+        this.#calls = new CallDispatcher({
+          ...calls,
+          socket: this.#socket,
+          frames: this.#frames,
+          peer: credentialsOfSocket(this.#socket),
+          connection: this.#connection,
+          authorize: async name => this.#options.authorize?.(this.#socket, name),
+          grew: bytes => this.#limits.budget.grew(bytes),
+          drop: reason => this.drop(reason),
+        })
         return
       }
       const suffix = CLIENT_LEVELS.find(each => service.endsWith(`?${each}`))
