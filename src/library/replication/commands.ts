@@ -15,11 +15,12 @@ export function submitCommand<Result>(
   driver: ReplicaDriver<Result>,
   command: Uint8Array,
   placed?: () => void,
+  commandsMax = WAITING_COMMANDS_MAX,
 ): Promise<Result> {
   return new Promise((resolve, reject) => {
     const { algorithm } = driver
-    if (algorithm.pending - driver.relayedCommands >= WAITING_COMMANDS_MAX && !driver.isClosed) {
-      throw new QueueFullError(`${WAITING_COMMANDS_MAX} commands`)
+    if (algorithm.pending - driver.relayedCommands >= commandsMax && !driver.isClosed) {
+      throw new QueueFullError(`${commandsMax} commands`)
     }
     checkCommand(driver, command)
     algorithm.submit(command, resolve, error => rejectWith(reject, error), placed)

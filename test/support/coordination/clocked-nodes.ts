@@ -9,6 +9,7 @@ import type { TestContext } from 'node:test'
 import type { Cluster } from '../../../src/library/cluster.js'
 import { CoordinationServer } from '../../../src/library/coordination/server.js'
 import type { Timers } from '../../../src/library/core/timers.js'
+import { SERVER_CALLS } from '../../../src/library/server-calls.js'
 import { keepReplica } from '../../../src/library/services.js'
 import { VirtualClock } from '../../../src/testing/virtual-clock.js'
 import { type FakeCluster, fakeCluster, quiesce, settled } from '../library/fake-cluster.js'
@@ -85,7 +86,15 @@ export class ClockedNodes {
   async client(nodeId: number): Promise<Cluster> {
     const path = join(this.#folder, 'server')
     const replicaOf = (service: string) => keepReplica(this.cluster(nodeId), service)
-    const server = new CoordinationServer({ path, mode: 0o600, replicaOf, unreadBytesMax: 100_000, log: assert.fail })
+    const calls = { cluster: this.cluster(nodeId), table: SERVER_CALLS }
+    const server = new CoordinationServer({
+      path,
+      mode: 0o600,
+      replicaOf,
+      calls,
+      unreadBytesMax: 100_000,
+      log: assert.fail,
+    })
     this.#servers.push(server)
     await server.listen()
     this.#relay.listen(this.socketPath)

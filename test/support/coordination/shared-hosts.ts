@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import type { Cluster } from '../../../src/library/cluster.js'
 import { CoordinationServer, type CoordinationServerOptions } from '../../../src/library/coordination/server.js'
+import { SERVER_CALLS } from '../../../src/library/server-calls.js'
 import { keepReplica } from '../../../src/library/services.js'
 import { fakeCluster, settled } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
@@ -41,6 +42,7 @@ export class CoordinationServers {
       path: this.pathOf(node),
       mode: 0o600,
       replicaOf: service => keepReplica(cluster, service),
+      calls: { cluster, table: SERVER_CALLS },
       log: line => this.log.push(line),
     }
   }

@@ -6,6 +6,8 @@ import type { Timer } from '../../core/timers.js'
 export interface ClaimRequest {
   /** How long the claim may be held; 0 for no limit. */
   readonly ttlMs: number
+  /** The process id of the client for which a coordination server makes the claim. */
+  readonly clientPid?: number | undefined
 }
 
 export class Claim<Request extends ClaimRequest, Held> {
@@ -21,6 +23,8 @@ export class Claim<Request extends ClaimRequest, Held> {
   ticket: Held | undefined
   /** Fires when the time to live expires. */
   timer: Timer | undefined
+  /** When that timer is due, on the monotonic clock. */
+  expiresAtMs = Number.POSITIVE_INFINITY
   /** Resolves when the claim is granted. */
   readonly held: Promise<void>
   /** Aborts when the claim is lost. Created on demand, because it costs more than the rest of a claim. */

@@ -64,7 +64,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   protected abstract unavailable(request: Request): readonly [text: string, reason?: string]
 
   /** The lease under which this process holds its claims. Created lazily, because it needs the subclass's replica. */
-  protected get lease(): Lease {
+  get lease(): Lease {
     this.#lease ??= new Lease(this.replica.cluster, {
       heartbeat: () => this.replica.heartbeat(),
       isNeeded: () => this.needsLease(),
@@ -322,13 +322,20 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const expire = (): void => this.#lose(claim, `it was held for longer than ${ttlMs} ms`)
     claim.timer?.cancel()
     // Other clients wait longer than LATE_GRANT_MS before they expire the claim, so the holder notices first.
+    const delayMs = Math.max(1, Math.min(ttlMs, leftMs + LATE_GRANT_MS))
     // rule: holder-expires-first
-    claim.timer = this.replica.timers.after(Math.max(1, Math.min(ttlMs, leftMs + LATE_GRANT_MS)), expire)
+    claim.timer = this.replica.timers.after(delayMs, expire)
+    claim.expiresAtMs = this.replica.timers.now() + delayMs
   }
 
   #lose(claim: Claim<Request, Held>, reason: string): void {
     claim.lose(new OwnershipLostError(`${this.nameOf(claim.request)} was lost: ${reason}`))
-    this.#abandon(claim.number)
+    if (claim.request.clientPid === undefined) this.#abandon(claim.number)
+  }
+
+  /** Releases a lost claim with `clientPid`, which stays in the state until its client can know of the loss. */
+  async releaseLost(claim: Claim<Request, Held>): Promise<void> {
+    if (this.#claims.has(claim.number)) await this.#abandon(claim.number)
   }
 
   #cancel(claim: Claim<Request, Held>, error: unknown): void {

@@ -53,7 +53,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
     this.startTtl(claim)
   }
 
-  protected checkHeld(claim: Claim<Request, Held>): void {
+  checkHeld(claim: Claim<Request, Held>): void {
     if (claim.state === 'held') return
     throw claim.signal.reason ?? new OwnershipLostError(`${this.nameOf(claim.request)} ${this.endingOf(claim)}`)
   }

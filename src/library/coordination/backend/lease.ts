@@ -108,10 +108,11 @@ export class Lease {
   }
 
   get hasTimeLeft(): boolean {
-    return this.#timers.now() < this.#end
+    return this.#timers.now() < this.end
   }
 
-  get #end(): number {
+  /** When the lease ends, on the monotonic clock. */
+  get end(): number {
     return this.#confirmedAt + this.#length.ms
   }
 
@@ -143,7 +144,7 @@ export class Lease {
   keep(): void {
     if (this.#timer !== undefined) return
     const now = this.#timers.now()
-    const leftMs = Math.max(this.#end, this.#graceUntil) - now
+    const leftMs = Math.max(this.end, this.#graceUntil) - now
     const delayMs = leftMs > 0 ? Math.min(TICK_MS, Math.ceil(leftMs)) : TICK_MS
     this.#timer = this.#timers.after(delayMs, () => this.#tick(now + delayMs)).unref()
   }
@@ -160,7 +161,7 @@ export class Lease {
     if (stallMs > STALL_MS && this.#unansweredTicks < REPLY_TICKS) {
       // If the process resumes before its lease ends, cap the extension: it must give up its locks before other nodes
       // evict it.
-      const limit = now < this.#end ? this.#end + LEASE_MARGIN_MS / 2 : Number.POSITIVE_INFINITY
+      const limit = now < this.end ? this.end + LEASE_MARGIN_MS / 2 : Number.POSITIVE_INFINITY
       this.#graceUntil = Math.max(this.#graceUntil, Math.min(now + stallMs, limit))
     }
     if (this.#renewing !== undefined) this.#unansweredTicks++
@@ -168,7 +169,7 @@ export class Lease {
     if (now - this.#confirmedAt >= HEARTBEAT_MS) this.renew().catch(() => {})
     this.keep()
     // rule: lease-expires
-    if (!this.isValid || now < Math.max(this.#end, this.#graceUntil)) return
+    if (!this.isValid || now < Math.max(this.end, this.#graceUntil)) return
     this.isValid = false
     this.#holder.changed(false)
   }

@@ -17,7 +17,7 @@ import {
 import { majorityOf } from '../../replication/consensus/voters.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
-import { type ConnectedMachine, directCommand, TIMED_LEVEL } from '../state/connections.js'
+import { type ConnectedMachine, connectionCommand, directCommand, TIMED_LEVEL } from '../state/connections.js'
 import { withBackupPause } from './backup-pause.js'
 import { BATCHED_BYTES_MAX, CommandBatches } from './command-batches.js'
 import { Evictor } from './evictor.js'
@@ -39,6 +39,11 @@ export function isLockService(service: string): boolean {
   return service === 'locks' || service === 'sa locks'
 }
 
+/** The limit of pending commands of this process. A coordination server lifts it, and limits each client instead. */
+export function commandLimitOf(cluster: ClusterHandle): { max: number } {
+  return cluster.context.feature('command limit', () => ({ max: WAITING_COMMANDS_MAX }))
+}
+
 export interface LocalReplicaOptions
   extends Required<Pick<ReplicaDriverOptions<unknown>, 'onChange' | 'onEnd' | 'onLost' | 'isInUse'>> {
   readonly service: string
@@ -57,6 +62,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   /** Keeps the replicated service time. Undefined for a service that does not use one. */
   readonly #time: TimeKeeper | undefined
   readonly #lease: LeaseLength
+  readonly #limit: { readonly max: number }
   readonly #batches: CommandBatches
   readonly #evictor: Evictor | undefined
   /** Commands that wait for the feature level or for the clock. */
@@ -149,6 +155,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     this.driver = driver
     this.#machine = machine
     this.#lease = LeaseLength.of(cluster)
+    this.#limit = commandLimitOf(cluster)
     this.#batches = new CommandBatches((batch, resolve, reject) => {
       // The service time is still known: it was when the commands were batched, in this same turn of the event loop.
       submitWithCallbacks(driver, this.#time!.stamp(batch, this.#time!.clock.lowerBound()), resolve, reject)
@@ -183,18 +190,21 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     return stateId === undefined ? undefined : { stateId, isDurable, isUsed: this.driver.algorithm.index > 0 }
   }
 
-  submit(command: CommandSource, placed?: () => void): Promise<Result> {
+  submit(command: CommandSource, placed?: () => void, connection?: number): Promise<Result> {
     const { algorithm, relayedCommands, isClosed } = this.driver
     const pending = algorithm.pending - relayedCommands + this.#batches.hiddenCommands
-    if (this.#waiting >= WAITING_COMMANDS_MAX || (pending >= WAITING_COMMANDS_MAX && !isClosed)) {
-      return Promise.reject(new QueueFullError(`${WAITING_COMMANDS_MAX} commands`))
+    const { max } = this.#limit
+    if (this.#waiting >= max || (pending >= max && !isClosed)) {
+      return Promise.reject(new QueueFullError(`${max} commands`))
     }
     const send = (): Promise<unknown> => {
       const own = typeof command === 'function' ? command(this.#machine.level) : command
+      if (connection !== undefined)
+        return relayCommand(this.driver, this.#nextEntry(connectionCommand(connection, 0, own)))
       if (pending > 0 && placed === undefined && own.length <= BATCHED_BYTES_MAX && this.#canBatch) {
         return this.#batches.add(own)
       }
-      return submitCommand(this.driver, this.#nextEntry(directCommand(own)), placed)
+      return submitCommand(this.driver, this.#nextEntry(directCommand(own)), placed, max)
     }
     // The cast is safe: only the command that reports a closed connection has no result.
     return this.#whenReady(send) as Promise<Result>

@@ -28,6 +28,8 @@ export interface StateFollower extends Required<MachineFollower> {
 export class ServedClients implements MachineFollower {
   /** Undefined while this process has no replica of the service. */
   replica: LocalReplica<unknown> | undefined
+  /** The connections that are owners, and have no copy of the state. */
+  readonly thin = new Set<number>()
   readonly #service: string
   readonly #followers = new Set<StateFollower>()
   /** Closed connections that the other replicas do not know about yet. */
@@ -44,9 +46,14 @@ export class ServedClients implements MachineFollower {
     follower.activeChanged()
   }
 
-  /** Releases everything that the client held. */
   remove(follower: StateFollower, connection: number): void {
     this.#followers.delete(follower)
+    this.release(connection)
+  }
+
+  /** Releases everything that the client held. */
+  release(connection: number): void {
+    this.thin.delete(connection)
     this.#disconnected.add(connection)
     this.#reportDisconnected()
   }

@@ -22,9 +22,9 @@ export interface ServiceBackend<Result> {
   now(): number | undefined
   /**
    * Submits a command and resolves with its result. `placed` may be called earlier, once the command is in the total
-   * order.
+   * order. A coordination server passes `connection` to make that client the owner of what the command creates.
    */
-  submit(command: CommandSource, placed?: () => void): Promise<Result>
+  submit(command: CommandSource, placed?: () => void, connection?: number): Promise<Result>
   /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
   sync(): Promise<void>
   /** Resolves when a majority has heard from this node after the call. See lease.ts. */

@@ -241,22 +241,32 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return nodeId === this.#self.nodeId && pid === this.#self.pid
   }
 
+  /** True if this process acts first when the ticket is due: it is its own, or that of a client without the state. */
+  isInCharge(ticket: Ticket): boolean {
+    return this.isOwn(ticket) || (ticket.owner.nodeId === this.#self.nodeId && this.clients.thin.has(ticket.owner.pid))
+  }
+
   /** Resolves when the command is committed and applied locally. Rejects like `submit` of `Replica`. */
-  submit(command: CommandSource, placed?: () => void): Promise<Result> {
+  submit(command: CommandSource, placed?: () => void, connection?: number): Promise<Result> {
     const ready = this.cluster.context.reconnector?.cause === undefined ? this.#ready : undefined
     // Preserve order: a command must not overtake those that wait for the backend.
     if (ready === undefined || ready.state === 'closed' || this.#waiting > 0 || !this.#isUsed || this.#isStopped) {
-      return this.#submitWhenOpen(command, placed)
+      return this.#submitWhenOpen(command, placed, connection)
     }
-    return this.#send(ready, command, placed)
+    return this.#send(ready, command, placed, connection)
   }
 
-  #send(backend: ServiceBackend<Result>, command: CommandSource, placed: (() => void) | undefined): Promise<Result> {
-    const result = backend.submit(command, placed)
+  #send(
+    backend: ServiceBackend<Result>,
+    command: CommandSource,
+    placed?: () => void,
+    connection?: number,
+  ): Promise<Result> {
+    const result = backend.submit(command, placed, connection)
     return this.restarter?.write(result) ?? result
   }
 
-  async #submitWhenOpen(command: CommandSource, placed: (() => void) | undefined): Promise<Result> {
+  async #submitWhenOpen(command: CommandSource, placed?: () => void, connection?: number): Promise<Result> {
     this.#waiting++
     let backend: ServiceBackend<Result>
     try {
@@ -264,7 +274,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     } finally {
       this.#waiting--
     }
-    return this.#send(backend, command, placed)
+    return this.#send(backend, command, placed, connection)
   }
 
   /**

@@ -1,5 +1,20 @@
-// The calls of these services in the call protocol.
+// The calls of the coordination services (spec: coordination-calls).
 
 import type { CallTable } from '../../calls/session.js'
+import { CHANNEL_CALLS } from './channels.js'
+import { LOCK_CALLS } from './locks.js'
+import { LIST_CALLS } from './long-results.js'
+import { MAP_CALLS } from './maps.js'
+import { OWNERSHIP_CALLS } from './ownership.js'
+import { QUEUE_CALLS } from './queues.js'
+import { STREAM_CALLS } from './streams.js'
 
-export const COORDINATION_CALLS: CallTable = {}
+export const COORDINATION_CALLS: CallTable = {
+  ...LIST_CALLS,
+  ...STREAM_CALLS,
+  ...OWNERSHIP_CALLS,
+  ...LOCK_CALLS,
+  ...MAP_CALLS,
+  ...QUEUE_CALLS,
+  ...CHANNEL_CALLS,
+}

@@ -18,8 +18,9 @@ import type { ValueFormat } from '../../core/values.js'
 import { type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
 import { clock, dateOf } from '../backend/clock.js'
+import type { CreateSink, EventSink, ScanTurn } from '../backend/event-sink.js'
 import { MapService } from '../maps/api.js'
-import type { SharedEntry } from '../maps/state.js'
+import type { KeyedValue } from '../maps/watchers.js'
 import { decodePublished, encodePublished, type PublishedEvent } from './message.js'
 
 export interface PublishOptions {
@@ -53,7 +54,7 @@ type Subscriber = (id: string, from: Member, event: PublishedEvent) => void
 class ChannelGroup {
   readonly group: Promise<Group>
   readonly subscribers = new Set<Subscriber>()
-  readonly streams = new Set<EventStream<unknown>>()
+  readonly streams = new Set<EventSink<never>>()
   users = 0
   leaving: Promise<unknown> | undefined
   /** Why the group no longer delivers events. */
@@ -201,9 +202,18 @@ export class EventChannel<Value> {
   async subscribe(options: SubscribeOptions<Value> = {}): Promise<Tracking<ReceivedEvent<Value>>> {
     checkSurplusArguments('channel.subscribe', arguments, ['options'], this.#channels.context)
     checkOptions(options, SUBSCRIBE_CHECKS, 'channel.subscribe', this.#channels.context)
+    return this.subscribeWith((what, onStop) => new EventStream<ReceivedEvent<Value>>(what, onStop), options)
+  }
+
+  /** @internal */
+  async subscribeWith<Sink extends EventSink<ReceivedEvent<Value>>>(
+    createSink: CreateSink<Sink>,
+    options: SubscribeOptions<Value>,
+    turn?: ScanTurn,
+  ): Promise<Sink> {
     await this.#open()
     const { subscribers, streams } = this.#group
-    const stream = new EventStream<ReceivedEvent<Value>>(`the channel '${this.name}'`, async () => {
+    const stream: Sink = createSink(`the channel '${this.name}'`, async () => {
       subscribers.delete(subscriber)
       streams.delete(stream)
     })
@@ -222,12 +232,12 @@ export class EventChannel<Value> {
     subscribers.add(subscriber)
     streams.add(stream)
     if (options.retained === true) {
-      const retained = await this.#channels.retained.entries(this.name).catch(async error => {
+      const retained = await this.#channels.retained.entries(this.name, '', false, turn).catch(async error => {
         await stream.stop()
         throw error
       })
       for (const { key } of retained) seen.add(key)
-      stream.beginWith(this.#retained(stream, retained, options.filter))
+      stream.beginWith(this.#retained(stream, retained, options.filter), retained)
     }
     const waiting = early
     early = undefined
@@ -261,8 +271,8 @@ export class EventChannel<Value> {
 
   /** Yields the retained events in order. They are decoded lazily, so their number is not limited. */
   *#retained(
-    stream: EventStream<ReceivedEvent<Value>>,
-    entries: readonly SharedEntry[],
+    stream: EventSink<ReceivedEvent<Value>>,
+    entries: readonly KeyedValue[],
     filter: SubscribeOptions<Value>['filter'],
   ): Generator<ReceivedEvent<Value>> {
     for (const { key, value } of entries) {
@@ -288,7 +298,7 @@ export class EventChannel<Value> {
 
 /** Applies the filter. If it throws, ends its subscription and returns undefined. */
 function isWanted<Value>(
-  stream: EventStream<ReceivedEvent<Value>>,
+  stream: EventSink<ReceivedEvent<Value>>,
   event: ReceivedEvent<Value>,
   filter: SubscribeOptions<Value>['filter'],
 ): boolean | undefined {

@@ -13,6 +13,7 @@ import { checkName } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
 import type { Claim, ClaimRequest } from '../backend/claim.js'
 import { clock, dateOf } from '../backend/clock.js'
+import type { CreateSink, EventSink } from '../backend/event-sink.js'
 import { ExpiringClaims } from '../backend/expiring-claims.js'
 import { ServiceReplica } from '../backend/service-replica.js'
 import {
@@ -142,7 +143,7 @@ export class Lead extends Ownership {
 
 interface Follower {
   readonly name: string
-  readonly stream: EventStream<LeaderEvent>
+  readonly stream: EventSink<LeaderEvent>
   term: number | undefined
 }
 
@@ -185,11 +186,15 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
     return leaderOf((await this.replica.sync()).holder(LockKind.ELECTION, name))
   }
 
-  async followLeader(name: string): Promise<Tracking<LeaderEvent>> {
+  followLeader(name: string): Promise<Tracking<LeaderEvent>> {
+    return this.follow(name, (what, onStop) => new EventStream<LeaderEvent>(what, onStop))
+  }
+
+  async follow<Sink extends EventSink<LeaderEvent>>(name: string, createSink: CreateSink<Sink>): Promise<Sink> {
     const sentAt = this.replica.timers.now()
     const leader = await this.leader(name)
     this.lease.confirm(sentAt)
-    const stream = new EventStream<LeaderEvent>(`the leaders of '${name}'`, async () => {
+    const stream = createSink(`the leaders of '${name}'`, async () => {
       this.#followers.delete(follower)
     })
     const follower: Follower = { name, stream, term: leader?.term }
@@ -247,7 +252,8 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
   }
 
   protected async ask({ request, number, mayWait }: Claim<Request, LockTicket>): Promise<boolean> {
-    const command = acquireCommand({ ...request, number, mayWait, pid: process.pid, clock: clock(this.replica.timers) })
+    const pid = request.clientPid ?? process.pid
+    const command = acquireCommand({ ...request, number, mayWait, pid, clock: clock(this.replica.timers) })
     return (await this.replica.submit(command)).state !== 'busy'
   }
 

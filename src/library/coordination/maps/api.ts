@@ -4,20 +4,17 @@
 // biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
 
 import { isDeepStrictEqual } from 'node:util'
-import { CsError } from '../../../base/cs-errors.js'
 import { checkFunction, checkWhole } from '../../core/arguments.js'
-import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { STRICT } from '../../core/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../../core/options.js'
 import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import { checkName, type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { unlessAborted } from '../../core/wait-options.js'
-import { TIMED_LEVEL } from '../state/connections.js'
-import { incrementCommand, transactCommand } from './commands.js'
+import { transactCommand } from './commands.js'
+import type { VersionedValue } from './history.js'
 import {
   checkedTransaction,
-  commandTtlOf,
   ENTRY_CHECKS,
   type EntryOptions,
   INCREMENT_CHECKS,
@@ -30,9 +27,9 @@ import {
   type ReadOptions,
   WATCH_CHECKS,
 } from './options.js'
-import { MapService, withPrefix } from './service.js'
-import type { MapTable, SharedEntry } from './state.js'
-import type { MapTracking } from './watchers.js'
+import { type FoundEntry, findMapEntry, readPage } from './reads.js'
+import { MapService } from './service.js'
+import { type KeyedValue, type MapTracking, withPrefix } from './watchers.js'
 
 export type { ReadOptions }
 export { MapService }
@@ -59,8 +56,6 @@ export interface TransactionResult {
   /** The resulting version of each key that the transaction names; 0 if there is no entry. */
   readonly versions: ReadonlyMap<string, number>
 }
-
-const PAGE_ENTRIES_DEFAULT = 100
 
 export function mapServiceOf(cluster: ClusterHandle): MapService {
   return cluster.context.feature('maps', () => new MapService(cluster, 'maps'))
@@ -97,13 +92,10 @@ export class SharedMap<Value> {
   async getEntry(key: string, options: ReadOptions = {}): Promise<EntryInfo<Value> | undefined> {
     checkSurplusArguments('map.getEntry', arguments, ['key', 'options'], STRICT)
     const entry = await this.#find('map.getEntry', key, options)
-    this.#checkLevel('getEntry')
+    this.#maps.checkLevel('getEntry')
     if (entry === undefined) return undefined
-    const { value, version, ttlMs, expiresAt, isEphemeral } = entry
-    const now = this.#maps.replica.now()
-    const leftMs = expiresAt === 0 || now === undefined ? ttlMs : Math.min(ttlMs, Math.ceil((expiresAt - now) / 1000))
-    const remaining = ttlMs === 0 ? undefined : Math.max(1, leftMs)
-    return { value: this.#format.decode(value), version, ttlMs: remaining, ephemeral: isEphemeral }
+    const { value, version, ttlMs, ephemeral } = entry
+    return { value: this.#format.decode(value), version, ttlMs, ephemeral }
   }
 
   /** All entries with that key prefix, in the order in which they were first set. */
@@ -118,21 +110,8 @@ export class SharedMap<Value> {
   async page(options: PageOptions = {}): Promise<MapPage<Value>> {
     checkSurplusArguments('map.page', arguments, ['options'], STRICT)
     this.#check('map.page', options, PAGE_CHECKS)
-    const [prefix, after] = [options.prefix ?? '', options.after ?? undefined]
-    const limit = options.limit ?? PAGE_ENTRIES_DEFAULT
-    const isLocal = options.local === true
-    // Read one extra entry to find out whether there is a next page.
-    const select = (table: MapTable): readonly SharedEntry[] => {
-      const entries: SharedEntry[] = []
-      for (const entry of table.sorted(this.name, after !== undefined && after > prefix ? after : prefix)) {
-        if (entries.length > limit || !entry.key.startsWith(prefix)) break
-        if (entry.key !== after && this.#maps.isVisible(table, entry, isLocal)) entries.push(entry)
-      }
-      return entries
-    }
-    const entries = select(await this.#maps.settled(select, isLocal))
-    const next = entries.length > limit ? entries[limit - 1]!.key : undefined
-    return { entries: this.#valuesOf(entries.slice(0, limit)), next }
+    const { entries, next } = await readPage(this.#maps, this.name, options)
+    return { entries: this.#valuesOf(entries), next }
   }
 
   /** Creates or replaces an entry, including its expiry. Resolves when the change is committed. */
@@ -140,14 +119,7 @@ export class SharedMap<Value> {
     checkSurplusArguments('map.set', arguments, ['key', 'value', 'options'], this.#maps.strictness)
     checkName('key', key)
     this.#check('map.set', options, ENTRY_CHECKS)
-    const { ttlMs } = options
-    const ephemeral = options.ephemeral === true
-    const bytes = this.#format.encode(value)
-    if (ttlMs !== 'keep') await this.#maps.change(this.name, key, bytes, 'any', { ttlMs, ephemeral })
-    else {
-      const command = transactCommand(this.name, [], [{ key, value: bytes, isEphemeral: ephemeral, ttlMs }])
-      await this.#maps.submitTimed("ttlMs: 'keep'", command)
-    }
+    await this.#maps.set(this.name, key, this.#format.encode(value), options)
   }
 
   /** Deletes an entry. Resolves with true if it existed. */
@@ -184,16 +156,7 @@ export class SharedMap<Value> {
     checkName('key', key)
     checkWhole('by', by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
     this.#check('map.increment', options, INCREMENT_CHECKS)
-    const command = incrementCommand(this.name, key, by, commandTtlOf(options.ttlMs))
-    const { isDone, count } = await this.#maps.submitTimed('increment', command)
-    if (isDone) return count!
-    const reason = count === undefined ? 'its value is not a safe integer' : `${count} + ${by} is not a safe integer`
-    const error = new ClusterError(
-      CsError.INVALID_PARAM,
-      `the entry '${key}' of the map '${this.name}' cannot be incremented: ${reason}`,
-    )
-    error.applied = 'no'
-    throw error
+    return this.#maps.increment(this.name, key, by, options.ttlMs)
   }
 
   /** Applies all writes in one step if all conditions hold, and otherwise none. */
@@ -225,7 +188,7 @@ export class SharedMap<Value> {
     // Round-trip the expected value through the value format, so that it compares equal to a stored one.
     const seen = expected === undefined ? undefined : this.#format.decode(this.#format.encode(expected))
     const decision = { value: this.#bytesOf(value) }
-    const isExpected = (entry: SharedEntry | undefined): boolean => isDeepStrictEqual(this.#valueOf(entry), seen)
+    const isExpected = (entry: VersionedValue | undefined): boolean => isDeepStrictEqual(this.#valueOf(entry), seen)
     return this.#maps.modify(this.name, key, entry => (isExpected(entry) ? decision : undefined), options)
   }
 
@@ -244,7 +207,7 @@ export class SharedMap<Value> {
     checkFunction('next', next)
     this.#check('map.update', options, ENTRY_CHECKS)
     let value: Value | undefined
-    const decide = (entry: SharedEntry | undefined): { value: Uint8Array | undefined } => {
+    const decide = (entry: VersionedValue | undefined): { value: Uint8Array | undefined } => {
       value = next(this.#valueOf(entry))
       return { value: this.#bytesOf(value) }
     }
@@ -267,7 +230,7 @@ export class SharedMap<Value> {
     const reading = this.#maps.settled(table => withPrefix(table, this.name, prefix))
     const table = await (signal === undefined ? reading : unlessAborted(signal, reading))
     signal?.throwIfAborted()
-    if (afterRevision !== undefined) this.#checkLevel('watch with afterRevision')
+    if (afterRevision !== undefined) this.#maps.checkLevel('watch with afterRevision')
     return this.#maps.watch(table, {
       map: this.name,
       prefix,
@@ -278,25 +241,17 @@ export class SharedMap<Value> {
     })
   }
 
-  async #find(call: string, key: string, options: ReadOptions): Promise<SharedEntry | undefined> {
+  #find(call: string, key: string, options: ReadOptions): Promise<FoundEntry | undefined> {
     checkName('key', key)
     this.#check(call, options, READ_CHECKS)
-    const isLocal = options.local === true
-    const table = await this.#maps.settled(table => [table.find(this.name, key)], isLocal)
-    const entry = table.find(this.name, key)
-    return entry && this.#maps.isVisible(table, entry, isLocal) ? entry : undefined
+    return findMapEntry(this.#maps, this.name, key, options.local === true)
   }
 
   #check<Options extends object>(call: string, options: Options, checks: OptionChecks<NoInfer<Options>>): void {
     checkOptions(options, checks, call, this.#maps.strictness)
   }
 
-  #checkLevel(operation: string): void {
-    const { replica } = this.#maps
-    if (replica.level < TIMED_LEVEL) throw replica.unsupported(operation)
-  }
-
-  #valuesOf(entries: readonly SharedEntry[]): ReadonlyMap<string, Value> {
+  #valuesOf(entries: readonly KeyedValue[]): ReadonlyMap<string, Value> {
     const values = new Map<string, Value>()
     for (const { key, value } of entries) values.set(key, this.#format.decode(value))
     return values
@@ -306,7 +261,7 @@ export class SharedMap<Value> {
     return value === undefined ? undefined : this.#format.encode(value)
   }
 
-  #valueOf(entry: SharedEntry | undefined): Value | undefined {
+  #valueOf(entry: VersionedValue | undefined): Value | undefined {
     return entry === undefined ? undefined : this.#format.decode(entry.value)
   }
 }

@@ -1,11 +1,13 @@
 // The maps of one process: its copy of the state, the expiry of entries, and its watches. Retained events use another
 // instance. In: keys and bytes. Out: commands for the replica, and reads that see no expired entry.
 
-import { CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
+import { CsError } from '../../../base/cs-errors.js'
+import { ClusterError, CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Strictness } from '../../core/ignored-input.js'
 import { includesMember } from '../../core/members.js'
 import { clock } from '../backend/clock.js'
+import type { ScanTurn } from '../backend/event-sink.js'
 import { ExpiryWatch } from '../backend/expiry.js'
 import { Lease } from '../backend/lease.js'
 import { ServiceReplica } from '../backend/service-replica.js'
@@ -17,13 +19,14 @@ import {
   clearCommand,
   type Expected,
   expireEntriesCommand,
+  incrementCommand,
   type MapWriteRequest,
   transactCommand,
 } from './commands.js'
 import { KeyTurns } from './key-turns.js'
 import { commandTtlOf, type EntryOptions } from './options.js'
 import { type MapAnswer, MapTable, type SharedEntry } from './state.js'
-import { type MapTracking, MapWatchers, type WatchRequest } from './watchers.js'
+import { type KeyedValue, type MapTracking, MapWatchers, type WatchRequest, withPrefix } from './watchers.js'
 
 /** The client that set an entry expires it. Others wait this much longer, in case that client is gone. */
 const OWNER_FIRST_MS = 1000
@@ -101,8 +104,9 @@ export class MapService {
    * first: otherwise a node whose clock is a little behind could still renew an entry that this read has reported as
    * absent.
    */
-  async settled(select: EntrySelector, isLocal = false): Promise<MapTable> {
+  async settled(select: EntrySelector, isLocal = false, turn?: ScanTurn): Promise<MapTable> {
     const table = await this.table(isLocal)
+    if (turn !== undefined) await turn()
     const expiring = isLocal ? undefined : this.#commitExpiry(table, select)
     if (expiring === undefined) return table
     await expiring
@@ -117,8 +121,8 @@ export class MapService {
   }
 
   /** The entries with that key prefix that have not expired, in insertion order. */
-  async entries(map: string, prefix = '', isLocal = false): Promise<readonly SharedEntry[]> {
-    const table = await this.settled(table => withPrefix(table, map, prefix), isLocal)
+  async entries(map: string, prefix = '', isLocal = false, turn?: ScanTurn): Promise<readonly KeyedValue[]> {
+    const table = await this.settled(table => withPrefix(table, map, prefix), isLocal, turn)
     return withPrefix(table, map, prefix).filter(entry => this.isVisible(table, entry, isLocal))
   }
 
@@ -127,11 +131,39 @@ export class MapService {
     const watch = this.watchers.open(table, request)
     // An outage may have started since the table was read.
     if (this.replica.restarter?.isRestarting) this.watchers.suspend(table, this.replica.blockingReason ?? '')
-    if (request.requireQuorum === true) {
-      this.#lease.confirm(this.replica.timers.now())
-      this.#lease.keep()
-    }
+    if (request.requireQuorum === true) this.monitorQuorum()
     return watch
+  }
+
+  /** Call this after a read, when a watch that requires a quorum has been added. */
+  monitorQuorum(): void {
+    this.#lease.confirm(this.replica.timers.now())
+    this.#lease.keep()
+  }
+
+  checkLevel(operation: string): void {
+    if (this.replica.level < TIMED_LEVEL) throw this.replica.unsupported(operation)
+  }
+
+  /** `connection` is the client of a coordination server that owns an ephemeral entry. */
+  set(map: string, key: string, value: Uint8Array, options: EntryOptions, connection?: number): Promise<unknown> {
+    const { ttlMs } = options
+    const ephemeral = options.ephemeral === true
+    if (ttlMs !== 'keep') return this.change(map, key, value, 'any', { ttlMs, ephemeral }, connection)
+    const command = transactCommand(map, [], [{ key, value, isEphemeral: ephemeral, ttlMs }])
+    return this.submitTimed("ttlMs: 'keep'", command, connection)
+  }
+
+  async increment(map: string, key: string, by: number, ttlMs: number | undefined): Promise<number> {
+    const { isDone, count } = await this.submitTimed('increment', incrementCommand(map, key, by, commandTtlOf(ttlMs)))
+    if (isDone) return count!
+    const reason = count === undefined ? 'its value is not a safe integer' : `${count} + ${by} is not a safe integer`
+    const error = new ClusterError(
+      CsError.INVALID_PARAM,
+      `the entry '${key}' of the map '${map}' cannot be incremented: ${reason}`,
+    )
+    error.applied = 'no'
+    throw error
   }
 
   /** Replaces an entry, including its expiry. Resolves with false if its version is not the expected one. */
@@ -141,10 +173,11 @@ export class MapService {
     value: Uint8Array | undefined,
     expected: Expected,
     { ttlMs, ephemeral }: { readonly ttlMs?: number | undefined; readonly ephemeral?: boolean } = {},
+    connection?: number,
   ): Promise<boolean> {
     const isEphemeral = ephemeral === true
     const request = { map, key, value, expected, isEphemeral, ttlMs: commandTtlOf(ttlMs), clock: this.#clock() }
-    return (await this.replica.submit(changeCommand(request))).isDone
+    return (await this.replica.submit(changeCommand(request), undefined, connection)).isDone
   }
 
   async clear(map: string): Promise<void> {
@@ -152,11 +185,12 @@ export class MapService {
   }
 
   /** Submits a command of feature level 3. `operation` names it in the error below that level. */
-  submitTimed(operation: string, command: Uint8Array): Promise<MapAnswer> {
-    return this.replica.submit(level => {
+  submitTimed(operation: string, command: Uint8Array, connection?: number): Promise<MapAnswer> {
+    const source = (level: number): Uint8Array => {
       if (level < TIMED_LEVEL) throw this.replica.unsupported(operation)
       return command
-    })
+    }
+    return this.replica.submit(source, undefined, connection)
   }
 
   /**
@@ -263,12 +297,6 @@ export class MapService {
 
   #changed(before: SharedEntry | undefined, after: SharedEntry | undefined): void {
     if (before !== undefined) this.#expiry.delete(before)
-    if (after !== undefined) this.#expiry.add(after, this.replica.isOwn(after) ? 0 : OWNER_FIRST_MS)
+    if (after !== undefined) this.#expiry.add(after, this.replica.isInCharge(after) ? 0 : OWNER_FIRST_MS)
   }
-}
-
-export function withPrefix(table: MapTable, map: string, prefix: string): readonly SharedEntry[] {
-  const entries: SharedEntry[] = []
-  for (const entry of table.entries(map).values()) if (entry.key.startsWith(prefix)) entries.push(entry)
-  return entries
 }

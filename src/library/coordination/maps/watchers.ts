@@ -5,9 +5,10 @@ import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError, NoQuorumError } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { ValueFormat } from '../../core/values.js'
+import type { CreateSink, EventSink } from '../backend/event-sink.js'
 import type { EntryDifference } from './catch-up.js'
 import type { StoredChange, VersionedValue } from './history.js'
-import type { MapObserver, MapTable } from './state.js'
+import type { MapObserver, MapTable, SharedEntry } from './state.js'
 
 export interface EntryChange<Value> {
   readonly key: string
@@ -49,10 +50,54 @@ export interface WatchRequest<Value> {
   readonly format: ValueFormat<Value>
   readonly requireQuorum?: boolean
   readonly signal?: AbortSignal | undefined
+  /** Called for each change of the map that the watch does not report. */
+  readonly passed?: ((revision: number) => void) | undefined
+}
+
+export interface KeyedValue extends VersionedValue {
+  readonly key: string
+}
+
+/** Where a watch starts, and the changes since then. */
+export interface WatchStart {
+  readonly revision: number
+  readonly changes: readonly StoredChange[]
+}
+
+type WatchedRange = Pick<WatchRequest<unknown>, 'map' | 'prefix' | 'afterRevision'>
+
+/** Throws a RevisionUnavailableError. */
+export function watchStartOf(table: MapTable, { map, prefix, afterRevision }: WatchedRange): WatchStart {
+  const revision = afterRevision ?? table.revisionOf(map)
+  const missed = afterRevision === undefined ? [] : table.changesAfter(map, afterRevision)
+  if (missed === undefined) throw new RevisionUnavailableError(map, revision)
+  return { revision, changes: missed.filter(({ key }) => key.startsWith(prefix)) }
+}
+
+/** The watched entries as they were before these changes. */
+export function entriesBefore(
+  table: MapTable,
+  { map, prefix }: WatchedRange,
+  changes: readonly StoredChange[],
+): readonly KeyedValue[] {
+  const current = withPrefix(table, map, prefix)
+  if (changes.length === 0) return current
+  const stored = new Map<string, KeyedValue>(current.map(entry => [entry.key, entry]))
+  for (const { key, before } of changes.toReversed()) {
+    if (before === undefined) stored.delete(key)
+    else stored.set(key, { key, ...before })
+  }
+  return [...stored.values()]
+}
+
+export function withPrefix(table: MapTable, map: string, prefix: string): readonly SharedEntry[] {
+  const entries: SharedEntry[] = []
+  for (const entry of table.entries(map).values()) if (entry.key.startsWith(prefix)) entries.push(entry)
+  return entries
 }
 
 export class MapWatchers implements MapObserver {
-  readonly #watchers = new Set<Watcher<unknown>>()
+  readonly #watchers = new Set<MapWatcher<unknown>>()
   /** The watches that an outage has interrupted, by the last table that they have seen. */
   readonly #suspended = new Map<MapTable, MapWatchers>()
 
@@ -74,28 +119,31 @@ export class MapWatchers implements MapObserver {
 
   /** Opens a watch. Throws a RevisionUnavailableError, or the format's error for a value that it cannot decode. */
   open<Value>(table: MapTable, request: WatchRequest<Value>): MapTracking<Value> {
-    const { map, prefix, afterRevision, format } = request
-    const revision = afterRevision ?? table.revisionOf(map)
-    const missed = afterRevision === undefined ? [] : table.changesAfter(map, afterRevision)
-    if (missed === undefined) throw new RevisionUnavailableError(map, revision)
-    const changes = missed.filter(({ key }) => key.startsWith(prefix))
-    const stored = new Map<string, VersionedValue>()
-    for (const [key, entry] of table.entries(map)) if (key.startsWith(prefix)) stored.set(key, entry)
-    for (const { key, before } of changes.toReversed()) {
-      if (before === undefined) stored.delete(key)
-      else stored.set(key, before)
-    }
+    const { revision, changes } = watchStartOf(table, request)
     const entries = new Map<string, Value>()
-    for (const [key, { value }] of stored) entries.set(key, format.decode(value))
-    const watcher: Watcher<Value> = new Watcher(request, () => this.#remove(watcher))
+    for (const { key, value } of entriesBefore(table, request, changes)) entries.set(key, request.format.decode(value))
+    const { stream } = this.add(request, changes, (what, onStop) => new EventStream<EntryChange<Value>>(what, onStop))
+    return Object.assign(stream, { entries, revision })
+  }
+
+  /** Adds a watch that first reports these changes. */
+  add<Value, Sink extends EventSink<EntryChange<Value>>>(
+    request: WatchRequest<Value>,
+    changes: readonly StoredChange[],
+    createSink: CreateSink<Sink>,
+  ): MapWatcher<Value, Sink> {
+    const watcher: MapWatcher<Value, Sink> = new MapWatcher(request, createSink, () => this.#remove(watcher))
     this.#watchers.add(watcher)
     // rule: resume-replays-history
     for (const change of changes) watcher.changed(change)
-    return Object.assign(watcher.stream, { entries, revision })
+    return watcher
   }
 
   changed(change: StoredChange): void {
-    for (const watcher of this.#watchers) if (watcher.covers(change)) watcher.changed(change)
+    for (const watcher of this.#watchers) {
+      if (watcher.covers(change)) watcher.changed(change)
+      else if (change.map === watcher.request.map) watcher.passed(change.revision)
+    }
   }
 
   skipped(map: string, differences: readonly EntryDifference[], fromRevision: number, toRevision: number): void {
@@ -139,7 +187,7 @@ export class MapWatchers implements MapObserver {
     this.#watchers.clear()
   }
 
-  #remove(watcher: Watcher<unknown>): void {
+  #remove(watcher: MapWatcher<unknown>): void {
     this.#watchers.delete(watcher)
     for (const [table, suspended] of this.#suspended) {
       suspended.#watchers.delete(watcher)
@@ -148,14 +196,14 @@ export class MapWatchers implements MapObserver {
   }
 }
 
-class Watcher<Value> {
-  readonly stream: EventStream<EntryChange<Value>>
+export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = EventSink<EntryChange<Value>>> {
+  readonly stream: Sink
   readonly request: WatchRequest<Value>
   readonly #remove: () => void
   /** True after a gap that left no differences. The next change is then marked as a resync. */
   #isAfterGap = false
 
-  constructor(request: WatchRequest<Value>, remove: () => void) {
+  constructor(request: WatchRequest<Value>, createSink: CreateSink<Sink>, remove: () => void) {
     const { map, signal } = request
     const abort = (): void => this.end(signal?.reason)
     signal?.addEventListener('abort', abort)
@@ -164,7 +212,7 @@ class Watcher<Value> {
       signal?.removeEventListener('abort', abort)
       remove()
     }
-    this.stream = new EventStream(`the map '${map}'`, async () => this.#remove())
+    this.stream = createSink(`the map '${map}'`, async () => this.#remove())
   }
 
   covers({ map, key }: EntryDifference): boolean {
@@ -174,6 +222,11 @@ class Watcher<Value> {
   changed(change: StoredChange): void {
     this.#push(change, change.revision, this.#isAfterGap)
     this.#isAfterGap = false
+  }
+
+  passed(revision: number): void {
+    // A watch that resumed from this revision would not learn of the gap.
+    if (!this.#isAfterGap) this.request.passed?.(revision)
   }
 
   skipped(all: readonly EntryDifference[], fromRevision: number, toRevision: number): void {

@@ -192,12 +192,8 @@ export class JobQueue<Value> {
   async deadLetters(options: DeadLetterOptions = {}): Promise<DeadLetter<Value>[]> {
     const { replica, context } = this.#jobs
     checkOptions(options, DEAD_LETTER_CHECKS, 'queue.deadLetters', context)
-    const table = await replica.sync()
-    if (replica.level < TIMED_LEVEL) throw replica.unsupported('deadLetters')
-    const clock = this.#jobs.serviceClock()
-    const jobs = table.deadLetters(this.name).filter(({ id }) => id > (options.after ?? 0))
-    const page = jobs.slice(0, options.limit ?? undefined)
-    return page.map(job => ({ ...deadLetterInfoOf(job, clock), value: this.#tryDecode(job) }))
+    const letters = deadLettersOf(this.#jobs, await replica.sync(), this.name, options)
+    return letters.map(letter => ({ ...letter, value: this.#tryDecode(letter.value) }))
   }
 
   /** Appends dead letters to the queue with their attempt counts reset. Resolves with the number that it found. */
@@ -212,7 +208,7 @@ export class JobQueue<Value> {
     return this.#jobs.changeDead('removeDead', this.name, selectedIds(ids))
   }
 
-  #tryDecode({ value }: QueuedJob): Value | undefined {
+  #tryDecode(value: Uint8Array): Value | undefined {
     try {
       return this.#format.decode(value)
     } catch {
@@ -235,6 +231,20 @@ export function queueInfoOf(table: QueueTable, name: string, clock: ServiceClock
     dead: dead.map(job => deadLetterInfoOf(job, clock)),
     waiting: waiting.map(takerOf),
   }
+}
+
+type StoredDeadLetter = DeadLetterInfo & { readonly value: Uint8Array }
+
+export function deadLettersOf(
+  jobs: Jobs,
+  table: QueueTable,
+  name: string,
+  options: DeadLetterOptions,
+): readonly StoredDeadLetter[] {
+  if (jobs.replica.level < TIMED_LEVEL) throw jobs.replica.unsupported('deadLetters')
+  const clock = jobs.serviceClock()
+  const dead = table.deadLetters(name).filter(({ id }) => id > (options.after ?? 0))
+  return dead.slice(0, options.limit ?? undefined).map(job => ({ ...deadLetterInfoOf(job, clock), value: job.value }))
 }
 
 function infoOf(job: QueuedJob): JobInfo {

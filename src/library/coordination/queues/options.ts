@@ -58,7 +58,7 @@ export type DeadLetterSelection = number | readonly number[] | 'all'
 
 export type JobSettings = Pick<AddJobRequest, 'delayMs' | 'retry' | 'deduplication'>
 
-const PUT_CHECKS = {
+export const PUT_CHECKS = {
   delayMs: checkDelay,
   maxAttempts: checkCount,
   backoffMs: checkDelay,
@@ -66,7 +66,7 @@ const PUT_CHECKS = {
   deduplicationId: checkDeduplicationId,
   deduplicationMs: checkDelay,
 }
-const FAIL_CHECKS = { retry: checkBoolean, delayMs: checkDelay }
+export const FAIL_CHECKS = { retry: checkBoolean, delayMs: checkDelay }
 export const TAKE_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime }
 export const DEAD_LETTER_CHECKS = { after: checkId, limit: checkCount }
 

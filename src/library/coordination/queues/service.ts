@@ -99,12 +99,13 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
     queue: string,
     options: TakeOptions,
     decode: (claim: JobClaim, value: Uint8Array) => Taken,
+    clientPid?: number,
   ): Promise<Taken> {
     const { timers } = this.context
     const start = timers.now()
     const skipped = new Set<number>()
     for (let wait = options; ; ) {
-      const claim = await this.claim({ queue, ttlMs: options.ttlMs ?? 0 }, wait)
+      const claim = await this.claim({ queue, ttlMs: options.ttlMs ?? 0, clientPid }, wait)
       // The grant may have been lost again before this call continued.
       if (claim.state === 'held') {
         const { id, value } = claim.ticket!.job!
@@ -117,7 +118,7 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
           if (skipped.has(id) && timers.now() >= start + (options.waitMs ?? Number.POSITIVE_INFINITY)) throw error
           skipped.add(id)
         }
-      }
+      } else this.releaseLost(claim)
       if (options.waitMs) wait = { ...options, waitMs: Math.max(1, Math.ceil(start + options.waitMs - timers.now())) }
     }
   }
@@ -210,7 +211,8 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
   }
 
   protected async ask({ request, number, mayWait }: JobClaim): Promise<boolean> {
-    const command = takeCommand({ ...request, number, mayWait, pid: process.pid, clock: this.#clock() })
+    const pid = request.clientPid ?? process.pid
+    const command = takeCommand({ ...request, number, mayWait, pid, clock: this.#clock() })
     return (await this.replica.submit(command)).state !== 'empty'
   }
 

@@ -57,7 +57,7 @@ export interface QueueState {
 }
 
 const TIMED_OUT = deliveryEnd('abandoned', 'the worker held the job for longer than its ttlMs')
-const DEPARTED = deliveryEnd('crashed', 'the worker exited or lost its connection to the cluster')
+export const DEPARTED = deliveryEnd('crashed', 'the worker exited or lost its connection to the cluster')
 
 export class QueueTable {
   readonly isBookkeeping = QUEUE_COMMAND.hasKind('take', 'return', 'renew', 'expire', 'end', 'wake')

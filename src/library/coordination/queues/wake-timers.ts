@@ -41,7 +41,7 @@ export class WakeTimers {
     const known = this.#alarms.get(name)
     if (known === undefined && wakeAt === 0) return
     const [next] = queue.waiting
-    const graceMs = next !== undefined && this.#replica.isOwn(next) ? 0 : WORKER_FIRST_MS
+    const graceMs = next !== undefined && this.#replica.isInCharge(next) ? 0 : WORKER_FIRST_MS
     if (known?.expiresAt === wakeAt && known.graceMs === graceMs) return
     if (known !== undefined) this.#watch.delete(known)
     this.#alarms.delete(name)

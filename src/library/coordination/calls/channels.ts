@@ -1,0 +1,70 @@
+// The calls of channels (spec: coordination-calls 6). The coordination server is the member of the channel's group.
+
+import type { CallTable } from '../../calls/session.js'
+import { checkBoolean } from '../../core/arguments.js'
+import { checkName } from '../../core/values.js'
+import { checkTime } from '../../core/wait-options.js'
+import { channelServiceOf, EventChannel } from '../channels/api.js'
+import {
+  CALL_VALUES,
+  type CallValue,
+  checkCallValue,
+  defineCall,
+  HANDLE_CHECKS,
+  type HandleArguments,
+} from './define.js'
+import { ConnectionShare } from './share.js'
+import { CallStream } from './streams.js'
+
+/** Ends its subscriptions when it closes, whether or not other clients have the channel open. */
+class ServedChannel extends EventChannel<CallValue> {
+  readonly streams = new Set<CallStream>()
+
+  override close(): Promise<void> {
+    for (const stream of this.streams) stream.stop()
+    return super.close()
+  }
+}
+
+export const CHANNEL_CALLS: CallTable = {
+  ...defineCall<{ readonly name: string }>('channel.open', {
+    required: { name: checkName },
+    async run({ name }, { session }) {
+      const service = channelServiceOf(session.cluster)
+      return { handle: session.add(new ServedChannel(service, name, CALL_VALUES, await service.open(name))) }
+    },
+  }),
+  ...defineCall<HandleArguments & { readonly value: CallValue; readonly retainMs?: number | 'forever' }>(
+    'channel.publish',
+    {
+      required: { ...HANDLE_CHECKS, value: checkCallValue },
+      optional: { retainMs: (name, time) => time === 'forever' || checkTime(name, time) },
+      run({ handle, value, retainMs: time }, { session }) {
+        const retainMs = time === 'forever' ? Number.POSITIVE_INFINITY : time
+        return session.get(handle, ServedChannel).publish(value, retainMs === undefined ? {} : { retainMs })
+      },
+    },
+  ),
+  ...defineCall<HandleArguments & { readonly retained?: boolean }>('channel.subscribe', {
+    required: HANDLE_CHECKS,
+    optional: { retained: checkBoolean },
+    async run({ handle, retained = false }, { session }) {
+      const channel = session.get(handle, ServedChannel)
+      const createSink = (what: string, onStop: () => Promise<void>): CallStream => {
+        const stream: CallStream = CallStream.creator(session)(what, () => {
+          channel.streams.delete(stream)
+          return onStop()
+        })
+        channel.streams.add(stream)
+        return stream
+      }
+      return {
+        handle: session.add(await channel.subscribeWith(createSink, { retained }, ConnectionShare.of(session).turn)),
+      }
+    },
+  }),
+  ...defineCall<HandleArguments>('channel.clear', {
+    required: HANDLE_CHECKS,
+    run: ({ handle }, { session }) => session.get(handle, ServedChannel).clear(),
+  }),
+}

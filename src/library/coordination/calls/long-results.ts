@@ -1,0 +1,118 @@
+// Results with long lists, which travel in parts (spec: coordination-calls 1), for both ends. The server keeps
+// references to the remaining items, so all parts show the same moment.
+
+import { CsError } from '../../../base/cs-errors.js'
+import type { CallMessage } from '../../calls/messages.js'
+import type { CallSession, CallTable } from '../../calls/session.js'
+import { ClusterError } from '../../core/errors.js'
+import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
+import { type Backlog, CONNECTION_UNREAD_BYTES_MAX, ConnectionShare } from './share.js'
+
+/** A part, or a batch of events, ends with the item that reaches this size. */
+export const REPLY_PART_BYTES = 1 << 20
+/** The size counted for an item or event in addition to its key and value. */
+export const ITEM_OVERHEAD_BYTES = 256
+/** Listed items share their memory with the state, so only this fraction of their size counts. */
+const LISTED_SHARE = 1 / 16
+export const NO_ROOM_FOR_LIST = 'this connection has too many unread lists and events; read or close them first'
+
+interface SizedItem {
+  readonly key?: string
+  readonly name?: string
+  readonly value?: Uint8Array | string | undefined
+}
+
+export function sizeOfItem({ key, name, value }: SizedItem): number {
+  return ITEM_OVERHEAD_BYTES + ((key ?? name)?.length ?? 0) + (value?.length ?? 0)
+}
+
+/** What a list counts against the limits. It is capped, so that a list of any length can be read. */
+export function listCharge(items: readonly object[]): number {
+  const bytes = items.reduce<number>((sum, item) => sum + sizeOfItem(item), 0)
+  return Math.min(Math.ceil(bytes * LISTED_SHARE), CONNECTION_UNREAD_BYTES_MAX / 2)
+}
+
+class ListCursor<Item extends object> implements Backlog {
+  readonly #share: ConnectionShare
+  readonly #format: (item: Item) => object
+  /** Undefined after an overflow. */
+  #lists: { readonly name: string; readonly items: readonly Item[]; next: number }[] | undefined
+
+  constructor(
+    share: ConnectionShare,
+    lists: Readonly<Record<string, readonly Item[]>>,
+    format: (item: Item) => object,
+  ) {
+    this.#share = share
+    this.#format = format
+    this.#lists = Object.entries(lists).map(([name, items]) => ({ name, items, next: 0 }))
+  }
+
+  get isDone(): boolean {
+    return this.#lists?.every(({ items, next }) => next === items.length) ?? true
+  }
+
+  nextPart(): CallMessage {
+    if (this.#lists === undefined) throw new ClusterError(CsError.TRY_AGAIN, NO_ROOM_FOR_LIST)
+    const part: CallMessage = {}
+    let bytes = 0
+    for (const list of this.#lists) {
+      const { name, items, next } = list
+      while (list.next < items.length && bytes < REPLY_PART_BYTES) bytes += sizeOfItem(items[list.next++]!)
+      part[name] = items.slice(next, list.next).map(this.#format)
+    }
+    return part
+  }
+
+  overflow(): void {
+    this.close()
+  }
+
+  close(): void {
+    this.#lists = undefined
+    this.#share.charge(this, 0)
+  }
+}
+
+/** Returns the first part of these lists, with `more` if there are others. */
+export function longResult<Item extends object>(
+  session: CallSession,
+  lists: Readonly<Record<string, readonly Item[]>>,
+  format: (item: Item) => object = item => item,
+): CallMessage {
+  const share = ConnectionShare.of(session)
+  const cursor = new ListCursor(share, lists, format)
+  const first = cursor.nextPart()
+  if (cursor.isDone) return first
+  const bytes = Math.max(...Object.values(lists).map(listCharge))
+  if (!share.hasRoomFor(bytes)) throw new ClusterError(CsError.TRY_AGAIN, NO_ROOM_FOR_LIST)
+  share.charge(cursor, bytes)
+  return { ...first, more: session.add(cursor) }
+}
+
+export const LIST_CALLS: CallTable = defineCall<HandleArguments>('more', {
+  required: HANDLE_CHECKS,
+  async run({ handle }, { session }) {
+    await ConnectionShare.of(session).turn()
+    const cursor = session.get(handle, ListCursor)
+    try {
+      return { ...cursor.nextPart(), more: cursor.isDone ? undefined : handle }
+    } finally {
+      if (cursor.isDone) session.remove(handle).close()
+    }
+  },
+})
+
+/** For a client: fetches the remaining parts of a result, and appends them to its lists. */
+export async function completeResult<Result extends object>(
+  client: { call(call: string, args: object): Promise<CallMessage> },
+  first: Result,
+): Promise<Result> {
+  let { more, ...result } = first as CallMessage
+  while (more !== undefined) {
+    const part = await client.call('more', { handle: more })
+    for (const [name, list] of Object.entries(result)) if (Array.isArray(list)) list.push(...(part[name] as unknown[]))
+    more = part.more
+  }
+  return result as Result
+}

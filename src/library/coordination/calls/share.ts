@@ -1,0 +1,104 @@
+// One connection's share of the coordination server (spec: coordination-calls 7): how many of its calls execute at
+// once, how often it scans the state, and how much memory its unread events and lists take.
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { Fifo } from '../../../base/fifo.js'
+import type { CallSession } from '../../calls/session.js'
+import { ClosedError } from '../../core/errors.js'
+import type { ScanTurn } from '../backend/event-sink.js'
+import { commandLimitOf } from '../backend/local-replica.js'
+
+/** Further calls wait, so that the commands of other clients are not queued behind a flood. */
+export const EXECUTING_CALLS_MAX = 4096
+export const CONNECTION_UNREAD_BYTES_MAX = 128 << 20
+export const SERVER_UNREAD_BYTES_MAX = 512 << 20
+
+/** Keeps events or items that the client has not read. */
+export interface Backlog {
+  /** Drops them, and discharges their size. The client gets an error instead. */
+  overflow(): void
+}
+
+interface ServerShares {
+  readonly shares: Set<ConnectionShare>
+  unreadBytes: number
+}
+
+export class ConnectionShare {
+  readonly #server: ServerShares
+  readonly #waiting = new Fifo<() => void>()
+  readonly #backlogs = new Map<Backlog, number>()
+  #executing = 0
+  #unreadBytes = 0
+  #lastTurn: Promise<unknown> = Promise.resolve()
+  #isClosed = false
+
+  static of(session: CallSession): ConnectionShare {
+    return session.state('share', () => new ConnectionShare(session))
+  }
+
+  private constructor({ cluster }: CallSession) {
+    commandLimitOf(cluster).max = Number.POSITIVE_INFINITY
+    this.#server = cluster.context.feature('connection shares', () => ({ shares: new Set(), unreadBytes: 0 }))
+    this.#server.shares.add(this)
+  }
+
+  /** Starts calls in order. One that may wait indefinitely does not count as executing. */
+  execute(work: () => unknown, mayWait: boolean): Promise<unknown> {
+    if (this.#executing < EXECUTING_CALLS_MAX) return this.#run(work, mayWait)
+    return new Promise(resolve => this.#waiting.push(() => resolve(this.#run(work, mayWait))))
+  }
+
+  async #run(work: () => unknown, mayWait: boolean): Promise<unknown> {
+    if (mayWait) return work()
+    this.#executing++
+    try {
+      // In a promise, or a series of calls that throw at once would start each other recursively.
+      return await new Promise(resolve => resolve(work()))
+    } finally {
+      this.#executing--
+      while (this.#executing < EXECUTING_CALLS_MAX && this.#waiting.length > 0) this.#waiting.shift()!()
+    }
+  }
+
+  readonly turn: ScanTurn = async () => {
+    this.#lastTurn = this.#lastTurn.then(() => nextTurn())
+    await this.#lastTurn
+    if (this.#isClosed) throw new ClosedError('the connection')
+  }
+
+  /** False while a further list would leave too little room for events. The first list always has room. */
+  hasRoomFor(bytes: number): boolean {
+    return this.#unreadBytes === 0 || this.#unreadBytes + bytes <= CONNECTION_UNREAD_BYTES_MAX / 2
+  }
+
+  /** Records the size of a backlog. Beyond a limit, the largest backlogs of the largest consumer overflow. */
+  charge(backlog: Backlog, bytes: number): void {
+    if (this.#isClosed && bytes > 0) return
+    const growth = bytes - (this.#backlogs.get(backlog) ?? 0)
+    if (bytes === 0) this.#backlogs.delete(backlog)
+    else this.#backlogs.set(backlog, bytes)
+    this.#unreadBytes += growth
+    this.#server.unreadBytes += growth
+    if (growth <= 0) return
+    if (this.#unreadBytes > CONNECTION_UNREAD_BYTES_MAX) this.#halve()
+    while (this.#server.unreadBytes > SERVER_UNREAD_BYTES_MAX) {
+      const largest = [...this.#server.shares].reduce((a, b) => (a.#unreadBytes >= b.#unreadBytes ? a : b))
+      largest.#halve()
+    }
+  }
+
+  #halve(): void {
+    const target = this.#unreadBytes / 2
+    for (const [backlog] of [...this.#backlogs].sort((a, b) => b[1] - a[1])) {
+      if (this.#unreadBytes > target) backlog.overflow()
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#waiting.clear()
+    for (const backlog of this.#backlogs.keys()) backlog.overflow()
+    this.#server.shares.delete(this)
+  }
+}

@@ -1,0 +1,58 @@
+// Reads of one entry and of one page. In: checked arguments. Out: entries that have not expired, with values as bytes.
+
+import type { ScanTurn } from '../backend/event-sink.js'
+import type { VersionedValue } from './history.js'
+import type { PageOptions } from './options.js'
+import type { MapService } from './service.js'
+import type { MapTable, SharedEntry } from './state.js'
+import type { KeyedValue } from './watchers.js'
+
+const PAGE_ENTRIES_DEFAULT = 100
+
+export interface FoundEntry extends VersionedValue {
+  /** The remaining time to live. */
+  readonly ttlMs: number | undefined
+  readonly ephemeral: boolean
+}
+
+export interface StoredPage {
+  readonly entries: readonly KeyedValue[]
+  readonly next: string | undefined
+}
+
+export async function findMapEntry(
+  maps: MapService,
+  map: string,
+  key: string,
+  isLocal: boolean,
+): Promise<FoundEntry | undefined> {
+  const table = await maps.settled(table => [table.find(map, key)], isLocal)
+  const entry = table.find(map, key)
+  if (entry === undefined || !maps.isVisible(table, entry, isLocal)) return undefined
+  const { value, version, ttlMs, expiresAt, isEphemeral } = entry
+  const now = expiresAt === 0 ? undefined : maps.replica.now()
+  const leftMs = now === undefined ? ttlMs : Math.min(ttlMs, Math.ceil((expiresAt - now) / 1000))
+  return { value, version, ttlMs: ttlMs === 0 ? undefined : Math.max(1, leftMs), ephemeral: isEphemeral }
+}
+
+export async function readPage(
+  maps: MapService,
+  map: string,
+  options: PageOptions,
+  turn?: ScanTurn,
+): Promise<StoredPage> {
+  const [prefix, after] = [options.prefix ?? '', options.after ?? undefined]
+  const limit = options.limit ?? PAGE_ENTRIES_DEFAULT
+  const isLocal = options.local === true
+  // Read one extra entry to find out whether there is a next page.
+  const select = (table: MapTable): readonly SharedEntry[] => {
+    const entries: SharedEntry[] = []
+    for (const entry of table.sorted(map, after !== undefined && after > prefix ? after : prefix)) {
+      if (entries.length > limit || !entry.key.startsWith(prefix)) break
+      if (entry.key !== after && maps.isVisible(table, entry, isLocal)) entries.push(entry)
+    }
+    return entries
+  }
+  const entries = select(await maps.settled(select, isLocal, turn))
+  return { entries: entries.slice(0, limit), next: entries.length > limit ? entries[limit - 1]!.key : undefined }
+}
