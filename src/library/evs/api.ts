@@ -159,6 +159,10 @@ export class EvsConnection {
     return this.#members
   }
 
+  get groupCount(): number {
+    return this.#groups.keys.length
+  }
+
   join(keys: readonly string[]): void {
     this.#check()
     if (keys.length > EVS_JOIN_GROUPS_MAX) {

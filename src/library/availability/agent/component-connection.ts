@@ -51,9 +51,8 @@ export class ComponentConnection {
   #isClosed = false
 
   /** Connects to the agent that started this process, or else to the daemon's agent. Rejects if it is unreachable. */
-  static async open(listener: ComponentConnectionListener): Promise<ComponentConnection> {
-    const path = usualAgentSocket()
-    const socket = connect(path)
+  static async open(listener: ComponentConnectionListener, path = usualAgentSocket()): Promise<ComponentConnection> {
+    const socket = connect({ path })
     await new Promise<void>((resolve, reject) => {
       socket.once('connect', resolve)
       socket.once('error', cause => {
@@ -70,7 +69,7 @@ export class ComponentConnection {
     this.#listener = listener
     socket.on('error', () => {})
     socket.on('close', () => this.#ended())
-    socket.on('data', chunk => this.#read(chunk))
+    socket.on('data', chunk => this.#read(chunk).catch(() => socket.destroy()))
   }
 
   /** Rejects with a ClusterError. */

@@ -23,6 +23,7 @@ import {
   type SaTimeT,
   type SaVersionT,
 } from '../common/ais.js'
+import { callingClient } from '../common/client.js'
 import {
   checkSaName,
   checkTrackFlags,
@@ -154,8 +155,7 @@ function proxyOf(compName: SaNameT, proxyCompName: SaNameT | undefined): { reado
 /** Returns this process's component name, or NOT_EXIST if the availability manager did not start it. */
 export function saAmfComponentNameGet(amfHandle: SaAmfHandleT): Promise<{ rc: SaAisErrorT; compName?: SaNameT }> {
   return resultOf(() => {
-    AMF.get(amfHandle)
-    const compName = process.env[COMPONENT_VARIABLE]
+    const compName = (AMF.get(amfHandle).client?.environment ?? process.env)[COMPONENT_VARIABLE]
     if (compName === undefined) throw new SaError(SA_AIS_ERR_NOT_EXIST)
     return { compName }
   })
@@ -338,7 +338,7 @@ export function saAmfComponentErrorReport(
   return resultOf(() => {
     checkSaName(erroneousComponent)
     const recovery = recoveryOf(recommendedRecovery)
-    const reason = `process ${process.pid} has reported an error`
+    const reason = `process ${(callingClient() ?? process).pid} has reported an error`
     return ask(amfHandle, { ask: 'reportError', component: erroneousComponent, recovery, reason })
   })
 }

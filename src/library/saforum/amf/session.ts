@@ -1,8 +1,9 @@
 // One client's session with the availability management framework. In: calls from the agent. Out: callbacks that the
 // client dispatches, and its responses (spec: ais 9.5).
 
-import { ComponentConnection } from '../../availability/agent/component-connection.js'
+import { ComponentConnection, type ComponentConnectionListener } from '../../availability/agent/component-connection.js'
 import type { ComponentCall, ProtectionMember } from '../../availability/agent/component-frames.js'
+import { AGENT_VARIABLE } from '../../availability/agent/component-frames.js'
 import { workNameOf } from '../../availability/agent/component-work.js'
 import {
   SA_AIS_ERR_INVALID_PARAM,
@@ -12,6 +13,7 @@ import {
   type SaInvocationT,
   type SaNameT,
 } from '../common/ais.js'
+import { callingClient } from '../common/client.js'
 import { SaError, SaSession } from '../common/session.js'
 import { HA_STATES, ProtectionTracking } from './tracking.js'
 import {
@@ -44,11 +46,12 @@ export class ManagedSession extends SaSession {
 
   static async open(callbacks: SaAmfCallbacksT): Promise<ManagedSession> {
     const session = new ManagedSession(callbacks)
-    const link = await ComponentConnection.open({
+    const listener: ComponentConnectionListener = {
       called: (invocation, component, call) => session.#called(invocation, component, call),
       membersChanged: (work, members) => session.#membersChanged(work, members),
       lost: () => session.lose(),
-    })
+    }
+    const link = await ComponentConnection.open(listener, callingClient()?.environment[AGENT_VARIABLE])
     session.#link = link
     session.onFinalize(() => link.close())
     return session

@@ -1,5 +1,58 @@
-// The calls of these services in the call protocol.
+// The SA Forum and EVS calls of the server (spec: sa-calls). In: the table of functions. Out: a handler for each,
+// which validates the arguments and passes them to the client's connection.
 
-import type { CallTable } from '../../calls/session.js'
+import { AGENT_VARIABLE } from '../../availability/agent/component-frames.js'
+import { COMPONENT_VARIABLE } from '../../availability/agent/guard-messages.js'
+import type { CallHandler, CallSession, CallTable } from '../../calls/session.js'
+import { SaConnection, type SaReply } from './connection.js'
+import { SA_INTERFACES, type SaInterface, saLifecycleOf } from './functions.js'
+import { SA_TYPES, type SaFields, saArray, saChoice, saObject } from './types.js'
 
-export const SA_CALLS: CallTable = {}
+const { HANDLE, NAME, U8 } = SA_TYPES
+const VERSION = saObject({ releaseCode: NAME, majorVersion: U8, minorVersion: U8 })
+const VARIABLE = { ...NAME, isOptional: true }
+const ENVIRONMENT = { ...saObject({ [AGENT_VARIABLE]: VARIABLE, [COMPONENT_VARIABLE]: VARIABLE }), isOptional: true }
+
+/** `run` receives the arguments in the order of `parameters`. */
+function handlerOf(
+  parameters: SaFields,
+  run: (connection: SaConnection, args: readonly unknown[], session: CallSession) => Promise<SaReply>,
+): CallHandler {
+  const { read } = saObject(parameters)
+  return (args, { session }) => {
+    const connection = session.state('sa', () => new SaConnection(session))
+    return run(connection, Object.values(read(args, 'args', connection.client) as object), session)
+  }
+}
+
+function initializerOf(prefix: string, { callbacks }: SaInterface): CallHandler {
+  const isAmf = prefix === 'saAmf'
+  const parameters = {
+    callbacks: { ...saArray(saChoice(callbacks)), isOptional: true },
+    ...(prefix !== 'evs' && { version: VERSION }),
+    ...(isAmf && { environment: ENVIRONMENT }),
+  }
+  return handlerOf(parameters, async (connection, [names = [], version, environment], session) => {
+    // All other AMF calls need the handle that this one returns.
+    if (isAmf) await session.authorize('amf')
+    Object.assign(connection.client.environment, environment)
+    return connection.initialize(prefix, names as string[], version)
+  })
+}
+
+function* callsOf(prefix: string, service: SaInterface): Generator<[string, CallHandler]> {
+  const names = saLifecycleOf(prefix)
+  yield [names.initialize, initializerOf(prefix, service)]
+  for (const step of ['select', 'dispatch', 'finalize'] as const) {
+    const name = names[step]
+    yield [name, handlerOf({ [service.handle]: HANDLE }, (connection, [own]) => connection[step](name, own as bigint))]
+  }
+  for (const [name, parameters] of Object.entries({ ...service.generated, ...service.custom })) {
+    const method = name.endsWith('Async') ? 'callAsync' : 'call'
+    yield [name, handlerOf(parameters, (connection, args) => connection[method](name, args))]
+  }
+}
+
+export const SA_CALLS: CallTable = Object.fromEntries(
+  Object.entries(SA_INTERFACES).flatMap(([prefix, service]) => [...callsOf(prefix, service)]),
+)

@@ -4,6 +4,7 @@
 
 import {
   SA_AIS_ERR_INVALID_PARAM,
+  SA_AIS_ERR_NO_RESOURCES,
   SA_AIS_ERR_NO_SECTIONS,
   SA_AIS_ERR_NOT_EXIST,
   SA_AIS_OK,
@@ -18,6 +19,7 @@ import {
   type SaTimeT,
   type SaVersionT,
 } from '../common/ais.js'
+import { CLIENT_BYTES_MAX } from '../common/client.js'
 import { acquireCluster, endingWith } from '../common/cluster.js'
 import {
   checkSaName,
@@ -131,9 +133,12 @@ export function saCkptCheckpointOpenAsync(
   return resultOf(() => {
     const session = CKPT.get(ckptHandle)
     const opened = registered(session.callbacks.saCkptCheckpointOpenCallback)
-    saCkptCheckpointOpen(ckptHandle, checkpointName, checkpointCreationAttributes, checkpointOpenFlags).then(
-      ({ rc, checkpointHandle }) => session.later(() => opened(invocation, checkpointHandle ?? SA_HANDLE_INVALID, rc)),
-    )
+    const opening = saCkptCheckpointOpen(ckptHandle, checkpointName, checkpointCreationAttributes, checkpointOpenFlags)
+    session
+      .background(opening)
+      .then(({ rc, checkpointHandle }) =>
+        session.later(() => opened(invocation, checkpointHandle ?? SA_HANDLE_INVALID, rc)),
+      )
     return {}
   })
 }
@@ -245,7 +250,11 @@ export function saCkptSectionIterationInitialize(
     CHECKPOINTS.get(checkpointHandle)
     const chosen = [...sections.all()].filter(section => isChosen(section, sectionsChosen, expirationTime))
     const ids = chosen.map(({ id }) => id).values()
-    const sectionIterationHandle = SECTION_ITERATIONS.add({ opened, sections: ids })
+    const sectionIterationHandle = SECTION_ITERATIONS.add(
+      { checkpointHandle, opened, sections: ids },
+      opened.session.client,
+      8 * chosen.length,
+    )
     opened.iterations.add(sectionIterationHandle)
     return { sectionIterationHandle }
   })
@@ -328,12 +337,16 @@ export function saCkptCheckpointRead(
     const opened = CHECKPOINTS.get(checkpointHandle)
     opened.checkAccess(SA_CKPT_CHECKPOINT_READ)
     const { sections } = usableCheckpoint(await opened.read(allowStale))
+    // Elements may repeat a section, so a short request could otherwise exhaust the memory of the server.
+    let bytesLeft = opened.session.client === undefined ? Number.POSITIVE_INFINITY : CLIENT_BYTES_MAX
     const read = mapVector(ioVector, element => {
       const { sectionId, dataOffset = 0, dataSize = Number.POSITIVE_INFINITY } = element
       const section = sections.find(sectionId)
       if (section === undefined) throw new SaError(SA_AIS_ERR_NOT_EXIST)
       if (dataOffset > section.size) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
       const dataBuffer = section.bytes.slice(dataOffset, Math.min(section.size, dataOffset + dataSize))
+      bytesLeft -= dataBuffer.length
+      if (bytesLeft < 0) throw new SaError(SA_AIS_ERR_NO_RESOURCES)
       return { ...element, dataBuffer, readSize: dataBuffer.length }
     })
     for (const [index, { dataBuffer }] of read.entries()) {
@@ -367,9 +380,17 @@ export function saCkptCheckpointSynchronizeAsync(
     const { session } = opened
     const synchronized = registered(session.callbacks.saCkptCheckpointSynchronizeCallback)
     await opened.checkSynchronizable()
-    opened.synchronize(undefined).then(
-      () => session.later(() => synchronized(invocation, SA_AIS_OK)),
-      error => session.later(() => synchronized(invocation, codeOf(error))),
+    const report = (rc: SaAisErrorT): void => {
+      if (CHECKPOINTS.find(checkpointHandle) === undefined) return
+      const callback = session.later(() => {
+        opened.callbacks.delete(callback)
+        synchronized(invocation, rc)
+      })
+      opened.callbacks.add(callback)
+    }
+    session.background(opened.synchronize(undefined)).then(
+      () => report(SA_AIS_OK),
+      error => report(codeOf(error)),
     )
     return {}
   })

@@ -24,12 +24,8 @@ import {
   type SaCkptSectionsChosenT,
 } from './types.js'
 
-const ASYNCHRONOUS = [SA_CKPT_WR_ACTIVE_REPLICA, SA_CKPT_WR_ACTIVE_REPLICA_WEAK]
-const CREATION_FLAGS = [
-  SA_CKPT_WR_ALL_REPLICAS,
-  ...ASYNCHRONOUS,
-  ...ASYNCHRONOUS.map(flag => flag | SA_CKPT_CHECKPOINT_COLLOCATED),
-]
+const WRITE_MODES = [SA_CKPT_WR_ALL_REPLICAS, SA_CKPT_WR_ACTIVE_REPLICA, SA_CKPT_WR_ACTIVE_REPLICA_WEAK]
+const CREATION_FLAGS = [...WRITE_MODES, ...WRITE_MODES.map(flag => flag | SA_CKPT_CHECKPOINT_COLLOCATED)]
 const ALL_FLAGS = CREATION_FLAGS.reduce((all, flags) => all | flags)
 
 /** The section filter for each kind of iteration. */

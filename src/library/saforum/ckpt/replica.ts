@@ -9,6 +9,8 @@ import type { Owner } from '../../coordination/state/tickets.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'
 import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
+import type { SaClient } from '../common/client.js'
+import { reportExit, submitAs } from '../common/client-replica.js'
 import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
 import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointCommand } from './layout.js'
@@ -33,6 +35,7 @@ export class CheckpointState {
   readonly #overdue: RetentionWatch<CheckpointDeadline>
   /** Maps each opening's number to its checkpoint's number, which is 0 while the open is in flight. */
   readonly #openings = new Map<number, number>()
+  readonly #activators = new WeakSet<SaClient>()
   #lastOpening = 0
   /** `interrupted`: the replica was active, but other nodes may now commit without this one. */
   #phase: 'idle' | 'active' | 'interrupted' = 'idle'
@@ -66,12 +69,22 @@ export class CheckpointState {
   }
 
   /** Resolves when the change is committed. Rejects with TRY_AGAIN if this node is partitioned. */
-  async change(request: CheckpointRequest): Promise<CheckpointAnswer> {
+  async change(request: CheckpointRequest, client?: SaClient): Promise<CheckpointAnswer> {
     // Encode before the first await, because the caller may reuse its buffers.
     const command = commandOf(request)
     await this.#resumed()
     await this.#overdue.catchUp()
+    if (request.kind === 'activate' && client !== undefined) return this.#activateAs(client, command)
     return this.replica.submit(command)
+  }
+
+  /** An active replica ends with the process that has set it, so the client owns this command instead of the server. */
+  #activateAs(client: SaClient, command: Uint8Array): Promise<CheckpointAnswer> {
+    // The client's checkpoints close first. Otherwise the server, which has opened them, would inherit the replica.
+    const exited = (): void => queueMicrotask(() => reportExit(client, this.replica))
+    if (!this.#activators.has(client)) client.exited.addEventListener('abort', exited)
+    this.#activators.add(client)
+    return submitAs(client, this.replica, command)
   }
 
   /** Returns the up-to-date table. With `isLocal`, a partitioned node returns its local one instead of failing. */

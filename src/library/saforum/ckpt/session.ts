@@ -13,7 +13,7 @@ import {
   SA_AIS_ERR_NOT_EXIST,
   type SaAisErrorT,
 } from '../common/ais.js'
-import { Handles, SaError, SaService, SaSession, within } from '../common/session.js'
+import { Handles, type SaCallback, SaError, SaService, SaSession, within } from '../common/session.js'
 import type { CheckpointRequest, CheckpointState } from './replica.js'
 import {
   type CheckpointAnswer,
@@ -57,6 +57,7 @@ export class VectorError extends SaError {
 }
 
 export interface SectionIteration {
+  readonly checkpointHandle: SaCkptCheckpointHandleT
   readonly opened: OpenCheckpoint
   /** The ids of the sections that have not been returned yet. */
   readonly sections: Iterator<SaCkptSectionIdT>
@@ -64,6 +65,8 @@ export interface SectionIteration {
 
 export class OpenCheckpoint {
   readonly iterations = new Set<SaCkptSectionIterationHandleT>()
+  /** The queued synchronize callbacks, which closing the checkpoint cancels. */
+  readonly callbacks = new Set<SaCallback>()
   readonly session: CheckpointSession
   /** The number that identifies this open handle in the replicated state. */
   readonly opening: number
@@ -84,7 +87,8 @@ export class OpenCheckpoint {
   }
 
   async change(request: OpenCheckpointRequest): Promise<CheckpointAnswer> {
-    return checked(await this.session.state.change({ ...request, checkpoint: this.#id } as CheckpointRequest))
+    const { state, client } = this.session
+    return checked(await state.change({ ...request, checkpoint: this.#id } as CheckpointRequest, client))
   }
 
   /** Reads the checkpoint with all acknowledged writes. With `isLocal`, a partitioned node returns its local copy. */
@@ -96,7 +100,7 @@ export class OpenCheckpoint {
   async checkSynchronizable(): Promise<void> {
     this.checkAccess(SA_CKPT_CHECKPOINT_WRITE)
     const { attributes } = await this.known()
-    if (attributes.creationFlags === SA_CKPT_WR_ALL_REPLICAS) throw new SaError(SA_AIS_ERR_BAD_OPERATION)
+    if ((attributes.creationFlags & SA_CKPT_WR_ALL_REPLICAS) !== 0) throw new SaError(SA_AIS_ERR_BAD_OPERATION)
   }
 
   /** Resolves when all earlier writes are committed. Rejects with TIMEOUT after `ms`. */
@@ -174,7 +178,7 @@ export class CheckpointSession extends SaSession {
       const { checkpoint } = checked(await within(ms, answer))
       // The client finalized the service while the open was in flight.
       if (!this.#openings.has(opening)) throw new SaError(SA_AIS_ERR_BAD_HANDLE)
-      const handle = CHECKPOINTS.add(new OpenCheckpoint(this, opening, checkpoint!, flags))
+      const handle = CHECKPOINTS.add(new OpenCheckpoint(this, opening, checkpoint!, flags), this.client)
       this.#openings.set(opening, handle)
       return handle
     } catch (error) {
@@ -188,7 +192,9 @@ export class CheckpointSession extends SaSession {
       const handle = this.#openings.get(opening)
       this.#openings.delete(opening)
       if (handle === undefined) continue
-      for (const iteration of CHECKPOINTS.get(handle).iterations) SECTION_ITERATIONS.delete(iteration)
+      const { iterations, callbacks } = CHECKPOINTS.get(handle)
+      for (const callback of callbacks) this.withdraw(callback)
+      for (const iteration of iterations) SECTION_ITERATIONS.delete(iteration)
       CHECKPOINTS.delete(handle)
     }
     return this.state.close(openings)

@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs'
 import { ClusterHandle } from '../../core/handle.js'
 import { RefCounted } from '../../core/ref-counted.js'
 import { connectHandle } from '../../remote/connect.js'
+import { callingClient } from './client.js'
 import type { SaSession } from './session.js'
 
 let chosen: ClusterHandle | undefined
@@ -26,6 +27,10 @@ export function saUseCluster(cluster: ClusterHandle | undefined): void {
   chosen = cluster
 }
 
+export function chosenCluster(): ClusterHandle | undefined {
+  return chosen
+}
+
 /** Closes the daemon connection that has no users and is kept open only because this process holds replicated state. */
 let closeUnused: (() => Promise<void>) | undefined
 
@@ -36,7 +41,8 @@ let closeUnused: (() => Promise<void>) | undefined
 export async function acquireCluster(
   hasState = false,
 ): Promise<{ readonly cluster: ClusterHandle; release(): Promise<void> }> {
-  if (chosen !== undefined) return { cluster: chosen, release: async () => {} }
+  const given = callingClient()?.cluster ?? chosen
+  if (given !== undefined) return { cluster: given, release: async () => {} }
   const { kept, release } = await own.acquire()
   const { cluster } = kept
   kept.users++

@@ -30,6 +30,8 @@ import {
   type SaTimeT,
   type SaVersionT,
 } from './ais.js'
+import { callingClient, type SaClient } from './client.js'
+import { saNameLength } from './names.js'
 import { warn } from './warnings.js'
 
 const NANOSECONDS_PER_MS = 1_000_000n
@@ -92,13 +94,24 @@ export function registered<Callback>(callback: Callback | undefined): NonNullabl
   return callback
 }
 
-/** A table of objects by handle. Handles are never 0, and are never reused within a process. */
+/** A table of objects by handle. Handles are never 0, and are never reused. */
 export class Handles<Kept> {
   static #last = 0n
+  /** Starts at the time of day, so that a handle from before a restart of the coordination server is invalid. */
+  static #lastServed = BigInt(Date.now()) << 20n
+  static readonly #served = new Map<bigint, { readonly client: SaClient; readonly bytes: number }>()
   readonly #kept = new Map<bigint, Kept>()
 
-  add(kept: Kept): bigint {
-    const handle = ++Handles.#last
+  /** The client that owns a handle of any table. */
+  static clientOf(handle: bigint): SaClient | undefined {
+    return Handles.#served.get(handle)?.client
+  }
+
+  /** The handle, and the `bytes` that it keeps in memory, count against the limits of `client`. */
+  add(kept: Kept, client?: SaClient, bytes = 0): bigint {
+    const handle = client === undefined ? ++Handles.#last : ++Handles.#lastServed
+    if (client !== undefined) Handles.#served.set(handle, { client, bytes })
+    client?.handles.add(bytes)
     this.#kept.set(handle, kept)
     return handle
   }
@@ -116,6 +129,9 @@ export class Handles<Kept> {
   }
 
   delete(handle: bigint): boolean {
+    const served = Handles.#served.get(handle)
+    served?.client.handles.remove(served.bytes)
+    Handles.#served.delete(handle)
     return this.#kept.delete(handle)
   }
 }
@@ -131,10 +147,25 @@ export interface SaSelectionObject {
 /** A callback that is waiting to be dispatched. */
 export interface SaCallback {
   readonly run: () => void
+  /** The data that counts against the client's limit. Undefined while the callback is not queued. */
+  bytes: number | undefined
+}
+
+const SESSIONS = new Map<bigint, SaSession>()
+
+/** The session of any service that has this handle. */
+export function findSaSession(handle: bigint): SaSession | undefined {
+  return SESSIONS.get(handle)
 }
 
 /** A client session, which lasts from the initialization of a service until it is finalized. */
 export class SaSession {
+  /** The session's handle, which is set before any callback can run. */
+  handle = 0n
+  /** Set if this process is a coordination server, and runs the session for a client. */
+  client: SaClient | undefined
+  /** Called when `isPending` may have changed. */
+  onPending: (() => void) | undefined
   readonly #callbacks = new WaitQueue<SaCallback>()
   #isOver = false
   #isLost = false
@@ -142,8 +173,15 @@ export class SaSession {
   /** The cleanup steps to run, in reverse order, when the client finalizes the service. */
   readonly #closers: (() => void | Promise<void>)[] = []
 
+  get isPending(): boolean {
+    return this.#callbacks.size > 0 || (this.#isLost && !this.#isOver)
+  }
+
+  /** True once a callback was dropped, because the client had too many queued. No further ones are queued. */
+  protected hasOverflowed = false
+
   get selectionObject(): SaSelectionObject {
-    const isPending = () => this.#callbacks.size > 0 || (this.#isLost && !this.#isOver)
+    const isPending = (): boolean => this.isPending
     return {
       get pending() {
         return isPending()
@@ -169,9 +207,16 @@ export class SaSession {
   }
 
   /** Queues a callback, which runs when the client dispatches it. */
-  later(run: () => void): SaCallback {
-    const callback = { run }
-    if (!this.#isOver) {
+  later(run: () => void, bytes = 0): SaCallback {
+    const callback: SaCallback = { run, bytes: undefined }
+    if (this.#isOver || this.hasOverflowed) return callback
+    if (this.client?.callbacks.isFull) {
+      warn(`Process ${this.client.pid} has too many undispatched SA Forum callbacks; one of its handles gets no more.`)
+      this.hasOverflowed = true
+      this.lose()
+    } else {
+      if (this.client !== undefined) callback.bytes = bytes
+      this.client?.callbacks.add(bytes)
       this.#callbacks.add(callback)
       this.#wake()
     }
@@ -180,7 +225,15 @@ export class SaSession {
 
   /** Removes a queued callback that has become obsolete. */
   withdraw(callback: SaCallback): void {
+    if (callback.bytes !== undefined) this.client?.callbacks.remove(callback.bytes)
+    callback.bytes = undefined
     this.#callbacks.delete(callback)
+    this.onPending?.()
+  }
+
+  /** Marks an operation that continues after its asynchronous call has returned. */
+  background<Result>(operation: Promise<Result>): Promise<Result> {
+    return this.client?.track(operation) ?? operation
   }
 
   onFinalize(close: () => void | Promise<void>): void {
@@ -235,6 +288,7 @@ export class SaSession {
   }
 
   #wake(): void {
+    this.onPending?.()
     for (const resolve of this.#waiting.splice(0)) resolve()
   }
 }
@@ -257,8 +311,14 @@ export class SaService<Session extends SaSession> {
     const { releaseCode, majorVersion } = this.#supported
     const isSupported = version.releaseCode === releaseCode && version.majorVersion <= majorVersion
     if (!isSupported) return { rc: SA_AIS_ERR_VERSION, version: this.#supported }
+    const client = callingClient()
     try {
-      return { rc: SA_AIS_OK, handle: this.#sessions.add(await create()), version: this.#supported }
+      const session = await create()
+      session.client = client
+      const handle = this.#sessions.add(session, client)
+      session.handle = handle
+      SESSIONS.set(handle, session)
+      return { rc: SA_AIS_OK, handle, version: this.#supported }
     } catch (error) {
       return { rc: error instanceof SaError ? error.rc : SA_AIS_ERR_TRY_AGAIN, version: this.#supported }
     }
@@ -283,6 +343,7 @@ export class SaService<Session extends SaSession> {
     return resultOf(async () => {
       const session = this.get(handle)
       this.#sessions.delete(handle)
+      SESSIONS.delete(handle)
       await session.finalize()
       return {}
     })
@@ -368,6 +429,5 @@ export function checkSaName(name: string): void {
   // A lone surrogate would not survive the UTF-8 round trip.
   const isText = typeof name === 'string' && name !== '' && !/\p{Surrogate}/u.test(name)
   if (!isText) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
-  const length = new TextEncoder().encode(name).length
-  if (length > SA_MAX_NAME_LENGTH) throw new SaError(SA_AIS_ERR_NAME_TOO_LONG)
+  if (saNameLength(name) > SA_MAX_NAME_LENGTH) throw new SaError(SA_AIS_ERR_NAME_TOO_LONG)
 }

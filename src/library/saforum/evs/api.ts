@@ -50,6 +50,8 @@ const GUARANTEES: Readonly<Record<number, EvsGuarantee>> = {
   [EVS_TYPE_AGREED]: 'agreed',
   [EVS_TYPE_SAFE]: 'safe',
 }
+/** The groups of one handle of a client of the coordination server. */
+const CLIENT_GROUPS_MAX = 4096
 /** A placeholder, because evs.h has no version negotiation. */
 const VERSION = { releaseCode: 'A', majorVersion: 1, minorVersion: 1 }
 
@@ -57,8 +59,6 @@ class EvsSession extends SaSession {
   readonly #callbacks: EvsCallbacksT
   #connection: EvsConnection | undefined
   localNodeId = 0
-  /** The session's handle, which is set before any callback can run. */
-  handle: EvsHandleT = 0n
   context: unknown
 
   constructor(callbacks: EvsCallbacksT) {
@@ -72,7 +72,7 @@ class EvsSession extends SaSession {
     try {
       this.localNodeId = cluster.nodeId
       const connection = await EvsConnection.open(cluster, {
-        event: event => this.later(() => this.#tell(event)),
+        event: event => this.later(() => this.#tell(event), event.type === 'message' ? event.data.length : 0),
         ended: () => this.lose(),
       })
       this.#connection = connection
@@ -103,9 +103,7 @@ const EVS = new SaService<EvsSession>(VERSION)
 
 export async function evs_initialize(callbacks?: EvsCallbacksT): Promise<{ rc: CsErrorT; handle?: EvsHandleT }> {
   const { rc, handle } = await EVS.initialize(VERSION, () => new EvsSession(callbacks ?? {}).open())
-  if (handle === undefined) return { rc }
-  EVS.get(handle).handle = handle
-  return { rc, handle }
+  return handle === undefined ? { rc } : { rc, handle }
 }
 
 export function evs_finalize(handle: EvsHandleT): Promise<{ rc: CsErrorT }> {
@@ -134,7 +132,9 @@ export function evs_dispatch(handle: EvsHandleT, dispatchTypes: SaDispatchFlagsT
 
 export function evs_join(handle: EvsHandleT, groups: readonly EvsGroupT[]): Promise<{ rc: CsErrorT }> {
   return resultOf(() => {
-    EVS.get(handle).connection.join(keysOf(groups))
+    const { client, connection } = EVS.get(handle)
+    if (client !== undefined && connection.groupCount >= CLIENT_GROUPS_MAX) throw new SaError(CsError.TOO_MANY_GROUPS)
+    connection.join(keysOf(groups))
     return {}
   })
 }

@@ -136,7 +136,7 @@ export function saEvtChannelOpenAsync(
     const session = EVT.get(evtHandle)
     const { saEvtChannelOpenCallback: opened } = session.callbacks
     if (typeof opened !== 'function') throw new SaError(SA_AIS_ERR_INIT)
-    session.open(channelName, channelOpenFlags).then(
+    session.background(session.open(channelName, channelOpenFlags)).then(
       channelHandle => session.later(() => opened(invocation, channelHandle, SA_AIS_OK)),
       error => session.later(() => opened(invocation, undefined, codeOf(error))),
     )

@@ -175,11 +175,11 @@ export class EvtChannel implements EvtChannelUser {
     this.channel = channel
     this.name = name
     this.#flags = flags
-    this.handle = EVT_CHANNELS.add(this)
+    this.handle = EVT_CHANNELS.add(this, session.client)
   }
 
   addEvent(event: EvtEvent): bigint {
-    const handle = EVT_EVENTS.add(event)
+    const handle = EVT_EVENTS.add(event, this.session.client, event.content.data.length)
     this.#events.add(handle)
     return handle
   }
@@ -193,7 +193,7 @@ export class EvtChannel implements EvtChannelUser {
   release(): void {
     EVT_CHANNELS.delete(this.handle)
     for (const handle of this.#events) EVT_EVENTS.delete(handle)
-    for (const id of this.subscriptions.keys()) this.session.subscriptionIds.delete(this.#nameOf(id))
+    for (const id of this.subscriptions.keys()) this.#freeId(id)
   }
 
   async publish(content: EventContent): Promise<bigint> {
@@ -218,6 +218,7 @@ export class EvtChannel implements EvtChannelUser {
     EVT_CHANNELS.get(this.handle).#check()
     if (session.subscriptionIds.has(this.#nameOf(id))) throw new SaError(SA_AIS_ERR_EXIST)
     session.subscriptionIds.add(this.#nameOf(id))
+    session.client?.handles.add(0)
     this.subscriptions.set(id, filters)
     this.#isBehind = true
     this.catchUp()
@@ -236,8 +237,13 @@ export class EvtChannel implements EvtChannelUser {
   unsubscribe(id: number): void {
     this.#check()
     if (!this.subscriptions.delete(id)) throw new SaError(SA_AIS_ERR_NOT_EXIST)
-    this.session.subscriptionIds.delete(this.#nameOf(id))
+    this.#freeId(id)
     this.session.reviewQueue(this)
+  }
+
+  #freeId(id: number): void {
+    this.session.subscriptionIds.delete(this.#nameOf(id))
+    this.session.client?.handles.remove(0)
   }
 
   #nameOf(id: number): string {

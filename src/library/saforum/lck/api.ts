@@ -14,6 +14,7 @@ import {
   type SaTimeT,
   type SaVersionT,
 } from '../common/ais.js'
+import { callingClient } from '../common/client.js'
 import { acquireCluster, endingWith } from '../common/cluster.js'
 import {
   checkSaFlags,
@@ -127,7 +128,7 @@ class LckSession extends SaSession {
 
   async open(name: SaNameT, flags: SaLckResourceOpenFlagsT, waitMs?: number): Promise<SaLckResourceHandleT> {
     const opened = await this.state.open(this.user, name, (flags & SA_LCK_RESOURCE_CREATE) !== 0, waitMs)
-    const handle = resources.add({ session: this, opened })
+    const handle = resources.add({ session: this, opened }, this.client)
     this.#handles.set(opened, handle)
     return handle
   }
@@ -148,8 +149,9 @@ export async function saLckInitialize(
   version: SaVersionT | undefined,
 ): Promise<{ rc: SaAisErrorT; lckHandle?: SaLckHandleT; version?: SaVersionT }> {
   const { handle, ...result } = await LCK.initialize(version, async () => {
+    const client = callingClient()
     const { cluster, release } = await acquireCluster(true)
-    const state = lckStateOf(cluster)
+    const state = client === undefined ? lckStateOf(cluster) : lckStateOf(cluster).of(client)
     // A majority of the nodes must hold a replica, even if their clients use no lock.
     state.replica.keepRunning()
     return endingWith(cluster, new LckSession(lckCallbacks ?? {}, state, release))

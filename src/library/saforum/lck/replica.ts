@@ -2,10 +2,11 @@
 // requested. In: calls of api.ts. Out: results or an SaError, and lock waiter callbacks. The replicated state
 // (state.ts) is the authority: after every interruption, everything is looked up in it again.
 
+import { randomInt } from 'node:crypto'
 import type { Claim, ClaimRequest } from '../../coordination/backend/claim.js'
 import { Claims } from '../../coordination/backend/claims.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
-import { firstNumberOf } from '../../coordination/state/tickets.js'
+import { firstNumberOf, type Ticket } from '../../coordination/state/tickets.js'
 import { CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer } from '../../core/timers.js'
@@ -16,6 +17,8 @@ import {
   SA_AIS_ERR_NOT_EXIST,
   SA_AIS_ERR_TRY_AGAIN,
 } from '../common/ais.js'
+import type { SaClient } from '../common/client.js'
+import { replicaAs, reportExit } from '../common/client-replica.js'
 import { SaError, within } from '../common/session.js'
 import {
   closeLckCommand,
@@ -70,7 +73,12 @@ export interface WantedLck extends ClaimRequest {
 
 /** The locks of all cluster handles in this process, because the C API identifies a lock by its id alone. */
 const wanted = new Map<bigint, WantedLck>()
-let lastId = 0
+/** Starts at random, so that an id from before a restart of the coordination server does not name another lock. */
+let lastId = randomInt(2 ** 31)
+
+export function clientOfLck(id: bigint): SaClient | undefined {
+  return wanted.get(id)?.state.client
+}
 
 /** Throws NOT_EXIST for a lock that was unlocked, refused or lost. */
 export function wantedLck(id: bigint): WantedLck {
@@ -94,19 +102,49 @@ export function lckStateOf(cluster: ClusterHandle): LckState {
 
 export class LckState extends Claims<WantedLck, LckLock> {
   readonly replica: ServiceReplica<LckTable, LckAnswer>
+  /** Set if these are the locks of a client of the coordination server. */
+  readonly client: SaClient | undefined
+  /** In a coordination server: the states of its clients, by connection. They share this replica. */
+  readonly #served = new Map<number, LckState>()
   readonly #opened = new Map<number, OpenedLck>()
   /** The requested locks, keyed by their number in the replicated state. */
   readonly #locks = new Map<number, WantedLck>()
   #lastOpened = 0
-  #lastConnection = firstNumberOf(process.pid)
+  #lastConnection: number
   /** The position of the last request of which holders were notified. */
   #notifiedUpTo = 0
   #isReconciling = false
   #partitionTimer: Timer | undefined
 
-  constructor(cluster: ClusterHandle) {
+  constructor(cluster: ClusterHandle, client?: SaClient) {
     super()
-    this.replica = new ServiceReplica(cluster, SERVICE, () => this.#createTable(), this)
+    this.client = client
+    this.#lastConnection = firstNumberOf(client?.pid ?? process.pid)
+    this.replica =
+      client === undefined
+        ? new ServiceReplica(cluster, SERVICE, () => this.#createTable(), this)
+        : replicaAs(client, lckStateOf(cluster).replica)
+  }
+
+  /** The state of a client. It is an owner of its own, so that its exit leaves orphan locks behind. */
+  of(client: SaClient): LckState {
+    client.exited.throwIfAborted()
+    const known = this.#served.get(client.connection)
+    if (known !== undefined) return known
+    const state = new LckState(client.cluster, client)
+    state.isActive = this.isActive
+    this.#served.set(client.connection, state)
+    client.exited.addEventListener('abort', () => {
+      this.#served.delete(client.connection)
+      reportExit(client, this.replica)
+    })
+    return state
+  }
+
+  /** Undefined for a ticket of another process. */
+  #stateOf(ticket: Ticket): LckState | undefined {
+    const state = this.#served.get(ticket.owner.pid) ?? this
+    return state.replica.isOwn(ticket) ? state : undefined
   }
 
   connect(blocked: LckUser['blocked']): LckUser {
@@ -277,14 +315,14 @@ export class LckState extends Claims<WantedLck, LckLock> {
 
   #createTable(): LckTable {
     return new LckTable({
-      changed: lock => {
-        if (this.replica.isOwn(lock)) this.lookUp(lock.number)
-      },
+      changed: lock => this.#stateOf(lock)?.lookUp(lock.number),
       openChanged: (open, isOpen) => {
-        if (this.replica.isOwn(open) && this.#opened.has(open.number) !== isOpen) this.#reconcile()
+        const state = this.#stateOf(open)
+        if (state !== undefined && state.#opened.has(open.number) !== isOpen) state.#reconcile()
       },
       blocked: (holder, waiter) => {
-        if (this.replica.isOwn(holder)) this.#notify(holder, waiter)
+        const state = this.#stateOf(holder)
+        if (state !== undefined) state.#notify(holder, waiter)
       },
     })
   }
@@ -296,6 +334,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   }
 
   override replaced(): void {
+    for (const state of this.#served.values()) state.replaced()
     super.replaced()
     const missed = [...this.replica.machine.blockedBy(this.replica.self, this.#notifiedUpTo)]
     for (const [holder, waiter] of missed) this.#notify(holder, waiter)
@@ -303,6 +342,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   }
 
   override activeChanged(isActive: boolean, reason: string, keepsOwnership = false): void {
+    for (const state of this.#served.values()) state.activeChanged(isActive, reason, keepsOwnership)
     this.#partitionTimer?.cancel()
     // rule: left-out-keeps-sa-locks
     super.activeChanged(isActive, reason, keepsOwnership)
@@ -312,6 +352,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
 
   override closed(error: Error): void {
     this.#notifiedUpTo = 0
+    for (const state of this.#served.values()) state.closed(error)
     super.closed(error)
   }
 

@@ -14,6 +14,7 @@ import {
   type SaTimeT,
   type SaVersionT,
 } from '../common/ais.js'
+import { callingClient } from '../common/client.js'
 import { acquireCluster, endingWith } from '../common/cluster.js'
 import {
   checkSaFlags,
@@ -93,10 +94,11 @@ export async function saMsgInitialize(
   version: SaVersionT | undefined,
 ): Promise<{ rc: SaAisErrorT; msgHandle?: SaMsgHandleT; version?: SaVersionT }> {
   const { handle, ...result } = await MSG_SERVICE.initialize(version, async () => {
+    const { pid } = callingClient() ?? process
     const { cluster, release } = await acquireCluster(true)
     const state = msgStateOf(cluster)
     state.replica.keepRunning()
-    return endingWith(cluster, new MsgSession(state, msgCallbacks ?? {}, release))
+    return endingWith(cluster, new MsgSession(state, msgCallbacks ?? {}, release, pid))
   })
   return handle === undefined ? result : { ...result, msgHandle: handle }
 }
@@ -140,7 +142,7 @@ export function saMsgQueueOpenAsync(
     const body = openBody(queueName, creationAttributes, openFlags)
     const session = MSG_SERVICE.get(msgHandle)
     const tell = registered(session.callbacks.saMsgQueueOpenCallback)
-    session.open(body, isToldOf(session, openFlags)).then(
+    session.background(session.open(body, isToldOf(session, openFlags))).then(
       queueHandle => session.later(() => tell(invocation, queueHandle, SA_AIS_OK)),
       error => session.later(() => tell(invocation, undefined, codeOf(error))),
     )

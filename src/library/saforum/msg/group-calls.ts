@@ -53,11 +53,11 @@ export function saMsgQueueGroupTrack(
   return resultWith(async () => {
     checkSaName(queueGroupName)
     checkTrackFlags(trackFlags)
-    const room = roomIn(notificationBuffer)
+    const isListed = (trackFlags & SA_TRACK_CURRENT) !== 0
+    const room = isListed ? roomIn(notificationBuffer) : undefined
     const session = MSG_SERVICE.get(msgHandle)
     const { saMsgQueueGroupTrackCallback: tell } = session.callbacks
-    const isListed = (trackFlags & SA_TRACK_CURRENT) !== 0
-    const hasBuffer = isListed && room !== undefined
+    const hasBuffer = room !== undefined
     if (!hasBuffer || tracksChanges(trackFlags)) registered(tell)
     const group = (await session.state.read()).group(queueGroupName)
     if (group === undefined) throw new SaError(SA_AIS_ERR_NOT_EXIST)

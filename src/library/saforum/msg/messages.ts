@@ -75,7 +75,7 @@ function sendLater(session: MsgSession, invocation: SaInvocationT, ackFlags: SaM
   const told = (rc: SaAisErrorT) => {
     if (tell !== undefined) session.later(() => tell(invocation, rc))
   }
-  session.ask(body).then(
+  session.background(session.ask(body)).then(
     answer => told(msgCodeOf(answer)),
     error => told(codeOf(error)),
   )

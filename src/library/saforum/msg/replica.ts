@@ -36,7 +36,7 @@ export class MsgState {
   /** The queues and groups that were last reported to the watchers as full. */
   #reached = new Map<string, CapacityChange>()
   readonly #retained: RetentionWatch<MsgQueue>
-  #lastConnection = firstNumberOf(process.pid)
+  #connections = 0
 
   /** Created by `msgStateOf`. */
   constructor(cluster: ClusterHandle) {
@@ -74,9 +74,9 @@ export class MsgState {
       : known
   }
 
-  /** Allocates a connection number. Closing a connection releases everything that it has opened. */
-  connect(): number {
-    return ++this.#lastConnection
+  /** Allocates a connection number for a process. Closing a connection releases everything that it has opened. */
+  connect(pid = process.pid): number {
+    return firstNumberOf(pid) + (++this.#connections % firstNumberOf(1))
   }
 
   /** Submits a request; see `ask` of MsgCalls. */

@@ -82,11 +82,11 @@ export class MsgSession extends SaSession {
   readonly #queues = new Map<number, SaMsgQueueHandleT>()
   readonly #trackings = new Map<string, GroupTracking>()
 
-  constructor(state: MsgState, callbacks: SaMsgCallbacksT, release: () => Promise<void>) {
+  constructor(state: MsgState, callbacks: SaMsgCallbacksT, release: () => Promise<void>, pid: number) {
     super()
     this.state = state
     this.callbacks = callbacks
-    this.#connection = state.connect()
+    this.#connection = state.connect(pid)
     this.onFinalize(release)
     this.onFinalize(() => state.closeConnection(this.#connection))
     const unwatch = state.watch({
@@ -118,7 +118,7 @@ export class MsgSession extends SaSession {
 
   async open(body: MsgBody, isTold: boolean, waitMs?: number): Promise<SaMsgQueueHandleT> {
     const { number, queue } = await this.order(body, waitMs)
-    const handle = OPENED_QUEUES.add({ session: this, queue, open: number, isTold, arrivals: 0 })
+    const handle = OPENED_QUEUES.add({ session: this, queue, open: number, isTold, arrivals: 0 }, this.client)
     this.#queues.set(number, handle)
     this.#tellArrivals(number)
     return handle

@@ -63,12 +63,15 @@ class TimerSession extends SaSession {
   constructor(callbacks: SaTmrCallbacksT) {
     super()
     this.#callbacks = callbacks
-    this.onFinalize(() => clearTimeout(this.#alarm))
+    this.onFinalize(() => {
+      clearTimeout(this.#alarm)
+      for (const id of this.#timers.keys()) timerIds.delete(id)
+    })
   }
 
   start(plan: TimerPlan, attributes: SaTmrTimerAttributesT, data: unknown): SaTmrTimerIdT {
     registered(this.#callbacks.saTmrTimerExpiredCallback)
-    const id = timerIds.add(undefined)
+    const id = timerIds.add(undefined, this.client)
     this.#timers.set(id, { data, attributes: { ...attributes }, untold: new Set() })
     this.#table.start(id, plan)
     this.#setAlarm()
@@ -90,6 +93,7 @@ class TimerSession extends SaSession {
     const { data, untold } = this.get(id)
     for (const callback of untold) this.withdraw(callback)
     this.#timers.delete(id)
+    timerIds.delete(id)
     this.#table.cancel(id)
     this.#setAlarm()
     return data
@@ -113,7 +117,7 @@ class TimerSession extends SaSession {
   #setAlarm(): void {
     clearTimeout(this.#alarm)
     const wait = this.#table.nextDeadline - performance.now()
-    if (wait === Number.POSITIVE_INFINITY) return
+    if (wait === Number.POSITIVE_INFINITY || this.hasOverflowed) return
     this.#alarm = setTimeout(() => this.#expire(), Math.min(Math.max(0, Math.ceil(wait)), MAX_TIMER_MS))
   }
 

@@ -623,7 +623,7 @@ describe('a handle of the checkpoint service', () => {
       { checkpointSize: 1_000_001 },
       { creationFlags: 0 },
       { creationFlags: SA_CKPT_WR_ALL_REPLICAS | SA_CKPT_WR_ACTIVE_REPLICA_WEAK },
-      { creationFlags: SA_CKPT_WR_ALL_REPLICAS | SA_CKPT_CHECKPOINT_COLLOCATED },
+      { creationFlags: SA_CKPT_CHECKPOINT_COLLOCATED },
       { maxSectionIdSize: -1 },
       { retentionDuration: -1n },
     ]

@@ -1,0 +1,2 @@
+/* The older name of saAmf.h. */
+#include "saAmf.h"

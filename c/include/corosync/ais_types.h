@@ -1,0 +1,2 @@
+/* The older name of saAis.h. */
+#include "saAis.h"

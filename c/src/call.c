@@ -1,0 +1,224 @@
+/* Encodes requests, and turns replies into error codes. */
+#include "call.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "connection.h"
+
+/* The server would close the connection after a longer request. */
+#define TEXT_BYTES_MAX (1u << 20)
+#define DATA_BYTES_MAX (128u << 20)
+#define JSON_INTEGER_MAX ((UINT64_C(1) << 53) - 1)
+
+static void append(struct call *call, struct buffer *buffer, const void *bytes, uint64_t size, size_t limit)
+{
+	check_limit(call, size, limit - buffer->size);
+	if (call->rc != SA_AIS_OK || size == 0)
+		return;
+	if (size > buffer->capacity - buffer->size) {
+		size_t capacity = 2 * buffer->size + size + 256;
+		char *grown = realloc(buffer->bytes, capacity);
+
+		if (!allocated(call, grown))
+			return;
+		buffer->bytes = grown;
+		buffer->capacity = capacity;
+	}
+	memcpy(buffer->bytes + buffer->size, bytes, size);
+	buffer->size += size;
+}
+
+static void add_text(struct call *call, const char *text)
+{
+	append(call, &call->text, text, strlen(text), TEXT_BYTES_MAX);
+}
+
+/* Appends a value, with its key and the comma before it. */
+__attribute__((format(printf, 3, 4))) static void put(struct call *call, const char *key, const char *format, ...)
+{
+	char text[96];
+	va_list arguments;
+
+	if (call->text.size > 0 && strchr("{[", call->text.bytes[call->text.size - 1]) == NULL)
+		add_text(call, ",");
+	if (key != NULL) {
+		add_text(call, "\"");
+		add_text(call, key);
+		add_text(call, "\":");
+	}
+	va_start(arguments, format);
+	vsnprintf(text, sizeof(text), format, arguments);
+	va_end(arguments);
+	add_text(call, text);
+}
+
+void call_begin(struct call *call, const char *name)
+{
+	static atomic_uint last_id;
+
+	*call = (struct call){ .rc = SA_AIS_OK, .id = ++last_id };
+	begin_object(call, NULL);
+	put_number(call, "id", call->id);
+	put_word(call, "call", name);
+	begin_object(call, "args");
+}
+
+static SaAisErrorT code_of(const struct call *call)
+{
+	const struct value *error = field(call->reply.root, "error");
+	SaAisErrorT rc = integer_of(error != NULL ? field(error, "number") : call_result(call, "rc"));
+
+	hint_error(error);
+	return rc != 0 ? rc : SA_AIS_ERR_LIBRARY;
+}
+
+bool call_run(struct call *call)
+{
+	add_text(call, "}}");
+	if (call->rc == SA_AIS_OK && call->connection == NULL)
+		call->rc = connection_for(call->handle, &call->connection);
+	if (call->rc != SA_AIS_OK)
+		return false;
+	pthread_cleanup_push(call_cleanup, call);
+	connection_exchange(call);
+	pthread_cleanup_pop(false);
+	call->rc = code_of(call);
+	return call->rc == SA_AIS_OK;
+}
+
+const struct value *call_result(const struct call *call, const char *key)
+{
+	return field(field(call->reply.root, "result"), key);
+}
+
+SaAisErrorT call_end(struct call *call)
+{
+	free(call->text.bytes);
+	free(call->data.bytes);
+	message_free(&call->reply);
+	if (call->connection != NULL)
+		connection_release(call->connection);
+	return call->rc;
+}
+
+void call_cleanup(void *call)
+{
+	call_end(call);
+}
+
+void call_fail(struct call *call, SaAisErrorT rc)
+{
+	if (call->rc == SA_AIS_OK)
+		call->rc = rc;
+}
+
+bool require(struct call *call, const void *pointer)
+{
+	if (pointer == NULL)
+		call_fail(call, SA_AIS_ERR_INVALID_PARAM);
+	return pointer != NULL;
+}
+
+bool allocated(struct call *call, const void *pointer)
+{
+	if (pointer == NULL)
+		call_fail(call, SA_AIS_ERR_NO_MEMORY);
+	return pointer != NULL;
+}
+
+void check_limit(struct call *call, uint64_t size, uint64_t limit)
+{
+	if (size > limit)
+		call_fail(call, SA_AIS_ERR_TOO_BIG);
+}
+
+void begin_object(struct call *call, const char *key)
+{
+	put(call, key, "{");
+}
+
+void end_object(struct call *call)
+{
+	add_text(call, "}");
+}
+
+void begin_array(struct call *call, const char *key)
+{
+	put(call, key, "[");
+}
+
+void end_array(struct call *call)
+{
+	add_text(call, "]");
+}
+
+void put_number(struct call *call, const char *key, int64_t number)
+{
+	put(call, key, "%" PRId64, number);
+}
+
+/* A size that JSON cannot represent is beyond every limit, and so is the largest one that it can. */
+void put_size(struct call *call, const char *key, uint64_t size)
+{
+	put_number(call, key, size < JSON_INTEGER_MAX ? size : JSON_INTEGER_MAX);
+}
+
+void put_u64(struct call *call, const char *key, uint64_t integer)
+{
+	put(call, key, "{\"$int\":\"%" PRIu64 "\"}", integer);
+}
+
+void put_i64(struct call *call, const char *key, int64_t integer)
+{
+	put(call, key, "{\"$int\":\"%" PRId64 "\"}", integer);
+}
+
+void put_handle(struct call *call, const char *key, uint64_t handle)
+{
+	call->handle = handle;
+	put_u64(call, key, handle);
+}
+
+void put_pointer(struct call *call, const char *key, const void *pointer)
+{
+	put_u64(call, key, (uintptr_t)pointer);
+}
+
+void put_word(struct call *call, const char *key, const char *word)
+{
+	put(call, key, "\"%s\"", word);
+}
+
+void add_data(struct call *call, const void *bytes, uint64_t size)
+{
+	if (size > 0 && require(call, bytes))
+		append(call, &call->data, bytes, size, DATA_BYTES_MAX);
+}
+
+void put_data_from(struct call *call, const char *key, size_t offset)
+{
+	put(call, key, "{\"$bytes\":[%zu,%zu]}", offset, call->data.size - offset);
+}
+
+void put_bytes(struct call *call, const char *key, const void *bytes, uint64_t size)
+{
+	size_t offset = call->data.size;
+
+	add_data(call, bytes, size);
+	put_data_from(call, key, offset);
+}
+
+void put_SaNameT(struct call *call, const char *key, const SaNameT *name)
+{
+	if (!require(call, name))
+		return;
+	if (name->length > sizeof(name->value))
+		call_fail(call, SA_AIS_ERR_NAME_TOO_LONG);
+	put_bytes(call, key, name->value, name->length);
+}

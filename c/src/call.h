@@ -1,0 +1,59 @@
+/* One call of the server: call_begin, a put_... for each argument, call_run, and call_end. The first error is kept, and
+ * makes the later steps do nothing. A key is NULL for an element of an array. */
+#ifndef CALL_H
+#define CALL_H
+
+#include "message.h"
+
+struct buffer {
+	char *bytes;
+	size_t size;
+	size_t capacity;
+};
+
+struct call {
+	SaAisErrorT rc;
+	uint32_t id;
+	/* The handle argument. That of a session selects the session's connection. */
+	uint64_t handle;
+	struct buffer text;
+	struct buffer data;
+	/* A reference, which call_end releases. */
+	struct connection *connection;
+	struct message reply;
+};
+
+void call_begin(struct call *call, const char *name);
+/* Sends the request and waits for the reply. Returns true for SA_AIS_OK. */
+bool call_run(struct call *call);
+/* A field of the result, valid until call_end. Some errors have results, too. */
+const struct value *call_result(const struct call *call, const char *key);
+SaAisErrorT call_end(struct call *call);
+/* call_end as a cleanup handler of a thread. */
+void call_cleanup(void *call);
+void call_fail(struct call *call, SaAisErrorT rc);
+/* Both return false for NULL, and fail the call with INVALID_PARAM or NO_MEMORY. */
+bool require(struct call *call, const void *pointer);
+bool allocated(struct call *call, const void *pointer);
+/* Fails the call with TOO_BIG as the server would, but before a buffer of that size is read. */
+void check_limit(struct call *call, uint64_t size, uint64_t limit);
+
+void begin_object(struct call *call, const char *key);
+void end_object(struct call *call);
+void begin_array(struct call *call, const char *key);
+void end_array(struct call *call);
+void put_number(struct call *call, const char *key, int64_t number);
+void put_size(struct call *call, const char *key, uint64_t size);
+void put_u64(struct call *call, const char *key, uint64_t integer);
+void put_i64(struct call *call, const char *key, int64_t integer);
+void put_handle(struct call *call, const char *key, uint64_t handle);
+void put_pointer(struct call *call, const char *key, const void *pointer);
+/* The word must need no escaping. */
+void put_word(struct call *call, const char *key, const char *word);
+void put_bytes(struct call *call, const char *key, const void *bytes, uint64_t size);
+/* For a byte string in pieces: add_data for each, then put_data_from with the earlier value of data.size. */
+void add_data(struct call *call, const void *bytes, uint64_t size);
+void put_data_from(struct call *call, const char *key, size_t offset);
+void put_SaNameT(struct call *call, const char *key, const SaNameT *name);
+
+#endif

@@ -1,0 +1,56 @@
+/* The cluster membership service: callbacks, and the functions with buffers. */
+#include <stdlib.h>
+
+#include "clm.h"
+
+void get_SaClmNodeAddressT(const struct value *value, SaClmNodeAddressT *address)
+{
+	address->family = integer_of(field(value, "family"));
+	address->length = copy_padded(field(value, "value"), address->value, sizeof(address->value));
+}
+
+DEFINE_GET_NOTIFICATIONS(SaClmClusterNotificationBufferT, SaClmClusterNotificationT)
+
+static bool get_view(struct call *call, const struct value *value, SaClmClusterNotificationBufferT *buffer)
+{
+	if (!get_notifications(call, value, buffer))
+		return false;
+	buffer->viewNumber = integer_of(field(value, "viewNumber"));
+	return true;
+}
+
+SaAisErrorT saClmClusterTrack(SaClmHandleT clmHandle, SaUint8T trackFlags, SaClmClusterNotificationBufferT *buffer)
+{
+	struct call call;
+
+	call_begin(&call, __func__);
+	put_handle(&call, "clmHandle", clmHandle);
+	put_number(&call, "trackFlags", trackFlags);
+	if (buffer != NULL)
+		put_capacity(&call, buffer->notification, &buffer->numberOfItems);
+	call_run(&call);
+	get_view(&call, call_result(&call, "notificationBuffer"), buffer);
+	return call_end(&call);
+}
+
+static void on_node(struct call *call, any_callback function)
+{
+	SaClmClusterNodeT node;
+
+	get_SaClmClusterNodeT(argument(call, 1), &node);
+	((SaClmClusterNodeGetCallbackT)function)(integer_argument(call, 0), &node, integer_argument(call, 2));
+}
+
+static void on_track(struct call *call, any_callback function)
+{
+	SaClmClusterNotificationBufferT buffer = { 0 };
+
+	if (get_view(call, argument(call, 0), &buffer))
+		((SaClmClusterTrackCallbackT)function)(&buffer, integer_argument(call, 1), integer_argument(call, 2));
+	free(buffer.notification);
+}
+
+const struct service clm_service = {
+	CLM_NAMES,
+	.callbacks = { { "saClmClusterNodeGetCallback", on_node }, { "saClmClusterTrackCallback", on_track } },
+};

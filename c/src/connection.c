@@ -1,0 +1,341 @@
+#include "connection.h"
+
+#include <pthread.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+struct waiter {
+	struct call *call;
+	pthread_cond_t replied;
+	struct waiter *next;
+};
+
+struct connection {
+	int fd;
+	pthread_t reader;
+	pthread_mutex_t sending;
+	struct waiter *waiters;
+	unsigned references;
+	bool is_lost;
+};
+
+/* Held while connecting, so that threads share one connection. Taken before `state`. */
+static pthread_mutex_t connecting = PTHREAD_MUTEX_INITIALIZER;
+static pthread_mutex_t state = PTHREAD_MUTEX_INITIALIZER;
+/* The latest connection, while it has references. */
+static struct connection *current;
+static struct session *sessions;
+
+void lock_state(void)
+{
+	pthread_mutex_lock(&state);
+}
+
+void unlock_state(void)
+{
+	pthread_mutex_unlock(&state);
+}
+
+int defer_cancellation(void)
+{
+	int before;
+
+	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &before);
+	return before;
+}
+
+static struct session *find_locked(uint64_t handle)
+{
+	struct session *session = sessions;
+
+	while (session != NULL && (session->handle != handle || session->is_finalized))
+		session = session->next;
+	return session;
+}
+
+static void set_readable(struct session *session, bool is_readable)
+{
+	eventfd_t ignored;
+
+	if (is_readable)
+		eventfd_write(session->fd, 1);
+	else
+		eventfd_read(session->fd, &ignored);
+}
+
+/* Moves a reply to its caller, or applies an event. */
+static void deliver(struct connection *connection, struct message *message)
+{
+	const struct value *event = field(message->root, "event");
+
+	if (is_text(event, "error"))
+		hint_error(field(message->root, "error"));
+	lock_state();
+	if (is_text(event, "sa.pending")) {
+		struct session *session = find_locked(integer_of(field(message->root, "handle")));
+
+		if (session != NULL)
+			set_readable(session, integer_of(field(message->root, "pending")));
+	} else if (event == NULL) {
+		uint64_t id = integer_of(field(message->root, "id"));
+		struct waiter *waiter = connection->waiters;
+
+		while (waiter != NULL && waiter->call->id != id)
+			waiter = waiter->next;
+		if (waiter != NULL && waiter->call->reply.root == NULL) {
+			waiter->call->reply = *message;
+			*message = (struct message){ 0 };
+			pthread_cond_signal(&waiter->replied);
+		}
+	}
+	unlock_state();
+}
+
+static void *read_messages(void *argument)
+{
+	struct connection *connection = argument;
+	struct message message;
+
+	while (transport_receive(connection->fd, &message)) {
+		deliver(connection, &message);
+		message_free(&message);
+	}
+	message_free(&message);
+	shutdown(connection->fd, SHUT_RDWR);
+
+	lock_state();
+	connection->is_lost = true;
+	for (struct waiter *waiter = connection->waiters; waiter != NULL; waiter = waiter->next)
+		pthread_cond_signal(&waiter->replied);
+	for (struct session *session = sessions; session != NULL; session = session->next)
+		if (session->connection == connection)
+			set_readable(session, true);
+	unlock_state();
+	return NULL;
+}
+
+/* The reader blocks all signals, so that the program's handlers run in the program's threads. */
+static bool start_reader(struct connection *connection)
+{
+	sigset_t all, before;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &before);
+	int error = pthread_create(&connection->reader, NULL, read_messages, connection);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return error == 0;
+}
+
+static SaAisErrorT create(struct connection **created)
+{
+	struct connection *connection = malloc(sizeof(*connection));
+
+	if (connection == NULL)
+		return SA_AIS_ERR_NO_MEMORY;
+	*connection = (struct connection){ .sending = PTHREAD_MUTEX_INITIALIZER, .references = 1 };
+
+	SaAisErrorT rc = transport_open(&connection->fd);
+	if (rc == SA_AIS_OK && !start_reader(connection)) {
+		close(connection->fd);
+		rc = SA_AIS_ERR_NO_RESOURCES;
+	}
+	if (rc != SA_AIS_OK) {
+		free(connection);
+		return rc;
+	}
+	lock_state();
+	*created = current = connection;
+	unlock_state();
+	return SA_AIS_OK;
+}
+
+static struct connection *share_locked(struct connection *connection)
+{
+	if (connection != NULL)
+		connection->references++;
+	return connection;
+}
+
+SaAisErrorT connection_open(struct connection **connection)
+{
+	int cancellation = defer_cancellation();
+
+	pthread_mutex_lock(&connecting);
+	lock_state();
+	*connection = current != NULL && !current->is_lost ? share_locked(current) : NULL;
+	unlock_state();
+	SaAisErrorT rc = *connection != NULL ? SA_AIS_OK : create(connection);
+	pthread_mutex_unlock(&connecting);
+	pthread_setcancelstate(cancellation, NULL);
+	return rc;
+}
+
+SaAisErrorT connection_for(uint64_t handle, struct connection **connection)
+{
+	lock_state();
+	struct session *session = find_locked(handle);
+	*connection = share_locked(session != NULL ? session->connection : current);
+	unlock_state();
+	/* Without a connection, the handle is invalid. The server still decides which error takes precedence. */
+	return *connection != NULL || connection_open(connection) == SA_AIS_OK ? SA_AIS_OK : SA_AIS_ERR_BAD_HANDLE;
+}
+
+struct connection *connection_share(struct connection *connection)
+{
+	lock_state();
+	share_locked(connection);
+	unlock_state();
+	return connection;
+}
+
+void connection_release(struct connection *connection)
+{
+	lock_state();
+	bool is_last = --connection->references == 0;
+	if (is_last && current == connection)
+		current = NULL;
+	unlock_state();
+	if (!is_last)
+		return;
+
+	int cancellation = defer_cancellation();
+	shutdown(connection->fd, SHUT_RDWR);
+	pthread_join(connection->reader, NULL);
+	close(connection->fd);
+	pthread_mutex_destroy(&connection->sending);
+	free(connection);
+	pthread_setcancelstate(cancellation, NULL);
+}
+
+static void send_request(const struct call *call)
+{
+	struct connection *connection = call->connection;
+	int cancellation = defer_cancellation();
+
+	pthread_mutex_lock(&connection->sending);
+	/* A partial frame makes the connection useless. The reader notices the shutdown, and fails all calls. */
+	if (!transport_send(connection->fd, &call->text, &call->data))
+		shutdown(connection->fd, SHUT_RDWR);
+	pthread_mutex_unlock(&connection->sending);
+	pthread_setcancelstate(cancellation, NULL);
+}
+
+static void remove_and_unlock(void *argument)
+{
+	struct waiter *waiter = argument, **link = &waiter->call->connection->waiters;
+
+	while (*link != waiter)
+		link = &(*link)->next;
+	*link = waiter->next;
+	unlock_state();
+	pthread_cond_destroy(&waiter->replied);
+}
+
+void connection_exchange(struct call *call)
+{
+	struct waiter waiter = { .call = call, .replied = PTHREAD_COND_INITIALIZER };
+
+	lock_state();
+	waiter.next = call->connection->waiters;
+	call->connection->waiters = &waiter;
+	unlock_state();
+	send_request(call);
+	lock_state();
+	pthread_cleanup_push(remove_and_unlock, &waiter);
+	while (call->reply.root == NULL && !call->connection->is_lost)
+		pthread_cond_wait(&waiter.replied, &state);
+	pthread_cleanup_pop(true);
+}
+
+void session_add(struct session *session)
+{
+	lock_state();
+	session->references = 1;
+	session->next = sessions;
+	sessions = session;
+	unlock_state();
+}
+
+struct session *session_find(const struct service *service, uint64_t handle)
+{
+	lock_state();
+	struct session *session = find_locked(handle);
+	if (session != NULL && session->service == service)
+		session->references++;
+	else
+		session = NULL;
+	unlock_state();
+	return session;
+}
+
+bool session_end(struct session *session)
+{
+	lock_state();
+	bool is_first = !session->is_finalized;
+	if (is_first) {
+		session->is_finalized = true;
+		session->references--;
+		set_readable(session, true);
+	}
+	unlock_state();
+	return is_first;
+}
+
+void session_release(struct session *session)
+{
+	struct session **link = &sessions;
+
+	lock_state();
+	bool is_last = --session->references == 0;
+	if (is_last) {
+		while (*link != session)
+			link = &(*link)->next;
+		*link = session->next;
+	}
+	unlock_state();
+	if (!is_last)
+		return;
+
+	int cancellation = defer_cancellation();
+	close(session->fd);
+	connection_release(session->connection);
+	free(session);
+	pthread_setcancelstate(cancellation, NULL);
+}
+
+static void before_fork(void)
+{
+	pthread_mutex_lock(&connecting);
+	lock_state();
+}
+
+static void after_fork(void)
+{
+	unlock_state();
+	pthread_mutex_unlock(&connecting);
+}
+
+/* Handles belong to the parent, and a child that kept the socket open would keep a dead parent's locks. The extra
+ * reference keeps the memory valid, in case the child returns from a callback. */
+static void after_fork_in_child(void)
+{
+	for (struct session *session = sessions; session != NULL; session = session->next) {
+		if (session->fd >= 0)
+			close(session->fd);
+		session->fd = -1;
+		session->is_finalized = true;
+		session->references++;
+	}
+	if (current != NULL)
+		close(current->fd);
+	current = NULL;
+	after_fork();
+}
+
+__attribute__((constructor)) static void watch_forks(void)
+{
+	pthread_atfork(before_fork, after_fork, after_fork_in_child);
+}

@@ -1,0 +1,49 @@
+/* The library's connection to the server, and the sessions on it. All threads share the connection. A reader thread
+ * passes replies to the waiting callers, and keeps the selection objects up to date. This is all the shared state. */
+#ifndef CONNECTION_H
+#define CONNECTION_H
+
+#include "transport.h"
+
+/* The length of the longest callback structure, that of AMF. */
+#define CALLBACKS_MAX 7
+
+typedef void (*any_callback)(void);
+
+/* Lasts from the initialization of a service until it is finalized. */
+struct session {
+	const struct service *service;
+	uint64_t handle;
+	struct connection *connection;
+	any_callback callbacks[CALLBACKS_MAX];
+	/* The selection object. Readable while callbacks are pending, and once the session is finalized or lost. */
+	int fd;
+	void *_Atomic context;
+	_Atomic bool is_finalized;
+	unsigned references;
+	struct session *next;
+};
+
+/* Guards the lists and reference counts. It is never held while waiting, or by another thread across a fork. */
+void lock_state(void);
+void unlock_state(void);
+/* Disables the cancellation of this thread. Returns the state for pthread_setcancelstate to restore. */
+int defer_cancellation(void);
+
+/* These three return a reference. connection_open replaces a lost connection; connection_for returns it. */
+SaAisErrorT connection_open(struct connection **connection);
+SaAisErrorT connection_for(uint64_t handle, struct connection **connection);
+struct connection *connection_share(struct connection *connection);
+void connection_release(struct connection *connection);
+/* Sets the call's reply, unless the connection is lost. The wait is a cancellation point. */
+void connection_exchange(struct call *call);
+
+/* Takes an allocated session with its descriptor and connection. It has one reference until it is finalized. */
+void session_add(struct session *session);
+/* Returns a reference, or NULL. */
+struct session *session_find(const struct service *service, uint64_t handle);
+/* Invalidates the handle, and wakes the threads that wait for callbacks. False if another thread has done so. */
+bool session_end(struct session *session);
+void session_release(struct session *session);
+
+#endif

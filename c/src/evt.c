@@ -1,0 +1,144 @@
+/* The event service: callbacks, and the functions with buffers. */
+#include <stdlib.h>
+
+#include "evt.h"
+
+void put_SaEvtEventPatternArrayT(struct call *call, const char *key, const SaEvtEventPatternArrayT *array)
+{
+	if (array->patternsNumber > 0)
+		require(call, array->patterns);
+	check_limit(call, array->patternsNumber, EVT_MAX_PATTERNS);
+	begin_array(call, key);
+	for (SaSizeT i = 0; i < array->patternsNumber && call->rc == SA_AIS_OK; i++) {
+		check_limit(call, array->patterns[i].patternSize, EVT_MAX_PATTERN_BYTES);
+		put_bytes(call, NULL, array->patterns[i].pattern, array->patterns[i].patternSize);
+	}
+	end_array(call);
+}
+
+void put_SaEvtEventFilterArrayT(struct call *call, const char *key, const SaEvtEventFilterArrayT *array)
+{
+	if (!require(call, array) || (array->filtersNumber > 0 && !require(call, array->filters)))
+		return;
+	check_limit(call, array->filtersNumber, EVT_MAX_PATTERNS);
+	begin_array(call, key);
+	for (SaSizeT i = 0; i < array->filtersNumber && call->rc == SA_AIS_OK; i++) {
+		const SaEvtEventFilterT *filter = &array->filters[i];
+
+		begin_object(call, NULL);
+		put_number(call, "filterType", filter->filterType);
+		if (filter->filterType != SA_EVT_PASS_ALL_FILTER) {
+			check_limit(call, filter->filter.patternSize, EVT_MAX_PATTERN_BYTES);
+			put_bytes(call, "filter", filter->filter.pattern, filter->filter.patternSize);
+		}
+		end_object(call);
+	}
+	end_array(call);
+}
+
+static void allocate_patterns(struct call *call, const struct value *values, SaEvtEventPatternArrayT *array)
+{
+	size_t count = count_of(values);
+	SaEvtEventPatternT *patterns = calloc(count + 1, sizeof(*patterns));
+
+	if (!allocated(call, patterns))
+		return;
+	for (size_t i = 0; i < count; i++) {
+		const struct value *value = item(values, i);
+
+		patterns[i] = (SaEvtEventPatternT){ size_of(value), size_of(value), duplicate_bytes(value) };
+		allocated(call, patterns[i].pattern);
+	}
+	if (call->rc == SA_AIS_OK) {
+		*array = (SaEvtEventPatternArrayT){ count, count, patterns };
+		return;
+	}
+	for (size_t i = 0; i < count; i++)
+		free(patterns[i].pattern);
+	free(patterns);
+}
+
+/* Copies what fits, and reports the full number and sizes. */
+static void copy_patterns(struct call *call, const struct value *values, SaEvtEventPatternArrayT *array)
+{
+	array->patternsNumber = count_of(values);
+	if (array->patternsNumber > array->allocatedNumber)
+		call_fail(call, SA_AIS_ERR_NO_SPACE);
+	for (size_t i = 0; i < array->patternsNumber && i < array->allocatedNumber; i++) {
+		SaEvtEventPatternT *pattern = &array->patterns[i];
+
+		pattern->patternSize = size_of(item(values, i));
+		if (copy_bytes(item(values, i), pattern->pattern, pattern->allocatedSize) < pattern->patternSize)
+			call_fail(call, SA_AIS_ERR_NO_SPACE);
+	}
+}
+
+SaAisErrorT saEvtEventAttributesGet(SaEvtEventHandleT eventHandle, SaEvtEventPatternArrayT *patternArray,
+				    SaEvtEventPriorityT *priority, SaTimeT *retentionTime, SaNameT *publisherName,
+				    SaTimeT *publishTime, SaEvtEventIdT *eventId)
+{
+	struct call call;
+
+	call_begin(&call, __func__);
+	put_handle(&call, "eventHandle", eventHandle);
+	if (!call_run(&call))
+		return call_end(&call);
+	if (priority != NULL)
+		*priority = integer_of(call_result(&call, "priority"));
+	if (retentionTime != NULL)
+		*retentionTime = integer_of(call_result(&call, "retentionTime"));
+	if (publisherName != NULL)
+		get_SaNameT(call_result(&call, "publisherName"), publisherName);
+	if (publishTime != NULL)
+		*publishTime = integer_of(call_result(&call, "publishTime"));
+	if (eventId != NULL)
+		*eventId = integer_of(call_result(&call, "eventId"));
+	if (patternArray != NULL && patternArray->patterns == NULL)
+		allocate_patterns(&call, call_result(&call, "patternArray"), patternArray);
+	else if (patternArray != NULL)
+		copy_patterns(&call, call_result(&call, "patternArray"), patternArray);
+	return call_end(&call);
+}
+
+SaAisErrorT saEvtEventDataGet(SaEvtEventHandleT eventHandle, void *eventData, SaSizeT *eventDataSize)
+{
+	struct call call;
+
+	call_begin(&call, __func__);
+	put_handle(&call, "eventHandle", eventHandle);
+	if (require(&call, eventDataSize) && eventData != NULL)
+		put_size(&call, "eventDataSize", *eventDataSize);
+	if (call_run(&call) || call.rc == SA_AIS_ERR_NO_SPACE) {
+		if (eventData != NULL)
+			copy_bytes(call_result(&call, "eventData"), eventData, *eventDataSize);
+		*eventDataSize = integer_of(call_result(&call, "eventDataSize"));
+	}
+	return call_end(&call);
+}
+
+SaAisErrorT saEvtEventPublish(SaEvtEventHandleT eventHandle, const void *eventData, SaSizeT eventDataSize,
+			      SaEvtEventIdT *eventId)
+{
+	struct call call;
+
+	call_begin(&call, __func__);
+	put_handle(&call, "eventHandle", eventHandle);
+	require(&call, eventId);
+	check_limit(&call, eventDataSize, SA_EVT_DATA_MAX_LEN);
+	if (eventData != NULL)
+		put_bytes(&call, "eventData", eventData, eventDataSize);
+	if (call_run(&call))
+		*eventId = integer_of(call_result(&call, "eventId"));
+	return call_end(&call);
+}
+
+static void on_event(struct call *call, any_callback function)
+{
+	((SaEvtEventDeliverCallbackT)function)(integer_argument(call, 0), integer_argument(call, 1),
+					       integer_argument(call, 2));
+}
+
+const struct service evt_service = {
+	EVT_NAMES,
+	.callbacks = { { "saEvtChannelOpenCallback", on_opened }, { "saEvtEventDeliverCallback", on_event } },
+};

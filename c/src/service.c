@@ -1,0 +1,266 @@
+#include "service.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+static void begin_on(struct call *call, const struct session *session, const char *name)
+{
+	call_begin(call, name);
+	put_handle(call, session->service->handle, session->handle);
+	call->connection = connection_share(session->connection);
+}
+
+static SaAisErrorT call_on(const struct session *session, const char *name)
+{
+	struct call call;
+
+	begin_on(&call, session, name);
+	call_run(&call);
+	return call_end(&call);
+}
+
+/* Copies the program's callbacks to the session, and tells the server which ones are set. */
+static void put_callbacks(struct call *call, struct session *session, const char *callbacks)
+{
+	const struct callback *known = session->service->callbacks;
+
+	begin_array(call, "callbacks");
+	for (size_t i = 0; callbacks != NULL && i < CALLBACKS_MAX && known[i].name != NULL; i++) {
+		memcpy(&session->callbacks[i], callbacks + i * sizeof(any_callback), sizeof(any_callback));
+		if (session->callbacks[i] != NULL)
+			put_word(call, NULL, known[i].name);
+	}
+	end_array(call);
+}
+
+static void put_version(struct call *call, const SaVersionT *version)
+{
+	begin_object(call, "version");
+	put_bytes(call, "releaseCode", &version->releaseCode, 1);
+	put_number(call, "majorVersion", version->majorVersion);
+	put_number(call, "minorVersion", version->minorVersion);
+	end_object(call);
+}
+
+static void get_version(const struct value *value, SaVersionT *version)
+{
+	SaVersionT supported = { 0, integer_of(field(value, "majorVersion")), integer_of(field(value, "minorVersion")) };
+
+	/* Some programs pass a constant. */
+	if (copy_bytes(field(value, "releaseCode"), &supported.releaseCode, 1) == 1 &&
+	    memcmp(version, &supported, sizeof(supported)) != 0)
+		*version = supported;
+}
+
+static SaAisErrorT open_session(struct session *session, const void *callbacks, SaVersionT *version)
+{
+	const struct service *service = session->service;
+	struct call call;
+
+	call_begin(&call, service->initialize);
+	put_callbacks(&call, session, callbacks);
+	if (version != NULL)
+		put_version(&call, version);
+	if (service->initializing != NULL)
+		service->initializing(&call);
+	call_fail(&call, connection_open(&call.connection));
+	if (call_run(&call)) {
+		session->handle = integer_of(call_result(&call, service->handle));
+		session->connection = connection_share(call.connection);
+	}
+	if (version != NULL)
+		get_version(call_result(&call, "version"), version);
+	return call_end(&call);
+}
+
+static SaAisErrorT initialize(const struct service *service, uint64_t *handle, const void *callbacks,
+			      SaVersionT *version)
+{
+	struct session *session = calloc(1, sizeof(*session));
+
+	if (session == NULL)
+		return SA_AIS_ERR_NO_MEMORY;
+	session->service = service;
+	session->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+
+	SaAisErrorT rc = session->fd < 0 ? SA_AIS_ERR_NO_RESOURCES : open_session(session, callbacks, version);
+	if (rc != SA_AIS_OK) {
+		if (session->fd >= 0)
+			close(session->fd);
+		free(session);
+		return rc;
+	}
+	session_add(session);
+	/* The events for the descriptor start only now that the reader can find the session. */
+	rc = call_on(session, service->select);
+	if (rc == SA_AIS_OK)
+		*handle = session->handle;
+	else
+		service_finalize(service, session->handle);
+	return rc;
+}
+
+SaAisErrorT service_initialize(const struct service *service, uint64_t *handle, const void *callbacks,
+			       SaVersionT *version)
+{
+	if (handle == NULL)
+		return SA_AIS_ERR_INVALID_PARAM;
+
+	int cancellation = defer_cancellation();
+	SaAisErrorT rc = initialize(service, handle, callbacks, version);
+	pthread_setcancelstate(cancellation, NULL);
+	/* A server that exits during the call is like one that does not run. */
+	return rc == SA_AIS_ERR_LIBRARY ? SA_AIS_ERR_TRY_AGAIN : rc;
+}
+
+SaAisErrorT service_select(const struct service *service, uint64_t handle, SaSelectionObjectT *fd)
+{
+	if (fd == NULL)
+		return SA_AIS_ERR_INVALID_PARAM;
+
+	struct session *session = session_find(service, handle);
+	if (session == NULL)
+		return SA_AIS_ERR_BAD_HANDLE;
+	*fd = session->fd;
+	session_release(session);
+	return SA_AIS_OK;
+}
+
+struct dispatch {
+	struct session *session;
+	bool waits;
+	bool is_single;
+	bool is_done;
+	SaAisErrorT rc;
+};
+
+static void run_callback(struct dispatch *dispatch, struct call *call)
+{
+	const struct session *session = dispatch->session;
+	const struct callback *known = session->service->callbacks;
+	const struct value *name = call_result(call, "callback");
+
+	for (size_t i = 0; i < CALLBACKS_MAX && !session->is_finalized; i++)
+		if (session->callbacks[i] != NULL && is_text(name, known[i].name))
+			known[i].run(call, session->callbacks[i]);
+	dispatch->is_done = (dispatch->is_single && name != NULL) ||
+			    (!dispatch->waits && !integer_of(call_result(call, "pending")));
+}
+
+static SaAisErrorT dispatch_one(struct dispatch *dispatch)
+{
+	struct call call;
+
+	begin_on(&call, dispatch->session, dispatch->session->service->dispatch);
+	if (call_run(&call)) {
+		pthread_cleanup_push(call_cleanup, &call);
+		run_callback(dispatch, &call);
+		pthread_cleanup_pop(false);
+	}
+	return call_end(&call);
+}
+
+static bool wait_until_readable(int fd)
+{
+	struct pollfd polled = { .fd = fd, .events = POLLIN };
+
+	while (poll(&polled, 1, -1) < 0)
+		if (errno != EINTR)
+			return false;
+	return (polled.revents & POLLIN) != 0;
+}
+
+static SaAisErrorT dispatch_until_done(struct dispatch *dispatch)
+{
+	const struct session *session = dispatch->session;
+	SaAisErrorT rc = SA_AIS_OK;
+
+	while (rc == SA_AIS_OK && !dispatch->is_done && !session->is_finalized)
+		rc = !dispatch->waits || wait_until_readable(session->fd) ? dispatch_one(dispatch) : SA_AIS_ERR_LIBRARY;
+	return session->is_finalized ? SA_AIS_OK : rc;
+}
+
+static void release_session(void *session)
+{
+	session_release(session);
+}
+
+static SaAisErrorT run_dispatch(struct dispatch *dispatch)
+{
+	if (dispatch->session == NULL)
+		return SA_AIS_ERR_BAD_HANDLE;
+	pthread_cleanup_push(release_session, dispatch->session);
+	dispatch->rc = dispatch_until_done(dispatch);
+	pthread_cleanup_pop(true);
+	return dispatch->rc;
+}
+
+SaAisErrorT service_dispatch(const struct service *service, uint64_t handle, SaDispatchFlagsT flags)
+{
+	if (flags != SA_DISPATCH_ONE && flags != SA_DISPATCH_ALL && flags != SA_DISPATCH_BLOCKING)
+		return SA_AIS_ERR_INVALID_PARAM;
+	return run_dispatch(&(struct dispatch){ .session = session_find(service, handle),
+						.waits = flags == SA_DISPATCH_BLOCKING,
+						.is_single = flags == SA_DISPATCH_ONE });
+}
+
+SaAisErrorT service_dispatch_next(const struct service *service, uint64_t handle)
+{
+	struct dispatch dispatch = { .session = session_find(service, handle), .waits = true, .is_single = true };
+
+	return run_dispatch(&dispatch);
+}
+
+SaAisErrorT service_finalize(const struct service *service, uint64_t handle)
+{
+	struct session *session = session_find(service, handle);
+
+	if (session == NULL)
+		return SA_AIS_ERR_BAD_HANDLE;
+
+	int cancellation = defer_cancellation();
+	SaAisErrorT rc = session_end(session) ? call_on(session, service->finalize) : SA_AIS_ERR_BAD_HANDLE;
+	if (service->finalized != NULL)
+		service->finalized(handle);
+	session_release(session);
+	pthread_setcancelstate(cancellation, NULL);
+	/* The server has already closed the sessions of a lost connection. */
+	return rc == SA_AIS_ERR_LIBRARY ? SA_AIS_OK : rc;
+}
+
+const struct value *argument(const struct call *call, size_t index)
+{
+	return item(call_result(call, "args"), index);
+}
+
+uint64_t integer_argument(const struct call *call, size_t index)
+{
+	return integer_of(argument(call, index));
+}
+
+void put_capacity(struct call *call, const void *items, const SaUint32T *capacity)
+{
+	begin_object(call, "notificationBuffer");
+	if (items != NULL)
+		put_number(call, "numberOfItems", *capacity);
+	end_object(call);
+}
+
+void on_opened(struct call *call, any_callback function)
+{
+	typedef void (*opened)(SaInvocationT, SaUint64T, SaAisErrorT);
+
+	((opened)function)(integer_argument(call, 0), integer_argument(call, 1), integer_argument(call, 2));
+}
+
+void on_completed(struct call *call, any_callback function)
+{
+	typedef void (*completed)(SaInvocationT, SaAisErrorT);
+
+	((completed)function)(integer_argument(call, 0), integer_argument(call, 1));
+}

@@ -1,0 +1,184 @@
+#include "transport.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define REPLY_BYTES_MAX (1u << 30)
+#define GREETING_TIMEOUT_S 10
+
+static const char GREETING[] = "\x12\0\0\0\x01\0\0\0\x01\0\0\0\x06\0\0\0?calls";
+
+/* Programs retry in a loop, so a hint that repeats the previous one is not printed. */
+static void hint(const char *text)
+{
+	static atomic_uint previous;
+	unsigned hash = 1;
+
+	for (const char *at = text; *at != 0; at++)
+		hash = hash * 31 + *at;
+	if (atomic_exchange(&previous, hash) != hash)
+		fprintf(stderr, "corosync: %s\n", text);
+}
+
+void hint_error(const struct value *error)
+{
+	char text[512];
+
+	if (error == NULL)
+		return;
+	text[copy_bytes(field(error, "message"), text, sizeof(text) - 1)] = 0;
+	hint(text);
+}
+
+static bool send_all(int fd, struct iovec *parts, size_t count)
+{
+	while (count > 0) {
+		ssize_t sent = sendmsg(fd, &(struct msghdr){ .msg_iov = parts, .msg_iovlen = count }, MSG_NOSIGNAL);
+
+		if (sent < 0 && errno == EINTR)
+			continue;
+		if (sent < 0)
+			return false;
+		for (; count > 0 && (size_t)sent >= parts->iov_len; parts++, count--)
+			sent -= parts->iov_len;
+		if (count > 0)
+			*parts = (struct iovec){ (char *)parts->iov_base + sent, parts->iov_len - sent };
+	}
+	return true;
+}
+
+static bool receive_all(int fd, uint8_t *bytes, size_t size)
+{
+	while (size > 0) {
+		ssize_t received = recv(fd, bytes, size, 0);
+
+		if (received < 0 && errno == EINTR)
+			continue;
+		if (received == 0)
+			errno = ECONNRESET;
+		if (received <= 0)
+			return false;
+		bytes += received;
+		size -= received;
+	}
+	return true;
+}
+
+bool transport_send(int fd, const struct buffer *text, const struct buffer *data)
+{
+	uint32_t size = MESSAGE_HEADER_BYTES + text->size + data->size;
+	uint32_t header[] = { htole32(size), htole32(MESSAGE_TAG), htole32(text->size) };
+	struct iovec parts[] = { { header, sizeof(header) }, { text->bytes, text->size }, { data->bytes, data->size } };
+
+	return send_all(fd, parts, COUNT_OF(parts));
+}
+
+bool transport_receive(int fd, struct message *message)
+{
+	uint8_t prefix[4];
+
+	*message = (struct message){ 0 };
+	if (!receive_all(fd, prefix, sizeof(prefix)))
+		return false;
+
+	size_t size = read_u32(prefix);
+	if (size <= REPLY_BYTES_MAX) {
+		message->frame = malloc(size);
+		if (message->frame == NULL || !receive_all(fd, message->frame, size))
+			return false;
+		if (message_decode(message, message->frame, size))
+			return true;
+	}
+	errno = EPROTO;
+	return false;
+}
+
+/* The same path as in the Node.js library, which escapes the prefix like a part of a URL. */
+static void find_path(char *path, size_t capacity)
+{
+	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.!~*'()";
+	const char *given = secure_getenv("COROSYNC_SERVICES_SOCKET"), *prefix = secure_getenv("COROSYNC_IPC_PREFIX");
+	char escaped[128] = "";
+
+	for (size_t size = 0; prefix != NULL && *prefix != 0 && size + 4 < sizeof(escaped); prefix++)
+		size += snprintf(escaped + size, 4, strchr(plain, *prefix) ? "%c" : "%%%02X", (uint8_t)*prefix);
+	if (given != NULL)
+		snprintf(path, capacity, "%s", given);
+	else
+		snprintf(path, capacity, "/run/corosync-services%s%s.sock", *escaped != 0 ? "-" : "", escaped);
+}
+
+static void set_timeout(int fd, time_t seconds)
+{
+	struct timeval timeout = { seconds, 0 };
+
+	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
+}
+
+/* Returns 0, or a value of errno. */
+static int greet(int fd, const char *path)
+{
+	struct sockaddr_un address = { .sun_family = AF_UNIX };
+	struct message hello;
+
+	if (*path == 0)
+		return ENOENT;
+	if (strlen(path) >= sizeof(address.sun_path))
+		return ENAMETOOLONG;
+	strcpy(address.sun_path, path);
+	set_timeout(fd, GREETING_TIMEOUT_S);
+	while (connect(fd, (struct sockaddr *)&address, sizeof(address)) != 0)
+		if (errno != EINTR)
+			return errno;
+	if (!send_all(fd, &(struct iovec){ (void *)GREETING, sizeof(GREETING) - 1 }, 1))
+		return errno;
+
+	int error = transport_receive(fd, &hello) ? 0 : errno;
+	if (error == 0 && !is_text(field(hello.root, "event"), "hello"))
+		error = EBUSY;
+	message_free(&hello);
+	set_timeout(fd, 0);
+	return error;
+}
+
+static const char *advice_for(int error)
+{
+	switch (error) {
+	case ENOENT:
+	case ECONNREFUSED:
+		return "; start it with 'systemctl start corosync-services' or 'corosync-services serve'";
+	case EACCES:
+		return "; check the group and the mode of the socket";
+	case EPROTO:
+		return "; restart it if it runs an older release";
+	default:
+		return "";
+	}
+}
+
+SaAisErrorT transport_open(int *fd)
+{
+	char path[256], text[512];
+
+	*fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (*fd < 0)
+		return SA_AIS_ERR_NO_RESOURCES;
+	find_path(path, sizeof(path));
+
+	int error = greet(*fd, path);
+	if (error == 0)
+		return SA_AIS_OK;
+	close(*fd);
+	snprintf(text, sizeof(text), "cannot connect to the coordination server at %s: %s%s", path, strerror(error),
+		 advice_for(error));
+	hint(text);
+	return error == EACCES ? SA_AIS_ERR_ACCESS : SA_AIS_ERR_TRY_AGAIN;
+}

@@ -1,0 +1,145 @@
+// The SA Forum sessions of one connection (spec: sa-calls 3 and 4). In: validated calls. Out: calls
+// of the TypeScript functions on behalf of the client, its callbacks as data, and events for its selection objects.
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { CallSession } from '../../calls/session.js'
+import * as amf from '../amf/api.js'
+import * as ckpt from '../ckpt/api.js'
+import { SECTION_ITERATIONS } from '../ckpt/session.js'
+import * as clm from '../clm/api.js'
+import {
+  SA_AIS_ERR_NO_RESOURCES,
+  SA_AIS_ERR_TRY_AGAIN,
+  SA_AIS_OK,
+  SA_DISPATCH_ONE,
+  type SaAisErrorT,
+} from '../common/ais.js'
+import { SaClient } from '../common/client.js'
+import { findSaSession, within } from '../common/session.js'
+import * as evs from '../evs/api.js'
+import * as evt from '../evt/api.js'
+import * as lck from '../lck/api.js'
+import * as msg from '../msg/api.js'
+import * as tmr from '../tmr/api.js'
+import { SA_INTERFACES, saLifecycleOf } from './functions.js'
+
+export type SaReply = { readonly rc: SaAisErrorT } & Record<string, unknown>
+
+/** A session has queues of its own, and one of AMF has a socket, so sessions have a lower limit than other handles. */
+export const CLIENT_SESSIONS_MAX = 1024
+/** The asynchronous calls whose commands are not committed yet. */
+const CLIENT_OPERATIONS_MAX = 1024
+/** How long the reply to an asynchronous call waits for the commit. */
+const COMMIT_MS = 250
+/** The calls that create handles, timers or subscriptions. Each dispatched event has a handle. */
+const ALLOCATES = /Initialize$|Open|Allocate$|EventSubscribe$|TimerStart$|^saEvtDispatch$/
+
+const FUNCTIONS: Readonly<Record<string, unknown>> = {
+  ...amf,
+  ...ckpt,
+  ...clm,
+  ...evs,
+  ...evt,
+  ...lck,
+  ...msg,
+  ...tmr,
+  saCkptSectionIterationNext: nextSectionOf,
+  saEvtEventDataGet: eventDataOf,
+}
+
+/** Adds the handles whose closing ends the iteration, so that a C client knows when to free the section id. */
+async function nextSectionOf(handle: bigint): Promise<SaReply> {
+  const { checkpointHandle, opened } = SECTION_ITERATIONS.find(handle) ?? {}
+  return { ...(await ckpt.saCkptSectionIterationNext(handle)), checkpointHandle, ckptHandle: opened?.session.handle }
+}
+
+/** Returns the data that the function copies into a buffer of `size` bytes. */
+async function eventDataOf(eventHandle: bigint, size: number | undefined): Promise<SaReply> {
+  const buffer = size === undefined ? undefined : Buffer.allocUnsafe(Math.min(size, evt.SA_EVT_DATA_MAX_LEN))
+  const result = await evt.saEvtEventDataGet(eventHandle, buffer)
+  return { ...result, eventData: buffer?.subarray(0, result.eventDataSize ?? 0) }
+}
+
+export class SaConnection {
+  readonly client: SaClient
+  readonly #notify: CallSession['notify']
+  /** The name of the finalizing function of each open session. */
+  readonly #sessions = new Map<bigint, string>()
+  #initializing = 0
+  /** The callback that the running dispatch has taken. */
+  #taken: { readonly callback: string; readonly args: readonly unknown[] } | undefined
+
+  constructor({ cluster, peer, connection, notify }: CallSession) {
+    this.client = new SaClient(cluster, peer.pid, connection)
+    this.#notify = notify
+  }
+
+  call(name: string, args: readonly unknown[]): Promise<SaReply> {
+    if (this.client.handles.isFull && ALLOCATES.test(name)) return Promise.resolve({ rc: SA_AIS_ERR_NO_RESOURCES })
+    return this.client.run(() => (FUNCTIONS[name] as (...args: unknown[]) => Promise<SaReply>)(...args))
+  }
+
+  /** Programs written for openais expect that an asynchronous call has taken effect when it returns. */
+  async callAsync(name: string, args: readonly unknown[]): Promise<SaReply> {
+    const { operations } = this.client
+    if (operations.size >= CLIENT_OPERATIONS_MAX) return { rc: SA_AIS_ERR_TRY_AGAIN }
+    const reply = await this.call(name, args)
+    const latest = [...operations].at(-1)
+    if (reply.rc === SA_AIS_OK && latest !== undefined) {
+      await within(COMMIT_MS, latest).catch(() => {})
+      await nextTurn()
+    }
+    return reply
+  }
+
+  async initialize(prefix: string, callbackNames: readonly string[], version: unknown): Promise<SaReply> {
+    if (this.#sessions.size + this.#initializing >= CLIENT_SESSIONS_MAX) return { rc: SA_AIS_ERR_NO_RESOURCES }
+    const { initialize, finalize } = saLifecycleOf(prefix)
+    const callbacks: Record<string, unknown> = {}
+    for (const callback of callbackNames) {
+      callbacks[callback] = (...args: unknown[]): void => {
+        this.#taken = { callback, args }
+      }
+    }
+    this.#initializing++
+    const reply = await this.call(initialize, [callbacks, version])
+    this.#initializing--
+    if (reply.rc === SA_AIS_OK) this.#sessions.set(reply[SA_INTERFACES[prefix]!.handle] as bigint, finalize)
+    if (this.client.exited.aborted) this.close()
+    return reply
+  }
+
+  /** Starts the events that tell the client whether the session has callbacks. */
+  async select(name: string, handle: bigint): Promise<SaReply> {
+    const { rc } = await this.call(name, [handle])
+    const session = findSaSession(handle)
+    if (rc !== SA_AIS_OK || session === undefined) return { rc }
+    let pending = false
+    session.onPending ??= (): void => {
+      if (pending === session.isPending) return
+      pending = !pending
+      this.#notify({ event: 'sa.pending', handle, pending })
+    }
+    session.onPending()
+    return { rc }
+  }
+
+  /** Takes only one callback, because it may cancel the later ones. */
+  async dispatch(name: string, handle: bigint): Promise<SaReply> {
+    const dispatching = this.call(name, [handle, SA_DISPATCH_ONE])
+    const taken = this.#taken
+    this.#taken = undefined
+    return { ...(await dispatching), ...taken, pending: findSaSession(handle)?.isPending ?? false }
+  }
+
+  finalize(name: string, handle: bigint): Promise<SaReply> {
+    if (this.#sessions.get(handle) === name) this.#sessions.delete(handle)
+    return this.call(name, [handle])
+  }
+
+  close(): void {
+    // The exit comes first: finalizing would release orphan locks.
+    this.client.exit()
+    for (const [handle, name] of this.#sessions) this.finalize(name, handle)
+  }
+}

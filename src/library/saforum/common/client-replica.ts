@@ -1,0 +1,50 @@
+// The server's replica of a service, as a client uses it. In: commands. Out: the same commands with the client
+// as their owner, and the client's departure. Replicas of older releases know both from clients that replicate.
+
+import type { StateFollower } from '../../coordination/backend/served-clients.js'
+import type { AnyServiceReplica } from '../../coordination/backend/service-replica.js'
+import { connectionCommand } from '../../coordination/state/connections.js'
+import type { Ticket } from '../../coordination/state/tickets.js'
+import { ClosedError } from '../../core/errors.js'
+import type { SaClient } from './client.js'
+
+/** Such a client has no copy of the state, so it was never added as a follower. */
+const NO_FOLLOWER = {} as StateFollower
+
+/** Submits a command with the client as its owner. Call `reportExit` when the client has exited. */
+export async function submitAs<Result>(
+  client: SaClient,
+  replica: AnyServiceReplica,
+  command: Uint8Array,
+): Promise<Result> {
+  if (replica.clients.replica === undefined) await replica.open()
+  const local = replica.clients.replica
+  // A command after the departure would create an owner that never leaves.
+  if (local === undefined || client.exited.aborted) throw new ClosedError('the service')
+  return local.relay(connectionCommand(client.connection, 1, command)) as Promise<Result>
+}
+
+/** Makes the state machine treat the client like a process that has died. */
+export function reportExit(client: SaClient, replica: AnyServiceReplica): void {
+  replica.clients.remove(NO_FOLLOWER, client.connection)
+}
+
+/** A view of the replica in which the client is `self`. */
+export function replicaAs<Replica extends AnyServiceReplica>(client: SaClient, replica: Replica): Replica {
+  const self = { nodeId: replica.self.nodeId, pid: client.connection }
+  const submit = (command: Uint8Array): Promise<unknown> => client.track(submitAs(client, replica, command))
+  const own = {
+    self,
+    submit,
+    submitIfOpen: async (command: Uint8Array): Promise<void> => {
+      if (replica.clients.replica !== undefined && !client.exited.aborted) await submit(command)
+    },
+    isOwn: ({ owner }: Ticket): boolean => owner.nodeId === self.nodeId && owner.pid === self.pid,
+  }
+  return new Proxy(replica, {
+    get: (_, name): unknown => {
+      const member = Reflect.get(Object.hasOwn(own, name) ? own : replica, name)
+      return typeof member === 'function' ? member.bind(replica) : member
+    },
+  })
+}
