@@ -12,6 +12,9 @@ type ReplicaLogMessages = Required<
   >
 >
 
+/** A lasting disk error is logged at this interval, not at each retry. */
+const DISK_WARNING_MS = 60_000
+
 export function lossMessage(name: string, loss: WriteLoss): string {
   switch (loss.kind) {
     case 'discarded':
@@ -32,6 +35,7 @@ export function replicaLogMessages(
   const note = (words: string): void => cluster.context.log('notice', words)
   /** The last refused process, remembered to avoid repeated warnings: it may rejoin every second. */
   let lastRefused = ''
+  let nextDiskWarning = Number.NEGATIVE_INFINITY
   return {
     ignored: ({ nodeId, pid }) =>
       warn(`Process ${pid} on node ${nodeId} is in the group '${name}', but is not a replica. The replicas ignore it.`),
@@ -55,6 +59,9 @@ export function replicaLogMessages(
       warn(`${process} is refused by the replicas '${name}', which use features that its release lacks. Upgrade it.`)
     },
     diskTroubled: error => {
+      const now = cluster.context.timers.now()
+      if (error !== undefined && now < nextDiskWarning) return
+      nextDiskWarning = error === undefined ? now : now + DISK_WARNING_MS
       if (error === undefined) note(`The replica '${name}' writes to ${directory} again.`)
       else warn(`The replica '${name}' cannot write to ${directory}, and will try again: ${error.message}`)
     },

@@ -30,6 +30,8 @@ const ENTRY_BYTES = 64
 /** The delay before everything is rewritten after a disk error. It doubles after each failed attempt. */
 const RETRY_MS = 2000
 const MAX_RETRY_MS = 60_000
+/** Each attempt takes a snapshot, so only a large state needs a long delay: one second for each 4 MB. */
+const RETRY_BYTES_PER_MS = 4000
 
 /** The callbacks through which the storage reports to the replica's core. */
 export interface StoredCore {
@@ -138,6 +140,8 @@ export class ReplicaDirectory implements ReplicaStorage {
   #isRecovering = false
   #retry: NodeJS.Timeout | undefined
   #retryMs = RETRY_MS
+  /** The size of the last snapshot, even if it could not be written. */
+  #snapshotBytes = 0
   /** The directory was removed. Its path may belong to another replica, so not even promises are written. */
   #isRemoved = false
   #reclaiming: Promise<void> | undefined
@@ -259,6 +263,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#queue.push(turn)
     this.#write()
     return image => {
+      this.#snapshotBytes = image.state.length
       if (!this.#isClosed) this.#imaging = this.#imaging.then(() => this.#writeImage(turn, image))
     }
   }
@@ -487,7 +492,7 @@ export class ReplicaDirectory implements ReplicaStorage {
         },
       )
     }, this.#retryMs).unref()
-    this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS)
+    this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS + this.#snapshotBytes / RETRY_BYTES_PER_MS, MAX_RETRY_MS)
   }
 
   /** Creates the directory again if it was removed. This process still has everything that the files held. */

@@ -222,7 +222,8 @@ describe('the files of a replica', () => {
       await settle()
       assert.deepEqual([writer.promised.seq, writer.storedLength], [seq, 0])
       assert.ok(files.contents.size <= before.contents.size + 1, [...files.contents.keys()].join())
-      t.mock.timers.tick(60_000)
+      // The delay stays short for a small state.
+      t.mock.timers.tick(2100)
     }
     files.isFull = false
     await settle()
