@@ -7,7 +7,7 @@ import { CsError } from '../base/cs-errors.js'
 import { KEY_BYTES_MAX } from '../engine/config/crypto.js'
 import { parseIp } from '../engine/config/ip.js'
 import type { Cluster } from './cluster.js'
-import { checkBoolean, checkWhole, wrongArgument } from './core/arguments.js'
+import { ArgumentError, checkBoolean, checkWhole } from './core/arguments.js'
 import { ClusterError, EngineError, WaitTimeoutError } from './core/errors.js'
 import { STRICT } from './core/ignored-input.js'
 import { checkOptions, type OptionChecks } from './core/options.js'
@@ -56,7 +56,7 @@ const JOIN_CHECKS: OptionChecks<JoinClusterOptions> = {
 
 function checkMembers(name: string, value: unknown): void {
   const members: readonly unknown[] = Array.isArray(value) ? value : [value]
-  if (members.length === 0) throw wrongArgument(name, 'at least one address', value)
+  if (members.length === 0) throw new ArgumentError(`${name} is an empty array, but must have at least one address`)
   for (const member of members) checkAddress(name, member)
 }
 
@@ -84,7 +84,13 @@ export async function joinCluster(options: JoinClusterOptions): Promise<Cluster>
     nodeId: welcome.nodeId,
     nodes: nodes.filter(n => n === own || n.address !== own?.address),
   }
-  return launchNode({ ...start, config }, { list, removedAt: stored?.removedAt })
+  return launchNode({ ...start, config }, { list, removedAt: stored?.removedAt }).catch(error => {
+    if (stored === undefined && error instanceof Error && !(error instanceof NotAMemberError)) {
+      const id = welcome.nodeId
+      error.message += ` (the cluster lists this node as node ${id}: join again, or call removeNode(${id}) on a member)`
+    }
+    throw error
+  })
 }
 
 async function admission(options: JoinClusterOptions, stored: StoredNode | undefined): Promise<Welcome> {

@@ -1,6 +1,7 @@
 // Changes of the node list with real embedded nodes on loopback addresses: adding, joining, removing and moving nodes.
 
 import assert from 'node:assert/strict'
+import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -52,6 +53,26 @@ describe('an encrypted cluster', { timeout: 240_000, concurrency: 2 }, () => {
     const three = await site.start(3, addressed(1, 2, 3))
     assert.equal(await first(three), 1)
     assert.deepEqual(idsOf(three), [1, 2, 3, 4, 5])
+  })
+
+  it('names the cause when a new node cannot use its address', async t => {
+    const site = await changingCluster(t, ENCRYPTED)
+    const [one] = await site.found(1)
+    const { editor } = membershipOf(one)
+    const checks = t.mock.method(editor, 'checkHostIsFree')
+    const stop = new AbortController()
+    const joining = assert.rejects(site.join(2, { address: 'localhost', signal: stop.signal }), { name: 'AbortError' })
+    await eventually('a repeated request', () => checks.mock.callCount() > 1)
+    stop.abort()
+    await joining
+    await assert.rejects(checks.mock.calls[0]!.result!, /node 1 has the address 127.0.0.1, to which localhost resolves/)
+    assert.deepEqual(idsOf(one), [1])
+
+    const other = createSocket('udp4').bind(site.port, '127.0.0.2')
+    await once(other, 'listening')
+    const message = /cannot open 127.0.0.2 port \d+ \(knet\): Address already in use.* removeNode\(2\)/
+    await assert.rejects(site.join(2), { name: 'EngineError', message }).finally(() => other.close())
+    await untilVoters([1, 2], one, await site.join(2))
   })
 
   it('removes a running node, which returns only by an explicit add', async t => {

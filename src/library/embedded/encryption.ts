@@ -29,6 +29,8 @@ const EXPANSION_LABEL = 'corosync-ts ring key'
  */
 export const GIVEN_KEY_PATH = '(encryption.key)'
 
+/** A key in base64 may start with a slash too, but hardly ever with a folder name in lower case. */
+const PATH_LIKE = /^(\.{1,2}\/|\/[a-z]{3,}\/)[\w./-]+$/
 const USAGE = 'encryption must be { key }, { keyFile } or false'
 
 /**
@@ -91,6 +93,9 @@ export function ringKeyOf(key: Bytes): Uint8Array {
 
 /** Warns of a weak key that the configuration's own check misses, because expansion or the NUL after text hides it. */
 export function weakKeyWarning(key: Bytes): string | undefined {
+  if (typeof key === 'string' && PATH_LIKE.test(key)) {
+    return 'encryption.key looks like a path, but is used as the secret itself. To read a file, pass encryption.keyFile'
+  }
   if (weaknessOfKey(ringKeyOf(key)) !== undefined) return undefined
   const weakness = weaknessOfKey(bytesOf('encryption.key', key))
   return weakness && `encryption.key is weak: ${weakness}. Create a new one with: openssl rand -hex 32`

@@ -8,6 +8,7 @@ import type { ServiceStatus } from '../coordination/backend/service-status.js'
 import { storageOf } from '../coordination/backend/service-storage.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { nodesInWords } from '../core/members.js'
 import type { ReplicaDriver } from '../replication/driver.js'
 import { applicationReplicas } from '../replication/replicate.js'
 
@@ -79,7 +80,9 @@ function whyBehind(driver: ReplicaDriver<unknown>, { nodeId, mustVote, mustStore
   if (state !== 'active') return obstacle?.text ?? 'this node does not have the state yet'
   // A replica without `control` runs the algorithm of older releases, which has no voters.
   if (mustVote && control !== undefined && !settledVoters?.includes(nodeId)) {
-    return voters.includes(nodeId) ? 'a change of the voters is not committed yet' : 'this node is not a voter yet'
+    if (!voters.includes(nodeId)) return 'this node is not a voter yet'
+    const cause = missingVoters.length === 0 ? '' : `; the state is missing on ${nodesInWords(missingVoters)}`
+    return obstacle?.text ?? `a change of the voters is not committed yet${cause}`
   }
   if (missingVoters.includes(nodeId))
     return `this node does not ${isDurable ? 'store the state on disk' : 'hold the state'} yet`

@@ -9,7 +9,7 @@ import { unusedNodeId } from './changes.js'
 import { NotAMemberError } from './errors.js'
 import type { ListGossip } from './gossip.js'
 import type { ListEditor } from './list-editor.js'
-import { checkedMember } from './member-checks.js'
+import { checkAddress, checkedMember } from './member-checks.js'
 import type { MessageOfKind } from './messages.js'
 import { findNode, type NodeEntry, type NodeList } from './node-list.js'
 import type { ClusterSettings } from './settings.js'
@@ -100,6 +100,13 @@ export class Admission {
   async #add(source: string, join: JoinRequest): Promise<JoinReply> {
     const { gossip, editor } = this.#parts
     const { address, name, sharedState, rejoin } = join
+    try {
+      checkAddress('address', address)
+      if (!editor.isNumeric(address)) await editor.checkHostIsFree(join.nodeId, address)
+    } catch (error) {
+      // The ring may still contain a dead node whose address was reused, or the name may be about to change.
+      return (error instanceof ClusterError ? wait : refused)(join, (error as Error).message)
+    }
     try {
       await editor.change(list => {
         const nodeId = join.nodeId || (this.#find(list, join)?.nodeId ?? unusedNodeId(list, editor.limits.nodeIdMax))

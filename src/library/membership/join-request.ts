@@ -50,7 +50,7 @@ export async function requestJoin(attempt: JoinAttempt): Promise<Welcome> {
   const start = performance.now()
   const isLate = (): boolean => performance.now() - start >= waitMs()
   const request = new JoinRequest(attempt)
-  const advice = `check that it runs on UDP port ${port}, ${ringKey ? 'with the same key' : 'without encryption'}`
+  const advice = `check that all nodes run a release with joinCluster, on UDP port ${port}, ${ringKey ? 'with the same key' : 'without encryption'}`
   let reason: string | undefined
   do {
     const lookUp = (member: string): Promise<readonly string[]> | string[] =>

@@ -73,7 +73,7 @@ export class ListEditor {
 
   async add(node: ClusterMember): Promise<void> {
     const member = checkedMember(node, this.limits)
-    await this.#checkHostIsFree(member.nodeId, member.address)
+    await this.checkHostIsFree(member.nodeId, member.address)
     await this.change(() => ({ kind: 'add', node: member }))
   }
 
@@ -84,7 +84,7 @@ export class ListEditor {
     const node = findNode(gossip.list, nodeId)
     if (node === undefined) throw notListed(gossip.list, nodeId)
     checkFree(gossip.list, nodeId, address)
-    const hosts = await this.#checkHostIsFree(nodeId, address)
+    const hosts = await this.checkHostIsFree(nodeId, address)
     const current = peers.addressOf(nodeId) ?? ''
     const isElsewhere = address !== gossip.addressFor(node) && !hosts.includes(current)
     // The ring may not have noticed yet that the node has stopped.
@@ -119,12 +119,14 @@ export class ListEditor {
   }
 
   /** Throws if a running node is at that address. Resolves with the numeric addresses of a name. */
-  async #checkHostIsFree(nodeId: number, address: string): Promise<readonly string[]> {
+  async checkHostIsFree(nodeId: number, address: string): Promise<readonly string[]> {
     const hosts = parseIp(address) === undefined ? await addressesOfName(address) : [address]
     const isThere = (id: number): boolean => id !== nodeId && hosts.includes(this.#parts.peers.addressOf(id) ?? '')
     const other = this.#cluster.members.find(isThere)
-    if (other !== undefined) throw refusal(CsError.EXIST, `node ${other} has the address ${address}`)
-    return hosts
+    if (other === undefined) return hosts
+    const host = this.#parts.peers.addressOf(other)
+    const name = host === address ? '' : `, to which ${address} resolves`
+    throw refusal(CsError.EXIST, `node ${other} has the address ${host}${name}`)
   }
 
   async remove(nodeId: number, { waitMs, signal }: WaitOptions): Promise<void> {

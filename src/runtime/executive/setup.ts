@@ -66,7 +66,7 @@ export function executiveSetup(
       defaults: configuration.defaults,
       legacy,
     },
-    transport: transportConfig(configuration),
+    transport: transportConfig(configuration, more.ipc === undefined),
     hasLiveNames: configuration.hasLiveNames,
     legacyWire: configuration.legacyWire,
     logFilter,
@@ -74,7 +74,7 @@ export function executiveSetup(
   }
 }
 
-function transportConfig(configuration: Configuration): TransportConfig {
+function transportConfig(configuration: Configuration, isEmbedded: boolean): TransportConfig {
   const { nodeId, wire, legacyWire, transport, legacy, knet, crypto, links } = configuration
   const members = configuration.members.map(({ nodeId, addresses }) => ({ nodeId, addresses }))
   const common = { nodeId, members, typeOfService: configuration.ipDscp * 4, offload: configuration.udpOffload }
@@ -87,6 +87,7 @@ function transportConfig(configuration: Configuration): TransportConfig {
       ...common,
       transport,
       ports: byNumber.map(link => link?.mcastPort ?? 0),
+      needsSocket: isEmbedded,
       linkMode: knet.linkMode,
       settings: knetSettings(parameters, knet, configuration.blockUnlistedIps),
       ...(knet.compression === undefined ? {} : { compression: knet.compression }),

@@ -53,6 +53,8 @@ export interface KnetTransportConfig {
   readonly members: readonly TransportMember[]
   /** UDP port of each link, on all nodes alike. */
   readonly ports: readonly number[]
+  /** The start fails if no link can open its socket. A daemon keeps retrying instead. */
+  readonly needsSocket?: boolean
   readonly linkMode: LinkMode
   readonly settings: KnetSettings
   /** If omitted, packets are not compressed. */

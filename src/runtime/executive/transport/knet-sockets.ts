@@ -33,7 +33,8 @@ interface Place {
   ends: LocalEnd[]
   socket: UdpSocket | undefined
   view: KnetSocket | undefined
-  told: boolean
+  /** Why the socket could not be opened. It is logged once. */
+  failure: string | undefined
 }
 
 export class KnetSockets {
@@ -57,6 +58,12 @@ export class KnetSockets {
     return [...this.#places.values()].reduce((sum, { socket }) => sum + (socket?.dropped ?? 0), 0)
   }
 
+  /** Why no link has a socket. Undefined if one has. */
+  get failure(): string | undefined {
+    const places = [...this.#places.values()]
+    return places.some(({ socket }) => socket !== undefined) ? undefined : places[0]?.failure
+  }
+
   get hasUnread(): boolean {
     return [...this.#places.values()].some(({ socket }) => socket?.hasUnread)
   }
@@ -68,7 +75,7 @@ export class KnetSockets {
       const key = `${end.address} ${end.port}`
       let place = places.get(key)
       if (place === undefined) {
-        place = this.#places.get(key) ?? { ends: [], socket: undefined, view: undefined, told: false }
+        place = this.#places.get(key) ?? { ends: [], socket: undefined, view: undefined, failure: undefined }
         place.ends = []
         places.set(key, place)
       }
@@ -110,15 +117,15 @@ export class KnetSockets {
     } catch (error) {
       if (!(error instanceof SysError)) throw error
       this.#close(place)
-      if (!place.told) {
-        const reason = error.message.replace(/^\w+: /, '')
+      const reason = error.message.replace(/^\w+: /, '')
+      if (place.failure === undefined) {
         log('error', 'TOTEM', `knet_link_set_config failed: ${reason} ${where} retry=${OPEN_PAUSE_MS}ms`)
       }
-      place.told = true
+      place.failure = `cannot open ${address} port ${port} (knet): ${reason}`
       return
     }
-    if (place.told) log('notice', 'TOTEM', `The socket is open now. ${where}`)
-    place.told = false
+    if (place.failure !== undefined) log('notice', 'TOTEM', `The socket is open now. ${where}`)
+    place.failure = undefined
   }
 
   #close(place: Place): void {

@@ -305,6 +305,8 @@ export class KnetTransport implements RingTransport {
   #start(now: number): void {
     this.#started = true
     this.#arrange(now)
+    const { failure } = this.#sockets
+    if (failure !== undefined && this.#config.needsSocket) throw new TransportError(failure)
     this.#node!.start(now, this.#ringSequence)
   }
 

@@ -45,6 +45,12 @@ describe('the encryption option', () => {
     assert.match(warnings().join('\n'), /^encryption\.key is weak: all its bytes are equal[^\n]*$/)
   })
 
+  it('warns if a path is given as the key', async t => {
+    const warnings = warningsOf(t)
+    await keyOf({ encryption: { key: '/var/run/secrets/application/authkey' } })
+    assert.match(warnings().join('\n'), /looks like a path.* pass encryption\.keyFile$/)
+  })
+
   it('is refused if it would not encrypt as asked, without showing the key', async () => {
     const mistakes = [
       [/both key and keyFile are missing/, { key: undefined }],
