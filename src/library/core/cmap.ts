@@ -191,7 +191,19 @@ export class ConfigurationMap {
    * not exist. The stats map reports changed values for single keys only. For a prefix it reports only added and
    * deleted keys: ask for the events add and delete there.
    */
-  async track(key: string, options: TrackOptions = {}): Promise<Tracking<MapChange>> {
+  track(key: string, options: TrackOptions = {}): Promise<Tracking<MapChange>> {
+    return this.#track(key, options, false)
+  }
+
+  /**
+   * Like `track`, for the library's own use.
+   * @internal
+   */
+  trackInternally(key: string, options: TrackOptions = {}): Promise<Tracking<MapChange>> {
+    return this.#track(key, options, true)
+  }
+
+  async #track(key: string, options: TrackOptions, isInternal: boolean): Promise<Tracking<MapChange>> {
     if (key !== '') checkKey(key)
     checkOptions(options, { prefix: unchecked, events: checkEvents }, 'cmap.track', this.#strictness)
     const { prefix = false, events = EVENTS } = options
@@ -211,6 +223,7 @@ export class ConfigurationMap {
       unsubscribe = await this.#client.subscribe({
         kind: this.#kind,
         name: key,
+        isInternal,
         start: async call => {
           handle = readCmapHandleAnswer(await call(what, cmapTrackRequest(key, mask, instance), TRACKERS_LIMIT))
         },

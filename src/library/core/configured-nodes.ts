@@ -75,7 +75,7 @@ export class ConfiguredNodes {
   }
 
   async #follow(prefix: string): Promise<void> {
-    const changes = await this.#cluster.cmap.track(prefix, { prefix: true }).catch(() => undefined)
+    const changes = await this.#cluster.cmap.trackInternally(prefix, { prefix: true }).catch(() => undefined)
     await this.#load()
     const follow = async () => {
       for await (const _ of changes ?? []) this.#load()

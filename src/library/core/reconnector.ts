@@ -38,7 +38,8 @@ export interface Resumable {
   /** Ends the subscription, because `resume` has failed for good. */
   fail(error: Error): void
   /** Called once when the outage is over. */
-  missed(): MissedEvents
+  /** Undefined for a subscription that the library holds for itself. */
+  missed(): MissedEvents | undefined
 }
 
 export interface OutageListener {
@@ -64,6 +65,8 @@ export function isTemporaryError(error: unknown): boolean {
 }
 
 export class Reconnector {
+  /** Called at the start of each outage, before the application is notified. */
+  readonly beforeDisconnect = new Set<(cause: Error) => void>()
   /** Connects to the daemon and checks its identity. Set by the connection, which ends the handle on a fatal error. */
   handshake: () => Promise<void> = async () => {}
   listener: OutageListener | undefined
@@ -133,6 +136,7 @@ export class Reconnector {
       this.#cause = cause
       this.#gate.reason = cause.message
       this.#reconnect()
+      for (const interrupt of this.beforeDisconnect) interrupt(cause)
       this.listener?.disconnected(cause)
     }
     return this.#end === undefined
@@ -211,7 +215,7 @@ export class Reconnector {
   }
 
   #finish(downtimeMs: number): void {
-    const missed = Array.from(this.#interrupted.keys(), subscription => subscription.missed())
+    const missed = [...this.#interrupted.keys()].flatMap(subscription => subscription.missed() ?? [])
     this.#interrupted.clear()
     this.#cause = undefined
     // The gate opens after the event, so that the calls of listeners follow the waiting ones.

@@ -54,6 +54,8 @@ export type ServiceCall = (what: string, request: Uint8Array, limits?: CallLimit
 
 /** A subscription to events, which the service forgets when the connection is lost. */
 export interface Subscription extends Pick<MissedEvents, 'kind' | 'name'> {
+  /** The application has not opened it, so the `reconnect` event does not list it. */
+  readonly isInternal?: boolean
   /** Sends the requests that subscribe. With a reconnector, it is called again after each outage. */
   start(call: ServiceCall, isResuming: boolean): Promise<void>
   /** Sends the request that unsubscribes, on the connection of the last `start`. */
@@ -145,7 +147,7 @@ export class ServiceClient {
         this.#subscribed.delete(entry)
         subscription.failed(error)
       },
-      missed: () => ({ kind, name, unconfirmedSends: 0 }),
+      missed: () => (subscription.isInternal ? undefined : { kind, name, unconfirmedSends: 0 }),
     }
     const call = this.pinned()
     await subscription.start(call, false)

@@ -265,6 +265,25 @@ async function serverOnly(site: Site): Promise<void> {
   await Promise.all([cluster.close(), registering])
 }
 
+/** A listener of `disconnect` sees the same state as later code. */
+async function listener(site: Site): Promise<void> {
+  await site.startServer()
+  const cluster = await connect({ reconnect: true, timeoutMs: Number.POSITIVE_INFINITY })
+  const lock = await cluster.lock('l')
+  await cluster.health.readiness()
+  const seen = new Promise(resolve =>
+    cluster.once('disconnect', () => resolve(Promise.all([lock.signal.aborted, lock.release()]))),
+  )
+  // A frozen server cannot report the loss first.
+  site.server!.kill('SIGSTOP')
+  site.daemon!.kill('SIGKILL')
+  assert.deepEqual(await seen, [true, undefined])
+  await Promise.all([site.daemon!.ended, site.stopServer('SIGKILL')])
+  const [{ missed }] = await Promise.all([nextReconnect(cluster), site.start()])
+  assert.deepEqual(missed, [])
+  await cluster.close()
+}
+
 /** Daemons die before the client has resumed. It is still one outage. */
 async function flapping(site: Site): Promise<void> {
   const cluster = await connect({ reconnect: true, timeoutMs: 60_000 })
@@ -348,6 +367,7 @@ export const ONE_NODE = {
   identity,
   onlyCopy,
   serverOnly,
+  listener,
   flapping,
   supervision,
   oneConnection,

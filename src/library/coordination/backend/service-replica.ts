@@ -145,6 +145,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
           this.#restartLater(error)
         },
       })
+    reconnector?.beforeDisconnect.add(cause => this.#setActive(false, cause.message))
     loadedReplicas(cluster).set(service, this)
     cluster.context.departure.add(this)
   }
