@@ -427,7 +427,23 @@ function checkNodes(
     }
     seen.set(node.nodeId, node)
   }
+  checkDistinctAddresses(settings, nodes)
   checkSharedState(settings, nodes)
+}
+
+/** The C engine accepts such a file. With live names it is an error, because a reload would eject a running node. */
+function checkDistinctAddresses(settings: Settings, nodes: readonly NodeEntry[]): void {
+  const owners = new Map<string, number>()
+  for (const { nodeId, rings } of nodes) {
+    for (const [link, { key, text }] of rings) {
+      const other = owners.get(`${link} ${text}`)
+      owners.set(`${link} ${text}`, nodeId)
+      if (other === undefined) continue
+      const message = `Nodes ${other} and ${nodeId} have the same ring${link}_addr, '${text}'`
+      if (settings.given('totem.name_lookup') === 'live') settings.fail(key, message, 'give each node its own address')
+      settings.warn(`${message}. Only one of them can join.`, key)
+    }
+  }
 }
 
 /** Checks shared_state: the coordination services need at least one replica, and three to tolerate a failure. */

@@ -2,6 +2,7 @@
 // its previous address until caches expire. In: a function that loads the configuration. Out: its last result.
 
 import { setTimeout } from 'node:timers/promises'
+import { PARSE_ERROR } from '../../engine/config/settings.js'
 import type { LoadResult } from '../../engine/config/types.js'
 
 /** Twice the time for which the name server of Kubernetes caches an answer by default. */
@@ -20,7 +21,10 @@ export async function loadWithOwnAddress(
     const problem = result.ok ? undefined : result.problems[0]
     if (result.ok || problem?.isTemporary !== true) return result
     const message = problem.message.replace(/\.?\s*$/, '')
-    if (isFirst) warn(`${message}. Waiting up to ${waitMs / 1000} s for the name of this node to lead to this host.`)
+    if (isFirst)
+      warn(
+        `${message.replace(PARSE_ERROR, '')}. Waiting up to ${waitMs / 1000} s for the name of this node to lead to this host.`,
+      )
     else if (performance.now() >= until) {
       return { ...result, problems: [{ ...problem, message: `${message} (waited ${waitMs / 1000} s)` }] }
     }

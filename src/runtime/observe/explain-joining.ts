@@ -15,6 +15,8 @@ export interface JoiningFacts {
   readonly addresses: readonly string[]
   /** The node's host name, if its last lookup has failed. */
   readonly unresolved?: string | undefined
+  /** The addresses of the local node, if its host no longer has any of them. */
+  readonly lostAddresses?: readonly string[] | undefined
   /** The state of each link to the node, with its ping counts over the last 1.6 s. */
   readonly links: readonly {
     readonly link: number
@@ -76,6 +78,9 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
     departure === 'left' ? 'left cleanly' : departure === 'ended' ? 'stopped without leaving the ring' : undefined
   if (went !== undefined) {
     return `${went}, and has sent nothing since${hostAnswers ? '' : '; its host does not answer either'}`
+  }
+  if (facts.lostAddresses !== undefined) {
+    return `is unreachable, because no active interface of this host has ${facts.lostAddresses.join(' or ')}: restore the address, or restart this node with its new one`
   }
   const port = transport === 'knet' ? 'the UDP port of the link (5405 and up)' : 'UDP port 5405'
   if (hostAnswers && mtu?.stall !== undefined) {

@@ -1,7 +1,9 @@
 // The topic `why-not-joining`: why configured nodes are not members. In: a session, the present nodes. Out: text and
 // JSON. It probes the hosts of the absent nodes, and observes their links for a moment.
 
+import { networkInterfaces } from 'node:os'
 import { CsError } from '../../../base/cs-errors.js'
+import { sameAddress } from '../../../engine/config/addresses.js'
 import { transportInForce } from '../../../engine/config/transport-in-force.js'
 import { hostAnswers } from '../../../runtime/executive/host-answers.js'
 import { departureOf, refusalOf } from '../../../runtime/observe/departure.js'
@@ -59,12 +61,14 @@ export async function explainAbsences(
   const records = await session.records()
   const mtu = await readJsonStat<MtuReport>(session.stats, EXPLAIN_MTU)
   const unresolved = await Promise.all(missing.map(node => session.cmap.get(unresolvedKey(node.nodeId))))
+  const lostAddresses = await lostOwnAddresses(session)
   const explanations = missing.map((node, i) => {
     const went = records.find(({ left }) => left.includes(node.nodeId))
     const facts: JoiningFacts = {
       ...node,
       name: node.name ?? '',
       unresolved: unresolved[i]?.value.toString(),
+      lostAddresses,
       refusals,
       transport,
       links: links.get(node.nodeId) ?? [],
@@ -81,6 +85,24 @@ export async function explainAbsences(
   return {
     json: { absent: explanations, strangers },
     text: [...explanations.map(explanationText), ...more].join('\n\n'),
+  }
+}
+
+/** The addresses of this node, if no active interface has any of them. */
+async function lostOwnAddresses({ cmap }: ExplainSession): Promise<readonly string[] | undefined> {
+  try {
+    // The cfg service has them too, but does not respond while a ring forms.
+    const position = await cmap.get('nodelist.local_node_pos')
+    const nodeId = await cmap.get(`nodelist.node.${position?.value}.nodeid`)
+    const links = await cmap.get(`runtime.members.${nodeId?.value}.ip`)
+    const own = Array.from(String(links?.value).matchAll(/ip\(([^)%]+)/g), match => match[1]!)
+    const present = Object.values(networkInterfaces()).flatMap(list => list ?? [])
+    const isPresent = (text: string): boolean =>
+      text.startsWith('127.') || present.some(({ address }) => sameAddress(address, text))
+    return own.length === 0 || own.some(isPresent) ? undefined : own
+  } catch {
+    // A sandbox may forbid listing the interfaces.
+    return undefined
   }
 }
 

@@ -41,6 +41,12 @@ describe('the name of a peer', () => {
     }
   })
 
+  it('must differ from the other names, which is only a warning without live names', () => {
+    const message = /Nodes 1 and 2 have the same ring0_addr, 'a'/
+    assert.match(firstProblem(file(LIVE, 'a'), host(OWN)).message, message)
+    assert.ok(configured(file('', 'a'), host(OWN)).warnings.some(each => message.test(each.message)))
+  })
+
   it('is not live over multicast, which a warning says', () => {
     const configuration = configured(
       file(`${LIVE}\ntransport: udp\ncluster_name: c`),
