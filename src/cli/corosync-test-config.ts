@@ -15,6 +15,7 @@ import {
   successLines,
   unusedKeyWarnings,
 } from '../engine/config/index.js'
+import { whyCredentialsInvalid } from '../library/health/credentials.js'
 import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
 import { withHostCrypto } from '../runtime/executive/host-crypto.js'
 import { terminalLine } from '../runtime/log/format.js'
@@ -52,9 +53,12 @@ export function testConfiguration(options: TestOptions): number {
   }
   const votes = votesAtStart(result.configuration)
   const unusedKey = unusedKeyWarnings(result.configuration, { ...HOST_FILES, environment: options.environment })
+  const { statusListen } = result.configuration
+  const invalid = statusListen && whyCredentialsInvalid(statusListen)
+  const credentials = invalid === undefined ? [] : [{ message: `The status server cannot start: ${invalid}` }]
   const configuration = withHostCrypto({
     ...result.configuration,
-    warnings: [...result.configuration.warnings, ...votes.warnings, ...unusedKey],
+    warnings: [...result.configuration.warnings, ...votes.warnings, ...unusedKey, ...credentials],
     refusals: [...result.configuration.refusals, ...votes.refusals],
   })
   if (options.verbose) {

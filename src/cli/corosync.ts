@@ -4,7 +4,6 @@ import { parseCommandLine } from '../daemon/options.js'
 import { start } from '../daemon/start.js'
 import { versionText } from '../daemon/version.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
-import { testConfigurationHere } from './corosync-test-config.js'
 import { translateHere } from './corosync-translate.js'
 import { showDaemonCommandLine } from './daemon-command-line.js'
 
@@ -26,6 +25,8 @@ export async function main(args: readonly string[], { withServer = false } = {})
     return
   }
   if (options.test) {
+    // It loads node:tls, which a running daemon rarely needs.
+    const { testConfigurationHere } = await import('./corosync-test-config.js')
     const path = options.configFile === undefined ? {} : { path: options.configFile }
     process.exitCode = await testConfigurationHere({ ...path, verbose: options.verbose, environment: process.env })
     return

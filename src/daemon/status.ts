@@ -4,7 +4,7 @@
 import type { HealthSource } from '../library/health/api.js'
 import { Health } from '../library/health/api.js'
 import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
-import { serverReadings } from '../library/health/replicas.js'
+import { absentServerReadings, serverReadings } from '../library/health/replicas.js'
 import { standingOf } from '../library/health/standing.js'
 import { StatusServer, type StatusServerOptions } from '../library/health/status-server.js'
 import { serverSocket } from '../library/remote/connect.js'
@@ -30,7 +30,8 @@ export function serveDaemonStatus(
 }
 
 export function daemonHealth(daemon: MonitoredDaemon, monitor: NodeMonitor, ipcPrefix: string): Health {
-  const replicas = new Fresh(async () => (await serverReadings(serverSocket(ipcPrefix))) ?? [])
+  const socket = serverSocket(ipcPrefix)
+  const replicas = new Fresh(async () => (await serverReadings(socket)) ?? absentServerReadings(socket))
   const source: HealthSource = {
     strictness: { isStrict: true },
     monitor,

@@ -15,6 +15,8 @@ export function unknownKeyWarning(path: string): string | undefined {
   const meant = meantKey(path)
   const homes = meant?.endsWith(`.${name}`) ? [] : rightSections(path.slice(0, Math.max(dot, 0)), name)
   if (homes.length > 0) return `${path} is ignored: ${name} belongs in the ${homes.join(' or ')} section.`
+  // No other program uses this prefix, and a missed key may leave the status server without a credential.
+  if (meant === undefined && path.startsWith('system.status_')) return `${path} is not a known key and is ignored.`
   if (meant === undefined) return undefined
   const link = /\d+/.exec(name)?.[0] ?? '0'
   return `${path} is not a known key and is ignored. Did you mean ${meant.replace('ring0', `ring${link}`)}?`

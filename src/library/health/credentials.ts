@@ -2,6 +2,7 @@
 // files, a request. Out: TLS settings, and whether the request may be served. Messages never contain a secret.
 
 import { createHash, createPrivateKey, timingSafeEqual, X509Certificate } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { createSecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls'
@@ -13,33 +14,55 @@ export const TOKEN_LENGTH_MIN = 16
 /** The upper bound leaves room in a request's headers, which node:http limits to 16 KiB. */
 export const TOKEN_LENGTH_MAX = 4096
 
+type ReadText = (path: string) => string
+
 export interface StatusCredentials {
-  /** The SHA-256 digest of the token. Digests have equal lengths, so they can be compared in constant time. */
-  readonly tokenDigest: Buffer | undefined
+  /** The SHA-256 digests of the tokens. They have equal lengths, so they can be compared in constant time. */
+  readonly tokenDigests: readonly Buffer[] | undefined
   readonly tls: Pick<SecureContextOptions, 'cert' | 'key' | 'ca'> | undefined
 }
 
 /** Rejects with the cause if a file is unreadable or invalid. */
-export async function loadStatusCredentials({ tokenFile, tls }: StatusListen): Promise<StatusCredentials> {
-  return {
-    tokenDigest: tokenFile === undefined ? undefined : digestOf(await readToken(tokenFile)),
-    tls: tls && (await readTls(tls)),
+export async function loadStatusCredentials(listen: StatusListen): Promise<StatusCredentials> {
+  const texts = new Map<string, string>()
+  for (const path of [listen.tokenFile, ...Object.values(listen.tls ?? {})]) {
+    if (path !== undefined) texts.set(path, await readFile(path, 'utf8'))
+  }
+  return parseCredentials(listen, path => texts.get(path)!)
+}
+
+/** For `corosync -t`: why the files are invalid. The configuration's own checks report unreadable ones. */
+export function whyCredentialsInvalid(listen: StatusListen): string | undefined {
+  try {
+    parseCredentials(listen, path => readFileSync(path, 'utf8'))
+    return undefined
+  } catch (error) {
+    const { syscall, message } = error as NodeJS.ErrnoException
+    return syscall === undefined ? message : undefined
   }
 }
 
-export function requiresCredentials({ tokenDigest, tls }: StatusCredentials): boolean {
-  return tokenDigest !== undefined || tls?.ca !== undefined
+function parseCredentials({ tokenFile, tls }: StatusListen, read: ReadText): StatusCredentials {
+  return {
+    tokenDigests: tokenFile === undefined ? undefined : readTokens(tokenFile, read).map(digestOf),
+    tls: tls && readTls(tls, read),
+  }
+}
+
+export function requiresCredentials({ tokenDigests, tls }: StatusCredentials): boolean {
+  return tokenDigests !== undefined || tls?.ca !== undefined
 }
 
 /** Undefined if the request has every credential that is configured. */
 export function credentialsRefusal(
-  { tokenDigest, tls }: StatusCredentials,
+  { tokenDigests, tls }: StatusCredentials,
   request: IncomingMessage,
 ): HttpReply | undefined {
   if (tls?.ca !== undefined && !hasClientCertificate(request.socket as TLSSocket)) {
     return { status: 403, body: 'A valid client certificate is required.\n' }
   }
-  if (tokenDigest === undefined || timingSafeEqual(tokenDigest, digestOf(tokenOf(request)))) return undefined
+  const given = digestOf(tokenOf(request))
+  if (tokenDigests === undefined || tokenDigests.some(digest => timingSafeEqual(digest, given))) return undefined
   const headers = { 'www-authenticate': 'Basic realm="corosync", Bearer realm="corosync"' }
   return { status: 401, body: 'A valid token is required.\n', headers }
 }
@@ -61,21 +84,25 @@ function digestOf(token: string): Buffer {
   return createHash('sha256').update(token).digest()
 }
 
-async function readToken(path: string): Promise<string> {
-  const token = (await readFile(path, 'utf8')).trim()
-  if (token.length >= TOKEN_LENGTH_MIN && token.length <= TOKEN_LENGTH_MAX && /^[!-~]+$/.test(token)) return token
+/** The file has the old and the new token during a rotation. */
+function readTokens(path: string, read: ReadText): readonly string[] {
+  const tokens = read(path)
+    .trim()
+    .split(/\s*\n\s*/)
+  const isValid = (token: string): boolean =>
+    token.length >= TOKEN_LENGTH_MIN && token.length <= TOKEN_LENGTH_MAX && /^[!-~]+$/.test(token)
+  if (tokens.every(isValid)) return tokens
   throw new Error(
-    `${path} must contain one token of ${TOKEN_LENGTH_MIN} to ${TOKEN_LENGTH_MAX} printable ASCII characters, without spaces`,
+    `${path} must contain one token of ${TOKEN_LENGTH_MIN} to ${TOKEN_LENGTH_MAX} printable ASCII characters on each line, without spaces`,
   )
 }
 
-async function readTls({
-  certFile,
-  keyFile,
-  clientCaFile,
-}: NonNullable<StatusListen['tls']>): Promise<StatusCredentials['tls']> {
-  const cert = await readCertificates(certFile)
-  const key = await readFile(keyFile, 'utf8')
+function readTls(
+  { certFile, keyFile, clientCaFile }: NonNullable<StatusListen['tls']>,
+  read: ReadText,
+): StatusCredentials['tls'] {
+  const cert = readCertificates(certFile, read)
+  const key = read(keyFile)
   try {
     createSecureContext({ cert, key })
     // An empty key is accepted above, and so is a key of another algorithm.
@@ -83,12 +110,12 @@ async function readTls({
   } catch (error) {
     throw new Error(`${keyFile} is not an unencrypted private key for ${certFile}: ${(error as Error).message}`)
   }
-  return { cert, key, ...(clientCaFile === undefined ? {} : { ca: await readCertificates(clientCaFile) }) }
+  return { cert, key, ...(clientCaFile === undefined ? {} : { ca: readCertificates(clientCaFile, read) }) }
 }
 
 /** Node.js would silently replace an empty list of authorities with the public ones. */
-async function readCertificates(path: string): Promise<string> {
-  const text = await readFile(path, 'utf8')
+function readCertificates(path: string, read: ReadText): string {
+  const text = read(path)
   try {
     new X509Certificate(text)
   } catch {

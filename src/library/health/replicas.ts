@@ -1,6 +1,7 @@
 // Reads the replicas of one node for readiness and metrics. In: the replicas of this process, or the reply of the
 // coordination server. Out: one reading for each replica.
 
+import { existsSync } from 'node:fs'
 import type { ReplicaReading } from '../../runtime/observe/metrics.js'
 import { askServerStatus } from '../coordination/backend/server-requests.js'
 import { loadedReplicas } from '../coordination/backend/service-replica.js'
@@ -56,6 +57,13 @@ export async function serverReadings(socket: string | undefined): Promise<readon
   } catch (error) {
     return [{ name: 'corosync-services', notReadyReason: (error as Error).message, isDurable: false }]
   }
+}
+
+/** For a host on which no server replies. A server that was stopped has removed its socket; one that died has not. */
+export function absentServerReadings(socket: string | undefined): readonly ReplicaReading[] {
+  if (socket === undefined || !existsSync(socket)) return []
+  const notReadyReason = `cannot connect to ${socket}: restart the coordination server, or remove that file`
+  return [{ name: 'corosync-services', notReadyReason, isDurable: false }]
 }
 
 async function isConfiguredVoter(cluster: ClusterHandle): Promise<boolean> {

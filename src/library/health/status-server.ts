@@ -54,9 +54,9 @@ export class StatusServer {
   readonly #reportFollowers = new EventFollowers(() => this.#availability())
   readonly #maxConnections = connectionsMax()
   #server: Server | HttpsServer | undefined
-  #credentials: StatusCredentials = { tokenDigest: undefined, tls: undefined }
+  #credentials: StatusCredentials = { tokenDigests: undefined, tls: undefined }
   #reloadTimer: NodeJS.Timeout | undefined
-  /** Why the last reload of the credentials failed, so that it is logged once. */
+  /** Why the last attempt to listen or to reload the credentials failed, so that it is logged once. */
   #reloadProblem: string | undefined
   #refusedAt = Number.NEGATIVE_INFINITY
   #isClosed = false
@@ -69,7 +69,7 @@ export class StatusServer {
 
   /**
    * Never rejects. If the port is in use or a credential is invalid, this is logged and the node continues without the
-   * status server.
+   * status server until a later attempt succeeds.
    */
   async listen(): Promise<void> {
     const { listen, log } = this.#options
@@ -82,8 +82,13 @@ export class StatusServer {
       this.#server = this.#createServer()
       await once(this.#server.listen(port, address).unref(), 'listening')
     } catch (error) {
-      return failed(error as Error)
+      const { message } = error as Error
+      if (message !== this.#reloadProblem) failed(error as Error)
+      this.#reloadProblem = message
+      if (!this.#isClosed) this.#reloadTimer = setTimeout(() => this.listen(), RELOAD_MS).unref()
+      return
     }
+    this.#reloadProblem = undefined
     this.#server.on('error', failed)
     if (tls !== undefined || tokenFile !== undefined)
       this.#reloadTimer = setInterval(() => this.reloadCredentials(), RELOAD_MS).unref()

@@ -50,6 +50,7 @@ describe('the credentials of the status server', () => {
       load('status_listen: 127.0.0.1:1\nstatus_token_file: /missing').warnings!.join(),
       /Cannot read .*missing/,
     )
+    assert.match(load('status_ca_file: /ca').warnings!.join(), /status_ca_file is not a known key/)
     assert.match(load('status_token_file: /token').warnings!.join(), /has no effect without system.status_listen/)
   })
 

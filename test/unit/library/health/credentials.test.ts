@@ -7,7 +7,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { describe, it, type TestContext } from 'node:test'
-import { TOKEN_LENGTH_MAX, TOKEN_LENGTH_MIN } from '../../../../src/library/health/credentials.js'
+import {
+  TOKEN_LENGTH_MAX,
+  TOKEN_LENGTH_MIN,
+  whyCredentialsInvalid,
+} from '../../../../src/library/health/credentials.js'
 import { freeTcpPort } from '../../../support/processes/free-port.js'
 import { SNAPSHOT } from '../../../support/tools/snapshot.js'
 import { serveStatus } from '../../../support/tools/status-server.js'
@@ -66,10 +70,24 @@ describe('the status server with a token', () => {
     assert.match(await ask('/metrics'), /^401/)
     assert.match(await ask('/metrics', bearer(TOKEN)), /^200/)
     const longest = 'x'.repeat(TOKEN_LENGTH_MAX)
+    writeFileSync(tokenFile, `${TOKEN}\r\n${longest}\r\n`)
+    await server.reloadCredentials()
+    for (const token of [TOKEN, longest]) assert.match(await ask('/metrics', bearer(token)), /^200/)
     writeFileSync(tokenFile, longest)
     await server.reloadCredentials()
     assert.match(await ask('/metrics', bearer(TOKEN)), /^401/)
     assert.match(await ask('/metrics', bearer(longest)), /^200/)
+  })
+
+  it('starts listening once an invalid file is corrected', { timeout: 60_000 }, async t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const { ask, tokenFile, lines } = await serve(t, 'short')
+    assert.match(whyCredentialsInvalid({ address: '::1', port: 1, tokenFile })!, /must contain one token/)
+    writeFileSync(tokenFile, TOKEN)
+    t.mock.timers.tick(30_000)
+    t.mock.timers.reset()
+    while (lines.length < 2) await new Promise(setImmediate)
+    assert.match(await ask('/metrics', bearer(TOKEN)), /^200/)
   })
 
   it('does not listen without a valid file, and does not log its content', async t => {

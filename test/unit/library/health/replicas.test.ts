@@ -2,7 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { type Cluster, replicate } from '../../../../src/index.js'
+import { absentServerReadings } from '../../../../src/library/health/replicas.js'
 import { createTestCluster } from '../../../../src/testing/test-cluster.js'
 
 const machine = () => ({ apply: () => undefined, snapshot: () => new Uint8Array(), restore: () => {} })
@@ -39,6 +41,12 @@ describe('the readiness of a node', () => {
     assert.match(await reasonsOf(cluster.node(1)), /^replica:lonely: /)
     await cluster.advanceUntil(lonely.close())
     assert.equal(await reasonsOf(cluster.node(1)), '')
+  })
+
+  it('is lost on a daemon whose coordination server has left its socket behind', () => {
+    const file = fileURLToPath(import.meta.url)
+    assert.match(absentServerReadings(file)[0]!.notReadyReason!, /restart the coordination server/)
+    assert.deepEqual(absentServerReadings(`${file}.absent`), [])
   })
 
   it('ends with the node, and so does liveness', async t => {
