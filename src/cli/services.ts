@@ -1,4 +1,4 @@
-// corosync-services: lists locks, maps and queues, waits for readiness, and runs the coordination server
+// corosync-services: lists and uses locks, maps and queues, waits for readiness, and runs the coordination server
 // (docs/reference/coordination.md). In: options. Out: a list as text or JSON; an exit status.
 
 import { escapeControls, printableJson } from '../base/printable.js'
@@ -11,13 +11,14 @@ import { userOrGroup } from '../runtime/executive/host.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { doubtLines, onlyNamed, overviewLines, storageLines } from './services/lines.js'
+import { durationOption, type OptionValues, SERVICES_PROGRAM as PROGRAM } from './services/options.js'
 import { overviewOf } from './services/overview.js'
 import { waitUntilReady } from './services/ready.js'
 import { serve } from './services/serve.js'
+import { isShellCommand, runShellCommand } from './services/shell-commands.js'
 import { backupCommand } from './services-backup.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
 
-const PROGRAM = 'corosync-services'
 const SERVE = 'serve'
 /** The default socket permissions: read and write for the owner and the group. */
 const SOCKET_MODE = '660'
@@ -25,8 +26,6 @@ const SOCKET_MODE = '660'
 const GID_MAX = 0xffff_fffe
 const MS_PER_S = 1000
 const READY_S = 60
-/** The maximum value of the options that take seconds: one day. */
-const SECONDS_MAX = 86_400
 
 const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and other shared state: all, or only NAME
        ${PROGRAM} --ready           wait until this node has the state and another node may stop
@@ -34,6 +33,34 @@ const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and 
        ${PROGRAM} backup FILE       write the state of all services to one file, while they run
        ${PROGRAM} restore FILE      write that file to the empty state directory of a stopped node
        ${PROGRAM} serve [options]   run the coordination server of this host until SIGTERM
+
+       ${PROGRAM} lock NAME -- COMMAND...     run a command while holding a lock
+       ${PROGRAM} elect NAME -- COMMAND...    run a command while being the leader
+       ${PROGRAM} get MAP KEY                 print a value
+       ${PROGRAM} set MAP KEY [VALUE]         store a value, or standard input
+       ${PROGRAM} delete MAP KEY              delete an entry
+       ${PROGRAM} watch MAP [PREFIX]          print the entries, and then each change
+       ${PROGRAM} put QUEUE [VALUE]           add a job, and print its id
+       ${PROGRAM} take QUEUE [-- COMMAND...]  print a job, or pass it to a command's standard input
+
+options of lock, elect and take:
+  -w, --timeout SECONDS         how long to wait (no limit)
+  -n, --nonblock                do not wait
+  -E, --conflict-exit-code N    the exit status if the wait times out (1; take: 2)
+  -k, --kill-after SECONDS      the time from SIGTERM to SIGKILL, within the lease (1)
+  -s, --shared                  lock: acquire the lock in shared mode
+  The command gets COROSYNC_FENCING_TOKEN, or COROSYNC_JOB_ID and COROSYNC_JOB_ATTEMPTS.
+
+options of get, set, delete, watch, put and take:
+  --json                        VALUE is JSON instead of text, and the output is JSON
+  --bytes                       get, set, put, take: do not convert the value
+  --local                       get: read this node's copy, even without a majority
+  --ttl SECONDS                 set: the entry expires after this time
+  --after-revision N            watch: resume after this revision
+  --require-quorum              watch: fail when this node loses the majority
+  --delay SECONDS               put: deliver the job after this time
+  --max-attempts N              put: make the job a dead letter after N deliveries
+  --deduplication-id ID         put: add nothing if the queue remembers this id
 
 options of --ready:
   --timeout SECONDS     how long to wait (${READY_S})
@@ -53,10 +80,10 @@ options of restore:
   --cluster-name NAME   with --node-id and --state-dir, for a node without a corosync.conf
   --node-id ID
 
-exit status: 0; 1 after an error, or if the list may be out of date; 2 if --ready timed out`
-
-/** Option values by name. An option without an argument has an empty value. */
-type Options = ReadonlyMap<string, string>
+exit status: 0; 1 after an error, or if the list may be out of date; 2 if --ready timed out,
+  or if there is no such key or no job
+with a COMMAND: its status; 124 if it was stopped because the lock or job was lost; 125 after an error;
+  126 if it cannot be run; 127 if it was not found`
 
 export function servicesTool(args: readonly string[], terminal: Terminal): Promise<number> {
   return statusOf(run(args, terminal), terminal)
@@ -75,6 +102,9 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
       : { help: 'h', json: 'json', 'force-recovery': 'force-recovery', begin: 'begin', ready: 'ready' },
     longWithArgument: isServing ? ['socket', 'mode', 'group', 'state-dir', 'hand-over'] : ['timeout'],
   })
+  const [first, second] = commandLine.operands
+  // A single word is a name to list, even if it is also a command.
+  if (!isServing && second !== undefined && isShellCommand(first)) return runShellCommand(first, args, USAGE, terminal)
   const options = new Map<string, string>()
   for (const { name, value } of commandLine.options) {
     if (name === '?') throw new Failure(`${value}\n${USAGE}`)
@@ -94,7 +124,7 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
     throw misuse(`--${command} cannot be combined with other arguments`)
 
   if (isServing) await runServer(options, terminal)
-  else if (command === 'ready') await waitUntilReady(millisecondsOf(options, 'timeout', READY_S * MS_PER_S), terminal)
+  else if (command === 'ready') await waitUntilReady(durationOption(options, 'timeout') ?? READY_S * MS_PER_S, terminal)
   else {
     const cluster = await connect()
     const work =
@@ -108,13 +138,6 @@ function misuse(message: string): Failure {
   return new Failure(`${PROGRAM}: ${message}\n${USAGE}`)
 }
 
-function millisecondsOf(options: Options, name: string, otherwise: number): number {
-  const text = options.get(name)
-  if (text === undefined) return otherwise
-  if (/^\d+(\.\d+)?$/.test(text) && Number(text) <= SECONDS_MAX) return Math.round(Number(text) * MS_PER_S)
-  throw new Failure(`${PROGRAM}: --${name} must be a number of seconds from 0 to ${SECONDS_MAX}, not '${text}'`)
-}
-
 function groupIdOf(group: string | undefined): number | undefined {
   if (group === undefined) return undefined
   const gid = /^\d+$/.test(group) ? wholeNumber(group, 0, GID_MAX) : userOrGroup('group', group)
@@ -122,7 +145,7 @@ function groupIdOf(group: string | undefined): number | undefined {
   throw new Failure(`${PROGRAM}: --group: there is no group '${escapeControls(group)}' on this host`)
 }
 
-async function runServer(options: Options, terminal: Terminal): Promise<void> {
+async function runServer(options: OptionValues, terminal: Terminal): Promise<void> {
   const mode = options.get('mode') ?? SOCKET_MODE
   if (!/^[0-7]{3,4}$/.test(mode))
     throw new Failure(`${PROGRAM}: --mode must be an octal mode such as ${SOCKET_MODE}, not '${mode}'`)
@@ -132,7 +155,7 @@ async function runServer(options: Options, terminal: Terminal): Promise<void> {
   if (chosen !== undefined && options.has('memory-only')) throw misuse('--state-dir contradicts --memory-only')
   const stateDir = options.has('memory-only') ? '' : chosen
   const log = ({ level, message }: LogRecord): void => terminal.err(`${PROGRAM}: ${level}: ${message}`)
-  const cluster = await connect({ log, handOverMs: millisecondsOf(options, 'hand-over', HAND_OVER_MS) })
+  const cluster = await connect({ log, handOverMs: durationOption(options, 'hand-over') ?? HAND_OVER_MS })
   try {
     await serve(cluster, { socket: options.get('socket'), mode: Number.parseInt(mode, 8), gid, stateDir }, terminal)
   } finally {

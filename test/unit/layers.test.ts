@@ -67,7 +67,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            runtime/executive library/remote library/health library/availability`,
   'cli':                  `engine/totem engine/config engine/services runtime/log runtime/recorder
                            runtime/observe runtime/executive library/core library/remote
-                           library/coordination library/health library/availability library/saforum library sim daemon`,
+                           library/coordination library/health library/availability library/saforum library sim daemon
+                           library/calls`,
 }
 
 /**

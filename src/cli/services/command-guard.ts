@@ -1,0 +1,44 @@
+// Starts the guard process (command-guard-program.ts), which acts for a wrapper that is killed or stopped. In: the
+// connection that owns the lock, the command's session, and the end of the lease. Out: the guard's readiness and exit.
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { inheritedNodeFlags } from '../../base/sys/jit.js'
+import type { ShellConnection } from './shell-connection.js'
+
+export class CommandGuard {
+  /** Stays pending if the guard fails to start. */
+  readonly ready: Promise<unknown>
+  /** Resolves with the reason if the guard fails. After a normal exit, the connection closes instead. */
+  readonly failed: Promise<string>
+  readonly #child: ChildProcess
+
+  constructor({ path, fd }: ShellConnection) {
+    const program = fileURLToPath(new URL('./command-guard-program.js', import.meta.url))
+    // In its own session, the guard gets no signals that are meant for the wrapper's group.
+    const child = spawn(process.execPath, [...inheritedNodeFlags(), '--no-warnings', program, path], {
+      env: { ...process.env, NODE_OPTIONS: undefined },
+      stdio: ['pipe', 'pipe', 'inherit', fd],
+      detached: true,
+    })
+    this.#child = child
+    child.stdin?.on('error', () => {})
+    this.ready = new Promise(resolve => child.stdout?.once('data', resolve))
+    this.failed = new Promise(resolve => {
+      child.on('error', error => resolve(`cannot start the guard process: ${error.message}`))
+      child.on('exit', (code, signal) => {
+        if (code !== 0) resolve(`the guard process exited with ${signal ?? `status ${code}`}`)
+      })
+    })
+  }
+
+  /** `leaseEnd` is a time of `hostClock`. */
+  watch(session: number, leaseEnd: number): void {
+    this.#child.stdin?.write(`${session} ${leaseEnd}\n`)
+  }
+
+  /** Call this only when no process of the command is left. */
+  stop(): void {
+    this.#child.kill('SIGKILL')
+  }
+}

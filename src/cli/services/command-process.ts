@@ -1,0 +1,89 @@
+// The first process of a supervised command. It waits in a shell until `start`, so that the command never runs without
+// supervision. In: the command line, its environment and input. Out: its session id and how it exited.
+
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, existsSync } from 'node:fs'
+import { Socket } from 'node:net'
+import { killGroupOnExit } from '../../base/sys/group-kill.js'
+import { openPipe } from '../../base/sys/pipe.js'
+import { signalSession } from './command-session.js'
+import { SERVICES_PROGRAM, servicesFailure } from './options.js'
+
+/** The shell also searches PATH, and exits with 126 or 127 if it cannot run the command. */
+const GATE = 'read -r _ <&3 && exec "$@" 3<&-'
+/** The command inherits the connection here, above the descriptors that shell scripts use. */
+const CONNECTION_FD = 19
+const FORWARDED = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 'SIGWINCH', 'SIGCONT'] as const
+
+export interface WrappedCommand {
+  readonly words: readonly string[]
+  readonly variables: Readonly<Record<string, string>>
+  /** Replaces the standard input of this process. */
+  readonly input?: Uint8Array
+}
+
+export type CommandExit = number | NodeJS.Signals
+
+export interface CommandProcess {
+  readonly session: number
+  readonly exited: Promise<CommandExit>
+  start(): void
+}
+
+/** Dash drops variables whose names are not identifiers, such as `log.level`; bash passes them on. */
+function gateShell(): readonly [string, ...string[]] {
+  const needsBash = Object.keys(process.env).some(name => !/^[A-Za-z_]\w*$/.test(name))
+  return needsBash && existsSync('/bin/bash') ? ['/bin/bash', '--norc', '-p'] : ['/bin/sh']
+}
+
+/** Returns the reading end of a pipe with these bytes. */
+function inputPipe(input: Uint8Array): number {
+  const { readFd, writeFd } = openPipe()
+  const writer = new Socket({ fd: writeFd, readable: false })
+  // The command need not read its input.
+  writer.on('error', () => {}).write(input, () => writer.destroy())
+  writer.unref()
+  return readFd
+}
+
+/** With `connectionFd`, the command keeps the lock until it exits, even if the wrapper and its guard are killed. */
+export async function prepareCommand(command: WrappedCommand, connectionFd: number): Promise<CommandProcess> {
+  const [shell, ...flags] = gateShell()
+  const stdin = command.input === undefined ? 0 : inputPipe(command.input)
+  const stdio: (number | 'pipe' | 'ignore')[] = [stdin, 1, 2, 'pipe']
+  while (stdio.length < CONNECTION_FD) stdio.push('ignore')
+  const child = spawn(shell, [...flags, '-c', GATE, SERVICES_PROGRAM, ...command.words], {
+    env: { ...process.env, ...command.variables },
+    stdio: [...stdio, connectionFd],
+    detached: true,
+  })
+  if (stdin !== 0) closeSync(stdin)
+  await once(child, 'spawn').catch(error => {
+    throw servicesFailure(`cannot start the command: ${error.message}`)
+  })
+  const session = child.pid!
+  killGroupOnExit(session)
+  const gate = (child.stdio[3] as Socket).on('error', () => {})
+  return {
+    session,
+    exited: new Promise(resolve => child.on('exit', (code, signal) => resolve(code ?? signal!))),
+    start: () => gate.end('\n'),
+  }
+}
+
+/** Passes this process's signals to the session. Returns a function that restores their default actions. */
+export function forwardSignals(session: number): () => void {
+  const forward = (signal: NodeJS.Signals): unknown => signalSession(session, signal)
+  const suspend = (): void => {
+    // The kernel discards SIGTSTP for a group whose parent is in another session.
+    forward('SIGSTOP')
+    process.kill(process.pid, 'SIGSTOP')
+  }
+  for (const signal of FORWARDED) process.on(signal, forward)
+  process.on('SIGTSTP', suspend)
+  return () => {
+    for (const signal of FORWARDED) process.off(signal, forward)
+    process.off('SIGTSTP', suspend)
+  }
+}

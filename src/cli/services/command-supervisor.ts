@@ -1,0 +1,129 @@
+// Runs a command for as long as a lock, a leadership or a job is held. In: its handle, the lease, and the command.
+// Out: how the command exited, once all its processes are gone. Must not know what the handle stands for.
+
+import { hostClock } from '../../library/availability/agent/host-clock.js'
+import type { CommandGuard } from './command-guard.js'
+import { type CommandExit, forwardSignals, prepareCommand, type WrappedCommand } from './command-process.js'
+import { killSession, sessionExits, signalSession } from './command-session.js'
+import { ShellOutcome } from './options.js'
+import type { ShellConnection } from './shell-connection.js'
+
+/** The exit status after the command was stopped, as with timeout(1). */
+const STOPPED_STATUS = 124
+const TICK_MS = 100
+const RENEW_MS = 1000
+/** SIGTERM is sent this long before the lease ends. The rest of the lease still outlasts a membership change. */
+const NOTICE_MS = 1000
+/** Time for helpers to exit after the command, such as a `tee` that writes its last output. */
+const LINGER_MS = 1000
+const LEASE_EXPIRED =
+  'the lease was not renewed: this node is partitioned, or the daemon, the coordination server or this process stalled'
+
+export interface SupervisorOptions {
+  readonly connection: ShellConnection
+  readonly guard: CommandGuard
+  readonly handle: number
+  /** The time between SIGTERM and SIGKILL, unless the lease ends first. */
+  readonly killAfterMs: number
+  readonly warn: (message: string) => void
+}
+
+export class CommandSupervisor {
+  readonly #options: SupervisorOptions
+  /** Undefined before the command's start, and when it is gone. */
+  #session: number | undefined
+  #leaseEnd = 0
+  #renewAt = 0
+  #killAt = Number.POSITIVE_INFINITY
+  #stopReason: string | undefined
+
+  constructor(options: SupervisorOptions) {
+    this.#options = options
+  }
+
+  /** Throws a ShellOutcome with STOPPED_STATUS if the command had to be stopped. */
+  async run(command: WrappedCommand): Promise<CommandExit> {
+    const { connection, guard } = this.#options
+    // The lease in the grant counts from the request, which may have waited for hours.
+    await connection.unlessFrozen(this.#renew())
+    const { session, exited, start } = await prepareCommand(command, connection.fd)
+    this.#session = session
+    guard.watch(session, this.#leaseEnd)
+    this.#watchOwnership()
+    const stopForwarding = forwardSignals(session)
+    const timer = setInterval(() => this.#tick(), TICK_MS)
+    this.#tick()
+    if (this.#stopReason === undefined) start()
+    const exit = await exited
+    if (exit === 'SIGKILL') await this.#checkGuardKill()
+    const reason = this.#stopReason
+    await this.#stopLeftovers(session)
+    this.#session = undefined
+    clearInterval(timer)
+    stopForwarding()
+    if (reason !== undefined) throw new ShellOutcome(`stopped the command: ${reason}`, STOPPED_STATUS)
+    return exit
+  }
+
+  #watchOwnership(): void {
+    const { connection, guard, handle, killAfterMs } = this.#options
+    guard.failed.then(reason => this.#stop(reason, killAfterMs))
+    // When the server exits, other nodes grant the lock without waiting for the lease.
+    connection.closed.then(error => this.#stop(error.message, 0))
+    connection.call<{ reason: string; validMs: number }>('lost', { handle }).then(
+      ({ reason, validMs }) => this.#stop(reason, Math.min(killAfterMs, validMs)),
+      error => this.#stop(error.message, 0),
+    )
+  }
+
+  async #renew(): Promise<void> {
+    const { connection, guard, handle } = this.#options
+    const sentAt = hostClock()
+    this.#renewAt = Number.POSITIVE_INFINITY
+    const { validMs } = await connection.call<{ validMs: number }>('lease', { handle })
+    // The guard may have acted on the old lease while this reply was unread.
+    if (this.#hasExpired) this.#stop(LEASE_EXPIRED, 0)
+    this.#leaseEnd = sentAt + validMs
+    this.#renewAt = sentAt + RENEW_MS
+    if (this.#session !== undefined) guard.watch(this.#session, this.#leaseEnd)
+  }
+
+  /** True if the lease ends before the next tick. */
+  get #hasExpired(): boolean {
+    return hostClock() + TICK_MS >= this.#leaseEnd
+  }
+
+  #tick(): void {
+    const { killAfterMs } = this.#options
+    const now = hostClock()
+    if (now >= this.#killAt || this.#hasExpired) this.#stop(LEASE_EXPIRED, 0)
+    else if (now + NOTICE_MS >= this.#leaseEnd) this.#stop(LEASE_EXPIRED, killAfterMs)
+    if (now >= this.#renewAt) this.#renew().catch(error => this.#stop(error.message, killAfterMs))
+  }
+
+  #stop(reason: string, graceMs: number): void {
+    if (this.#session === undefined) return
+    if (graceMs === 0) signalSession(this.#session, 'SIGKILL')
+    else if (this.#stopReason === undefined) signalSession(this.#session, 'SIGTERM')
+    // After a stall of this process, the expiry is the cause of whatever it notices first.
+    this.#stopReason ??= this.#hasExpired ? LEASE_EXPIRED : reason
+    this.#killAt = Math.min(this.#killAt, hostClock() + graceMs)
+  }
+
+  /** The guard may have noticed a loss, and killed the command, before this process did. */
+  async #checkGuardKill(): Promise<void> {
+    this.#tick()
+    if (this.#stopReason !== undefined) return
+    await this.#options.connection.request('ping', {}).catch(error => this.#stop(error.message, 0))
+  }
+
+  async #stopLeftovers(session: number): Promise<void> {
+    const { killAfterMs, warn } = this.#options
+    if (this.#stopReason === undefined && !(await sessionExits(session, LINGER_MS))) {
+      signalSession(session, 'SIGTERM')
+      warn('the command has exited; stopping its background processes')
+    }
+    await sessionExits(session, killAfterMs)
+    await killSession(session)
+  }
+}

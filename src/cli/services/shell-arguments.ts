@@ -1,0 +1,87 @@
+// Parses the command line of a shell command, such as `lock` or `get`. In: the arguments and the command's syntax.
+// Out: operands, options and the command to run, or a Failure that names the mistake.
+
+import { isUtf8 } from 'node:buffer'
+import { readFileSync } from 'node:fs'
+import { getopt } from '../getopt.js'
+import { Failure } from '../tool.js'
+import { type OptionValues, SERVICES_PROGRAM, servicesFailure } from './options.js'
+import type { ShellFormat } from './shell-values.js'
+
+/** The short options are those of flock(1) and timeout(1). */
+const LONG_NAMES: Readonly<Record<string, string>> = {
+  h: 'help',
+  n: 'nonblock',
+  s: 'shared',
+  w: 'timeout',
+  E: 'conflict-exit-code',
+  k: 'kill-after',
+}
+const CONTRADICTIONS = [
+  ['json', 'bytes'],
+  ['nonblock', 'timeout'],
+] as const
+
+export interface ShellSyntax {
+  /** Optional operands are in brackets. */
+  readonly operands: readonly string[]
+  readonly flags: readonly string[]
+  readonly withArgument?: readonly string[]
+  /** Whether `--` introduces a command to run. Otherwise it only ends the options. */
+  readonly runs?: 'always' | 'optionally'
+}
+
+export interface ShellArguments {
+  readonly operands: readonly string[]
+  readonly options: OptionValues
+  readonly format: ShellFormat
+  readonly words: readonly string[]
+}
+
+/** `args` includes the command's name. Returns undefined for `--help`. */
+export function parseShellArguments(
+  name: string,
+  syntax: ShellSyntax,
+  args: readonly string[],
+): ShellArguments | undefined {
+  const { runs, withArgument = [] } = syntax
+  const tail = runs === undefined ? [] : [runs === 'always' ? '-- COMMAND...' : '[-- COMMAND...]']
+  const usage = ['usage:', SERVICES_PROGRAM, name, '[options]', ...syntax.operands, ...tail].join(' ')
+  const misuse = (message: string): Failure => servicesFailure(`${message}\n${usage}`)
+  const end = runs !== undefined && args.includes('--') ? args.indexOf('--') : args.length
+  const flags = ['help', ...syntax.flags]
+  const commandLine = getopt(SERVICES_PROGRAM, args.slice(0, end), {
+    short: Object.entries(LONG_NAMES)
+      .filter(([, long]) => flags.includes(long) || withArgument.includes(long))
+      .map(([letter, long]) => (flags.includes(long) ? letter : `${letter}:`))
+      .join(''),
+    long: Object.fromEntries(flags.map(flag => [flag, flag])),
+    longWithArgument: withArgument,
+  })
+  const operands = commandLine.operands.slice(1)
+  const words = args.slice(end + 1)
+  const extra = operands[syntax.operands.length]
+  // Checked first, because the options of the command are then taken for ours.
+  if (runs !== undefined && extra !== undefined && end === args.length)
+    throw misuse(`unexpected argument: '${extra}'; put -- before the command`)
+  const options = new Map<string, string>()
+  for (const option of commandLine.options) {
+    if (option.name === '?') throw new Failure(`${option.value}\n${usage}`)
+    options.set(LONG_NAMES[option.name] ?? option.name, option.value)
+  }
+  if (options.has('help')) return undefined
+  if (extra !== undefined) throw misuse(`unexpected argument: '${extra}'`)
+  const missing = syntax.operands[operands.length]
+  if (missing?.startsWith('[') === false) throw misuse(`${missing} is missing`)
+  // This is usually an unset variable, which would select the wrong lock.
+  if (operands[0] === '') throw misuse(`${syntax.operands[0]} is empty`)
+  if (!words[0] && (runs === 'always' || end < args.length)) throw misuse('COMMAND is missing')
+  if (words[0]?.startsWith('-')) throw misuse(`'${words[0]}' is not a command; put options before --`)
+  if (words.length === 0 && options.has('kill-after')) throw misuse('--kill-after needs a command')
+  for (const [a, b] of CONTRADICTIONS) if (options.has(a) && options.has(b)) throw misuse(`--${a} contradicts --${b}`)
+  // Node.js has replaced the invalid bytes, which would silently change a key or a file name.
+  if (args.some(arg => arg.includes('\ufffd')) && !isUtf8(readFileSync('/proc/self/cmdline')))
+    throw servicesFailure('an argument is not UTF-8; pass binary data on standard input')
+  const format = (['json', 'bytes'] as const).find(each => options.has(each)) ?? 'text'
+  return { operands, options, format, words }
+}

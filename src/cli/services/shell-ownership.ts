@@ -1,0 +1,142 @@
+// The commands lock, elect and take of corosync-services, which own something while a command runs or a job is printed.
+// In: parsed arguments. Out: calls of the coordination server, a supervised command, and an exit status.
+
+import { constants } from 'node:os'
+import { WaitTimeoutError } from '../../library/core/errors.js'
+import type { Terminal } from '../tool.js'
+import { CommandGuard } from './command-guard.js'
+import type { CommandExit, WrappedCommand } from './command-process.js'
+import { CommandSupervisor } from './command-supervisor.js'
+import { durationOption, integerOption, SERVICES_PROGRAM, ShellOutcome, servicesFailure } from './options.js'
+import type { ShellArguments } from './shell-arguments.js'
+import { ShellConnection } from './shell-connection.js'
+import { NOT_FOUND_STATUS } from './shell-data.js'
+import { outputOfValue, writeOutput } from './shell-io.js'
+
+/** The exit status if the lock is not free, as with flock(1). */
+const CONFLICT_STATUS = 1
+const STATUS_MAX = 255
+/** Shells report death by a signal as this plus the signal's number. */
+const SIGNAL_STATUS = 128
+const KILL_AFTER_MS = 1000
+
+interface Grant {
+  readonly handle: number
+}
+
+interface TakenJob extends Grant {
+  readonly id: number
+  readonly value: Uint8Array
+  readonly attempts: number
+}
+
+/** The differences between locks, leaderships and jobs. */
+interface Ownership<Held extends Grant> {
+  readonly call: string
+  readonly args: object
+  /** The default exit status if the wait times out. */
+  readonly conflictStatus: number
+  contextOf(held: Held): Omit<WrappedCommand, 'words'>
+  release(connection: ShellConnection, held: Held, exit: CommandExit): Promise<unknown>
+}
+
+export function shellLock(parsed: ShellArguments, terminal: Terminal): Promise<number> {
+  return own<Grant & { fence: number }>(parsed, terminal, {
+    call: 'lock.acquire',
+    args: { name: parsed.operands[0], shared: parsed.options.has('shared') },
+    conflictStatus: CONFLICT_STATUS,
+    contextOf: ({ fence }) => ({ variables: { COROSYNC_FENCING_TOKEN: `${fence}` } }),
+    release: releaseLock,
+  })
+}
+
+export function shellElect(parsed: ShellArguments, terminal: Terminal): Promise<number> {
+  return own<Grant & { term: number }>(parsed, terminal, {
+    call: 'election.campaign',
+    args: { name: parsed.operands[0] },
+    conflictStatus: CONFLICT_STATUS,
+    contextOf: ({ term }) => ({ variables: { COROSYNC_FENCING_TOKEN: `${term}` } }),
+    release: releaseLock,
+  })
+}
+
+/** A failure must not replace the command's status: disconnecting releases the lock too. */
+function releaseLock(connection: ShellConnection, { handle }: Grant): Promise<unknown> {
+  return connection.request('close', { handle }).catch(() => {})
+}
+
+export function shellTake(parsed: ShellArguments, terminal: Terminal): Promise<number> {
+  const outputOf = ({ id, attempts, value }: TakenJob): Uint8Array =>
+    outputOfValue('take', { id, attempts }, value, parsed.format)
+  const jobs: Ownership<TakenJob> = {
+    call: 'queue.take',
+    args: { queue: parsed.operands[0] },
+    conflictStatus: NOT_FOUND_STATUS,
+    contextOf: job => ({
+      variables: { COROSYNC_JOB_ID: `${job.id}`, COROSYNC_JOB_ATTEMPTS: `${job.attempts}` },
+      input: outputOf(job),
+    }),
+    release: finishJob,
+  }
+  if (parsed.words.length > 0) return own(parsed, terminal, jobs)
+  const acquire = acquirer(parsed, jobs)
+  return ShellConnection.use(async connection => {
+    const job = await acquire(connection)
+    if (!(await writeOutput(outputOf(job))))
+      throw servicesFailure(`the output is closed; job ${job.id} was not acknowledged`)
+    await finishJob(connection, job, 0)
+    return 0
+  })
+}
+
+async function finishJob(connection: ShellConnection, { handle, id }: TakenJob, exit: CommandExit): Promise<void> {
+  if (exit === 0) {
+    await connection.request('job.done', { handle }).catch(error => {
+      throw servicesFailure(`job ${id} may be delivered again: ${error.message}`)
+    })
+    return
+  }
+  const error = `the command exited with ${typeof exit === 'number' ? `status ${exit}` : exit}`
+  // If this fails, disconnecting requeues the job.
+  await connection.request('job.fail', { handle, error }).catch(() => {})
+}
+
+/** Checks the options for waiting, and returns the function that waits. */
+function acquirer<Held extends Grant>(
+  { options }: ShellArguments,
+  { call, args, conflictStatus }: Ownership<Held>,
+): (connection: ShellConnection) => Promise<Held> {
+  const waitMs = options.has('nonblock') ? 0 : durationOption(options, 'timeout')
+  const status = integerOption(options, 'conflict-exit-code', 0, STATUS_MAX) ?? conflictStatus
+  return connection =>
+    connection.wait<Held>(call, args, waitMs).catch(error => {
+      throw error instanceof WaitTimeoutError ? new ShellOutcome(error.message, status) : error
+    })
+}
+
+async function own<Held extends Grant>(
+  parsed: ShellArguments,
+  terminal: Terminal,
+  ownership: Ownership<Held>,
+): Promise<number> {
+  const acquire = acquirer(parsed, ownership)
+  const killAfterMs = durationOption(parsed.options, 'kill-after') ?? KILL_AFTER_MS
+  const warn = (message: string): void => terminal.err(`${SERVICES_PROGRAM}: ${message}`)
+  const exit = await ShellConnection.use(async connection => {
+    const guard = new CommandGuard(connection)
+    try {
+      // The guard starts first, so that its start does not add to the time for which the lock is held.
+      const held = await Promise.race([guard.ready.then(() => acquire(connection)), guard.failed])
+      if (typeof held === 'string') throw servicesFailure(held)
+      const supervisor = new CommandSupervisor({ connection, guard, handle: held.handle, killAfterMs, warn })
+      const exit = await supervisor.run({ words: parsed.words, ...ownership.contextOf(held) })
+      await ownership.release(connection, held, exit)
+      return exit
+    } finally {
+      guard.stop()
+    }
+  })
+  // Bash leaves a loop after Ctrl-C only if its child died from the signal.
+  if (exit === 'SIGINT') process.kill(process.pid, exit)
+  return typeof exit === 'number' ? exit : SIGNAL_STATUS + constants.signals[exit]
+}

@@ -1,0 +1,70 @@
+// The arguments and value formats of the shell commands. test/interop/shell-*.test.ts runs them with a server.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import fc from 'fast-check'
+import {
+  shellRecord,
+  storedShellValue,
+  tabSeparated,
+  unquotedValue,
+} from '../../../../src/cli/services/shell-values.js'
+import { servicesTool } from '../../../../src/cli/services.js'
+
+process.env.COROSYNC_SERVICES_SOCKET = ''
+
+describe('a mistake in a shell command', () => {
+  for (const [line, status, message] of [
+    ['lock a', 125, /COMMAND is missing/],
+    ['lock -- true', 125, /NAME is missing/],
+    ['lock  -- true', 125, /NAME is empty/],
+    ['lock a ls -l', 125, /'ls'; put -- before the command/],
+    ['lock a -- -n true', 125, /put options before --/],
+    ['elect -s a -- true', 125, /invalid option -- 's'/],
+    ['lock -w soon a -- true', 125, /--timeout must be a number of seconds/],
+    ['lock -n -w 1 a -- true', 125, /--nonblock contradicts --timeout/],
+    ['lock -E 256 a -- true', 125, /from 0 to 255/],
+    ['take -k 1 q', 1, /--kill-after needs a command/],
+    ['take q --', 125, /COMMAND is missing/],
+    ['get m', 1, /KEY is missing/],
+    ['get m k v', 1, /unexpected argument: 'v'/],
+    ['get --json --bytes m k', 1, /--json contradicts --bytes/],
+    ['set --json m k {', 1, /not valid JSON/],
+    ['set --ttl 0 m k v', 1, /--ttl must be at least/],
+    ['put --max-attempts 0 q v', 1, /--max-attempts must be an integer from 1/],
+    ['set m k -- -1', 1, /COROSYNC_SERVICES_SOCKET is empty/],
+  ] as const) {
+    it(`is named for '${line}'`, async () => {
+      const errors: string[] = []
+      assert.equal(await servicesTool(line.split(' '), { out: assert.fail, err: text => errors.push(text) }), status)
+      assert.match(errors.join('\n'), message)
+    })
+  }
+})
+
+describe('a value from the shell', () => {
+  it('is stored as Node.js would store it', () => {
+    const isStoredAlike = (value: unknown) =>
+      Buffer.from(JSON.stringify(value)).equals(storedShellValue(Buffer.from(JSON.stringify(value, null, 2)), 'json'))
+    fc.assert(fc.property(fc.jsonValue(), isStoredAlike))
+  })
+
+  it('is printed as it was given', () => {
+    for (const text of ['', '42', '"a"', '\ufeffé😀\\\0\n']) {
+      assert.deepEqual(unquotedValue(storedShellValue(Buffer.from(text), 'text')), Buffer.from(text))
+    }
+  })
+
+  it('must be UTF-8 to be text', () => {
+    assert.throws(() => storedShellValue(Uint8Array.of(0xff), 'text'), /use --bytes/)
+  })
+
+  it('becomes one printable line, with all its digits', () => {
+    assert.equal(
+      shellRecord('get', {}, Buffer.from('[12345678901234567891,\n"é \u009b"]')),
+      '{"schema":"corosync-services-get/1","value":[12345678901234567891,"é \\u009b"]}',
+    )
+    assert.equal(JSON.parse(shellRecord('get', {}, Uint8Array.of(0xff))).base64, '/w==')
+    assert.equal(tabSeparated(['a\tb', '\\\n\x1b']), 'a\\x09b\t\\\\\\x0a\\x1b')
+  })
+})
