@@ -5,6 +5,7 @@
 import { GenerationLog } from '../../base/generation-log.js'
 import type { LogSink } from '../../base/log-types.js'
 import { CPG_SAFETY_KEY, EXITED_NODES_KEY } from '../../base/wire/cpg-safety-ipc.js'
+import { CPG_SLOTS_KEY } from '../../base/wire/cpg-slots-ipc.js'
 import type { QuorumView } from '../../base/wire/quorum-ipc.js'
 import { CfgService } from '../services/cfg/service.js'
 import { watchControlKeys } from '../services/cmap/control-keys.js'
@@ -155,6 +156,7 @@ export class ClusterNode {
     })
     const { stats } = this.cmap
     defineRingStats(stats, { ring: this.ring, now, sendFailures: options.sendFailures ?? (() => 0) })
+    stats.defineUnlisted(CPG_SLOTS_KEY, () => ({ type: 'u8', value: 1 }))
     stats.defineUnlisted(CPG_SAFETY_KEY, () => ({ type: 'u8', value: 1 }))
     stats.defineUnlisted(EXITED_NODES_KEY, () => ({ type: 'str', value: exited.nodeIds.join(' ') }))
     if (readings !== undefined) {

@@ -2,6 +2,7 @@
 // address, and the class of the handle. Out: the handle, once the daemon is ready.
 
 import { CPG_SAFETY_KEY } from '../../base/wire/cpg-safety-ipc.js'
+import { CPG_SLOTS_KEY } from '../../base/wire/cpg-slots-ipc.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import { checkAmount, checkBoolean, checkFunction, checkText } from '../core/arguments.js'
 import { ConfigurationMap } from '../core/cmap.js'
@@ -13,6 +14,7 @@ import type { ServiceAccess } from '../core/service-client.js'
 import { type DaemonAddress, daemonAccess, daemonOptions } from './daemon-access.js'
 import { DaemonConnection } from './daemon-connection.js'
 import { shakeHands } from './handshake.js'
+import { SharedConnections } from './shared-connection.js'
 
 export interface ConnectOptions extends DaemonAddress {
   /** Maximum size of a group's unread events. Beyond it, the membership is ended (64 MiB). */
@@ -58,12 +60,14 @@ export async function connectHandle<Handle extends ClusterHandle>(
   const daemon = daemonOptions(options)
   const access = daemonAccess(daemon)
   const session = await shakeHands(access)
+  const reconnector = options.reconnect === true ? new Reconnector(daemon.timeoutMs) : undefined
   const member = {
     ...daemon,
     nodeId: session.nodeId,
     maxQueuedBytes: options.maxQueuedBytes ?? MAX_QUEUED_BYTES,
-    tellsSafety: () => tellsSafety(access),
-    reconnector: options.reconnect === true ? new Reconnector(daemon.timeoutMs) : undefined,
+    tellsSafety: () => hasExtension(access, CPG_SAFETY_KEY),
+    channelConnections: new SharedConnections({ ...daemon, reconnector }, () => hasExtension(access, CPG_SLOTS_KEY)),
+    reconnector,
   }
   let connection: DaemonConnection | undefined
   const cluster: Handle = new HandleClass(listener => {
@@ -94,11 +98,11 @@ export function serverSocket(prefix: string): string | undefined {
   return (process.env[SOCKET_VARIABLE] ?? `/run/corosync-services${name}.sock`) || undefined
 }
 
-/** Whether the daemon supports safe delivery. C corosync lacks the key. */
-async function tellsSafety(access: ServiceAccess): Promise<boolean> {
+/** Whether the daemon has the extension with this key. C corosync has none. */
+async function hasExtension(access: ServiceAccess, key: string): Promise<boolean> {
   const stats = new ConfigurationMap('stats', access)
   try {
-    return (await stats.get(CPG_SAFETY_KEY)) !== undefined
+    return (await stats.get(key)) !== undefined
   } finally {
     stats.close()
   }

@@ -1,5 +1,6 @@
-// The connection to the local daemon. It uses one IPC connection per group membership, and one that watches the ring.
-// The loss of the latter means that the daemon has exited. With a reconnector, the next daemon takes its place.
+// The connection to the local daemon. It uses one IPC connection per group membership, one for all channels, and one
+// that watches the ring. The loss of the last means that the daemon has exited. With a reconnector, the next daemon
+// takes its place.
 
 import { CsError } from '../../base/cs-errors.js'
 import { escapeControls } from '../../base/printable.js'

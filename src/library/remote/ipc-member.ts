@@ -28,20 +28,22 @@ import {
   readSafetyEvent,
   type SafetyEvent,
 } from '../../base/wire/cpg-safety-ipc.js'
+import { JOIN_IN_SLOT } from '../../base/wire/cpg-slots-ipc.js'
 import { HOST_LITTLE_ENDIAN, readS32 } from '../../base/wire/cursor.js'
 import { readText } from '../../base/wire/text.js'
-import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
+import { CHANNEL_GROUP_PREFIX, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { CPG_MAX_ATOMIC_LENGTH, CpgPartial } from '../../engine/services/cpg/types.js'
-import type { IpcClient } from '../../runtime/ipc/client.js'
 import { IpcError } from '../../runtime/ipc/errors.js'
 import { Assembly } from '../core/assembly.js'
 import { ClusterError, ConnectionLostError } from '../core/errors.js'
 import { toMember, toMemberChange } from '../core/events.js'
 import { assembledEvent, type ConnectionEvent, type MemberConnection } from '../core/member-connection.js'
 import { OpenSends, type SendAnswer } from '../core/open-sends.js'
-import { answerCode, pause } from '../core/service-client.js'
+import { answerCode, pause, type ServiceListener } from '../core/service-client.js'
 import { UnreadEvents } from '../core/unread-events.js'
+import { settledWithin } from '../core/wait-options.js'
 import { type DaemonAccessOptions, openConnection } from './daemon-access.js'
+import type { MemberLink, SharedConnections } from './shared-connection.js'
 
 /** CPG_TYPE_AGREED; daemons treat all guarantees alike. */
 const AGREED = 2
@@ -74,6 +76,7 @@ export interface IpcMemberOptions extends DaemonAccessOptions {
   readonly maxQueuedBytes: number
   /** Resolves with true if the daemon supports safe delivery. Rejects with ClusterError. */
   readonly tellsSafety: () => Promise<boolean>
+  readonly channelConnections: SharedConnections
 }
 
 export class IpcMemberConnection implements MemberConnection {
@@ -85,7 +88,7 @@ export class IpcMemberConnection implements MemberConnection {
   /** The node ids of the last 'uncertain' event. */
   #companions: readonly number[] = []
   readonly #delivery: CpgDelivery = { nodeId: 0, pid: 0, dataOff: 0, dataLength: 0, type: 0, total: 0 }
-  #client: IpcClient | undefined
+  #client: MemberLink | undefined
   readonly #openSends = new OpenSends()
   /** Whether the daemon supports safe delivery, which a C daemon does not. Undefined until it has been queried. */
   #tellsSafety: boolean | undefined
@@ -114,16 +117,26 @@ export class IpcMemberConnection implements MemberConnection {
     return this.#ended
   }
 
-  async join(name: Uint8Array, pid: number, flags: number): Promise<CsErrorCode> {
+  async join(name: Uint8Array, pid: number, joinFlags: number): Promise<CsErrorCode> {
+    let flags = joinFlags
     if (this.#refusal !== undefined) return this.#refusal
     try {
       if ((flags & JOIN_SAFELY) !== 0 && !(await this.#asksSafety())) return CsError.NOT_SUPPORTED
-      const isRoster = readText(name, 0, name.length).startsWith(ROSTER_PREFIX)
-      const options = isRoster ? { ...this.#options, maxMessage: ROSTER_MESSAGE_BYTES } : this.#options
-      this.#client = await openConnection('cpg', options, {
+      const text = readText(name, 0, name.length)
+      const options = text.startsWith(ROSTER_PREFIX)
+        ? { ...this.#options, maxMessage: ROSTER_MESSAGE_BYTES }
+        : this.#options
+      const listener: ServiceListener = {
         event: (buf, off, len) => this.#event(buf, off, len),
         lost: error => this.#lost(error),
-      })
+      }
+      const slot = text.startsWith(CHANNEL_GROUP_PREFIX) ? await options.channelConnections.open(listener) : undefined
+      if (slot !== undefined) {
+        flags |= JOIN_IN_SLOT
+        // Every daemon with slots has safe delivery, and the query would take a connection for each channel.
+        this.#tellsSafety = true
+      }
+      this.#client = slot ?? (await openConnection('cpg', options, listener))
     } catch (error) {
       // End the membership with the error itself, because the returned code does not describe the cause.
       this.#end(error as Error)
@@ -387,10 +400,7 @@ export class IpcMemberConnection implements MemberConnection {
     this.#openSends.end(this.#refusal)
     const client = this.#client
     if (client !== undefined) {
-      const late = setTimeout(() => client.close(), FINALIZE_MS)
-      // Ignore the error if the connection is already lost.
-      await client.request(bareRequest(CpgRequest.finalize)).catch(() => {})
-      clearTimeout(late)
+      await settledWithin(FINALIZE_MS, client.request(bareRequest(CpgRequest.finalize)))
       client.close()
     }
     this.#ended = true

@@ -1,6 +1,6 @@
 // Handles client requests to the closed process group service (IPC name `cpg`; spec: services 2.2, 2.4, 2.9, 2.10). In:
 // requests as bytes. Out: responses and events as bytes. This file only encodes and decodes; the logic is in service.ts
-// and connection.ts. Each IPC connection has its own connection to the service.
+// and connection.ts. Each IPC connection, or each of its slots, has its own connection to the service.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import {
@@ -47,6 +47,7 @@ import {
   JOIN_SAFETY_FLAGS,
   safetyEvent,
 } from '../../../base/wire/cpg-safety-ipc.js'
+import { CPG_SLOTS_MAX, JOIN_IN_SLOT, readCpgSlot, setCpgSlot } from '../../../base/wire/cpg-slots-ipc.js'
 import { readU32, writeU32 } from '../../../base/wire/cursor.js'
 import { RESPONSE_HEADER_LENGTH, writeResponseHeader } from '../../../base/wire/service.js'
 import type { RingIdentity } from '../../totem/types.js'
@@ -104,10 +105,12 @@ class SharedEvents {
 class ProgramListener implements CpgListener {
   readonly #client: Client
   readonly #shared: SharedEvents
+  readonly #slot: number
   readonly #deliverHead = new Uint8Array(DELIVER_DATA)
   readonly #partialHead = new Uint8Array(PARTIAL_EVENT_DATA)
 
-  constructor(client: Client, shared: SharedEvents) {
+  constructor(client: Client, shared: SharedEvents, slot = 0) {
+    this.#slot = slot
     this.#client = client
     this.#shared = shared
   }
@@ -116,6 +119,12 @@ class ProgramListener implements CpgListener {
   joined(group: Uint8Array): void {
     writeDeliverHead(group, this.#deliverHead)
     writePartialHead(group, this.#partialHead)
+    setCpgSlot(this.#deliverHead, this.#slot)
+    setCpgSlot(this.#partialHead, this.#slot)
+  }
+
+  #notify(event: Uint8Array): void {
+    this.#client.notifyShared(this.#slot === 0 ? event : setCpgSlot(event.slice(), this.#slot))
   }
 
   deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
@@ -137,30 +146,35 @@ class ProgramListener implements CpgListener {
   }
 
   membershipChanged(change: CpgMembershipChange): void {
-    this.#client.notifyShared(this.#shared.membership(change))
+    this.#notify(this.#shared.membership(change))
   }
 
   ringChanged(ring: RingIdentity, members: readonly number[]): void {
-    this.#client.notifyShared(this.#shared.ring(ring, members))
+    this.#notify(this.#shared.ring(ring, members))
   }
 
   uncertain(nodes: readonly number[]): void {
-    this.#client.notifyShared(safetyEvent(CpgSafetyEvent.uncertain, { messages: 0, nodes }))
+    this.#notify(safetyEvent(CpgSafetyEvent.uncertain, { messages: 0, nodes }))
   }
 
   torn(): void {
-    this.#client.notifyShared(safetyEvent(CpgSafetyEvent.torn, { messages: 0, nodes: [] }))
+    this.#notify(safetyEvent(CpgSafetyEvent.torn, { messages: 0, nodes: [] }))
   }
 
   sendsAnswered(messages: number, unknown: readonly number[]): void {
-    this.#client.notifyShared(safetyEvent(CpgSafetyEvent.answered, { messages, nodes: unknown }))
+    this.#notify(safetyEvent(CpgSafetyEvent.answered, { messages, nodes: unknown }))
   }
 }
 
-interface Program {
+interface Membership {
   readonly connection: CpgConnection
   readonly listener: ProgramListener
+}
+
+interface Program extends Membership {
   readonly buffers: ZeroCopyBuffers
+  /** Undefined until the client has joined with JOIN_IN_SLOT. */
+  slots: Map<number, Membership> | undefined
 }
 
 export class CpgLibrary implements LibraryInterface {
@@ -226,10 +240,14 @@ export class CpgLibrary implements LibraryInterface {
           this.#respond(client, CpgResponse.iterationFinalize, known ? CsError.OK : CsError.LIBRARY)
         },
       ),
-      [CpgRequest.finalize]: request('finalize', CpgRequestLength.finalize, true, client => {
+      [CpgRequest.finalize]: request('finalize', CpgRequestLength.finalize, true, (client, buf, off) => {
         // Stop sending events now. Other members see the process go down, as they would when it disconnects shortly
         // after.
-        this.#programs.get(client)?.connection.close()
+        const program = this.#programs.get(client)
+        const slot = readCpgSlot(buf, off)
+        const membership = program?.slots === undefined ? program : program.slots.get(slot)
+        membership?.connection.close()
+        program?.slots?.delete(slot)
         this.#respond(client, CpgResponse.finalize, CsError.OK)
       }),
       [CpgRequest.zeroCopyAlloc]: request('zc_alloc', CpgRequestLength.zeroCopyAlloc, true, (client, buf, off) => {
@@ -260,54 +278,69 @@ export class CpgLibrary implements LibraryInterface {
   connected(client: Client): void {
     const listener = new ProgramListener(client, this.#events)
     const connection = this.#service.connect(listener)
-    this.#programs.set(client, { listener, connection, buffers: new ZeroCopyBuffers(client) })
+    this.#programs.set(client, { listener, connection, buffers: new ZeroCopyBuffers(client), slots: undefined })
   }
 
   disconnected(client: Client): void {
     const program = this.#programs.get(client)
     program?.connection.close()
+    for (const { connection } of program?.slots?.values() ?? []) connection.close()
     program?.buffers.clear()
     this.#programs.delete(client)
     for (const [handle, iteration] of this.#iterations) if (iteration.owner === client) this.#iterations.delete(handle)
   }
 
-  #join(client: Client, buf: Uint8Array, off: number): void {
+  /** The membership that a request is for. */
+  #membershipOf(client: Client, buf: Uint8Array, off: number): Membership | undefined {
     const program = this.#programs.get(client)
-    const name = readRequestName(buf, off)
+    return program?.slots === undefined ? program : program.slots.get(readCpgSlot(buf, off))
+  }
+
+  #openSlot(client: Client, slot: number): void {
+    const program = this.#programs.get(client)
     if (program === undefined) return
-    if (name === undefined) {
-      this.#respond(client, CpgResponse.join, CsError.NAME_TOO_LONG)
+    program.slots ??= new Map()
+    if (program.slots.has(slot) || program.slots.size >= CPG_SLOTS_MAX) return
+    const listener = new ProgramListener(client, this.#events, slot)
+    program.slots.set(slot, { listener, connection: this.#service.connect(listener) })
+  }
+
+  #join(client: Client, buf: Uint8Array, off: number): void {
+    const flags = readU32(buf, off + JOIN_FLAGS, true)
+    if ((flags & JOIN_IN_SLOT) !== 0) this.#openSlot(client, readCpgSlot(buf, off))
+    const program = this.#membershipOf(client, buf, off)
+    const name = readRequestName(buf, off)
+    if (program === undefined || name === undefined) {
+      this.#respond(client, CpgResponse.join, program === undefined ? CsError.NO_RESOURCES : CsError.NAME_TOO_LONG)
       return
     }
     const pid = readU32(buf, off + JOIN_PID, true)
-    const flags = readU32(buf, off + JOIN_FLAGS, true)
     if ((flags & JOIN_SAFELY) !== 0) program.connection.deliverSafely((flags & JOIN_EARLY_RECEIPTS) !== 0)
-    const result = program.connection.join(name, pid, flags & ~JOIN_SAFETY_FLAGS)
+    const result = program.connection.join(name, pid, flags & ~(JOIN_SAFETY_FLAGS | JOIN_IN_SLOT))
     if (result === CsError.OK) program.listener.joined(name)
     this.#respond(client, CpgResponse.join, result)
   }
 
   #leave(client: Client, buf: Uint8Array, off: number): void {
     const name = readRequestName(buf, off)
-    const connection = this.#programs.get(client)?.connection
-    if (connection === undefined) return
+    const connection = this.#membershipOf(client, buf, off)?.connection
     const result =
-      name === undefined ? CsError.NAME_TOO_LONG : connection.leave(name, readU32(buf, off + LEAVE_PID, true))
-    this.#respond(client, CpgResponse.leave, result)
+      name === undefined ? CsError.NAME_TOO_LONG : connection?.leave(name, readU32(buf, off + LEAVE_PID, true))
+    this.#respond(client, CpgResponse.leave, result ?? CsError.BAD_HANDLE)
   }
 
   /** Handles a multicast, which has no response. As in the C engine, a client that is not a member gets no error. */
   #mcast(client: Client, buf: Uint8Array, off: number, len: number): void {
     const length = readU32(buf, off + MCAST_DATA_LENGTH, true)
     if (length > len - MCAST_DATA) client.drop('sent a multicast with an invalid length')
-    else this.#programs.get(client)?.connection.mcast(buf, off + MCAST_DATA, length, isAnswered(buf, off))
+    else this.#membershipOf(client, buf, off)?.connection.mcast(buf, off + MCAST_DATA, length, isAnswered(buf, off))
   }
 
   #partialMcast(client: Client, buf: Uint8Array, off: number, len: number): CsErrorCode {
     const length = readU32(buf, off + PARTIAL_DATA_LENGTH, true)
     const type = readU32(buf, off + PARTIAL_TYPE, true)
     if (length > len - PARTIAL_DATA || type < CpgPartial.FIRST || type > CpgPartial.LAST) return CsError.INVALID_PARAM
-    const connection = this.#programs.get(client)?.connection
+    const connection = this.#membershipOf(client, buf, off)?.connection
     if (connection === undefined) return CsError.BAD_HANDLE
     const total = readU32(buf, off + PARTIAL_TOTAL, true)
     return connection.mcastPartial(type as CpgPartialType, total, buf, off + PARTIAL_DATA, length, isAnswered(buf, off))
