@@ -1,8 +1,9 @@
 // The status of all coordination services of this node, and waiting until they are ready. In: a cluster handle. Out:
 // the status of each service, from the coordination server of this host or from the replicas of this process.
 
+import { SERVER_IS_DOWN } from './coordination/backend/server-choice.js'
 import { askServerStatus } from './coordination/backend/server-requests.js'
-import { runningStatus, SERVER_IS_DOWN } from './coordination/backend/service-replica.js'
+import { runningStatus } from './coordination/backend/service-replica.js'
 import { linesByText, type ServiceStatus, unavailableStatus } from './coordination/backend/service-status.js'
 import { storageOf } from './coordination/backend/service-storage.js'
 import { ClosedError, WaitTimeoutError } from './core/errors.js'

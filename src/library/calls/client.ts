@@ -3,7 +3,7 @@
 
 import { connect, type Socket } from 'node:net'
 import { CsError } from '../../base/cs-errors.js'
-import { ClosedError, ClusterError, ConnectionLostError } from '../core/errors.js'
+import { ClosedError, ClusterError, ConnectionLostError, callError } from '../core/errors.js'
 import { FrameReader } from './frame-reader.js'
 import {
   CALLS_QUERY,
@@ -12,6 +12,7 @@ import {
   encodeCallMessage,
   errorOfCallFailure,
   isCallMessage,
+  REQUEST_TEXT_BYTES_MAX,
 } from './messages.js'
 
 const SERVER = 'the coordination server (corosync-services)'
@@ -59,13 +60,27 @@ export class CallClient {
     })
   }
 
+  /** Why the connection is closed. Undefined while it is open. */
+  get end(): Error | undefined {
+    return this.#end
+  }
+
   /** `signal` asks the server to cancel the call, which may still succeed. */
   call<Result = CallMessage>(call: string, args: object = {}, signal?: AbortSignal): Promise<Result> {
     if (this.#end !== undefined) return Promise.reject(this.#end)
     if (signal?.aborted) return Promise.reject(signal.reason)
     const id = ++this.#lastId
     const result = new Promise<Result>((resolve, reject) => {
-      this.socket.write(encodeCallMessage({ id, call, args }))
+      const frame = encodeCallMessage({ id, call, args })
+      // The server would close the connection, and release all that it owns.
+      if (frame.readUInt32LE(8) > REQUEST_TEXT_BYTES_MAX) {
+        throw callError(
+          CsError.TOO_BIG,
+          call,
+          `the names and keys of a call have at most ${REQUEST_TEXT_BYTES_MAX} bytes`,
+        )
+      }
+      this.socket.write(frame)
       this.#pending.set(id, { resolve, reject })
     })
     if (signal === undefined) return result

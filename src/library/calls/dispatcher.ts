@@ -34,7 +34,7 @@ const REQUESTS_PER_TURN = 256
 const PROBE_MS = 1000
 const REQUEST_FIELDS = { id: unchecked, call: unchecked, args: unchecked }
 
-export interface DispatcherOptions extends Omit<CallSessionOptions, 'notify'> {
+export interface DispatcherOptions extends Omit<CallSessionOptions, 'notify' | 'drained'> {
   readonly socket: Socket
   readonly table: CallTable
   /** The bytes that have been read from the socket. */
@@ -88,7 +88,11 @@ export class CallDispatcher {
   constructor(options: DispatcherOptions) {
     this.#options = options
     this.#socket = options.socket
-    this.#session = new CallSession({ ...options, notify: message => this.#send(message) })
+    this.#session = new CallSession({
+      ...options,
+      notify: message => this.#send(message),
+      drained: () => this.#drained(),
+    })
     this.#socket.on('drain', () => this.#readLater())
     this.#socket.on('close', () => this.#close())
     this.#send({ event: 'hello', version: CALLS_VERSION, nodeId: options.cluster.nodeId })
@@ -126,6 +130,18 @@ export class CallDispatcher {
 
   get #isAhead(): boolean {
     return this.#socket.writableLength >= PAUSE_BYTES || this.#requestBytes >= PAUSE_BYTES
+  }
+
+  async #drained(): Promise<void> {
+    const socket = this.#socket
+    if (socket.destroyed || socket.writableLength < PAUSE_BYTES) return
+    await new Promise<void>(resolve => {
+      const done = (): void => {
+        socket.off('drain', done).off('close', done)
+        resolve()
+      }
+      socket.on('drain', done).on('close', done)
+    })
   }
 
   #readLater(): void {

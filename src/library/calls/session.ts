@@ -34,6 +34,8 @@ export interface CallSessionOptions {
   readonly authorize: (service: string) => Promise<void>
   /** Sends a message that is not a reply. */
   readonly notify: (message: { readonly event: string } & CallMessage) => void
+  /** Resolves when the client has few unread replies, or has disconnected. */
+  readonly drained?: (() => Promise<void>) | undefined
 }
 
 export class CallSession implements CallSessionOptions {
@@ -42,6 +44,7 @@ export class CallSession implements CallSessionOptions {
   readonly connection: number
   readonly authorize: CallSessionOptions['authorize']
   readonly notify: CallSessionOptions['notify']
+  readonly drained: CallSessionOptions['drained']
   readonly #handles = new Map<number, SessionResource>()
   readonly #states = new Map<string, SessionResource>()
   #lastHandle = 0
@@ -53,6 +56,7 @@ export class CallSession implements CallSessionOptions {
     this.connection = options.connection
     this.authorize = options.authorize
     this.notify = options.notify
+    this.drained = options.drained
   }
 
   get handleCount(): number {

@@ -8,6 +8,7 @@ import { chmodSync, chownSync, existsSync, rmSync, statSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { dirname } from 'node:path'
 import { SenderLog } from '../../base/log-rate-limit.js'
+import type { PeerCredentials } from '../../base/sys/unix-socket.js'
 import { CallDispatcher } from '../calls/dispatcher.js'
 import { CHUNK_OVERHEAD_BYTES, FrameReader } from '../calls/frame-reader.js'
 import { MemoryBudget } from '../calls/memory-budget.js'
@@ -60,6 +61,8 @@ export interface CoordinationServerOptions {
   readonly status?: () => Promise<ServerStatus>
   /** The server sends no updates to a client with more unread bytes than this, until the client has read them. */
   readonly unreadBytesMax?: number
+  /** Returns a client's credentials. Defaults to querying the kernel. */
+  readonly credentialsOf?: (socket: Socket) => PeerCredentials
   readonly heldBytesMax?: number
   readonly processConnectionsMax?: number
   readonly log: (line: string) => void
@@ -128,7 +131,7 @@ export class CoordinationServer {
   }
 
   #limitConnections(socket: Socket, client: ServedClient): void {
-    const { pid } = credentialsOfSocket(socket)
+    const { pid } = (this.#options.credentialsOf ?? credentialsOfSocket)(socket)
     // All processes outside the server's pid namespace appear as 0.
     if (pid === 0) return
     const add = (change: number): number => {
@@ -302,7 +305,7 @@ class ServedClient {
           ...calls,
           socket: this.#socket,
           frames: this.#frames,
-          peer: credentialsOfSocket(this.#socket),
+          peer: (this.#options.credentialsOf ?? credentialsOfSocket)(this.#socket),
           connection: this.#connection,
           authorize: async name => this.#options.authorize?.(this.#socket, name),
           grew: bytes => this.#limits.budget.grew(bytes),

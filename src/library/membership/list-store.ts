@@ -3,7 +3,7 @@
 
 import { encodeWith, recordOf, tryDecodeWith, U53, versioned } from '../codecs/codecs.js'
 import { mapServiceOf } from '../coordination/maps/api.js'
-import type { SharedEntry } from '../coordination/maps/state.js'
+import type { VersionedValue } from '../coordination/maps/history.js'
 import { CommandOutdatedError, ResultUnknownError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { LIST_RECORD, type NodeList } from './node-list.js'
@@ -42,7 +42,7 @@ export class ListStore {
    */
   async change(next: (committed: NodeList | undefined) => NodeList | undefined): Promise<NodeList | undefined> {
     let result: NodeList | undefined
-    const decide = (entry: SharedEntry | undefined): { value: Uint8Array } | undefined => {
+    const decide = (entry: VersionedValue | undefined): { value: Uint8Array } | undefined => {
       const committed = this.#listOf(entry)
       const list = next(committed)
       result = list ?? committed
@@ -66,7 +66,7 @@ export class ListStore {
     return mapServiceOf(this.#cluster).replica.driver?.status.restoredAt ?? 0
   }
 
-  #listOf(entry: SharedEntry | undefined): NodeList | undefined {
+  #listOf(entry: VersionedValue | undefined): NodeList | undefined {
     const value = entry && tryDecodeWith(ENTRY, entry.value)
     return value?.restoredAt === this.#restoredAt ? value.list : undefined
   }

@@ -186,6 +186,10 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     this.#lookUpAll()
   }
 
+  ticketChanged(number: number): void {
+    this.lookUp(number)
+  }
+
   activeChanged(isActive: boolean, reason: string, keepsOwnership = false): void {
     this.isActive = isActive
     if (isActive) {
@@ -254,6 +258,12 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     )
   }
 
+  /** A thin client has only the fields of its tickets that describe the grant, and no others are read. */
+  #ticketOf(number: number): Held | undefined {
+    const { thin, machine, self } = this.replica
+    return thin === undefined ? machine.find(self, number) : (thin.tickets.get(number) as Held | undefined)
+  }
+
   #lookUpAll(): void {
     for (const number of this.#claims.keys()) this.lookUp(number)
   }
@@ -263,7 +273,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const claim = this.#claims.get(number)
     if (claim?.state === 'asking' || claim?.state === 'confirming' || claim?.state === 'over') return
     if (this.#isWithdrawn && claim?.state === 'waiting') return
-    const ticket = this.replica.machine.find(this.replica.self, number)
+    const ticket = this.#ticketOf(number)
     if (claim === undefined) {
       // The request was in flight when the caller cancelled it.
       if (ticket !== undefined && number > this.#inherited) this.#abandon(number)
@@ -318,7 +328,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   protected startTtl(claim: Claim<Request, Held>): void {
     const { ttlMs } = claim.request
     if (ttlMs === 0) return
-    const leftMs = this.ttlLeftMs(claim, this.replica.machine.find(this.replica.self, claim.number)) ?? ttlMs
+    const leftMs = this.ttlLeftMs(claim, this.#ticketOf(claim.number)) ?? ttlMs
     const expire = (): void => this.#lose(claim, `it was held for longer than ${ttlMs} ms`)
     claim.timer?.cancel()
     // Other clients wait longer than LATE_GRANT_MS before they expire the claim, so the holder notices first.

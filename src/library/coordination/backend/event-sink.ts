@@ -14,4 +14,4 @@ export interface EventSink<Event> {
 export type CreateSink<Sink> = (what: string, onStop: () => Promise<void>) => Sink
 
 /** Resolves when a read may scan the state. A coordination server serves other clients between two scans of one. */
-export type ScanTurn = () => Promise<void>
+export type ScanTurn = () => Promise<void> | undefined

@@ -63,13 +63,20 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
     return 'was already released'
   }
 
+  /** Notifies the client of this coordination server that owns the ticket, if it has no copy of the state. */
+  updated({ owner, number }: Held): void {
+    if (owner.nodeId === this.replica.self.nodeId) this.replica.clients.thin.get(owner.pid)?.(number)
+  }
+
   given(ticket: Held): void {
+    this.updated(ticket)
     if (this.replica.isOwn(ticket)) this.lookUp(ticket.number)
     else this.#expiry.add(ticket, HOLDER_FIRST_MS)
     this.changed(ticket)
   }
 
   ended(ticket: Held): void {
+    this.updated(ticket)
     if (this.replica.isOwn(ticket)) this.lookUp(ticket.number)
     else this.#expiry.delete(ticket)
     this.changed(ticket)

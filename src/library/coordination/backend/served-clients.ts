@@ -1,4 +1,4 @@
-// The clients that the coordination server serves from one replica. Each client applies the same commands to its own
+// The clients that the coordination server serves from one replica. Some apply the same commands to their own
 // copy of the state. In: applied commands, the replica's status, commands of clients. Out: notifications of clients,
 // and a command for each client that disconnects, which releases what it held.
 
@@ -16,7 +16,7 @@ interface ServedReplica {
   readonly timers: Timers
 }
 
-export interface StateFollower extends Required<MachineFollower> {
+export interface StateFollower extends Partial<MachineFollower> {
   /** A later state has replaced the current one. */
   replaced(): void
   activeChanged(): void
@@ -28,8 +28,8 @@ export interface StateFollower extends Required<MachineFollower> {
 export class ServedClients implements MachineFollower {
   /** Undefined while this process has no replica of the service. */
   replica: LocalReplica<unknown> | undefined
-  /** The connections that are owners, and have no copy of the state. */
-  readonly thin = new Set<number>()
+  /** The connections that are owners, and have no copy of the state. Some follow their tickets. */
+  readonly thin = new Map<number, ((ticketNumber: number) => void) | undefined>()
   readonly #service: string
   readonly #followers = new Set<StateFollower>()
   /** Closed connections that the other replicas do not know about yet. */
@@ -58,10 +58,10 @@ export class ServedClients implements MachineFollower {
     this.#reportDisconnected()
   }
 
-  async submit(connection: number, number: number, command: Uint8Array): Promise<void> {
+  async submit(connection: number, number: number, command: Uint8Array): Promise<unknown> {
     if (this.replica === undefined) throw new ClosedError(`the service of ${this.#service}`)
     try {
-      await this.replica.relay(connectionCommand(connection, number, command))
+      return await this.replica.relay(connectionCommand(connection, number, command))
     } catch (error) {
       // Delay the error while grants are paused, because clients of older releases retry a refused lock request at
       // once.
@@ -71,19 +71,19 @@ export class ServedClients implements MachineFollower {
   }
 
   applied(owner: Owner, number: number, command: Uint8Array): void {
-    for (const follower of this.#followers) follower.applied(owner, number, command)
+    for (const follower of this.#followers) follower.applied?.(owner, number, command)
   }
 
   left(owners: readonly Owner[]): void {
-    for (const follower of this.#followers) follower.left(owners)
+    for (const follower of this.#followers) follower.left?.(owners)
   }
 
   levelChanged(level: number): void {
-    for (const follower of this.#followers) follower.levelChanged(level)
+    for (const follower of this.#followers) follower.levelChanged?.(level)
   }
 
   advanced(timeMicros: number): void {
-    for (const follower of this.#followers) follower.advanced(timeMicros)
+    for (const follower of this.#followers) follower.advanced?.(timeMicros)
   }
 
   replaced(): void {

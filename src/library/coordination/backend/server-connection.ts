@@ -5,16 +5,8 @@ import { connect, type Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
 import { FrameReader } from '../../calls/frame-reader.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
-import {
-  ClosedError,
-  ConnectionLostError,
-  callError,
-  NoQuorumError,
-  QueueFullError,
-  ResultUnknownError,
-} from '../../core/errors.js'
+import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import type { Timer } from '../../core/timers.js'
 import { WAITING_COMMANDS_MAX } from '../../replication/commands.js'
 import { BASE_LEVEL, TIMED_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
@@ -30,11 +22,9 @@ import {
   SERVER_VERSION,
   type ServerFrame,
 } from './server-frames.js'
+import { ServerWatchdog } from './server-watchdog.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from './service-backend.js'
 import { ServiceClock } from './service-clock.js'
-
-/** A live server times out calls itself. A client waits this much longer before it considers the server frozen. */
-const SERVER_FIRST_SECONDS = 2
 
 export interface ServerConnectionOptions<Result> {
   /** The connection closes when this cluster handle closes. */
@@ -77,11 +67,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   readonly #clock: ServiceClock
   #level = BASE_LEVEL
   #stateMicros = 0
-  /**
-   * Runs while calls are pending. It counts ticks, so that a blocked event loop is not mistaken for a frozen server.
-   */
-  #watchdog: Timer | undefined
-  #silentSeconds = 0
+  readonly #watchdog: ServerWatchdog
   state: ReplicaState = 'joining'
   identity: StateIdentity | undefined
 
@@ -129,6 +115,10 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   private constructor(options: ServerConnectionOptions<Result>) {
     this.#options = options
     this.#clock = new ServiceClock(options.cluster.context.timers)
+    this.#watchdog = new ServerWatchdog(options.cluster, {
+      hasCalls: () => this.#submitted.size + this.#syncs.size > 0,
+      reject: (ofCommands, ofReads) => this.#rejectCalls(ofCommands, ofReads),
+    })
     this.#socket = connect(options.path)
     this.#socket.on('data', chunk => this.#take(chunk))
     this.#socket.on('error', () => {})
@@ -165,30 +155,8 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     return new Promise((resolve, reject) => {
       waiting.set(number, { resolve, reject })
       this.#send(frameOf(number))
-      this.#watch()
+      this.#watchdog.start()
     })
-  }
-
-  #watch(): void {
-    this.#watchdog ??= this.#options.cluster.context.timers.after(1000, () => this.#tick()).unref()
-  }
-
-  /**
-   * Fails pending calls if the server is silent. The connection stays open, so that releases arrive when it resumes.
-   */
-  #tick(): void {
-    this.#watchdog = undefined
-    const hasCalls = this.#submitted.size + this.#syncs.size > 0
-    this.#silentSeconds = hasCalls ? this.#silentSeconds + 1 : 0
-    if (!hasCalls) return
-    // rule: frozen-server-fails-calls
-    if (this.#silentSeconds < LeaseLength.of(this.#options.cluster).callSeconds + SERVER_FIRST_SECONDS) {
-      this.#watch()
-      return
-    }
-    const reason = `the coordination server (corosync-services) has not replied for ${this.#silentSeconds} s, and may be frozen`
-    this.#silentSeconds = 0
-    this.#rejectCalls(new ResultUnknownError('unknown', reason), new NoQuorumError(0, 0, reason))
   }
 
   #rejectCalls(ofCommands: Error, ofReads: Error): void {
@@ -203,7 +171,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   }
 
   #take(chunk: Uint8Array): void {
-    this.#silentSeconds = 0
+    this.#watchdog.heard()
     try {
       for (const bytes of this.#frames.take(chunk)) {
         const frame = decodeFrame(bytes)
@@ -313,7 +281,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     this.#options.cluster.off('end', this.#clusterEnded)
     this.#options.cluster.off('disconnect', this.#clusterEnded)
     const error = this.#endError
-    this.#watchdog?.cancel()
+    this.#watchdog.stop()
     this.#rejectCalls(error, error)
     if (wasOpen) this.#options.ended(error)
   }

@@ -1,5 +1,5 @@
 // The source of a service's state: a replica in this process (local-replica.ts), or the coordination server of this
-// host (server-connection.ts), which holds one replica for all local clients.
+// host, with a copy of the state in this process (server-connection.ts) or without one (../thin/connection.ts).
 
 import type { ReplicaState } from '../../replication/machine/types.js'
 

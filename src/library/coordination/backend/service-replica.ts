@@ -6,7 +6,7 @@ import { CsError } from '../../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { invokeCallback } from '../../core/callbacks.js'
 import type { Leaver } from '../../core/departure.js'
-import { ClosedError, ClusterError, ConnectionLostError } from '../../core/errors.js'
+import { ClosedError, ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { Restarter } from '../../core/restarter.js'
 import type { Timer, Timers } from '../../core/timers.js'
@@ -16,10 +16,12 @@ import type { ReplicaState } from '../../replication/machine/types.js'
 import { isOtherClusterError } from '../../replication/majority/halt-errors.js'
 import { ConnectedMachine, type MachineFollower, type OwnedMachine } from '../state/connections.js'
 import type { Owner, Ticket } from '../state/tickets.js'
+import type { ThinConnection } from '../thin/connection.js'
+import type { ServerCaller } from '../thin/server-caller.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
 import { isLockService, LocalReplica } from './local-replica.js'
 import { ServedClients } from './served-clients.js'
-import { ServerConnection } from './server-connection.js'
+import { connectToServer } from './server-choice.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from './service-backend.js'
 import { clientStatus, replicaStatus, type ServiceStatus, unavailableStatus } from './service-status.js'
 import { storageOf } from './service-storage.js'
@@ -30,15 +32,16 @@ const RESTART_MS = 1000
  * The restart delay after a replica was refused. It will be refused again, and each attempt may cost a state transfer.
  */
 const REFUSED_RESTART_MS = 60_000
-/** The retry interval and the timeout for reconnecting while the coordination server restarts. */
-const SERVER_RETRY_MS = 50
-const SERVER_TIMEOUT_MS = 10_000
-export const SERVER_IS_DOWN = 'the coordination server (corosync-services) is not running'
 const PARTITIONED = 'this node is partitioned from the majority'
+
+/** The backend has restarted without a copy of the state, so `query` must ask the server instead. */
+class NoCopyError extends Error {}
 
 export interface StateListener {
   /** A later state has replaced the current one, without a notification of each change. */
   replaced(): void
+  /** For a thin client: one of its tickets was added, changed or removed. */
+  ticketChanged?(number: number): void
   /**
    * Whether commands are committed on this node. If not, the other nodes may decide without it; `reason` says why.
    * With `keepsOwnership`, the replica is only catching up or waiting for others, and this process keeps what it owns.
@@ -88,6 +91,8 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** The clients served from this replica, if this process is a coordination server. */
   readonly clients: ServedClients
   readonly cluster: ClusterHandle
+  /** The latest backend, if it is one without a copy of the state. `machine` is then empty. */
+  thin: ThinConnection<unknown> | undefined
   readonly #service: string
   readonly #create: () => Machine
   readonly #listener: StateListener
@@ -294,6 +299,25 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.machine
   }
 
+  /** Reads from the coordination server if this is a thin client. `fromCopy` must pass its state to `checkCopy`. */
+  query<Value>(fromServer: (server: ServerCaller) => Promise<Value>, fromCopy: () => Promise<Value>): Promise<Value> {
+    if (this.cluster.context.serverSocket === undefined && this.thin === undefined) return fromCopy()
+    const again = async (): Promise<Value> => {
+      const backend = await this.#use()
+      if (backend !== this.thin)
+        return fromCopy().catch(error => (error instanceof NoCopyError ? again() : Promise.reject(error)))
+      const reading = fromServer(this.thin.server)
+      return this.restarter?.read(reading, again) ?? reading
+    }
+    return again()
+  }
+
+  /** Takes the result of `sync` or `open`, and returns it if it is a copy of the state. */
+  checkCopy(machine: Machine): Machine {
+    if (this.thin !== undefined) throw new NoCopyError(`this client has no copy of the ${this.#service}`)
+    return machine
+  }
+
   #read(backend: ServiceBackend<Result>): Promise<void> {
     const reading = backend.sync()
     return this.restarter?.read(reading, async () => this.#read(await this.#use())) ?? reading
@@ -420,6 +444,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   async #start(): Promise<ServiceBackend<Result>> {
     const machine = this.#create()
     this.#machine = machine
+    this.thin = undefined
     this.#level = BASE_LEVEL
     this.#deadline.isRunning = false
     this.#serverReason = undefined
@@ -435,54 +460,29 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   /** Connects to the coordination server. Resolves with undefined if this host has none. */
-  async #connectToServer(machine: Machine): Promise<ServiceBackend<Result> | undefined> {
-    const { context } = this.cluster
-    for (let waitedMs = 0; ; waitedMs += SERVER_RETRY_MS) {
-      const outage = context.reconnector?.end ?? context.reconnector?.cause
-      if (outage !== undefined) throw outage
-      const path = context.serverSocket
-      if (path === undefined) return undefined
-      const connection = await ServerConnection.open({
-        cluster: this.cluster,
-        path,
-        service: this.#service,
-        machine,
-        welcomed: self => {
-          this.#self = self
-        },
-        replaced: () => this.#listener.replaced(),
-        changed: (state, keepsOwnership) => this.#changed(state, keepsOwnership),
-        blocked: reason => {
-          this.#serverReason = reason
-          this.restarter?.explain(reason)
-        },
-        levelChanged: level => {
-          this.#level = level
-        },
-        lost: message => this.#lost(message, false),
-        ended: error => this.#closed(error),
-      })
-      if (connection instanceof ServerConnection) {
-        context.awaitsServer = context.reconnector !== undefined
-        return connection
-      }
-      // A replica in this process would keep the client from returning to the server, and has no directory.
-      if (context.awaitsServer) throw new ConnectionLostError(SERVER_IS_DOWN)
-      if (connection === undefined && !(await this.#isOnDiskOnly())) return undefined
-      if (waitedMs >= SERVER_TIMEOUT_MS) {
-        const reason =
-          connection === undefined ? `has the ${this.#service} on disk, and is not running` : 'does not reply'
-        throw new ConnectionLostError(`the coordination server (corosync-services) ${reason}`)
-      }
-      await this.timers.pause(SERVER_RETRY_MS)
-    }
-  }
-
-  /** True if the state is on disk but no server runs. A replica in this process would start with an empty state. */
-  async #isOnDiskOnly(): Promise<boolean> {
-    if (this.#previous?.isDurable !== true || isLockService(this.#service)) return false
-    const members = await this.cluster.cpg.members(`${SHARED_GROUP_PREFIX}${this.#service}`).catch(() => [])
-    return members.length === 0
+  #connectToServer(machine: Machine): Promise<ServiceBackend<Result> | undefined> {
+    return connectToServer({
+      cluster: this.cluster,
+      service: this.#service,
+      machine,
+      wasDurable: this.#previous?.isDurable === true,
+      welcomed: (self, thin) => {
+        this.#self = self
+        this.thin = thin
+      },
+      replaced: () => this.#listener.replaced(),
+      ticketChanged: number => this.#listener.ticketChanged?.(number),
+      changed: (state, keepsOwnership) => this.#changed(state, keepsOwnership),
+      blocked: reason => {
+        this.#serverReason = reason
+        this.restarter?.explain(reason)
+      },
+      levelChanged: level => {
+        this.#level = level
+      },
+      lost: message => this.#lost(message, false),
+      ended: error => this.#closed(error),
+    })
   }
 
   async #startReplica(state: Machine): Promise<ServiceBackend<Result>> {

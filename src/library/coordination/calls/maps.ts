@@ -23,7 +23,7 @@ import {
   type ReadOptions,
   WATCH_CHECKS,
 } from '../maps/options.js'
-import { findMapEntry, readPage } from '../maps/reads.js'
+import { findMapEntry, hasMapEntry, readPage } from '../maps/reads.js'
 import { entriesBefore, type KeyedValue, watchStartOf, withPrefix } from '../maps/watchers.js'
 import { CALL_VALUES, type CallValue, checkCallValue, defineCall } from './define.js'
 import { longResult } from './long-results.js'
@@ -44,6 +44,7 @@ interface WatchArguments extends InMap, MapWatchOptions {
   readonly progress?: boolean
 }
 
+const UNPACED_BYTES_MAX = 8192
 const MAP = { map: checkName }
 const KEY = { ...MAP, key: checkName }
 
@@ -56,7 +57,7 @@ class EntryOwner {
   constructor({ cluster, connection }: CallSession) {
     this.#clients = mapServiceOf(cluster).replica.clients
     this.#connection = connection
-    this.#clients.thin.add(connection)
+    this.#clients.thin.set(connection, this.#clients.thin.get(connection))
   }
 
   track<Result>(write: Promise<Result>): Promise<Result> {
@@ -78,6 +79,12 @@ function write<Result>(
 ): Promise<Result> {
   if (!isEphemeral) return submit()
   return session.state('entry owner', () => new EntryOwner(session)).track(submit(session.connection))
+}
+
+/** Paces the reads of large values, so that concurrent ones do not all copy them into replies at once. */
+export function turnForValue(session: CallSession, map: string, key: string): Promise<void> | undefined {
+  const bytes = mapServiceOf(session.cluster).replica.machine.find(map, key)?.value.length ?? 0
+  return bytes > UNPACED_BYTES_MAX ? ConnectionShare.of(session).turn() : undefined
 }
 
 export function entriesResult(session: CallSession, entries: readonly KeyedValue[]): CallMessage {
@@ -114,13 +121,14 @@ export const MAP_CALLS: CallTable = {
   ...defineCall<AtKey & ReadOptions>('map.get', {
     required: KEY,
     optional: READ_CHECKS,
-    run: ({ map, key, local = false }, { session }) => findMapEntry(mapServiceOf(session.cluster), map, key, local),
+    run: ({ map, key, local = false }, { session }) =>
+      findMapEntry(mapServiceOf(session.cluster), map, key, local, () => turnForValue(session, map, key)),
   }),
   ...defineCall<AtKey & ReadOptions>('map.has', {
     required: KEY,
     optional: READ_CHECKS,
     async run({ map, key, local = false }, { session }) {
-      return { exists: (await findMapEntry(mapServiceOf(session.cluster), map, key, local)) !== undefined }
+      return { exists: await hasMapEntry(mapServiceOf(session.cluster), map, key, local) }
     },
   }),
   ...defineCall<InMap & PageOptions>('map.entries', {

@@ -5,7 +5,6 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Fifo } from '../../../base/fifo.js'
 import type { CallSession } from '../../calls/session.js'
 import { ClosedError } from '../../core/errors.js'
-import type { ScanTurn } from '../backend/event-sink.js'
 import { commandLimitOf } from '../backend/local-replica.js'
 
 /** Further calls wait, so that the commands of other clients are not queued behind a flood. */
@@ -26,6 +25,7 @@ interface ServerShares {
 
 export class ConnectionShare {
   readonly #server: ServerShares
+  readonly #drained: CallSession['drained']
   readonly #waiting = new Fifo<() => void>()
   readonly #backlogs = new Map<Backlog, number>()
   #executing = 0
@@ -37,7 +37,8 @@ export class ConnectionShare {
     return session.state('share', () => new ConnectionShare(session))
   }
 
-  private constructor({ cluster }: CallSession) {
+  private constructor({ cluster, drained }: CallSession) {
+    this.#drained = drained
     commandLimitOf(cluster).max = Number.POSITIVE_INFINITY
     this.#server = cluster.context.feature('connection shares', () => ({ shares: new Set(), unreadBytes: 0 }))
     this.#server.shares.add(this)
@@ -61,8 +62,9 @@ export class ConnectionShare {
     }
   }
 
-  readonly turn: ScanTurn = async () => {
-    this.#lastTurn = this.#lastTurn.then(() => nextTurn())
+  /** Resolves for one caller in each turn of the event loop, as long as the client reads its replies. */
+  readonly turn = async (): Promise<void> => {
+    this.#lastTurn = this.#lastTurn.then(() => nextTurn()).then(this.#drained)
     await this.#lastTurn
     if (this.#isClosed) throw new ClosedError('the connection')
   }

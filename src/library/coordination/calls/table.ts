@@ -2,6 +2,7 @@
 
 import type { CallTable } from '../../calls/session.js'
 import { CHANNEL_CALLS } from './channels.js'
+import { LIBRARY_CALLS } from './library.js'
 import { LOCK_CALLS } from './locks.js'
 import { LIST_CALLS } from './long-results.js'
 import { MAP_CALLS } from './maps.js'
@@ -17,4 +18,5 @@ export const COORDINATION_CALLS: CallTable = {
   ...MAP_CALLS,
   ...QUEUE_CALLS,
   ...CHANNEL_CALLS,
+  ...LIBRARY_CALLS,
 }

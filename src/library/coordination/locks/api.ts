@@ -3,7 +3,9 @@
 
 // biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
 
+import { escapeControls } from '../../../base/printable.js'
 import { checkBoolean } from '../../core/arguments.js'
+import { WaitTimeoutError } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkOptions } from '../../core/options.js'
@@ -16,6 +18,7 @@ import { clock, dateOf } from '../backend/clock.js'
 import type { CreateSink, EventSink } from '../backend/event-sink.js'
 import { ExpiringClaims } from '../backend/expiring-claims.js'
 import { ServiceReplica } from '../backend/service-replica.js'
+import { withDates } from '../thin/server-caller.js'
 import {
   acquireCommand,
   expireCommand,
@@ -28,9 +31,13 @@ import {
   releaseCommand,
   renewCommand,
 } from './state.js'
+import { ThinLeader } from './thin-leader.js'
 
 /** How long `followLeader` keeps the last known leader while the replica catches up or waits for other replicas. */
 const CATCH_UP_MS = 2000
+
+/** After a timeout, a thin client waits this long for the server to name the holder. */
+const HOLDER_MS = 500
 
 const ELECTION_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime }
 const LOCK_CHECKS = { ...ELECTION_CHECKS, shared: checkBoolean }
@@ -144,6 +151,7 @@ export class Lead extends Ownership {
 interface Follower {
   readonly name: string
   readonly stream: EventSink<LeaderEvent>
+  readonly thin: ThinLeader
   term: number | undefined
 }
 
@@ -166,24 +174,56 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
     checkName('name', name)
     checkOptions(options, LOCK_CHECKS, 'lock', this.replica.cluster.context)
     const request = { kind: LockKind.LOCK, name, ttlMs: options.ttlMs ?? 0, isShared: options.shared === true }
-    return new Lock(this, await this.claim(request, options))
+    return new Lock(this, await this.#acquire(request, options))
   }
 
   async elect(name: string, options: ElectionOptions = {}): Promise<Lead> {
     checkName('name', name)
     checkOptions(options, ELECTION_CHECKS, 'elect', this.replica.cluster.context)
     const request = { kind: LockKind.ELECTION, name, ttlMs: options.ttlMs ?? 0, isShared: false }
-    return new Lead(this, await this.claim(request, options))
+    return new Lead(this, await this.#acquire(request, options))
+  }
+
+  #acquire(request: Request, options: WaitOptions): Promise<Claim<Request, LockTicket>> {
+    const claiming = this.claim(request, options)
+    return options.waitMs === undefined ? claiming : claiming.catch(error => this.#nameHolder(request, error))
+  }
+
+  /** Rethrows the error. A thin client first adds the holder to that of a timeout. */
+  async #nameHolder(request: Request, error: unknown): Promise<never> {
+    const { thin, timers } = this.replica
+    const [unavailable] = this.unavailable(request)
+    if (
+      thin === undefined ||
+      !(error instanceof WaitTimeoutError) ||
+      !error.message.startsWith(escapeControls(unavailable))
+    )
+      throw error
+    const { text } = await new Promise<{ text?: string }>(resolve => {
+      const timer = timers.after(HOLDER_MS, () => resolve({}))
+      const asking = thin.server.call('service.holder', { kind: request.kind, name: request.name })
+      asking.then(resolve, () => resolve({})).finally(() => timer.cancel())
+    })
+    throw text === undefined ? error : new WaitTimeoutError(`${error.message}: ${text}`)
   }
 
   /** The locks or elections that are held, with their waiters. */
   async list(kind: LockKindCode = LockKind.LOCK): Promise<readonly LockInfo[]> {
-    return lockInfosOf(await this.replica.sync(), kind)
+    const { replica } = this
+    const call = kind === LockKind.LOCK ? 'lock.list' : 'election.list'
+    return replica.query(
+      async server => withDates(await server.list<{ locks: readonly LockInfo[] }>(call)).locks,
+      async () => lockInfosOf(replica.checkCopy(await replica.sync()), kind),
+    )
   }
 
   async leader(name: string): Promise<Leader | undefined> {
     checkName('name', name)
-    return leaderOf((await this.replica.sync()).holder(LockKind.ELECTION, name))
+    const { replica } = this
+    return replica.query(
+      async server => withDates(await server.call<LeaderEvent>('election.leader', { name })).leader,
+      async () => leaderOf(replica.checkCopy(await replica.sync()).holder(LockKind.ELECTION, name)),
+    )
   }
 
   followLeader(name: string): Promise<Tracking<LeaderEvent>> {
@@ -196,16 +236,21 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
     this.lease.confirm(sentAt)
     const stream = createSink(`the leaders of '${name}'`, async () => {
       this.#followers.delete(follower)
+      await thin.stop()
     })
-    const follower: Follower = { name, stream, term: leader?.term }
+    const thin = new ThinLeader(this.replica, name, () => this.#notify(follower))
+    thin.leader = leader
+    const follower: Follower = { name, stream, thin, term: leader?.term }
     this.#followers.add(follower)
     stream.push({ leader })
     this.lease.keep()
+    if (this.replica.thin !== undefined) await thin.observe()
     return stream
   }
 
   override activeChanged(isActive: boolean, reason: string, keepsOwnership = false): void {
     super.activeChanged(isActive, reason, keepsOwnership)
+    if (isActive && this.replica.thin !== undefined) for (const { thin } of this.#followers) thin.observe()
     this.#waitTimer?.cancel()
     if (keepsOwnership) this.#waitTimer = this.replica.timers.after(CATCH_UP_MS, () => this.#setMajority(false)).unref()
     else this.#setMajority(isActive)
@@ -227,8 +272,12 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
 
   override closed(error: Error, willRestart = false): void {
     super.closed(error)
+    this.changed(undefined)
     if (willRestart) return
-    for (const { stream } of this.#followers) stream.end(error)
+    for (const { stream, thin } of this.#followers) {
+      stream.end(error)
+      thin.stop()
+    }
     this.#followers.clear()
   }
 
@@ -243,9 +292,14 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
   }
 
   #notify(follower: Follower): void {
+    const { thin, machine } = this.replica
+    // The stream of a thin client already has the server's judgement, in order with the changes.
+    const hasMajority = thin === undefined ? this.#hasMajority : thin.state !== 'closed'
     // rule: no-leader-without-majority
-    const isKnown = this.#hasMajority && this.lease.isValid
-    const leader = isKnown ? leaderOf(this.replica.machine.holder(LockKind.ELECTION, follower.name)) : undefined
+    const isKnown = hasMajority && this.lease.isValid
+    const latest =
+      thin === undefined ? leaderOf(machine.holder(LockKind.ELECTION, follower.name)) : follower.thin.leader
+    const leader = isKnown ? latest : undefined
     if (leader?.term === follower.term) return
     follower.term = leader?.term
     follower.stream.push({ leader })
@@ -279,10 +333,16 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
 
   protected unavailable(request: Request): readonly [string, string?] {
     const text = `${this.nameOf(request)} was not free`
-    const holder = this.replica.machine.holder(request.kind, request.name)
-    if (holder === undefined) return [text]
+    const holder = this.describeHolder(request.kind, request.name)
+    return holder === undefined ? [text] : [text, holder]
+  }
+
+  /** For error messages: who holds the lock in this process's copy of the state. */
+  describeHolder(kind: LockKindCode, name: string): string | undefined {
+    const holder = this.replica.machine.holder(kind, name)
+    if (holder === undefined) return undefined
     const { owner, pid, since } = holder
-    return [text, `process ${pid} on node ${owner.nodeId} has held it since ${dateOf(since).toISOString()}`]
+    return `process ${pid} on node ${owner.nodeId} has held it since ${dateOf(since).toISOString()}`
   }
 }
 

@@ -68,6 +68,8 @@ export type LockAnswer =
 
 export interface LockOutput {
   given(ticket: LockTicket): void
+  /** The ticket was added, or its time to live was restarted. */
+  updated?(ticket: LockTicket): void
   /** The ticket was released, cancelled or has expired. */
   ended(ticket: LockTicket): void
 }
@@ -207,6 +209,10 @@ export class LockTable {
     for (const { holders } of this.#locks.values()) yield* holders
   }
 
+  ticketsOf(owner: Owner): readonly LockTicket[] {
+    return this.#tickets.of([owner])
+  }
+
   stakeOf(owner: Owner): Stake {
     return this.#tickets.stakeOf(owner, ({ fence }) => fence > 0)
   }
@@ -282,6 +288,7 @@ export class LockTable {
     if (!isFree && !mayWait) return { state: 'busy' }
     this.#locks.set(key, lock)
     this.#tickets.add(ticket)
+    this.#output.updated?.(ticket)
     if (isFree) this.#grant(lock, ticket)
     else lock.waiting.add(ticket)
     return answerOf(ticket)
@@ -308,6 +315,7 @@ export class LockTable {
 
   #startTtl(ticket: LockTicket): void {
     ticket.expiresAt = ticket.ttlMs === 0 || this.#time === 0 ? 0 : this.#time + ticket.ttlMs * 1000
+    this.#output.updated?.(ticket)
   }
 
   /** Removes all tickets before granting any lock, so that a departing owner receives no new grant. */

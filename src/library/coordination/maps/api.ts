@@ -1,5 +1,5 @@
 // The API of replicated maps. It checks arguments and converts values. A write submits a command to the state machine
-// (state.ts); a read waits until the local copy is up to date, and then reads that (service.ts).
+// (state.ts); a read waits until this node's copy is up to date, and then reads that (service.ts).
 
 // biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
 
@@ -27,9 +27,9 @@ import {
   type ReadOptions,
   WATCH_CHECKS,
 } from './options.js'
-import { type FoundEntry, findMapEntry, readPage } from './reads.js'
+import { type FoundEntry, findMapEntry, hasMapEntry, readPage } from './reads.js'
 import { MapService } from './service.js'
-import { type KeyedValue, type MapTracking, withPrefix } from './watchers.js'
+import type { KeyedValue, MapTracking } from './watchers.js'
 
 export type { ReadOptions }
 export { MapService }
@@ -85,7 +85,9 @@ export class SharedMap<Value> {
 
   async has(key: string, options: ReadOptions = {}): Promise<boolean> {
     checkSurplusArguments('map.has', arguments, ['key', 'options'], this.#maps.strictness)
-    return (await this.#find('map.has', key, options)) !== undefined
+    checkName('key', key)
+    this.#check('map.has', options, READ_CHECKS)
+    return hasMapEntry(this.#maps, this.name, key, options.local === true)
   }
 
   /** The value with its version and its remaining time to live. Undefined if there is no such entry. */
@@ -227,11 +229,7 @@ export class SharedMap<Value> {
     const signal = options.signal ?? undefined
     const requireQuorum = options.requireQuorum === true
     signal?.throwIfAborted()
-    const reading = this.#maps.settled(table => withPrefix(table, this.name, prefix))
-    const table = await (signal === undefined ? reading : unlessAborted(signal, reading))
-    signal?.throwIfAborted()
-    if (afterRevision !== undefined) this.#maps.checkLevel('watch with afterRevision')
-    return this.#maps.watch(table, {
+    const opening = this.#maps.watch({
       map: this.name,
       prefix,
       afterRevision,
@@ -239,6 +237,7 @@ export class SharedMap<Value> {
       requireQuorum,
       signal,
     })
+    return signal === undefined ? opening : unlessAborted(signal, opening)
   }
 
   #find(call: string, key: string, options: ReadOptions): Promise<FoundEntry | undefined> {

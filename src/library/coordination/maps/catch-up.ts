@@ -2,9 +2,8 @@
 // the snapshot's history has. Out: the differences, and whether those changes account for them.
 
 import type { StoredChange, VersionedValue } from './history.js'
-import type { SharedEntry } from './snapshot.js'
 
-export type EntriesByMap = ReadonlyMap<string, ReadonlyMap<string, SharedEntry>>
+export type EntriesByMap = ReadonlyMap<string, ReadonlyMap<string, VersionedValue>>
 export type EntryDifference = Pick<StoredChange, 'map' | 'key' | 'before' | 'after'>
 
 /** True if both are the same write. Values are compared too, because two states may have used the same version. */

@@ -8,14 +8,34 @@ import { WAITING_COMMANDS_MAX } from '../../replication/commands.js'
 export class KeyTurns {
   /** The calls queued behind the running one, by key. A call that is woken with false starts over. */
   readonly #lines = new Map<string, ((hasTurn: boolean) => void)[]>()
+  /** The unfinished calls by key, with the preparation of the first, which may take longer than those of the others. */
+  readonly #calls = new Map<string, { count: number; first?: Promise<unknown> }>()
+
+  /** The number of unfinished calls on a key. */
+  callsOf(id: string): number {
+    return this.#calls.get(id)?.count ?? 0
+  }
 
   /**
    * Runs `work` after earlier calls on the same key. `prepare` contacts the other nodes, and runs concurrently for all
    * calls. After a cluster failure, the queued calls prepare again, so that they do not time out one after the other.
    */
   async run<Result>(id: string, prepare: () => Promise<unknown>, work: () => Promise<Result>): Promise<Result> {
-    do await prepare()
-    while (!(await this.#turn(id)))
+    const calls = this.#calls.get(id) ?? { count: 0 }
+    this.#calls.set(id, calls)
+    calls.count++
+    try {
+      const preparing = prepare()
+      calls.first ??= preparing.catch(() => {})
+      await Promise.all([preparing, calls.first])
+      while (!(await this.#turn(id))) await prepare()
+      return await this.#work(id, work)
+    } finally {
+      if (--calls.count === 0) this.#calls.delete(id)
+    }
+  }
+
+  async #work<Result>(id: string, work: () => Promise<Result>): Promise<Result> {
     let isReachable = true
     try {
       return await work()

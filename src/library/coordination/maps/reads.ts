@@ -20,13 +20,45 @@ export interface StoredPage {
   readonly next: string | undefined
 }
 
-export async function findMapEntry(
+export function findMapEntry(
+  maps: MapService,
+  map: string,
+  key: string,
+  local: boolean,
+  turn?: ScanTurn,
+): Promise<FoundEntry | undefined> {
+  return maps.replica.query(
+    async server => {
+      const entry = await server.call<FoundEntry | { readonly value?: undefined }>('map.get', { map, key, local })
+      return entry.value === undefined ? undefined : entry
+    },
+    () => findInCopy(maps, map, key, local, turn),
+  )
+}
+
+export function hasMapEntry(maps: MapService, map: string, key: string, local: boolean): Promise<boolean> {
+  return maps.replica.query(
+    async server => (await server.call('map.has', { map, key, local })).exists === true,
+    async () => (await findInCopy(maps, map, key, local)) !== undefined,
+  )
+}
+
+export function readPage(maps: MapService, map: string, options: PageOptions, turn?: ScanTurn): Promise<StoredPage> {
+  const { prefix, after, limit, local } = options
+  return maps.replica.query(
+    server => server.list<StoredPage>('map.page', { map, prefix, after, limit, local }),
+    () => pageOfCopy(maps, map, options, turn),
+  )
+}
+
+async function findInCopy(
   maps: MapService,
   map: string,
   key: string,
   isLocal: boolean,
+  turn?: ScanTurn,
 ): Promise<FoundEntry | undefined> {
-  const table = await maps.settled(table => [table.find(map, key)], isLocal)
+  const table = await maps.settled(table => [table.find(map, key)], isLocal, turn)
   const entry = table.find(map, key)
   if (entry === undefined || !maps.isVisible(table, entry, isLocal)) return undefined
   const { value, version, ttlMs, expiresAt, isEphemeral } = entry
@@ -35,12 +67,7 @@ export async function findMapEntry(
   return { value, version, ttlMs: ttlMs === 0 ? undefined : Math.max(1, leftMs), ephemeral: isEphemeral }
 }
 
-export async function readPage(
-  maps: MapService,
-  map: string,
-  options: PageOptions,
-  turn?: ScanTurn,
-): Promise<StoredPage> {
+async function pageOfCopy(maps: MapService, map: string, options: PageOptions, turn?: ScanTurn): Promise<StoredPage> {
   const [prefix, after] = [options.prefix ?? '', options.after ?? undefined]
   const limit = options.limit ?? PAGE_ENTRIES_DEFAULT
   const isLocal = options.local === true

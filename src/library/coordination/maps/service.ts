@@ -1,5 +1,5 @@
-// The maps of one process: its copy of the state, the expiry of entries, and its watches. Retained events use another
-// instance. In: keys and bytes. Out: commands for the replica, and reads that see no expired entry.
+// The maps of one process: its copy of the state if it has one, the expiry of entries, and its watches. Retained events
+// use another instance. In: keys and bytes. Out: commands for the replica, and reads that see no expired entry.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError, CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
@@ -13,6 +13,7 @@ import { Lease } from '../backend/lease.js'
 import { ServiceReplica } from '../backend/service-replica.js'
 import { TIMED_LEVEL } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
+import type { ServerCaller } from '../thin/server-caller.js'
 import { entryIdOf } from './catch-up.js'
 import {
   changeCommand,
@@ -23,9 +24,11 @@ import {
   type MapWriteRequest,
   transactCommand,
 } from './commands.js'
+import type { VersionedValue } from './history.js'
 import { KeyTurns } from './key-turns.js'
 import { commandTtlOf, type EntryOptions } from './options.js'
 import { type MapAnswer, MapTable, type SharedEntry } from './state.js'
+import { ThinWatches } from './thin-watches.js'
 import { type KeyedValue, type MapTracking, MapWatchers, type WatchRequest, withPrefix } from './watchers.js'
 
 /** The client that set an entry expires it. Others wait this much longer, in case that client is gone. */
@@ -38,11 +41,14 @@ const RESUME_RETRY_MS = 100
 
 type EntrySelector = (table: MapTable) => Iterable<SharedEntry | undefined>
 /** The new value of an entry, or undefined to leave it unchanged. */
-type Decide = (entry: SharedEntry | undefined) => { readonly value: Uint8Array | undefined } | undefined
+type Decide = (entry: VersionedValue | undefined) => { readonly value: Uint8Array | undefined } | undefined
 
 export class MapService {
   readonly replica: ServiceReplica<MapTable, MapAnswer>
   readonly watchers = new MapWatchers()
+  readonly #thinWatches = new ThinWatches(this.watchers, () => this.#resumeWatches())
+  readonly #isForEvents: boolean
+  #isResuming = false
   readonly #expiry: ExpiryWatch<SharedEntry>
   /** Renewed while a watch requires a quorum. It detects a frozen daemon, which reports no membership change. */
   readonly #lease: Lease
@@ -51,6 +57,7 @@ export class MapService {
   #purging: Promise<void> | undefined
 
   constructor(cluster: ClusterHandle, kind: string) {
+    this.#isForEvents = kind === 'events'
     this.#expiry = new ExpiryWatch(
       entries => this.#expireInBackground(entries),
       () => this.replica.now(),
@@ -67,7 +74,7 @@ export class MapService {
       restarted: (replicas: readonly Owner[]) => this.#restarted(replicas),
       observer: this.watchers,
       // Retained events have no watches.
-      ...(kind === 'events' && { historyChanges: 0 }),
+      ...(this.#isForEvents && { historyChanges: 0 }),
     }
     const create = (): MapTable => new MapTable((before, after) => this.#changed(before, after), options)
     this.replica = new ServiceReplica(cluster, kind, create, {
@@ -77,7 +84,7 @@ export class MapService {
         if (!isActive && !keepsOwnership) queueMicrotask(() => this.watchers.quorumLost(reason))
         // Any command assigns deadlines to entries written before feature level 3.
         if (isActive && this.replica.machine.lacksDeadlines) queueMicrotask(() => this.#expireInBackground([]))
-        if (isActive && this.watchers.hasSuspended) queueMicrotask(() => this.#resumeWatches())
+        if (isActive) queueMicrotask(() => this.#resumeWatches())
       },
       closed: (error, willRestart) => {
         this.#expiry.clear()
@@ -93,8 +100,8 @@ export class MapService {
 
   /** Returns the up-to-date state. With `isLocal`, returns the local copy, which may be stale. */
   async table(isLocal = false): Promise<MapTable> {
-    if (isLocal) return this.replica.open()
-    const table = await this.replica.sync()
+    if (isLocal) return this.replica.checkCopy(await this.replica.open())
+    const table = this.replica.checkCopy(await this.replica.sync())
     if (this.#purging !== undefined) await this.#purging
     return table
   }
@@ -121,17 +128,35 @@ export class MapService {
   }
 
   /** The entries with that key prefix that have not expired, in insertion order. */
-  async entries(map: string, prefix = '', isLocal = false, turn?: ScanTurn): Promise<readonly KeyedValue[]> {
-    const table = await this.settled(table => withPrefix(table, map, prefix), isLocal, turn)
-    return withPrefix(table, map, prefix).filter(entry => this.isVisible(table, entry, isLocal))
+  entries(map: string, prefix = '', isLocal = false, turn?: ScanTurn): Promise<readonly KeyedValue[]> {
+    const [call, args] = this.#isForEvents
+      ? ['service.retained', { channel: map }]
+      : ['map.entries', { map, prefix, local: isLocal }]
+    return this.replica.query(
+      async server => (await server.list<{ entries: readonly KeyedValue[] }>(call, args)).entries,
+      async () => {
+        const table = await this.settled(table => withPrefix(table, map, prefix), isLocal, turn)
+        return withPrefix(table, map, prefix).filter(entry => this.isVisible(table, entry, isLocal))
+      },
+    )
   }
 
-  /** Opens a watch. `table` must be up to date. */
-  watch<Value>(table: MapTable, request: WatchRequest<Value>): MapTracking<Value> {
+  async watch<Value>(request: WatchRequest<Value>): Promise<MapTracking<Value>> {
+    const watch = await this.replica.query(
+      server => this.#thinWatches.open(server, request),
+      () => this.#watchCopy(request),
+    )
+    if (request.requireQuorum === true) this.monitorQuorum()
+    return watch
+  }
+
+  async #watchCopy<Value>(request: WatchRequest<Value>): Promise<MapTracking<Value>> {
+    const table = await this.settled(table => withPrefix(table, request.map, request.prefix))
+    request.signal?.throwIfAborted()
+    if (request.afterRevision !== undefined) this.checkLevel('watch with afterRevision')
     const watch = this.watchers.open(table, request)
     // An outage may have started since the table was read.
     if (this.replica.restarter?.isRestarting) this.watchers.suspend(table, this.replica.blockingReason ?? '')
-    if (request.requireQuorum === true) this.monitorQuorum()
     return watch
   }
 
@@ -198,28 +223,55 @@ export class MapService {
    * write.
    */
   modify(map: string, key: string, decide: Decide, { ttlMs, ephemeral }: EntryOptions): Promise<boolean> {
-    const select: EntrySelector = table => [table.find(map, key)]
-    let table: MapTable
-    const prepare = async (): Promise<void> => {
-      table = await this.table()
+    const { replica } = this
+    const id = entryIdOf(map, key)
+    /** The state that was up to date after this call began. */
+    let source: MapTable | ServerCaller
+    /** The entry as that read returned it, which saves a thin client a call unless it must wait for its turn. */
+    let fetched: Partial<VersionedValue> | undefined
+    const syncServer = async (server: ServerCaller): Promise<ServerCaller> => {
+      if (this.#turns.callsOf(id) > 1) await server.call('service.sync')
+      else fetched = await server.call('map.get', { map, key })
+      return server
     }
-    return this.#turns.run(entryIdOf(map, key), prepare, async () => {
+    const prepare = async (): Promise<void> => {
+      fetched = undefined
+      source = await replica.query<MapTable | ServerCaller>(syncServer, () => this.table())
+    }
+    const fetch = async (server: ServerCaller): Promise<VersionedValue | undefined> => {
+      const { value, version = 0 } =
+        fetched ?? (await server.call<Partial<VersionedValue>>('service.entry', { map, key }))
+      fetched = undefined
+      return value && { value, version }
+    }
+    return this.#turns.run(id, prepare, async () => {
       for (;;) {
-        await this.#commitExpiry(table, select)
+        const entry = await (source instanceof MapTable
+          ? this.entryToModify(source, map, key)
+          : replica.query(fetch, async () => undefined))
         // The service has restarted in this process.
-        while (table !== this.replica.machine) await prepare()
-        const stored = table.find(map, key)
-        const entry = stored && this.isVisible(table, stored) ? stored : undefined
+        if (source !== (replica.thin?.server ?? replica.machine)) {
+          await prepare()
+          continue
+        }
         const decision = decide(entry)
         if (decision === undefined) return false
         const { value } = decision
         if (entry === undefined && value === undefined) return true
         const write = { key, value, isEphemeral: ephemeral ?? 'keep', ttlMs: commandTtlOf(ttlMs ?? 'keep') } as const
         const answer = await this.replica.submit(level => this.#swapCommand(level, map, entry, write, ttlMs === 'keep'))
-        // After a conflict, the local copy already has the newer entry.
+        // After a conflict, this node's copy already has the newer entry.
         if (answer.isDone) return true
       }
     })
+  }
+
+  /** The entry in `table`, unless it has expired. It does not bring the table up to date. */
+  async entryToModify(table: MapTable, map: string, key: string): Promise<VersionedValue | undefined> {
+    await this.#purging
+    await this.#commitExpiry(table, () => [table.find(map, key)])
+    const entry = table.find(map, key)
+    return entry && this.isVisible(table, entry) ? entry : undefined
   }
 
   /**
@@ -228,7 +280,7 @@ export class MapService {
   #swapCommand(
     level: number,
     map: string,
-    entry: SharedEntry | undefined,
+    entry: VersionedValue | undefined,
     write: MapWriteRequest,
     mustKeep: boolean,
   ): Uint8Array {
@@ -240,14 +292,26 @@ export class MapService {
     return changeCommand({ map, key, value, expected: version, ...lifetime, clock: this.#clock() })
   }
 
-  /** Reads first, because a replica that has just started may be behind the table that the watches have seen. */
   async #resumeWatches(): Promise<void> {
     const { replica, watchers } = this
-    while (watchers.hasSuspended && replica.isActive) {
-      const table = await this.table().catch(() => undefined)
-      if (table === replica.machine && replica.isActive) watchers.resume(table)
-      else await new Promise<void>(resolve => replica.timers.after(RESUME_RETRY_MS, resolve).unref())
+    if (this.#isResuming) return
+    this.#isResuming = true
+    while ((watchers.hasSuspended || this.#thinWatches.hasInterrupted) && replica.isActive) {
+      try {
+        await (replica.thin === undefined ? this.#resumeOnCopy() : this.#thinWatches.resume(replica.thin.server))
+      } catch {
+        await new Promise<void>(resolve => replica.timers.after(RESUME_RETRY_MS, resolve).unref())
+      }
     }
+    this.#isResuming = false
+  }
+
+  /** Reads first, because a replica that has just started may be behind the table that the watches have seen. */
+  async #resumeOnCopy(): Promise<void> {
+    const table = await this.table()
+    if (table !== this.replica.machine || !this.replica.isActive) return
+    this.watchers.resume(table)
+    this.#thinWatches.resumeOnCopy(table)
   }
 
   #clock(): number {

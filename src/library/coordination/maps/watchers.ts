@@ -64,6 +64,12 @@ export interface WatchStart {
   readonly changes: readonly StoredChange[]
 }
 
+interface ValueChange {
+  readonly key: string
+  readonly before: Pick<VersionedValue, 'value'> | undefined
+  readonly after: Pick<VersionedValue, 'value'> | undefined
+}
+
 type WatchedRange = Pick<WatchRequest<unknown>, 'map' | 'prefix' | 'afterRevision'>
 
 /** Throws a RevisionUnavailableError. */
@@ -100,6 +106,12 @@ export class MapWatchers implements MapObserver {
   readonly #watchers = new Set<MapWatcher<unknown>>()
   /** The watches that an outage has interrupted, by the last table that they have seen. */
   readonly #suspended = new Map<MapTable, MapWatchers>()
+  /** The watches whose changes come from the coordination server, each with the function that stops them there. */
+  readonly #detached = new Map<MapWatcher<unknown>, () => Promise<void>>()
+
+  get #all(): readonly MapWatcher<unknown>[] {
+    return [...this.#watchers, ...this.#detached.keys()]
+  }
 
   get hasSuspended(): boolean {
     return this.#suspended.size > 0
@@ -114,7 +126,7 @@ export class MapWatchers implements MapObserver {
   }
 
   get requiresQuorum(): boolean {
-    return [...this.#watchers].some(({ request }) => request.requireQuorum === true)
+    return this.#all.some(({ request }) => request.requireQuorum === true)
   }
 
   /** Opens a watch. Throws a RevisionUnavailableError, or the format's error for a value that it cannot decode. */
@@ -154,13 +166,13 @@ export class MapWatchers implements MapObserver {
 
   /** Ends the watches that require a quorum. */
   quorumLost(reason: string): void {
-    for (const watcher of this.#watchers) {
+    for (const watcher of this.#all) {
       if (watcher.request.requireQuorum === true) watcher.end(new NoQuorumError(0, 0, reason))
     }
   }
 
   end(error: Error): void {
-    for (const watcher of this.#watchers) watcher.end(error)
+    for (const watcher of this.#all) watcher.end(error)
     for (const watchers of this.#suspended.values()) watchers.end(error)
   }
 
@@ -182,37 +194,55 @@ export class MapWatchers implements MapObserver {
     this.#suspended.clear()
   }
 
+  /** The suspended watches, each with the last table that it has seen. */
+  suspended(): readonly (readonly [MapTable, MapWatcher<unknown>])[] {
+    return [...this.#suspended].flatMap(([table, watchers]) => watchers.#all.map(watcher => [table, watcher] as const))
+  }
+
+  /** The watch gets no more changes from a table, until `attach`. */
+  detach(watcher: MapWatcher<unknown>, stop: () => Promise<void>): void {
+    this.#remove(watcher)
+    this.#detached.set(watcher, stop)
+  }
+
+  attach(watcher: MapWatcher<unknown>): void {
+    if (this.#detached.delete(watcher)) this.#watchers.add(watcher)
+  }
+
   #moveTo(other: MapWatchers): void {
     for (const watcher of this.#watchers) other.#watchers.add(watcher)
     this.#watchers.clear()
   }
 
-  #remove(watcher: MapWatcher<unknown>): void {
+  async #remove(watcher: MapWatcher<unknown>): Promise<void> {
     this.#watchers.delete(watcher)
     for (const [table, suspended] of this.#suspended) {
       suspended.#watchers.delete(watcher)
       if (!suspended.isWatching) this.#suspended.delete(table)
     }
+    const stop = this.#detached.get(watcher)
+    this.#detached.delete(watcher)
+    await stop?.()
   }
 }
 
 export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = EventSink<EntryChange<Value>>> {
   readonly stream: Sink
   readonly request: WatchRequest<Value>
-  readonly #remove: () => void
+  readonly #remove: () => Promise<void>
   /** True after a gap that left no differences. The next change is then marked as a resync. */
   #isAfterGap = false
 
-  constructor(request: WatchRequest<Value>, createSink: CreateSink<Sink>, remove: () => void) {
+  constructor(request: WatchRequest<Value>, createSink: CreateSink<Sink>, remove: () => Promise<void>) {
     const { map, signal } = request
     const abort = (): void => this.end(signal?.reason)
     signal?.addEventListener('abort', abort)
     this.request = request
     this.#remove = () => {
       signal?.removeEventListener('abort', abort)
-      remove()
+      return remove()
     }
-    this.stream = createSink(`the map '${map}'`, async () => this.#remove())
+    this.stream = createSink(`the map '${map}'`, this.#remove)
   }
 
   covers({ map, key }: EntryDifference): boolean {
@@ -221,6 +251,16 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
 
   changed(change: StoredChange): void {
     this.#push(change, change.revision, this.#isAfterGap)
+    this.#isAfterGap = false
+  }
+
+  /** Reports a change from a watch in the coordination server. */
+  forward({ key, value, before, revision, isResync }: EntryChange<Uint8Array>): void {
+    this.#push(
+      { key, before: before && { value: before }, after: value && { value } },
+      revision,
+      isResync || this.#isAfterGap,
+    )
     this.#isAfterGap = false
   }
 
@@ -250,7 +290,7 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
   }
 
   /** An exception must not reach the state machine, or the replicas would diverge. */
-  #push({ key, before, after }: EntryDifference, revision: number, isResync: boolean): void {
+  #push({ key, before, after }: ValueChange, revision: number, isResync: boolean): void {
     const { format } = this.request
     try {
       const [value, previous] = [after && format.decode(after.value), before && format.decode(before.value)]

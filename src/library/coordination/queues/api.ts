@@ -9,6 +9,7 @@ import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import { type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { dateOf } from '../backend/clock.js'
 import { TIMED_LEVEL } from '../state/connections.js'
+import { withDates } from '../thin/server-caller.js'
 
 import {
   DEAD_LETTER_CHECKS,
@@ -179,7 +180,10 @@ export class JobQueue<Value> {
 
   async info(): Promise<QueueInfo> {
     const { replica } = this.#jobs
-    return queueInfoOf(await replica.sync(), this.name, this.#jobs.serviceClock())
+    return replica.query(
+      async server => withDates(await server.list<QueueInfo>('queue.info', { queue: this.name })),
+      async () => queueInfoOf(replica.checkCopy(await replica.sync()), this.name, this.#jobs.serviceClock()),
+    )
   }
 
   /** Deletes the waiting and the delayed jobs. Dead letters and jobs that workers have taken remain. */
@@ -192,7 +196,12 @@ export class JobQueue<Value> {
   async deadLetters(options: DeadLetterOptions = {}): Promise<DeadLetter<Value>[]> {
     const { replica, context } = this.#jobs
     checkOptions(options, DEAD_LETTER_CHECKS, 'queue.deadLetters', context)
-    const letters = deadLettersOf(this.#jobs, await replica.sync(), this.name, options)
+    const args = { queue: this.name, after: options.after, limit: options.limit }
+    const letters = await replica.query(
+      async server =>
+        withDates(await server.list<{ jobs: readonly StoredDeadLetter[] }>('queue.deadLetters', args)).jobs,
+      async () => deadLettersOf(this.#jobs, replica.checkCopy(await replica.sync()), this.name, options),
+    )
     return letters.map(letter => ({ ...letter, value: this.#tryDecode(letter.value) }))
   }
 

@@ -38,6 +38,8 @@ export type QueueAnswer =
 
 export interface QueueOutput {
   given(ticket: JobTicket): void
+  /** The ticket was added, or its time to live was restarted. */
+  updated?(ticket: JobTicket): void
   /** The job was acknowledged, requeued or made a dead letter, or the request was cancelled. */
   ended(ticket: JobTicket): void
   /** The queue's `wakeAt` or its waiting workers may have changed. */
@@ -133,6 +135,10 @@ export class QueueTable {
 
   *held(): Generator<JobTicket> {
     for (const { taken } of this.queues()) yield* taken
+  }
+
+  ticketsOf(owner: Owner): readonly JobTicket[] {
+    return this.#tickets.of([owner])
   }
 
   stakeOf(owner: Owner): Stake {
@@ -254,6 +260,7 @@ export class QueueTable {
     }
     const ticket = { owner, number, queue: name, pid, ttlMs, job: undefined, since: clock, renewals: 0, expiresAt: 0 }
     this.#tickets.add(ticket)
+    this.#output.updated?.(ticket)
     queue.waiting.add(ticket)
     this.#settle(queue)
     return answerOf(ticket)
@@ -279,6 +286,7 @@ export class QueueTable {
 
   #startTtl(ticket: JobTicket): void {
     ticket.expiresAt = ticket.ttlMs === 0 || this.#time === 0 ? 0 : this.#time + ticket.ttlMs * MICROS_PER_MS
+    this.#output.updated?.(ticket)
   }
 
   #clear(queue: QueueContent): QueueAnswer {

@@ -3,6 +3,7 @@
 
 import type { Cluster } from '../../../../src/library/cluster.js'
 import { storageOf } from '../../../../src/library/coordination/backend/service-storage.js'
+import { COORDINATION_CALLS } from '../../../../src/library/coordination/calls/table.js'
 import { CoordinationServer } from '../../../../src/library/coordination/server.js'
 import { HAND_OVER_MS } from '../../../../src/library/core/departure.js'
 import { ClusterError } from '../../../../src/library/core/errors.js'
@@ -196,7 +197,10 @@ export class Deployment {
   #keep(host: Host, cluster: Cluster, isServer: boolean): void {
     const process = this.#scheduler.current!
     const replicaOf = (service: string) => keepReplica(cluster, service)
-    const options = { path: host.socketPath, mode: 0, replicaOf, log: this.#options.tell }
+    // The server of node 3 is like one of an older release, so its clients replicate.
+    const calls = host.nodeId === 3 ? {} : { calls: { cluster, table: COORDINATION_CALLS } }
+    const simulated = { credentialsOf: () => ({ pid: 0, uid: 0, gid: 0 }), heldBytesMax: Number.POSITIVE_INFINITY }
+    const options = { ...calls, ...simulated, path: host.socketPath, mode: 0, replicaOf, log: this.#options.tell }
     const server = isServer ? new CoordinationServer(options) : undefined
     host.keeper = { process, cluster, server, isSettled: false }
     this.#options.tell(`process ${process.pid} starts the replicas of node ${host.nodeId}`)

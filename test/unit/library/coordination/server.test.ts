@@ -326,8 +326,9 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
   it('frees locks of a program that tried again at once after it was refused', async t => {
     const { options, pathOf, program, run } = await threeHosts(t)
     let isReady = false
+    const { calls: _, ...older } = options[0]!
     const late = new CoordinationServer({
-      ...options[0]!,
+      ...older,
       path: pathOf(4),
       replicaOf: async service => {
         if (isReady) return options[0]!.replicaOf(service)

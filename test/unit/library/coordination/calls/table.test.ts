@@ -3,11 +3,18 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { CallClient } from '../../../../../src/library/calls/client.js'
+import { CallSession } from '../../../../../src/library/calls/session.js'
+import { commandLimitOf } from '../../../../../src/library/coordination/backend/local-replica.js'
 import { completeResult } from '../../../../../src/library/coordination/calls/long-results.js'
+import {
+  CONNECTION_UNREAD_BYTES_MAX,
+  ConnectionShare,
+  EXECUTING_CALLS_MAX,
+} from '../../../../../src/library/coordination/calls/share.js'
 import { COORDINATION_CALLS } from '../../../../../src/library/coordination/calls/table.js'
 import { lockServiceOf } from '../../../../../src/library/coordination/locks/api.js'
 import { LockKind } from '../../../../../src/library/coordination/locks/state.js'
-import { WAITING_COMMANDS_MAX } from '../../../../../src/library/replication/commands.js'
+import { ClusterContext } from '../../../../../src/library/core/context.js'
 import { ClockedNodes } from '../../../../support/coordination/clocked-nodes.js'
 
 // biome-ignore lint/suspicious/noExplicitAny: the tests check the shapes of results.
@@ -202,15 +209,46 @@ describe('a demanding client', { timeout: 120_000 }, () => {
     assert.equal((await b.call('next', { handle })).events[0].key, 'k')
   })
 
-  it('does not fill the command queue of others, or make them wait for all its commands', async t => {
+  it('does not fill the command queue of others', async t => {
     const { nodes, a, b } = await served(t)
+    commandLimitOf(nodes.cluster(1)).max = 10
     const at = { map: 'm', key: 'k' }
-    const flood = Array.from({ length: WAITING_COMMANDS_MAX + 1 }, () => a.send('map.increment', at))
-    // The ring does not run during these calls.
+    const flood = Array.from({ length: 20 }, () => a.send('map.increment', at))
+    // The ring does not run during this call.
     await a.send('ping')
-    const single = b.send('map.increment', at)
-    await b.send('ping')
-    assert.ok((await nodes.run(single)).count < WAITING_COMMANDS_MAX / 2)
-    assert.equal((await nodes.run(Promise.all(flood))).at(-1).count, WAITING_COMMANDS_MAX + 2)
+    const results = await nodes.run(Promise.all([...flood, b.send('map.increment', at)]))
+    assert.deepEqual(results.at(-1), { count: 21 })
+  })
+
+  const shareOf = (context: ClusterContext) => ConnectionShare.of(new CallSession({ cluster: { context } } as Result))
+
+  it('has a limited number of calls executed at once, in order', async () => {
+    const share = shareOf(new ClusterContext())
+    const started: (() => void)[] = []
+    const work = () => new Promise<void>(resolve => started.push(resolve))
+    share.execute(() => new Promise(() => {}), true)
+    const calls = Array.from({ length: EXECUTING_CALLS_MAX + 2 }, () => share.execute(work, false))
+    assert.equal(started.length, EXECUTING_CALLS_MAX)
+    started[0]!()
+    await calls[0]
+    assert.equal(started.length, EXECUTING_CALLS_MAX + 1)
+    started.at(-1)!()
+    await calls[EXECUTING_CALLS_MAX]
+  })
+
+  it('is the one that loses its events when the server is at its limit', () => {
+    const context = new ClusterContext()
+    const dropped: number[] = []
+    for (const fraction of [0.9, 1, 0.9, 0.9, 0.4]) {
+      const share = shareOf(context)
+      const backlog = {
+        overflow() {
+          dropped.push(fraction)
+          share.charge(backlog, 0)
+        },
+      }
+      share.charge(backlog, Math.floor(fraction * CONNECTION_UNREAD_BYTES_MAX))
+    }
+    assert.deepEqual(dropped, [1])
   })
 })
