@@ -3,5 +3,6 @@
 import type { CallTable } from './calls/session.js'
 import { COORDINATION_CALLS } from './coordination/calls/table.js'
 import { SA_CALLS } from './saforum/calls/table.js'
+import { LISTING_CALLS } from './service-listing.js'
 
-export const SERVER_CALLS: CallTable = { ...COORDINATION_CALLS, ...SA_CALLS }
+export const SERVER_CALLS: CallTable = { ...COORDINATION_CALLS, ...SA_CALLS, ...LISTING_CALLS }

@@ -3,8 +3,8 @@
 
 import { linesByText, type ServiceStatus } from '../../library/coordination/backend/service-status.js'
 import type { LockHolder, LockInfo } from '../../library/coordination/locks/api.js'
+import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from '../../library/sa-overview.js'
 import type { SharedOverview, UncertainService } from './overview.js'
-import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from './sa-overview.js'
 
 /** The maximum number of items listed per kind. */
 const THINGS_MAX = 20

@@ -7,11 +7,11 @@ import type { AnyServiceReplica } from '../../library/coordination/backend/servi
 import { LockKind, type LockTable } from '../../library/coordination/locks/state.js'
 import type { MapTable } from '../../library/coordination/maps/state.js'
 import type { QueueTable } from '../../library/coordination/queues/state.js'
+import { messageQueueInfosOf } from '../../library/sa-overview.js'
 import type { CheckpointTable } from '../../library/saforum/ckpt/state.js'
 import type { ChannelTable } from '../../library/saforum/evt/state.js'
 import type { LckTable } from '../../library/saforum/lck/state.js'
 import type { MsgTable } from '../../library/saforum/msg/state.js'
-import { messageQueueInfosOf } from './sa-overview.js'
 
 const MS_PER_S = 1000
 

@@ -1,12 +1,12 @@
 // Summarises the objects of the SA Forum services for inspection. In: the state of these services. Out: lists.
 
-import { dateOf } from '../../library/coordination/backend/clock.js'
-import { FIRST_CONNECTION } from '../../library/coordination/state/connections.js'
-import { type Owner, processOf } from '../../library/coordination/state/tickets.js'
-import type { LckLock } from '../../library/saforum/lck/locks.js'
-import type { LckTable } from '../../library/saforum/lck/state.js'
-import type { MsgPolicy } from '../../library/saforum/msg/commands.js'
-import type { MsgTable } from '../../library/saforum/msg/state.js'
+import { dateOf } from './coordination/backend/clock.js'
+import { FIRST_CONNECTION } from './coordination/state/connections.js'
+import { type Owner, processOf } from './coordination/state/tickets.js'
+import type { LckLock } from './saforum/lck/locks.js'
+import type { LckTable } from './saforum/lck/state.js'
+import type { MsgPolicy } from './saforum/msg/commands.js'
+import type { MsgTable } from './saforum/msg/state.js'
 
 export interface SaProgram {
   readonly nodeId: number
