@@ -9,6 +9,9 @@ describe('a client that reconnects', { skip: interopSkip(), concurrency: 4 }, ()
   it('keeps working in a busy cluster of our daemons', () => passes('restarts', 'ours', { hosts: 3 }))
   it('keeps working in a busy cluster of C daemons with coordination servers', () =>
     passes('restarts', 'c', { hosts: 3, hasServer: true }))
+  it('has hundreds of channels in 64 MB of shared memory', () => passes('manyChannels', 'ours', { hasServer: true }))
+  it('keeps its watches when the release of its server changes', () =>
+    passes('serverReleases', 'ours', { hasServer: true }))
   it('waits for a coordination server that restarts alone', () => passes('serverOnly', 'ours'))
   it('rejoins groups and resumes trackings of our daemon', () => passes('subscriptions', 'ours'))
   it('rejoins groups and resumes trackings of C corosync', () => passes('subscriptions', 'c'))

@@ -13,6 +13,7 @@ function add(title: string, ...args: Parameters<typeof passes>): void {
 }
 
 describe('a client that reconnects', { concurrency: 2 }, () => {
+  add('10 000 channels', 'tenThousandChannels', 'ours', { hasServer: true })
   for (const kind of ['ours', 'c'] as const) {
     for (const hasServer of [false, true]) {
       add(`kills, ${kind}, ${hasServer ? 'with' : 'no'} server`, 'kills', kind, { hosts: 3, hasServer, isKnet: true })

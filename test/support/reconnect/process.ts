@@ -4,9 +4,10 @@
 import type { DaemonKind } from '../testbed/service-cluster.js'
 import { ONE_NODE } from './one-node.js'
 import { Site } from './site.js'
+import { THIN_CLIENTS } from './thin-clients.js'
 import { THREE_NODES } from './three-nodes.js'
 
-const SCENARIOS = { ...ONE_NODE, ...THREE_NODES }
+const SCENARIOS = { ...ONE_NODE, ...THREE_NODES, ...THIN_CLIENTS }
 export type Scenario = keyof typeof SCENARIOS
 
 const [scenario, kind, file, server] = process.argv.slice(2)

@@ -24,7 +24,7 @@ export interface ServerChoiceOptions<Result> extends Omit<ServerConnectionOption
 
 /** The services that a client uses without a copy of their state. Tests and benchmarks clear it to get a copy. */
 export function thinServicesOf(cluster: ClusterHandle): Set<string> {
-  return cluster.context.feature('thin services', () => new Set<string>())
+  return cluster.context.feature('thin services', () => new Set(['locks', 'maps', 'queues', 'events']))
 }
 
 /** Resolves with undefined if this host has no coordination server. */
