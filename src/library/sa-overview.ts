@@ -94,5 +94,5 @@ function lockOf({ owner, number, open, isExclusive }: LckLock): SaLockInfo {
 
 /** Identifies the client behind an owner. `connection` is the number that the client itself gave its connection. */
 function programOf({ nodeId, pid }: Owner, connection: number): SaProgram {
-  return { nodeId, pid: pid < FIRST_CONNECTION ? pid : processOf(connection) }
+  return { nodeId, pid: processOf(connection) ?? (pid < FIRST_CONNECTION ? pid : undefined) }
 }
