@@ -1,7 +1,8 @@
 // Writes c/generated from the table of SA Forum functions, src/library/saforum/calls/functions.ts. Build first. The
-// output is committed, so that `make` needs no Node.js. With --check, this fails if a file is out of date.
+// output is committed, so that `make` needs no Node.js.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
 import { SA_INTERFACES, saLifecycleOf } from '../dist/src/library/saforum/calls/functions.js'
 import { EVT_MAX_PATTERN_BYTES, EVT_MAX_PATTERNS } from '../dist/src/library/saforum/evt/messages.js'
 import { MSG_LIMITS } from '../dist/src/library/saforum/msg/commands.js'
@@ -137,14 +138,20 @@ function filesOf(prefix, { handle, generated, results }) {
   }
 }
 
-for (const [prefix, service] of Object.entries(SA_INTERFACES)) {
-  if (Object.keys(service.generated).length === 0) continue
-  for (const [name, lines] of Object.entries(filesOf(prefix, service))) {
-    const file = new URL(`../c/generated/${name}`, import.meta.url)
-    const text = `${[NOTICE, ...lines].join('\n').trimEnd()}\n`
-    if (existsSync(file) && readFileSync(file, 'utf8') === text) continue
-    if (process.argv.includes('--check'))
-      throw new Error(`c/generated/${name} is out of date: run scripts/generate-c.mjs`)
-    writeFileSync(file, text)
+/** The text of each file that differs from the table, by its path. */
+export function outdatedFiles() {
+  const outdated = new Map()
+  for (const [prefix, service] of Object.entries(SA_INTERFACES)) {
+    if (Object.keys(service.generated).length === 0) continue
+    for (const [name, lines] of Object.entries(filesOf(prefix, service))) {
+      const path = fileURLToPath(new URL(`../c/generated/${name}`, import.meta.url))
+      const text = `${[NOTICE, ...lines].join('\n').trimEnd()}\n`
+      if (!existsSync(path) || readFileSync(path, 'utf8') !== text) outdated.set(path, text)
+    }
   }
+  return outdated
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  for (const [path, text] of outdatedFiles()) writeFileSync(path, text)
 }

@@ -1,0 +1,176 @@
+// The C libraries under ASan and UBSan (docs/reference/c-libraries.md). The assertions are in test/support/saforum/c.
+
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { promisify } from 'node:util'
+import { AMF_TOOL } from '../support/availability/ticking-site.js'
+import { CLibraries, printed, SANITIZERS, startServerOn } from '../support/saforum/c-programs.js'
+import { writeOldFiles } from '../support/testbed/checkpoint-site.js'
+import { daemonCommand, SERVICE_TIMERS, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
+
+const SOURCES = 'test/support/saforum/c'
+const WAIT_MS = 90_000
+/** A stalled machine must not change the membership, or let a lease expire. */
+const LONG_TOKEN = '  token: 10000\n'
+const MULTICAST = 'interface {\n  ringnumber: 0\n  bindnetaddr: 10.77.0.0\n  mcastaddr: 226.94.1.1\n  mcastport: 5405\n}'
+const run = promisify(execFile)
+
+const modelOf = (program: string, log: string) => `safAmfCluster = test {
+  safAmfNode = n1 {
+  }
+  safApp = app {
+    safSg = group {
+      saAmfSGRedundancyModel = 2n
+      safSu = unit {
+        saAmfSUHostedByNode = n1
+        safComp = c {
+          saAmfCompCategory = sa_aware
+          saAmfCompCapability = x_active_or_y_standby
+          saAmfCompDefaultClcCliTimeout = ${WAIT_MS}
+          saAmfCompDefaultCallbackTimeOut = ${WAIT_MS}
+          saAmfCompInstantiateCmd = ${program}
+          saAmfCompInstantiateCmdArgv = ${log}
+          saAmfCompCsTypes {
+            work
+          }
+          safHealthcheckKey = pulse {
+            saAmfHealthcheckPeriod = 500
+            saAmfHealthcheckMaxDuration = ${WAIT_MS}
+          }
+        }
+      }
+    }
+    safSi = site {
+      safCsi = work {
+        saAmfCSTypeName = work
+        safCSIAttr = port {
+          80
+        }
+      }
+    }
+  }
+}
+`
+
+describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
+  let folder: string
+  let libraries: CLibraries
+  before(async () => {
+    folder = mkdtempSync(join(tmpdir(), 'corosync-c-'))
+    libraries = await new CLibraries(folder, SANITIZERS).install()
+  })
+  after(() => rmSync(folder, { recursive: true, force: true }))
+
+  it('export only their functions, with the sonames and symbol versions of the originals', async () => {
+    for (const [file, symbol] of Object.entries({
+      'libSaClm.so.3': /saClm\w+@@OPENAIS_CLM_B.01.01$/,
+      'libSaCkpt.so.3': /saCkpt\w+@@OPENAIS_CKPT_B.01.01$/,
+      'libSaEvt.so.3': /saEvt\w+@@OPENAIS_EVT_B.01.01$/,
+      'libSaMsg.so.4': /saMsg\w+@@OPENAIS_MSG_B.01.01$/,
+      'libSaLck.so.3': /saLck\w+@@OPENAIS_LCK_B.01.01$/,
+      'libSaTmr.so.3': /saTmr\w+@@OPENAIS_TMR_A.01.01$/,
+      'libSaAmf.so.3': /saAmf\w+@@OPENAIS_AMF_B.01.01$/,
+      'libevs.so.4': /evs_\w+@@COROSYNC_EVS_2.0$/,
+    })) {
+      const { stdout } = await run('nm', ['-D', join(folder, 'lib', file)])
+      for (const line of stdout.match(/ [TDB] .*/g)!) assert.match(line, symbol)
+    }
+  })
+
+  it('decode 1 million mutated frames without a crash or a leak', async () => {
+    const fuzz = await libraries.compile(`${SOURCES}/fuzz.c`, ...libraries.internals)
+    const valid = Number((await run(fuzz, ['1000000', '1'])).stdout)
+    assert.ok(valid > 50_000 && valid < 950_000, `${valid} frames were valid`)
+  })
+
+  it("let a standby take over the lock and the checkpoint, on two nodes with the manuals' file", async t => {
+    const example = await libraries.compile('examples/c/failover.c', '-lsaCkpt', '-lsaLck')
+    const cluster = await ServiceCluster.create(['ours', 'ours'])
+    t.after(() => cluster.down())
+    writeOldFiles(cluster, () => MULTICAST)
+    // This file has no quorum, so a token that is lost on a busy machine would make both processes active.
+    for (const { configFile } of cluster.testbed.hosts) {
+      writeFileSync(configFile, readFileSync(configFile, 'utf8').replace(SERVICE_TIMERS, '  token: 5000\n'))
+    }
+    for (const node of cluster.nodes) cluster.start(node)
+    await cluster.settled()
+    await Promise.all(cluster.testbed.hosts.map(host => startServerOn(host)))
+    let active = cluster.host(1).spawn(example, [])
+    await printed(active, /saved 3\n/)
+    for (const node of [2, 1]) {
+      const standby = cluster.host(node).spawn(example, [])
+      await printed(standby, /standby/)
+      const lastSaved = () => Number([...active.stdout.matchAll(/saved (\d+)\n/g)].at(-1)![1])
+      await printed(active, new RegExp(`saved ${lastSaved() + 3}\n`))
+      assert.doesNotMatch(standby.stdout, /active/)
+      await active.stop('SIGKILL')
+      const restored = Number((await printed(standby, /active after (\d+)\n/))[1])
+      // The kill may fall between a write and its line of output.
+      assert.ok([0, 1].includes(restored - lastSaved()), `restored ${restored} after ${lastSaved()}`)
+      await printed(standby, new RegExp(`saved ${restored + 1}\n`))
+      active = standby
+    }
+  })
+
+  describe('on one node', { concurrency: false }, () => {
+    let cluster: ServiceCluster
+    let server: HostProcess
+    const passes = async (program: string, name: string) => {
+      const { code, stderr } = await cluster.host(1).run(join(folder, program), [name], WAIT_MS)
+      assert.deepEqual({ code, stderr }, { code: 0, stderr: '' })
+    }
+    before(async () => {
+      const [component] = await Promise.all([
+        libraries.compile(`${SOURCES}/component.c`, '-lsaAmf'),
+        libraries.compile(`${SOURCES}/services.c`, '-lais', '-levs'),
+        libraries.compile(`${SOURCES}/processes.c`, '-lSaLck', '-lSaCkpt'),
+      ])
+      writeFileSync(join(folder, 'log'), '')
+      writeFileSync(join(folder, 'amf.conf'), modelOf(component, join(folder, 'log')))
+      cluster = await ServiceCluster.create(['ours'], { totem: LONG_TOKEN, more: 'amf {\n  mode: enabled\n}' })
+      cluster.host(1).start(['env', `COROSYNC_AMF_CONFIG_FILE=${folder}/amf.conf`, ...daemonCommand('ours')])
+      server = await startServerOn(cluster.host(1))
+    })
+    after(() => cluster?.down())
+
+    for (const name of ['membership', 'checkpoints', 'events', 'messages', 'locks', 'timers', 'groups']) {
+      it(`marshal the calls and callbacks of ${name}`, () => passes('services', name))
+    }
+    for (const name of ['threads', 'blocking', 'cancellation', 'signals', 'forks']) {
+      it(`work with ${name}`, () => passes('processes', name))
+    }
+
+    it('run a component of the availability manager', async () => {
+      const log = () => readFileSync(join(folder, 'log'), 'utf8')
+      const logged = (text: string) => until(text, WAIT_MS, () => log().includes(text) || undefined, log)
+      const name = 'safComp=c,safSu=unit,safSg=group,safApp=app'
+      await logged('active with port=80\n')
+      await logged(`healthcheck pulse of ${name}\n`)
+      await logged(`member ${name} of safCsi=work,`)
+      for (const command of ['lock', 'lock-instantiation']) {
+        const { code, stderr } = await cluster.host(1).run(process.execPath, [AMF_TOOL, command, 'unit'], WAIT_MS)
+        assert.equal(code, 0, stderr)
+      }
+      await logged('remove safCsi=work,')
+      await logged(`terminate ${name}\n`)
+      assert.doesNotMatch(log(), /^line \d+|Sanitizer|runtime error/m)
+    })
+
+    it('report the loss of the server, print a hint, and connect again', async () => {
+      const program = cluster.host(1).spawn(join(folder, 'processes'), ['restart'])
+      await printed(program, /connected/)
+      await server.stop('SIGKILL')
+      program.child.stdin!.write('killed\n')
+      await printed(program, /lost/)
+      await until('the hint', WAIT_MS, () => program.stderr || undefined)
+      assert.match(program.stderr, /^corosync: cannot connect to the coordination server at \/run\/.*start it.*\n$/)
+      await startServerOn(cluster.host(1))
+      assert.equal(await program.exited, 0, program.stderr)
+    })
+  })
+})

@@ -1,0 +1,206 @@
+/* Checks the libraries with threads, signals and forks, and without a server. */
+#include <semaphore.h>
+#include <signal.h>
+#include <sys/time.h>
+#include <sys/wait.h>
+
+#include <corosync/saCkpt.h>
+#include <corosync/saLck.h>
+
+#include "check.h"
+
+#define THREADS 8
+#define ROUNDS 10
+
+static SaLckHandleT handle;
+static SaLckResourceHandleT resource;
+static sem_t blocked;
+static _Atomic int counter;
+
+static void on_waiter(SaLckWaiterSignalT signal, SaLckLockIdT id, SaLckLockModeT held, SaLckLockModeT requested)
+{
+	EQUAL(signal == 1 && id != 0 && held == requested, 1);
+	sem_post(&blocked);
+}
+
+static SaLckResourceHandleT open_resource(SaLckHandleT *own)
+{
+	SaLckResourceHandleT result;
+
+	OK(saLckInitialize(own, &(SaLckCallbacksT){ .saLckLockWaiterCallback = on_waiter }, VERSION));
+	OK(saLckResourceOpen(*own, NAME("processes"), SA_LCK_RESOURCE_CREATE, FOREVER, &result));
+	return result;
+}
+
+static SaLckLockStatusT lock(SaLckResourceHandleT own, SaLckLockFlagsT flags)
+{
+	SaLckLockStatusT status;
+	SaLckLockIdT id;
+
+	OK(saLckResourceLock(own, &id, SA_LCK_EX_LOCK_MODE, flags, 1, FOREVER, &status));
+	return status;
+}
+
+static void *increment(void *unused)
+{
+	for (int i = 0; i < ROUNDS; i++) {
+		SaLckOptionsT options;
+		SaLckHandleT own;
+
+		EQUAL(lock(open_resource(&own), 0), SA_LCK_LOCK_GRANTED);
+		int before = counter;
+		OK(saLckOptionCheck(own, &options));
+		counter = before + 1;
+		OK(saLckFinalize(own));
+	}
+	return unused;
+}
+
+static void threads(void)
+{
+	pthread_t all[THREADS];
+
+	for (int i = 0; i < THREADS; i++)
+		pthread_create(&all[i], NULL, increment, NULL);
+	for (int i = 0; i < THREADS; i++)
+		pthread_join(all[i], NULL);
+	EQUAL(counter, THREADS * ROUNDS);
+}
+
+static void *dispatch(void *unused)
+{
+	OK(saLckDispatch(handle, SA_DISPATCH_BLOCKING));
+	return unused;
+}
+
+static void *wait_for_lock(void *own)
+{
+	EQUAL(lock(open_resource(own), 0), SA_LCK_LOCK_GRANTED);
+	return NULL;
+}
+
+/* Finalizing ends a blocking dispatch, and lets a waiting thread have the lock. */
+static void blocking(void)
+{
+	pthread_t dispatcher, waiter;
+	SaLckHandleT other;
+
+	EQUAL(lock(open_resource(&handle), 0), SA_LCK_LOCK_GRANTED);
+	pthread_create(&dispatcher, NULL, dispatch, NULL);
+	pthread_create(&waiter, NULL, wait_for_lock, &other);
+	sem_wait(&blocked);
+	OK(saLckFinalize(handle));
+	pthread_join(dispatcher, NULL);
+	pthread_join(waiter, NULL);
+	OK(saLckFinalize(other));
+}
+
+static void cancellation(void)
+{
+	pthread_t both[2];
+	SaLckHandleT other;
+	void *result;
+
+	EQUAL(lock(open_resource(&handle), 0), SA_LCK_LOCK_GRANTED);
+	pthread_create(&both[0], NULL, dispatch, NULL);
+	pthread_create(&both[1], NULL, wait_for_lock, &other);
+	sem_wait(&blocked);
+	for (int i = 0; i < 2; i++) {
+		pthread_cancel(both[i]);
+		pthread_join(both[i], &result);
+		EQUAL(result == PTHREAD_CANCELED, 1);
+	}
+	OK(saLckFinalize(other));
+	OK(saLckFinalize(handle));
+}
+
+static void on_alarm(int number)
+{
+	counter = number;
+}
+
+/* The data is larger than the socket's buffer, so signals interrupt its transfer. */
+static void signals(void)
+{
+	static char written[1 << 20], copy[sizeof(written)];
+	SaCkptCheckpointCreationAttributesT attributes = { SA_CKPT_WR_ALL_REPLICAS, 0, 0, 1, sizeof(written), 0 };
+	SaCkptIOVectorElementT element = { .dataBuffer = copy, .dataSize = sizeof(copy) };
+	SaUint64T service, checkpoint;
+
+	for (size_t i = 0; i < sizeof(written); i++)
+		written[i] = i % 251;
+	sigaction(SIGALRM, &(struct sigaction){ .sa_handler = on_alarm }, NULL);
+	setitimer(ITIMER_REAL, &(struct itimerval){ { 0, 300 }, { 0, 300 } }, NULL);
+	OK(saCkptInitialize(&service, NULL, VERSION));
+	OK(saCkptCheckpointOpen(service, NAME("signals"), &attributes, 7, FOREVER, &checkpoint));
+	OK(saCkptSectionOverwrite(checkpoint, &element.sectionId, written, sizeof(written)));
+	OK(saCkptCheckpointRead(checkpoint, &element, 1, NULL));
+	OK(saCkptFinalize(service));
+	setitimer(ITIMER_REAL, &(struct itimerval){ 0 }, NULL);
+	EQUAL(memcmp(written, copy, sizeof(copy)), 0);
+	EQUAL(counter, SIGALRM);
+}
+
+/* A child takes an orphan lock and is killed, while a grandchild lives on. */
+static void forks(void)
+{
+	int alive[2], status;
+
+	resource = open_resource(&handle);
+	EQUAL(pipe(alive), 0);
+	if (fork() == 0) {
+		close(alive[1]);
+		FAILS(BAD_HANDLE, saLckFinalize(handle));
+		FAILS(BAD_HANDLE, saLckResourceClose(resource));
+		EQUAL(lock(open_resource(&handle), SA_LCK_LOCK_ORPHAN), SA_LCK_LOCK_GRANTED);
+		if (fork() == 0)
+			wait_readable(alive[0]);
+		raise(SIGKILL);
+	}
+	wait(&status);
+	EQUAL(WTERMSIG(status), SIGKILL);
+	while ((status = lock(resource, SA_LCK_LOCK_NO_QUEUE)) == SA_LCK_LOCK_NOT_QUEUED)
+		usleep(10000);
+	EQUAL(status, SA_LCK_LOCK_ORPHANED);
+	OK(saLckLockPurge(resource));
+	EQUAL(lock(resource, 0), SA_LCK_LOCK_GRANTED);
+	OK(saLckFinalize(handle));
+}
+
+/* The test kills the server after the first line of output, and starts it after the second. */
+static void restart(void)
+{
+	SaLckHandleT fresh;
+	SaSelectionObjectT fd;
+
+	resource = open_resource(&handle);
+	OK(saLckSelectionObjectGet(handle, &fd));
+	puts("connected");
+	FAILS(LIBRARY, saLckDispatch(handle, SA_DISPATCH_BLOCKING));
+	EQUAL(is_readable(fd), 1);
+	FAILS(LIBRARY, saLckLockPurge(resource));
+	wait_readable(STDIN_FILENO);
+	FAILS(TRY_AGAIN, saLckInitialize(&fresh, NULL, VERSION));
+	FAILS(TRY_AGAIN, saLckInitialize(&fresh, NULL, VERSION));
+	puts("lost");
+	while (saLckInitialize(&fresh, NULL, VERSION) == SA_AIS_ERR_TRY_AGAIN)
+		usleep(50000);
+	FAILS(BAD_HANDLE, saLckLockPurge(resource));
+	FAILS(LIBRARY, saLckDispatch(handle, SA_DISPATCH_ALL));
+	OK(saLckFinalize(handle));
+	OK(saLckFinalize(fresh));
+}
+
+int main(int argc, char **argv)
+{
+	setvbuf(stdout, NULL, _IOLBF, 0);
+	signal(SIGPIPE, SIG_DFL);
+	sem_init(&blocked, 0, 0);
+	CASE(threads);
+	CASE(blocking);
+	CASE(cancellation);
+	CASE(signals);
+	CASE(forks);
+	CASE(restart);
+	return 2;
+}

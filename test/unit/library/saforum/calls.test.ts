@@ -1,0 +1,218 @@
+// The SA Forum calls of the coordination server (spec: sa-calls). test/interop/c-libraries.test.ts uses them from C.
+
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { CsError } from '../../../../src/base/cs-errors.js'
+import { CallSession } from '../../../../src/library/calls/session.js'
+import { ClusterError } from '../../../../src/library/core/errors.js'
+import { FIRST_CONNECTION } from '../../../../src/library/coordination/state/connections.js'
+import { processOf } from '../../../../src/library/coordination/state/tickets.js'
+import { CLIENT_SESSIONS_MAX, type SaConnection, type SaReply } from '../../../../src/library/saforum/calls/connection.js'
+import { SA_CALLS } from '../../../../src/library/saforum/calls/table.js'
+import { CLIENT_BYTES_MAX, CLIENT_HANDLES_MAX, SaClient } from '../../../../src/library/saforum/common/client.js'
+import { saNameLength, saNameOf } from '../../../../src/library/saforum/common/names.js'
+import { SaSession } from '../../../../src/library/saforum/common/session.js'
+import { lckStateOf } from '../../../../src/library/saforum/lck/replica.js'
+import * as sa from '../../../../src/sa.js'
+import { fakeCluster, quiesce, settled } from '../../../support/library/fake-cluster.js'
+import { FakeCpg } from '../../../support/library/fake-cpg.js'
+
+const version = { releaseCode: 'B', majorVersion: 1, minorVersion: 1 }
+const TIMERS = { version: { ...version, releaseCode: 'A' }, callbacks: ['saTmrTimerExpiredCallback'] }
+
+/** Three nodes, with the clients' connections on the first. */
+function start(t: TestContext) {
+  const cpg = new FakeCpg()
+  const clusters = [1, 2, 3].map(node => fakeCluster(cpg, node).cluster)
+  cpg.reconfigure([[1, 2, 3]])
+  const connect = (pid: number, node = 1) => {
+    const events: unknown[] = []
+    const session = new CallSession({
+      cluster: clusters[node - 1]!,
+      peer: { pid, uid: 1, gid: 1 },
+      connection: FIRST_CONNECTION + pid,
+      authorize: service => Promise.reject(new ClusterError(CsError.ACCESS, `no access to ${service}`)),
+      notify: ({ pending }) => events.push(pending),
+    })
+    t.after(() => session.close())
+    const send = async (name: string, args: Record<string, unknown>) =>
+      (await SA_CALLS[name]!(args, { session, signal: t.signal })) as SaReply
+    const call = (name: string, args: Record<string, unknown>) => settled(cpg, send(name, args))
+    return { session, events, send, call }
+  }
+  const initialize = async (service: string, pid: number, callbacks: string[] = []) => {
+    for (const node of [2, 3]) await connect(pid, node).call(`${service}Initialize`, { version })
+    const client = connect(pid)
+    const { lckHandle, ckptHandle, msgHandle } = await client.call(`${service}Initialize`, { version, callbacks })
+    return { ...client, lckHandle, ckptHandle, msgHandle }
+  }
+  const locker = async (pid: number) => {
+    const client = await initialize('saLck', pid)
+    const { call, lckHandle } = client
+    const lock = async (lockResourceName: string, lockFlags = 0) => {
+      const { lockResourceHandle } = await call('saLckResourceOpen', { lckHandle, lockResourceName, resourceFlags: 1 })
+      return call('saLckResourceLock', { lockResourceHandle, lockMode: 2, lockFlags, waiterSignal: 0 })
+    }
+    return { ...client, lock }
+  }
+  const writer = async (pid: number, creationFlags: number) => {
+    const client = await initialize('saCkpt', pid, ['saCkptCheckpointSynchronizeCallback'])
+    const sizes = { checkpointSize: 1, maxSections: 1, maxSectionSize: 1, maxSectionIdSize: 1 }
+    const { checkpointHandle } = await client.call('saCkptCheckpointOpen', {
+      ckptHandle: client.ckptHandle,
+      checkpointName: 'a',
+      checkpointCreationAttributes: { ...sizes, creationFlags, retentionDuration: sa.SA_TIME_END },
+      checkpointOpenFlags: 7,
+    })
+    const rcOf = async (name: string, args = {}) => (await client.call(name, { checkpointHandle, ...args })).rc
+    return { ...client, rcOf }
+  }
+  return { cpg, cluster: clusters[0]!, connect, initialize, locker, writer }
+}
+
+describe('the SA Forum calls', () => {
+  it('cover every function that does more than manage memory', () => {
+    const functions = Object.keys(sa).filter(name => /^(sa(?!Use)[A-Z]|evs_)/.test(name))
+    const remote = functions.filter(name => !/^saMsg.*Free$|^evs_context/.test(name))
+    assert.deepEqual(Object.keys(SA_CALLS).sort(), remote.sort())
+  })
+
+  it('match the generated C code', async () => {
+    const { outdatedFiles } = await import(new URL('../../../../../scripts/generate-c.mjs', import.meta.url).href)
+    assert.deepEqual([...outdatedFiles().keys()], [], 'run scripts/generate-c.mjs')
+  })
+
+  it('name an argument that is unknown, missing or of the wrong type', async t => {
+    const { send } = start(t).connect(1)
+    await assert.rejects(send('saLckFinalize', { handle: 1 }), /lckHandle.*handle/)
+    await assert.rejects(send('saLckFinalize', {}), /args\.lckHandle/)
+    await assert.rejects(send('evs_join', { handle: 1, groups: [7] }), /args\.groups\[0\]/)
+    await assert.rejects(send('evs_initialize', { callbacks: ['__proto__'] }), /evs_deliver_fn/)
+  })
+
+  it('need permission for the availability manager', async t => {
+    await assert.rejects(start(t).connect(1).send('saAmfInitialize', { version }), /no access to amf/)
+  })
+
+  it('keep apart names that are not UTF-8', () => {
+    const all = [[0xff], [0xfe], [0xef, 0xbf, 0xbd], [0xf4, 0x8f, 0xbb, 0xbf], [0xed, 0xb3, 0xbf]]
+    const names = all.map(bytes => Buffer.from(saNameOf(Uint8Array.from(bytes))).toString())
+    assert.equal(new Set(names).size, all.length)
+    assert.deepEqual(names.map(saNameLength), all.map(({ length }) => length))
+  })
+})
+
+describe('a connection with SA Forum calls', () => {
+  it('cannot use the handles and locks of another', async t => {
+    const { locker, cluster } = start(t)
+    const [owner, other] = [await locker(11), await locker(12)]
+    const { lockId } = await owner.lock('a')
+    assert.equal((await other.call('saLckResourceUnlock', { lockId })).rc, sa.SA_AIS_ERR_NOT_EXIST)
+    assert.equal((await other.call('saLckFinalize', { lckHandle: owner.lckHandle })).rc, sa.SA_AIS_ERR_BAD_HANDLE)
+    assert.equal(processOf(lckStateOf(cluster).replica.machine.resource('a')!.exclusive!.open.connection.number), 11)
+  })
+
+  it('leaves orphan locks behind when it closes, but not when it finalizes', async t => {
+    const { locker } = start(t)
+    const [killed, finalized, survivor] = [await locker(1), await locker(2), await locker(3)]
+    await killed.lock('orphan', sa.SA_LCK_LOCK_ORPHAN)
+    await killed.lock('plain')
+    await finalized.lock('finalized', sa.SA_LCK_LOCK_ORPHAN)
+    await finalized.call('saLckFinalize', { lckHandle: finalized.lckHandle })
+    for (const { session } of [killed, finalized]) session.close()
+    assert.equal((await survivor.lock('plain')).lockStatus, sa.SA_LCK_LOCK_GRANTED)
+    assert.equal((await survivor.lock('finalized')).lockStatus, sa.SA_LCK_LOCK_GRANTED)
+    assert.equal((await survivor.lock('orphan')).lockStatus, sa.SA_LCK_LOCK_ORPHANED)
+  })
+
+  it('waits for another connection, unless that is a deadlock', async t => {
+    const { locker, cpg } = start(t)
+    const [first, second] = [await locker(1), await locker(2)]
+    await first.lock('a')
+    await second.lock('b')
+    const requests = [first.lock('b'), second.lock('a')]
+    const refused = await Promise.race(requests.map((request, index) => request.then(() => index)))
+    assert.equal((await requests[refused]!).lockStatus, sa.SA_LCK_LOCK_DEADLOCK)
+    await quiesce(cpg)
+    ;[first, second][refused]!.session.close()
+    assert.equal((await requests[1 - refused]!).lockStatus, sa.SA_LCK_LOCK_GRANTED)
+  })
+
+  it('loses its locks in a partition, and can lock again afterwards', async t => {
+    const { locker, cpg } = start(t)
+    const { lock, call } = await locker(1)
+    const { lockId } = await lock('a')
+    cpg.reconfigure([[1], [2, 3]])
+    await quiesce(cpg)
+    assert.equal((await call('saLckResourceUnlock', { lockId })).rc, sa.SA_AIS_ERR_NOT_EXIST)
+    cpg.reconfigure([[1, 2, 3]])
+    await quiesce(cpg)
+    assert.equal((await lock('a')).lockStatus, sa.SA_LCK_LOCK_GRANTED)
+  })
+
+  it('owns the active replica of a collocated checkpoint, even with WR_ALL_REPLICAS', async t => {
+    const { writer, cpg } = start(t)
+    const flags = sa.SA_CKPT_WR_ALL_REPLICAS | sa.SA_CKPT_CHECKPOINT_COLLOCATED
+    const { rcOf, session } = await writer(1, flags)
+    assert.equal(await rcOf('saCkptActiveReplicaSet'), sa.SA_AIS_OK)
+    assert.equal(await rcOf('saCkptCheckpointStatusGet'), sa.SA_AIS_OK)
+    assert.equal(await rcOf('saCkptCheckpointSynchronize'), sa.SA_AIS_ERR_BAD_OPERATION)
+    session.close()
+    await quiesce(cpg)
+    assert.equal(await (await writer(2, flags)).rcOf('saCkptCheckpointStatusGet'), sa.SA_AIS_ERR_NOT_EXIST)
+  })
+
+  it('gets no synchronize callback after closing the checkpoint', async t => {
+    const { writer, cpg } = start(t)
+    const { rcOf, call, events, ckptHandle } = await writer(1, sa.SA_CKPT_WR_ACTIVE_REPLICA)
+    await call('saCkptSelectionObjectGet', { ckptHandle })
+    await rcOf('saCkptCheckpointSynchronizeAsync', { invocation: 1 })
+    await quiesce(cpg)
+    await Promise.all([rcOf('saCkptCheckpointSynchronizeAsync', { invocation: 2 }), rcOf('saCkptCheckpointClose')])
+    await quiesce(cpg)
+    assert.deepEqual(await call('saCkptDispatch', { ckptHandle }), { rc: sa.SA_AIS_OK, pending: false })
+    assert.deepEqual(events, [true, false])
+  })
+
+  it('may pass an empty buffer to track the changes of a queue group', async t => {
+    const { call, msgHandle } = await start(t).initialize('saMsg', 1, ['saMsgQueueGroupTrackCallback'])
+    const group = { msgHandle, queueGroupName: 'g' }
+    await call('saMsgQueueGroupCreate', { ...group, queueGroupPolicy: 1 })
+    const track = (trackFlags: number) => call('saMsgQueueGroupTrack', { ...group, trackFlags, notificationBuffer: { numberOfItems: 0 } })
+    assert.equal((await track(sa.SA_TRACK_CHANGES)).rc, sa.SA_AIS_OK)
+    assert.equal((await track(sa.SA_TRACK_CURRENT)).rc, sa.SA_AIS_ERR_INVALID_PARAM)
+  })
+
+  it('has a limited number of sessions', async t => {
+    const { send } = start(t).connect(1)
+    const all = await Promise.all(Array.from({ length: CLIENT_SESSIONS_MAX + 1 }, () => send('saTmrInitialize', TIMERS)))
+    assert.deepEqual(all.slice(-2).map(({ rc }) => rc), [sa.SA_AIS_OK, sa.SA_AIS_ERR_NO_RESOURCES])
+    await send('saTmrFinalize', { timerHandle: all[0]!.timerHandle })
+    assert.equal((await send('saTmrInitialize', TIMERS)).rc, sa.SA_AIS_OK)
+  })
+
+  it('has a limited number of handles', async t => {
+    const { send, session } = start(t).connect(1)
+    const { timerHandle } = await send('saTmrInitialize', TIMERS)
+    const { client } = session.state<SaConnection>('sa', () => assert.fail())
+    for (let count = 2; count < CLIENT_HANDLES_MAX; count++) client.handles.add(0)
+    const timerAttributes = { type: 2, initialExpirationTime: sa.SA_TIME_ONE_DAY, timerPeriodDuration: 0 }
+    const startTimer = () => send('saTmrTimerStart', { timerHandle, timerAttributes })
+    const { timerId } = await startTimer()
+    assert.equal((await startTimer()).rc, sa.SA_AIS_ERR_NO_RESOURCES)
+    await send('saTmrTimerCancel', { timerHandle, timerId })
+    assert.equal((await startTimer()).rc, sa.SA_AIS_OK)
+  })
+
+  it('learns from its dispatch that callbacks beyond the limit were dropped', async t => {
+    const warning = t.mock.method(process, 'emitWarning', () => {})
+    const session = new SaSession()
+    session.client = new SaClient(start(t).cluster, 42, FIRST_CONNECTION)
+    const ran: number[] = []
+    for (const number of [1, 2, 3]) session.later(() => ran.push(number), CLIENT_BYTES_MAX / 2)
+    assert.equal(await session.dispatch(sa.SA_DISPATCH_ALL), sa.SA_AIS_ERR_LIBRARY)
+    assert.deepEqual(ran, [1, 2])
+    assert.equal(session.client.callbacks.isFull, false)
+    assert.match(`${warning.mock.calls[0]!.arguments[0]}`, /Process 42/)
+  })
+})
