@@ -54,7 +54,11 @@ async function startWriters({ testbed }: ServiceCluster, isInMemory: boolean): P
   const [embedded] = hosts.map(host => {
     const config = { nodeId: host.index, port: EMBEDDED_PORT, nodes, totem: { transport: 'udpu' } }
     const storage = isInMemory ? { memoryOnly: true } : { stateDir: join(host.directory, 'embedded') }
-    return host.spawn(process.execPath, [fileURLToPath(import.meta.url), 'node', JSON.stringify({ config, ...storage })])
+    return host.spawn(process.execPath, [
+      fileURLToPath(import.meta.url),
+      'node',
+      JSON.stringify({ config, ...storage }),
+    ])
   })
   return [embedded!, testbed.host(1).spawn(program, [])]
 }
@@ -76,7 +80,9 @@ async function measure(): Promise<void> {
         await printed(writer, new RegExp(`^(.+\n){${round}}`))
       }
     }
-    const [embedded = 0, c = 0] = writers.map(({ stdout }) => median(stdout.trim().split('\n').slice(WARMUPS).map(Number)))
+    const [embedded = 0, c = 0] = writers.map(({ stdout }) =>
+      median(stdout.trim().split('\n').slice(WARMUPS).map(Number)),
+    )
     const row = [embedded.toFixed(0), c.toFixed(0), besideGoal(c / embedded, GOAL)]
     console.log(markdownTable(['embedded Node.js, writes/s', 'C, writes/s', 'ratio'], [row]))
   } finally {

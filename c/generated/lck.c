@@ -49,7 +49,7 @@ SaAisErrorT saLckResourceOpen(
 	put_handle(&call, "lckHandle", lckHandle);
 	put_SaNameT(&call, "lockResourceName", lockResourceName);
 	put_number(&call, "resourceFlags", resourceFlags);
-	put_i64(&call, "timeout", timeout);
+	put_timeout(&call, "timeout", timeout);
 	require(&call, lockResourceHandle);
 	if (call_run(&call)) {
 		*lockResourceHandle = integer_of(call_result(&call, "lockResourceHandle"));
@@ -139,7 +139,7 @@ SaAisErrorT saLckResourceUnlock(SaUint64T lockId, SaTimeT timeout)
 
 	call_begin(&call, __func__);
 	put_handle(&call, "lockId", lockId);
-	put_i64(&call, "timeout", timeout);
+	put_timeout(&call, "timeout", timeout);
 	call_run(&call);
 	return call_end(&call);
 }

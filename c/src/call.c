@@ -179,6 +179,12 @@ void put_i64(struct call *call, const char *key, int64_t integer)
 	put(call, key, "{\"$int\":\"%" PRId64 "\"}", integer);
 }
 
+void put_timeout(struct call *call, const char *key, SaTimeT timeout)
+{
+	if (timeout != 0)
+		put_i64(call, key, timeout);
+}
+
 void put_handle(struct call *call, const char *key, uint64_t handle)
 {
 	call->handle = handle;

@@ -46,6 +46,8 @@ void put_number(struct call *call, const char *key, int64_t number);
 void put_size(struct call *call, const char *key, uint64_t size);
 void put_u64(struct call *call, const char *key, uint64_t integer);
 void put_i64(struct call *call, const char *key, int64_t integer);
+/* Omits a timeout of 0, so that the call has none. */
+void put_timeout(struct call *call, const char *key, SaTimeT timeout);
 void put_handle(struct call *call, const char *key, uint64_t handle);
 void put_pointer(struct call *call, const char *key, const void *pointer);
 /* The word must need no escaping. */

@@ -20,20 +20,16 @@ static bool next_is_in(const struct parser *parser, const char *characters)
 	return parser->at < parser->end && *parser->at != 0 && strchr(characters, *parser->at) != NULL;
 }
 
-static void skip_all(struct parser *parser, const char *characters)
-{
-	while (next_is_in(parser, characters))
-		parser->at++;
-}
-
 /* Consumes white space, and then the token if it is next. */
 static bool take(struct parser *parser, const char *token)
 {
-	size_t size = strlen(token);
+	size_t size = 0;
 
-	skip_all(parser, " \t\r\n");
-	if ((size_t)(parser->end - parser->at) < size || memcmp(parser->at, token, size) != 0)
-		return false;
+	while (parser->at < parser->end && *parser->at <= ' ')
+		parser->at++;
+	for (; token[size] != 0; size++)
+		if (parser->at + size == parser->end || parser->at[size] != token[size])
+			return false;
 	parser->at += size;
 	return true;
 }
@@ -48,7 +44,8 @@ static bool parse_number(struct parser *parser, uint64_t *integer)
 		*integer = *integer * 10 + (*parser->at++ - '0');
 	if (is_negative)
 		*integer = -*integer;
-	skip_all(parser, "0123456789.eE+-");
+	while (next_is_in(parser, "0123456789.eE+-"))
+		parser->at++;
 	return has_digits;
 }
 

@@ -17,7 +17,8 @@ const SOURCES = 'test/support/saforum/c'
 const WAIT_MS = 90_000
 /** A stalled machine must not change the membership, or let a lease expire. */
 const LONG_TOKEN = '  token: 10000\n'
-const MULTICAST = 'interface {\n  ringnumber: 0\n  bindnetaddr: 10.77.0.0\n  mcastaddr: 226.94.1.1\n  mcastport: 5405\n}'
+const MULTICAST =
+  'interface {\n  ringnumber: 0\n  bindnetaddr: 10.77.0.0\n  mcastaddr: 226.94.1.1\n  mcastport: 5405\n}'
 const run = promisify(execFile)
 
 const modelOf = (program: string, log: string) => `safAmfCluster = test {
@@ -98,7 +99,8 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       writeFileSync(configFile, readFileSync(configFile, 'utf8').replace(SERVICE_TIMERS, '  token: 5000\n'))
     }
     for (const node of cluster.nodes) cluster.start(node)
-    await cluster.settled()
+    const isJoined = () => cluster.nodes.every(node => cluster.log(node).includes('Sync members[2]')) || undefined
+    await until('a ring of both nodes', WAIT_MS, isJoined)
     await Promise.all(cluster.testbed.hosts.map(host => startServerOn(host)))
     let active = cluster.host(1).spawn(example, [])
     await printed(active, /saved 3\n/)

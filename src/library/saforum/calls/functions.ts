@@ -21,6 +21,8 @@ const optional = (type: SaType): SaType => ({ ...type, isOptional: true })
 const inC = (c: string, type: SaType): SaType => ({ ...type, c })
 
 const timeout = optional(TIME)
+/** openais ignores the timeouts of these calls, and its programs pass 0. So in C, 0 means no timeout. */
+const lenientTimeout: SaType = { ...timeout, scalar: 'timeout' }
 const invocation = U64
 const limitValue = out({ ...SIZE, c: 'SaLimitValueT', member: 'uint64Value' })
 const TRACKING = { trackFlags: U8, notificationBuffer: optional(saObject({ numberOfItems: optional(U32) })) }
@@ -185,7 +187,7 @@ function msg(): SaInterface {
       'saMsgCapacityStatusCallback',
     ],
     generated: {
-      saMsgQueueOpen: { msgHandle, ...opening, timeout, queueHandle: out(HANDLE) },
+      saMsgQueueOpen: { msgHandle, ...opening, timeout: lenientTimeout, queueHandle: out(HANDLE) },
       saMsgQueueOpenAsync: { msgHandle, invocation, ...opening },
       saMsgQueueClose: { queueHandle },
       saMsgQueueStatusGet: { msgHandle, queueName, queueStatus: out(status) },
@@ -196,10 +198,10 @@ function msg(): SaInterface {
       saMsgQueueGroupRemove: { msgHandle, queueGroupName, queueName },
       saMsgQueueGroupDelete: { msgHandle, queueGroupName },
       saMsgQueueGroupTrackStop: { msgHandle, queueGroupName },
-      saMsgMessageSend: { msgHandle, destination, message, timeout },
+      saMsgMessageSend: { msgHandle, destination, message, timeout: lenientTimeout },
       saMsgMessageSendAsync: { msgHandle, invocation, destination, message, ackFlags: U32 },
       saMsgMessageCancel: { queueHandle },
-      saMsgMessageReply: { msgHandle, replyMessage: message, senderId, timeout },
+      saMsgMessageReply: { msgHandle, replyMessage: message, senderId, timeout: lenientTimeout },
       saMsgMessageReplyAsync: { msgHandle, invocation, replyMessage: message, senderId, ackFlags: U32 },
       saMsgQueueCapacityThresholdsSet: { queueHandle, thresholds },
       saMsgQueueCapacityThresholdsGet: { queueHandle, thresholds: out(thresholds) },
@@ -229,12 +231,12 @@ function lck(): SaInterface {
     ],
     generated: {
       saLckOptionCheck: { lckHandle, lckOptions: out(U32) },
-      saLckResourceOpen: { lckHandle, ...opening, timeout, lockResourceHandle: out(HANDLE) },
+      saLckResourceOpen: { lckHandle, ...opening, timeout: lenientTimeout, lockResourceHandle: out(HANDLE) },
       saLckResourceOpenAsync: { lckHandle, invocation, ...opening },
       saLckResourceClose: { lockResourceHandle },
       saLckResourceLock: { lockResourceHandle, ...request, timeout, lockStatus: out(saNumber('SaLckLockStatusT')) },
       saLckResourceLockAsync: { lockResourceHandle, invocation, ...request },
-      saLckResourceUnlock: { lockId: LOCK_ID, timeout },
+      saLckResourceUnlock: { lockId: LOCK_ID, timeout: lenientTimeout },
       saLckResourceUnlockAsync: { invocation, lockId: LOCK_ID },
       saLckLockPurge: { lockResourceHandle },
       saLckLimitGet: { lckHandle, limitId: saNumber('SaLckLimitIdT'), limitValue },

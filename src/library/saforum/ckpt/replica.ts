@@ -81,7 +81,7 @@ export class CheckpointState {
   /** An active replica ends with the process that has set it, so the client owns this command instead of the server. */
   #activateAs(client: SaClient, command: Uint8Array): Promise<CheckpointAnswer> {
     // The client's checkpoints close first. Otherwise the server, which has opened them, would inherit the replica.
-    const exited = (): void => queueMicrotask(() => reportExit(client, this.replica))
+    const exited = (): unknown => setImmediate(() => reportExit(client, this.replica))
     if (!this.#activators.has(client)) client.exited.addEventListener('abort', exited)
     this.#activators.add(client)
     return submitAs(client, this.replica, command)

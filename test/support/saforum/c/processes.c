@@ -28,7 +28,7 @@ static SaLckResourceHandleT open_resource(SaLckHandleT *own)
 	SaLckResourceHandleT result;
 
 	OK(saLckInitialize(own, &(SaLckCallbacksT){ .saLckLockWaiterCallback = on_waiter }, VERSION));
-	OK(saLckResourceOpen(*own, NAME("processes"), SA_LCK_RESOURCE_CREATE, FOREVER, &result));
+	OK(saLckResourceOpen(*own, NAME("processes"), SA_LCK_RESOURCE_CREATE, 0, &result));
 	return result;
 }
 

@@ -4,10 +4,14 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { CsError } from '../../../../src/base/cs-errors.js'
 import { CallSession } from '../../../../src/library/calls/session.js'
-import { ClusterError } from '../../../../src/library/core/errors.js'
 import { FIRST_CONNECTION } from '../../../../src/library/coordination/state/connections.js'
 import { processOf } from '../../../../src/library/coordination/state/tickets.js'
-import { CLIENT_SESSIONS_MAX, type SaConnection, type SaReply } from '../../../../src/library/saforum/calls/connection.js'
+import { ClusterError } from '../../../../src/library/core/errors.js'
+import {
+  CLIENT_SESSIONS_MAX,
+  type SaConnection,
+  type SaReply,
+} from '../../../../src/library/saforum/calls/connection.js'
 import { SA_CALLS } from '../../../../src/library/saforum/calls/table.js'
 import { CLIENT_BYTES_MAX, CLIENT_HANDLES_MAX, SaClient } from '../../../../src/library/saforum/common/client.js'
 import { saNameLength, saNameOf } from '../../../../src/library/saforum/common/names.js'
@@ -98,7 +102,10 @@ describe('the SA Forum calls', () => {
     const all = [[0xff], [0xfe], [0xef, 0xbf, 0xbd], [0xf4, 0x8f, 0xbb, 0xbf], [0xed, 0xb3, 0xbf]]
     const names = all.map(bytes => Buffer.from(saNameOf(Uint8Array.from(bytes))).toString())
     assert.equal(new Set(names).size, all.length)
-    assert.deepEqual(names.map(saNameLength), all.map(({ length }) => length))
+    assert.deepEqual(
+      names.map(saNameLength),
+      all.map(({ length }) => length),
+    )
   })
 })
 
@@ -178,15 +185,21 @@ describe('a connection with SA Forum calls', () => {
     const { call, msgHandle } = await start(t).initialize('saMsg', 1, ['saMsgQueueGroupTrackCallback'])
     const group = { msgHandle, queueGroupName: 'g' }
     await call('saMsgQueueGroupCreate', { ...group, queueGroupPolicy: 1 })
-    const track = (trackFlags: number) => call('saMsgQueueGroupTrack', { ...group, trackFlags, notificationBuffer: { numberOfItems: 0 } })
+    const track = (trackFlags: number) =>
+      call('saMsgQueueGroupTrack', { ...group, trackFlags, notificationBuffer: { numberOfItems: 0 } })
     assert.equal((await track(sa.SA_TRACK_CHANGES)).rc, sa.SA_AIS_OK)
     assert.equal((await track(sa.SA_TRACK_CURRENT)).rc, sa.SA_AIS_ERR_INVALID_PARAM)
   })
 
   it('has a limited number of sessions', async t => {
     const { send } = start(t).connect(1)
-    const all = await Promise.all(Array.from({ length: CLIENT_SESSIONS_MAX + 1 }, () => send('saTmrInitialize', TIMERS)))
-    assert.deepEqual(all.slice(-2).map(({ rc }) => rc), [sa.SA_AIS_OK, sa.SA_AIS_ERR_NO_RESOURCES])
+    const all = await Promise.all(
+      Array.from({ length: CLIENT_SESSIONS_MAX + 1 }, () => send('saTmrInitialize', TIMERS)),
+    )
+    assert.deepEqual(
+      all.slice(-2).map(({ rc }) => rc),
+      [sa.SA_AIS_OK, sa.SA_AIS_ERR_NO_RESOURCES],
+    )
     await send('saTmrFinalize', { timerHandle: all[0]!.timerHandle })
     assert.equal((await send('saTmrInitialize', TIMERS)).rc, sa.SA_AIS_OK)
   })
