@@ -43,7 +43,7 @@ function get(value, type, place) {
 
 /** Collects the converters of a structure and its members. Those without a body are written in c/src. */
 function addConverters(converters, type, isOutput) {
-  if (type.scalar || type.c === 'SaNameT') return
+  if (type.scalar || type.isAlwaysTrueInC || type.c === 'SaNameT') return
   if (!type.c) return addConverters(converters, type.item, isOutput)
   const fields = Object.entries(type.fields ?? {})
   for (const [, member] of fields) addConverters(converters, member, isOutput)
@@ -62,11 +62,13 @@ function addConverters(converters, type, isOutput) {
 }
 
 function parameterOf([name, type]) {
+  if (type.isAlwaysTrueInC) return []
   if (type.isOutput) return declare(type.c, `*${name}`)
   return type.scalar ? declare(type.pointer ?? type.c, name) : `const ${type.c} *${name}`
 }
 
 function inputOf([name, type]) {
+  if (type.isAlwaysTrueInC) return [`put_true(&call, "${name}");`]
   if (type.isOutput) return [`require(&call, ${name});`]
   if (type.scalar && !type.pointer) return put('&call', `"${name}"`, type, name)
   const lines = put('&call', `"${name}"`, type, `*${name}`)
@@ -82,7 +84,7 @@ function outputOf([name, type]) {
 function functionOf([name, fields]) {
   const parameters = Object.entries(fields)
   const outputs = parameters.flatMap(outputOf)
-  return define(signature(`SaAisErrorT ${name}`, parameters.map(parameterOf)), [
+  return define(signature(`SaAisErrorT ${name}`, parameters.flatMap(parameterOf)), [
     'struct call call;',
     '',
     'call_begin(&call, __func__);',

@@ -5,7 +5,7 @@
 set -euo pipefail
 
 packages=(
-  corosync libcpg-dev libcmap-dev libcfg-dev libquorum-dev libvotequorum-dev libqb-dev libqb-tools gcc libc6-dev
+  corosync libcpg-dev libcmap-dev libcfg-dev libquorum-dev libvotequorum-dev libqb-dev libqb-tools gcc libc6-dev make
   corosync-notifyd corosync-qdevice corosync-qnetd
   pacemaker pacemaker-cli-utils pacemaker-resource-agents resource-agents fence-agents redis-server nginx-light
   dbus snmptrapd smitools procps systemd

@@ -106,6 +106,7 @@ SaAisErrorT saCkptCheckpointOpenAsync(
 	if (checkpointCreationAttributes != NULL)
 		put_SaCkptCheckpointCreationAttributesT(&call, "checkpointCreationAttributes", checkpointCreationAttributes);
 	put_number(&call, "checkpointOpenFlags", checkpointOpenFlags);
+	put_true(&call, "validateFirst");
 	call_run(&call);
 	return call_end(&call);
 }

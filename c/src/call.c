@@ -158,6 +158,11 @@ void end_array(struct call *call)
 	add_text(call, "]");
 }
 
+void put_true(struct call *call, const char *key)
+{
+	put(call, key, "true");
+}
+
 void put_number(struct call *call, const char *key, int64_t number)
 {
 	put(call, key, "%" PRId64, number);

@@ -42,6 +42,7 @@ void begin_object(struct call *call, const char *key);
 void end_object(struct call *call);
 void begin_array(struct call *call, const char *key);
 void end_array(struct call *call);
+void put_true(struct call *call, const char *key);
 void put_number(struct call *call, const char *key, int64_t number);
 void put_size(struct call *call, const char *key, uint64_t size);
 void put_u64(struct call *call, const char *key, uint64_t integer);

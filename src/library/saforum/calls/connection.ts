@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { CallSession } from '../../calls/session.js'
 import * as amf from '../amf/api.js'
 import * as ckpt from '../ckpt/api.js'
+import { checkOpening } from '../ckpt/checks.js'
 import { SECTION_ITERATIONS } from '../ckpt/session.js'
 import * as clm from '../clm/api.js'
 import {
@@ -15,7 +16,7 @@ import {
   type SaAisErrorT,
 } from '../common/ais.js'
 import { SaClient } from '../common/client.js'
-import { findSaSession, within } from '../common/session.js'
+import { findSaSession, resultWith, within } from '../common/session.js'
 import * as evs from '../evs/api.js'
 import * as evt from '../evt/api.js'
 import * as lck from '../lck/api.js'
@@ -43,8 +44,22 @@ const FUNCTIONS: Readonly<Record<string, unknown>> = {
   ...lck,
   ...msg,
   ...tmr,
+  saCkptCheckpointOpenAsync: openCheckpointLater,
   saCkptSectionIterationNext: nextSectionOf,
   saEvtEventDataGet: eventDataOf,
+}
+
+/** The function reports invalid arguments through its callback, but C programs expect them as its result. */
+function openCheckpointLater(
+  ...[handle, invocation, name, attributes, flags, validateFirst]: [
+    ...Parameters<typeof ckpt.saCkptCheckpointOpenAsync>,
+    boolean?,
+  ]
+): Promise<SaReply> {
+  return resultWith(() => {
+    if (validateFirst) checkOpening(name, attributes, flags)
+    return ckpt.saCkptCheckpointOpenAsync(handle, invocation, name, attributes, flags)
+  })
 }
 
 /** Adds the handles whose closing ends the iteration, so that a C client knows when to free the section id. */

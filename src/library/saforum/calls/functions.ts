@@ -73,8 +73,13 @@ function ckpt(): SaInterface {
     callbacks: ['saCkptCheckpointOpenCallback', 'saCkptCheckpointSynchronizeCallback'],
     generated: {
       saCkptCheckpointOpen: { ckptHandle, checkpointName: NAME, ...opening, timeout, checkpointHandle: out(HANDLE) },
-      // As in openais, the callback reports a missing name.
-      saCkptCheckpointOpenAsync: { ckptHandle, invocation, checkpointName: optional(NAME), ...opening },
+      saCkptCheckpointOpenAsync: {
+        ckptHandle,
+        invocation,
+        checkpointName: optional(NAME),
+        ...opening,
+        validateFirst: { ...optional(BOOLEAN), isAlwaysTrueInC: true },
+      },
       saCkptCheckpointUnlink: { ckptHandle, checkpointName: NAME },
       saCkptCheckpointRetentionDurationSet: { checkpointHandle, retentionDuration: TIME },
       saCkptActiveReplicaSet: { checkpointHandle },

@@ -27,6 +27,8 @@ export interface SaType {
   readonly pointer?: string
   /** The member of a C union that receives an output. */
   readonly member?: string
+  /** The C function has no such parameter. */
+  readonly isAlwaysTrueInC?: boolean
   readonly isOptional?: boolean
   readonly isOutput?: boolean
   readonly isHandle?: boolean

@@ -103,6 +103,8 @@ static void checkpoints(void)
 
 	OK(saCkptInitialize(&handle, &(SaCkptCallbacksT){ on_open, on_done }, VERSION));
 	OK(saCkptSelectionObjectGet(handle, &fd));
+	FAILS(INVALID_PARAM, saCkptCheckpointOpenAsync(handle, INVOCATION, NULL, &attributes, ALL_ACCESS));
+	FAILS(BAD_FLAGS, saCkptCheckpointOpenAsync(handle, INVOCATION, NAME("a"), NULL, 8));
 	OK(saCkptCheckpointOpenAsync(handle, INVOCATION, NAME("\xff"), &attributes, ALL_ACCESS));
 	dispatch_next(saCkptDispatch);
 	FAILS(NOT_EXIST, saCkptCheckpointOpen(handle, NAME("\xfe"), NULL, 1, FOREVER, &other));
