@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # Sourced by package-deb.sh and package-rpm.sh. Reads their arguments, and stages the files that both packages have in
-# the temporary folder $root. Sets name, version, corosync, cpu (x64 or arm64), folder (for the result) and work.
+# the temporary folder $root. Sets name, version, corosync, cpu (x64 or arm64), folder (for the result), work and
+# has_libraries.
 set -euo pipefail
 
 fail() {
@@ -8,10 +9,11 @@ fail() {
   exit "${2:-1}"
 }
 
-usage="usage: $0 [--arch amd64|arm64] [FOLDER]"
+usage="usage: $0 [--arch amd64|arm64] [--libraries] [FOLDER]"
 host_cpu=$(node -p process.arch)
 cpu=$host_cpu
 folder=
+has_libraries=false
 while [ $# -gt 0 ]; do
   case $1 in
     --arch)
@@ -19,6 +21,7 @@ while [ $# -gt 0 ]; do
       cpu=$2
       shift
       ;;
+    --libraries) has_libraries=true ;;
     -h | --help) echo "$usage" && exit ;;
     -*) fail "unknown option '$1'; $usage" 2 ;;
     *)
@@ -37,6 +40,14 @@ esac
 cd "$(dirname "$0")/.."
 folder=$(realpath -m "${folder:-dist}")
 [ -e dist/.built ] || fail "not built yet: run 'npm run build' first"
+
+if $has_libraries; then
+  case $cpu in x64) triplet=x86_64-linux-gnu ;; arm64) triplet=aarch64-linux-gnu ;; esac
+  if [ "$cpu" = "$host_cpu" ]; then compiler=${CC:-cc}; else compiler=${CC:-$triplet-gcc}; fi
+  for tool in make readelf "${compiler%% *}"; do command -v "$tool" >/dev/null || fail "--libraries needs $tool"; done
+  target=$($compiler -dumpmachine)
+  [ "${target%%-*}" = "${triplet%%-*}" ] || fail "$compiler compiles for $target, not for $triplet; set CC"
+fi
 
 name=corosync-ts
 version=$(node -p 'require("./package.json").version')
@@ -141,6 +152,16 @@ stage_units() {
   install -D -m 644 -t "$root$1" packaging/*.service
   for path in packaging/*.default; do install -D -m 644 "$path" "$root$2/$(basename "$path" .default)"; done
   sed -i "s|/etc/default/|$2/|g" "$root$1"/*.service
+}
+
+# stage_libraries LIBDIR UNITS: compiles the C libraries, and stages their two packages in $work/libs and $work/dev.
+stage_libraries() {
+  LDFLAGS="-s -Wl,-z,relro,-z,now,--hash-style=both ${LDFLAGS:-}" make -s -j"$(nproc)" -C c BUILD="$work/c" CC="$compiler" \
+    install DESTDIR="$work/dev" PREFIX=/usr LIBDIR="$1" >&2
+  mkdir -p "$work/libs$1" "$work/libs$2/corosync.service.wants"
+  mv "$work/dev$1"/*.so.* "$work/libs$1/"
+  # This link enables the coordination server, for systemd and for the init script.
+  ln -s ../corosync-services.service "$work/libs$2/corosync.service.wants/"
 }
 
 stage_program

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Makes an rpm of the built project for RHEL and SUSE, and prints its path. It needs rpmbuild, on any distribution.
-# usage: scripts/package-rpm.sh [--arch amd64|arm64] [FOLDER]     the defaults are this machine's architecture and dist/
+# usage: scripts/package-rpm.sh [--arch amd64|arm64] [--libraries] [FOLDER]
+# The defaults are this machine's architecture and dist/. --libraries adds the packages of the C libraries.
 # RPM_PACKAGER names the packager, who otherwise is who builds it. RPM_PAYLOAD selects the compression, as in w0.ufdio.
 
 # shellcheck source=scripts/package-common.sh
@@ -19,12 +20,22 @@ sed -i '1s|^|/var/log/cluster/corosync.log |' "$root/etc/logrotate.d/corosync"
 install -D -m 644 -t "$root/usr/share/licenses/$name" "$documents/copyright"
 rm "$documents/copyright"
 
+packages=("$name")
+libraries=--without
+if $has_libraries; then
+  stage_libraries /usr/lib64 /usr/lib/systemd/system
+  chmod 755 "$work"/libs/usr/lib64/*
+  cp -a "$work"/{libs,dev}/. "$root"
+  packages+=("$name-libs" "$name-devel")
+  libraries=--with
+fi
+
 # Every rpm since RHEL 8 and SLES 15 reads xz.
-rpmbuild -bb --quiet --target "$architecture-linux" \
+rpmbuild -bb --quiet --target "$architecture-linux" "$libraries" libraries \
   --define "_topdir $work/rpm" --define "_rpmdir $folder" --define '_rpmfilename %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm' \
   --define "_binary_payload ${RPM_PAYLOAD:-w6.xzdio}" \
   --define "staged $root" --define "package_version $version" --define "corosync_version $corosync" \
   --define "packager ${RPM_PACKAGER:-corosync-ts <$(id -un)@$(uname -n)>}" \
   --define "release_date $(LC_ALL=C date -ud "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')" \
   packaging/rpm/corosync-ts.spec >&2
-echo "$folder/$name-$version-1.$architecture.rpm"
+for package in "${packages[@]}"; do echo "$folder/$package-$version-1.$architecture.rpm"; done

@@ -1,6 +1,8 @@
 # Built by scripts/package-rpm.sh, which stages the files and defines the macros that are not defined here.
 # One package serves RHEL and SUSE, so it uses no macro of either distribution.
 
+%bcond_with libraries
+
 %global program /usr/lib/%{name}
 %global units corosync.service corosync-notifyd.service corosync-services.service
 
@@ -35,6 +37,30 @@ client libraries, so its nodes and those of the C engine form one cluster,
 and Pacemaker runs on either.
 
 This package contains the daemon, its tools and a simulator of clusters.
+
+%if %{with libraries}
+%package libs
+Summary:        SA Forum and EVS libraries for corosync-ts
+License:        BSD-3-Clause
+Group:          System/Libraries
+Requires:       %{name}%{?_isa} = %{version}
+
+%description libs
+The C libraries for cluster membership, checkpoints, events, messages, locks,
+timers, availability management and extended virtual synchrony.
+
+They need the coordination server, which this package enables.
+
+%package devel
+Summary:        Development files of the SA Forum and EVS libraries
+License:        BSD-3-Clause
+Group:          Development/Libraries/C and C++
+Requires:       %{name}-libs%{?_isa} = %{version}
+Recommends:     pkgconfig(corosync)
+
+%description devel
+The headers and pkg-config files for programs that use corosync-ts-libs.
+%endif
 
 %prep
 
@@ -85,6 +111,28 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
 %doc /usr/share/man/man*/*
 %doc /usr/share/doc/%{name}
 %license /usr/share/licenses/%{name}
+
+%if %{with libraries}
+%post libs
+/sbin/ldconfig
+if [ -d /run/systemd/system ]; then
+    systemctl daemon-reload || :
+    if [ "$1" -eq 1 ] && systemctl --quiet is-active corosync.service; then systemctl start corosync-services.service || :; fi
+fi
+
+%postun libs
+/sbin/ldconfig
+if [ -d /run/systemd/system ]; then systemctl daemon-reload || :; fi
+
+%files libs
+/usr/lib64/*.so.*
+/usr/lib/systemd/system/corosync.service.wants
+
+%files devel
+/usr/include/*
+/usr/lib64/*.so
+/usr/lib64/pkgconfig/*.pc
+%endif
 
 %changelog
 * %{release_date} %{packager} - %{version}-%{release}

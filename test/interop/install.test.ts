@@ -149,6 +149,13 @@ describe('the package, installed from a git URL', () => {
     }
   })
 
+  it('has all sources of the C libraries', async () => {
+    const commands = await run('make', '--dry-run', '-C', join(installed, 'c'), 'install', `DESTDIR=${folder}/c`)
+    assert.match(commands, /libSaCkpt\.so/)
+    for (const name of ['include', 'src', 'generated'])
+      await run('diff', '-r', join(ROOT, 'c', name), join(installed, 'c', name))
+  })
+
   it('is small, and refers to no source map that it lacks', () => {
     const files = readdirSync(installed, { recursive: true, encoding: 'utf8' })
       .map(name => join(installed, name))

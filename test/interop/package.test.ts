@@ -43,8 +43,9 @@ describe('the Debian package', { skip: interopSkip() }, () => {
   before(async () => {
     testbed = await Testbed.create({ hosts: 1 })
     host = testbed.host(1)
-    deb = buildPackage('deb', host.directory)
-    copy = await MachineCopy.create(host, { '/corosync-ts.deb': deb })
+    const [main, libs, dev] = buildPackage('deb', host.directory, '--libraries').split('\n')
+    deb = main!
+    copy = await MachineCopy.create(host, { '/corosync-ts.deb': deb, '/libs.deb': libs!, '/dev.deb': dev! })
     await succeeds('sh', '-c', `echo '# mine' >>${CONFIGURATION}`)
   })
   after(() => testbed?.down())
@@ -158,10 +159,27 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     await succeeds('rm', '-r', '/etc/ais', '/etc/corosync/authkey')
   })
 
+  it('runs the coordination server once the C libraries are installed', async () => {
+    const pid = await succeeds('cat', '/run/corosync.pid')
+    assert.equal(await isThere(SOCKET), false)
+    // The real invoke-rc.d starts nothing in a changed root.
+    await succeeds(
+      'sh',
+      '-c',
+      `mkdir /stand-in; echo 'exec /etc/init.d/$2 $3' | install /dev/stdin /stand-in/invoke-rc.d`,
+    )
+    await succeeds('env', `PATH=/stand-in:${process.env.PATH}`, ...DPKG, '--install', '/libs.deb', '/dev.deb')
+    assert.equal(await succeeds(await copy.buildSaClient()), '1')
+    assert.equal(await succeeds('cat', '/run/corosync.pid'), pid)
+    await purge('corosync-ts-dev', 'corosync-ts-libs')
+    await succeeds('/etc/init.d/corosync', 'stop')
+    assert.equal(await isThere(SOCKET), false)
+    await succeeds('rm', '/var/log/corosync/corosync-services.out')
+  })
+
   it('runs the coordination server under aisexec, from before the availability agent until after it', async () => {
     const log = () => succeeds('cat', '/var/log/corosync/corosync.log')
     const logged = (line: RegExp) => until(`${line}`, 60_000, async () => line.exec(await log()) ?? undefined)
-    await succeeds('/etc/init.d/corosync', 'stop')
     await succeeds('sh', '-c', `{ cat ${EXAMPLE}; printf 'amf {\nmode: enabled\n}\n'; } >/ais.conf`)
     await succeeds('env', 'SERVICES_OPTIONS=--mode 600', 'aisexec', '-c', '/ais.conf')
     const [, pid] = await logged(/Started the coordination server\. pid=(\d+).*Started the agent/s)

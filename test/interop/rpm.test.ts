@@ -20,6 +20,7 @@ describe('the rpm', { skip: interopSkip() }, () => {
   let copy: MachineCopy
   /** The path of the package in the copy. */
   let rpm: string
+  let libraries: string[]
 
   /** Builds /NAME.rpm, whose files are empty configuration files. */
   async function buildStandIn(name: string, version: string, tags: string[], files: string[] = []): Promise<void> {
@@ -43,14 +44,16 @@ describe('the rpm', { skip: interopSkip() }, () => {
   before(async () => {
     testbed = await Testbed.create({ hosts: 1 })
     const host = testbed.host(1)
-    const built = buildPackage('rpm', host.directory)
-    rpm = `/${basename(built)}`
-    copy = await MachineCopy.create(host, { [rpm]: built, '/rpmlint.toml': LINT_SETTINGS })
+    const built = buildPackage('rpm', host.directory, '--libraries').split('\n')
+    const files = Object.fromEntries(built.map(path => [`/${basename(path)}`, path]))
+    rpm = Object.keys(files)[0]!
+    libraries = Object.keys(files).slice(1)
+    copy = await MachineCopy.create(host, { ...files, '/rpmlint.toml': LINT_SETTINGS })
     await copy.succeeds('dpkg', '--no-triggers', '--force-depends', '--purge', 'corosync', 'corosync-notifyd')
     // Debian's rpm keeps its database in the home directory, where dnf and zypper do not look.
     await copy.succeeds('sh', '-c', 'mkdir -p /etc/rpm; echo "%_dbpath /var/lib/rpm" >/etc/rpm/macros')
-    const needs = (await copy.succeeds('rpm', '-qp', '--requires', rpm)).split('\n')
-    const system = new Set(needs.filter(each => /^(\/|ld-|lib|rtld)/.test(each)))
+    const needs = (await copy.succeeds('rpm', '-qp', '--requires', rpm, ...libraries)).split('\n')
+    const system = new Set(needs.filter(each => /^(\/|ld-|lib(?!Sa|evs|ais)|rtld)/.test(each)))
     await buildStandIn('system', '1', [`Provides: ${[...system].join(' ')}`])
     await buildStandIn('nodejs', '20.19.0', ['Epoch: 1', 'Provides: nodejs(engine) = 20.19.0'])
     await buildStandIn('corosync', '3.1.9', [], ['/usr/sbin/corosync', DEFAULTS])
@@ -61,7 +64,10 @@ describe('the rpm', { skip: interopSkip() }, () => {
   after(() => testbed?.down())
 
   it('passes rpmlint', async () => {
-    assert.match(await copy.succeeds('rpmlint', '--config', '/rpmlint.toml', rpm), / 0 errors, 0 warnings/)
+    assert.match(
+      await copy.succeeds('rpmlint', '--config', '/rpmlint.toml', rpm, ...libraries),
+      / 0 errors, 0 warnings/,
+    )
   })
 
   it('does not replace corosync unless that is asked for', async () => {
@@ -109,5 +115,14 @@ describe('the rpm', { skip: interopSkip() }, () => {
     await copy.succeeds(...ZYPPER, 'install', '--allow-unsigned-rpm', '--force-resolution', rpm)
     assert.deepEqual(await installed(), ['corosync-ts', 'nodejs', 'pacemaker', 'system'])
     assert.match(await copy.succeeds('corosync', '-v'), /^Implementation: corosync-ts /m)
+  })
+
+  it('has C libraries that enable the coordination server', async () => {
+    const link = '/usr/lib/systemd/system/corosync.service.wants/corosync-services.service'
+    assert.equal(await copy.has(link), false)
+    await copy.succeeds('rpm', '--install', ...libraries)
+    assert.ok(await copy.has(link))
+    // No daemon is running, so the result is TRY_AGAIN. Debian's loader does not search /usr/lib64.
+    assert.equal(await copy.succeeds('env', 'LD_LIBRARY_PATH=/usr/lib64', await copy.buildSaClient()), '6')
   })
 })

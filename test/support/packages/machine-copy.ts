@@ -42,6 +42,19 @@ export class MachineCopy {
     return stdout
   }
 
+  /** Builds a C client with the installed libraries, and returns its path. It prints the code of its initialization. */
+  async buildSaClient(): Promise<string> {
+    const source = `#include <stdio.h>
+      #include <corosync/saCkpt.h>
+      int main(void) {
+        SaCkptHandleT handle;
+        printf("%d", saCkptInitialize(&handle, NULL, &(SaVersionT){ 'B', 1, 1 }));
+      }`
+    const flags = '$(PKG_CONFIG_PATH=/usr/lib64/pkgconfig pkg-config --cflags --libs libSaCkpt)'
+    await this.succeeds('sh', '-ec', `echo "$0" >/client.c; cc -o /client /client.c ${flags}`, source)
+    return '/client'
+  }
+
   async has(path: string): Promise<boolean> {
     return (await this.run('test', '-e', path)).code === 0
   }
