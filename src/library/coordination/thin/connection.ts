@@ -3,7 +3,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
-import { ClosedError, callError, QueueFullError } from '../../core/errors.js'
+import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
 import { WAITING_COMMANDS_MAX } from '../../replication/commands.js'
 import { BASE_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
@@ -120,7 +120,10 @@ export class ThinConnection<Result> implements ServiceBackend<Result> {
         options.lost?.(message.message)
         break
       case 'detached':
-        this.server.client.socket.destroy()
+        // Later replies are dropped, so that the interrupted calls fail only once the outage is known.
+        this.server.client.close(
+          new ConnectionLostError('the coordination server (corosync-services) closed the connection'),
+        )
     }
   }
 
