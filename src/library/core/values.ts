@@ -16,6 +16,7 @@ export interface ValueFormat<Value> {
 
 /** A warning shows at most this many characters of the path to a field. */
 const PATH_MAX = 200
+const UTF8 = new TextDecoder()
 
 export const JSON_VALUES: ValueFormat<unknown> = {
   encode(value) {
@@ -24,7 +25,7 @@ export const JSON_VALUES: ValueFormat<unknown> = {
     return Buffer.from(text)
   },
   decode(bytes) {
-    const text = new TextDecoder().decode(bytes)
+    const text = UTF8.decode(bytes)
     try {
       return JSON.parse(text)
     } catch (cause) {

@@ -12,7 +12,8 @@ import { channelServiceOf } from '../channels/api.js'
 import { lockServiceOf } from '../locks/api.js'
 import { LockKind, type LockKindCode } from '../locks/state.js'
 import { mapServiceOf } from '../maps/api.js'
-import type { MapAnswer } from '../maps/state.js'
+import { makesEphemeral } from '../maps/commands.js'
+import { type MapAnswer, MapTable } from '../maps/state.js'
 import { jobsOf } from '../queues/api.js'
 import { GrantsPausedError } from '../state/grant-gate.js'
 import { ServiceAttachment } from './attachment.js'
@@ -57,9 +58,12 @@ export const LIBRARY_CALLS: CallTable = {
   ...defineCall<{ readonly command: Uint8Array }>('service.submit', {
     required: { command: checkCommand },
     async run({ command }, { session }) {
-      const { clients } = attachmentOf(session).replica
+      const { clients, machine } = attachmentOf(session).replica
+      // The server's own commands are batched.
+      const asOwn = machine instanceof MapTable && !makesEphemeral(command) ? clients.replica : undefined
       try {
-        const result = (await clients.submit(session.connection, 0, command)) as Partial<MapAnswer>
+        const result = (await (asOwn?.submit(command) ??
+          clients.submit(session.connection, 0, command))) as Partial<MapAnswer>
         return result.versions === undefined ? result : { ...result, versions: [...result.versions] }
       } catch (error) {
         throw error instanceof GrantsPausedError ? new CommandOutdatedError() : error

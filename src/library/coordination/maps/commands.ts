@@ -84,6 +84,13 @@ export function decodeMapCommand(bytes: Uint8Array, isTimed: boolean): MapComman
   return decodeWith(COMMAND, bytes)
 }
 
+/** True if the command may make its sender the owner of an ephemeral entry. Throws a RangeError if it is malformed. */
+export function makesEphemeral(bytes: Uint8Array): boolean {
+  const command = decodeWith(COMMAND, bytes)
+  if (command.kind === 'change') return (command.flags & MapFlag.EPHEMERAL) !== 0
+  return command.kind === 'transact' && command.writes.some(({ flags }) => (flags & MapFlag.EPHEMERAL) !== 0)
+}
+
 export function changeCommand({ map, key, value, expected, isEphemeral, ttlMs, clock }: MapChangeRequest): Uint8Array {
   const isExpected = expected !== 'any'
   return encodeWith(COMMAND, {
