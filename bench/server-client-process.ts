@@ -1,6 +1,7 @@
 // One client of bench/server-clients.ts. In: a role and its arguments. Out: its readings as JSON. It imports the
 // helpers only where it needs them, so that `start` measures the library alone.
 
+import { readFileSync } from 'node:fs'
 import { type Cluster, connect } from '../src/index.js'
 import { thinServicesOf } from '../src/library/coordination/backend/server-choice.js'
 
@@ -44,6 +45,12 @@ async function both(name: string, count: number, call: Call): Promise<Readings> 
   return { [name]: await latency(count, call), [`${name}, ${CONCURRENT} at once`]: await concurrently(5 * count, call) }
 }
 
+/** The peak of getrusage would include the parent's memory from before the exec. */
+function peakMegabytes(): number {
+  const [, kibibytes] = /VmHWM:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8')) ?? []
+  return (Number(kibibytes) * 1024) / 1e6
+}
+
 async function calls(mode: string, count: number): Promise<Readings> {
   const cluster = await open(mode)
   await cluster.ready()
@@ -54,6 +61,7 @@ async function calls(mode: string, count: number): Promise<Readings> {
     update: await latency(count, () => map.update('k', () => VALUE)),
     'local get': await latency(count, () => map.get('k', { local: true })),
     ...(await both('get', count, () => map.get('k'))),
+    peak: peakMegabytes(),
   }
 }
 
@@ -69,10 +77,7 @@ async function start(mode: string): Promise<Readings> {
   const seconds = performance.now() / 1000
   await (await cluster.lock('bench')).release()
   await cluster.map('calls').set('k', VALUE)
-  // The peak of getrusage would include the parent's memory from before the exec.
-  const { readFileSync } = await import('node:fs')
-  const [, kibibytes] = /VmHWM:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8')) ?? []
-  return { 'start to first read, s': seconds, 'peak memory, MB': (Number(kibibytes) * 1024) / 1e6 }
+  return { 'start to first read, s': seconds, 'peak memory, MB': peakMegabytes() }
 }
 
 /** Reads from the leader of three members. The gRPC messages are prebuilt, so no client library slows etcd down. */

@@ -78,6 +78,7 @@ async function callRows(): Promise<string[][]> {
     row('update, ms', thin.update!, 'replicating + a local get', copy.update! + thin['local get']!, { most: 1 }),
     ...['local get', 'get', 'get, 64 at once'].map(name => beside(name)),
     ...Object.entries(etcd ?? {}).map(([name, ms]) => row(`${name}, ms`, thin[name]!, 'etcd', ms, { most: 1 })),
+    row('peak memory during these calls, MB', thin.peak!, 'replicating', copy.peak!),
   ]
 }
 

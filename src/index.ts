@@ -119,6 +119,7 @@ export type {
   VoteTrackEvent,
 } from './library/core/votequorum.js'
 export type { WaitOptions } from './library/core/wait-options.js'
+export { ConfigurationError } from './library/embedded/configuration-error.js'
 export type { EncryptionOptions } from './library/embedded/encryption.js'
 export type { NodeDescription } from './library/embedded/node-description.js'
 export type { EvsGuarantee, MulticastOptions, OpenGroupEvent, OpenGroups } from './library/evs/api.js'
@@ -126,7 +127,12 @@ export type { EvsConfiguration } from './library/evs/state.js'
 export type { Health, HealthCheck, HealthHandler, MetricsOptions } from './library/health/api.js'
 export type { ExplainOptions, ExplainTopic } from './library/health/explain/options.js'
 export type { Explained } from './library/health/explain/session.js'
-export { type JoinClusterOptions, joinCluster } from './library/join.js'
+export type { JoinClusterOptions } from './library/join.js'
+export {
+  joinClusterLazily as joinCluster,
+  restoreBackupLazily as restoreBackup,
+  startNodeLazily as startNode,
+} from './library/lazy-start.js'
 export {
   type ComponentHandlers,
   type ManagedComponent,
@@ -148,8 +154,7 @@ export type {
 } from './library/replication/machine/types.js'
 export { type AnyReplica, type Replica, type ReplicaOptions, replicate } from './library/replication/replicate.js'
 export { type Witness, type WitnessOptions, witness } from './library/replication/witness.js'
-export { restoreBackup } from './library/restore.js'
-export { ConfigurationError, type StartOptions, startNode } from './library/start.js'
+export type { StartOptions } from './library/start.js'
 export { isSupervised, type Supervised, type SupervisedOptions, supervised } from './library/supervision/child.js'
 export {
   type ProcessExit,

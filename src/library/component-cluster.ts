@@ -3,7 +3,7 @@
 // handle.
 
 import { CsError } from '../base/cs-errors.js'
-import { NODE_VARIABLE } from './availability/agent/coordination-socket.js'
+import { NODE_VARIABLE } from './availability/agent/guard-messages.js'
 import { Cluster } from './cluster.js'
 import { connect } from './connect.js'
 import type { EngineConnection, EngineListener } from './core/engine-connection.js'

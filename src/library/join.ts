@@ -60,10 +60,7 @@ function checkMembers(name: string, value: unknown): void {
   for (const member of members) checkAddress(name, member)
 }
 
-/**
- * Adds a node to a running cluster and starts it, or restarts one that has joined before. With `encryption`, the key is
- * its permission to join. Without, a member must call `addNode` first. Resolves like `startNode`.
- */
+/** Documented in lazy-start.ts. */
 export async function joinCluster(options: JoinClusterOptions): Promise<Cluster> {
   checkOptions(options, JOIN_CHECKS, 'joinCluster', STRICT)
   checkMembers('member', options.member)

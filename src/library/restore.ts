@@ -8,11 +8,7 @@ import type { RestoreInfo } from './backup/restore.js'
 import { nodeDirectoryPath } from './coordination/backend/service-directories.js'
 import { checkStart, type StartOptions, servicesPlace, startConfiguration } from './start.js'
 
-/**
- * Restores a file of `cluster.backup()` for the node that `startNode(options)` will start. One voter is enough; the
- * others must start without a state. Rejects with BackupError, and changes nothing, if the node already has a state,
- * or if the file is truncated, damaged or from a newer release. Invalid options are rejected as by `startNode`.
- */
+/** Documented in lazy-start.ts. */
 export async function restoreBackup(path: string, options: StartOptions): Promise<RestoreInfo> {
   checkBackupPath(path)
   checkStart(options)

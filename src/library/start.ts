@@ -7,13 +7,7 @@ import { CsError } from '../base/cs-errors.js'
 import { LOG_LEVELS, type LogLevel } from '../base/log-types.js'
 import { native } from '../base/sys/native.js'
 import { asksForEncryption, whyClearText } from '../engine/config/clear-text.js'
-import {
-  type ConfigProblem,
-  type Configuration,
-  type LoadResult,
-  loadConfiguration,
-  problemLines,
-} from '../engine/config/index.js'
+import { type ConfigProblem, type Configuration, type LoadResult, loadConfiguration } from '../engine/config/index.js'
 import { parseIp } from '../engine/config/ip.js'
 import type { HostInfo } from '../engine/config/localnode.js'
 import { unknownKeyWarning } from '../engine/config/unknown-keys.js'
@@ -27,7 +21,7 @@ import { levelRank } from '../runtime/log/settings.js'
 import { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { Cluster } from './cluster.js'
 import { startHealth } from './cluster-health.js'
-import { engineControlOf, withMembership } from './cluster-membership.js'
+import { engineControlOf } from './cluster-membership.js'
 import { nodeDirectoryPath, storageNameOf } from './coordination/backend/service-directories.js'
 import { unusedGroups } from './coordination/backend/service-replica.js'
 import { storageOf } from './coordination/backend/service-storage.js'
@@ -37,6 +31,7 @@ import type { EngineConnection, EngineListener } from './core/engine-connection.
 import { ClusterError, EngineError } from './core/errors.js'
 import { checkKnownOptions, type OptionChecks, unchecked } from './core/options.js'
 import { applicationRecord } from './embedded/application-log.js'
+import { ConfigurationError } from './embedded/configuration-error.js'
 import { createDgramConnection } from './embedded/dgram-connection.js'
 import { portableWarnings } from './embedded/dgram-limits.js'
 import {
@@ -56,6 +51,7 @@ import { WorkerConnection } from './embedded/worker-connection.js'
 import { healthSourceOf } from './health/cluster-source.js'
 import type { KnownList } from './membership/gossip.js'
 import { holdServicesOnVoter, preloadServices } from './services.js'
+import { withMembership } from './start-membership.js'
 
 export interface StartOptions {
   /** The path of a corosync.conf, or a description of the cluster. */
@@ -96,20 +92,12 @@ export interface StartOptions {
   readonly strict?: boolean
 }
 
-/** The configuration is invalid, or uses unsupported settings. */
-export class ConfigurationError extends ClusterError {
-  readonly problems: readonly ConfigProblem[]
-
-  constructor(problems: readonly ConfigProblem[]) {
-    super(CsError.INVALID_PARAM, problems.flatMap(problemLines).join('\n'))
-    this.problems = problems
-  }
-}
+export { ConfigurationError }
 
 /** The placeholder file name in error positions when the configuration is a description instead of a file. */
 const DESCRIPTION_FILE = '(description)'
 
-/** Starts a node; resolves when it is on a ring and groups can be joined. See also `ready` of the cluster. */
+/** Documented in lazy-start.ts. */
 export function startNode(options: StartOptions): Promise<Cluster> {
   return launchNode(options, undefined)
 }

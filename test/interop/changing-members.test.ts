@@ -16,7 +16,7 @@ import {
   WaitTimeoutError,
 } from '../../src/index.js'
 import { configurationText } from '../../src/library/embedded/node-description.js'
-import { membershipOf } from '../../src/library/membership/driver.js'
+import { membershipOf } from '../../src/library/membership/lookup.js'
 import { addressed, changingCluster, eventually, idsOf, KEY, untilVoters } from '../support/library/changing-cluster.js'
 
 const ENCRYPTED = { encryption: { key: KEY } }

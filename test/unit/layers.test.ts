@@ -208,6 +208,16 @@ describe('the layers of src/', () => {
     assert.deepEqual(upward, [])
   })
 
+  it('load no engine with the entry point, which clients of a daemon import too', () => {
+    const loaded = new Set(['index'])
+    for (const file of loaded) for (const target of valueImports.get(file) ?? []) loaded.add(target)
+    const probes = ['library/connect', 'engine/node/node', 'engine/config/schema', 'library/coordination/server']
+    assert.deepEqual(
+      probes.filter(file => loaded.has(file)),
+      ['library/connect'],
+    )
+  })
+
   it('have no import cycle', () => {
     assert.equal(cycleIn(valueImports), undefined)
     assert.equal(cycleIn(new Map(Object.entries({ a: ['b'], b: ['c'], c: ['b'] }))), 'b -> c -> b')

@@ -8,12 +8,12 @@ export { isReadOnly } from './keys.js'
 export { findStateDirectory, type LoadOptions, loadConfiguration } from './load.js'
 export { type HostInfo, type HostInterface, matchInterface, namesToResolve } from './localnode.js'
 export { ConfigMap, isKeyName, type MapType, type MapValue, type SetResult, sameValue } from './map.js'
+export { problemLines } from './problem-lines.js'
 export { readPriority } from './refusals.js'
 export {
   amfProblemLines,
   effectiveTable,
   failureLines,
-  problemLines,
   type ReportLine,
   successLines,
 } from './report.js'

@@ -4,10 +4,10 @@
 import { LOG_LEVELS, type LogLevel } from '../../base/log-types.js'
 import { findStoredKey } from './keys.js'
 import type { MapValue } from './map.js'
+import { problemLines } from './problem-lines.js'
 import { followingNotice, sharedStateAdvice, sharedStateSetup } from './shared-state.js'
 import type {
   AvailabilityConfiguration,
-  ConfigProblem,
   Configuration,
   ConfigWarning,
   EffectiveValue,
@@ -72,22 +72,6 @@ export function failureLines(result: LoadResult & { ok: false }): ReportLine[] {
   const [first] = result.problems
   if (first !== undefined && first.stage === 'validation') lines.push(ending({ ...first, exitCode: result.exitCode }))
   return lines
-}
-
-/** Formats a problem: the C daemon's message, followed by indented lines with the position and the fix. */
-export function problemLines(problem: ConfigProblem): string[] {
-  const where = position(problem)
-  const advice = [...(problem.note === undefined ? [] : [`    note: ${problem.note}`]), `    help: ${problem.help}`]
-  if (problem.stage === 'parser') {
-    return [where === '' ? problem.message : `parser error: ${where}: ${problem.message}`, ...advice]
-  }
-  const subject = [where, problem.key ?? ''].filter(text => text !== '').join(': ')
-  return subject === '' ? [problem.message, ...advice] : [problem.message, `    ${subject}`, ...advice]
-}
-
-/** Formats a position as `file:line:column`, or '' for a problem with the whole file. */
-function position(place: Place): string {
-  return place.line > 0 ? `${place.file}:${place.line}:${place.column}` : ''
 }
 
 function warning(text: string): ReportLine {

@@ -3,7 +3,6 @@
 // commit rules and messages. The daemon, `corosync -t` and the library all use this module, so they always agree.
 
 import type { MapValue } from './map.js'
-import { PARSE_ERROR, type Settings } from './settings.js'
 import type { Configuration } from './types.js'
 
 export const SHARED_STATE_KEY = 'quorum.shared_state'
@@ -139,18 +138,6 @@ export function sharedStateAdvice(setup: SharedStateSetup): string | undefined {
   return list === 'none'
     ? `${subject} need a nodelist, or ${key}.${risk}`
     : `${subject} stop while one of the two nodes is down. With ${key}, a node that has quorum continues.${risk}`
-}
-
-/**
- * Rejects `shared_state: majority` in a file that lists no nodes. `memberCount` is the length of a legacy member list.
- */
-export function checkSharedStateKey(settings: Settings, memberCount: number): void {
-  if (!settings.legacy || memberCount > 0 || settings.given(SHARED_STATE_KEY) !== 'majority') return
-  settings.fail(
-    SHARED_STATE_KEY,
-    `${PARSE_ERROR}"shared_state: majority" needs a list of the nodes`,
-    'remove the key, or add a nodelist ("corosync --translate" writes one)',
-  )
 }
 
 /**

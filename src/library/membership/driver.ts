@@ -2,9 +2,7 @@
 // In: the node's description, and events of the cluster. Out: calls of the engine. list-editor.ts changes the list, and
 // admission.ts answers nodes that join.
 
-import { CsError } from '../../base/cs-errors.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
-import { ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { PeerControl } from '../core/peer-control.js'
 import type { Timer } from '../core/timers.js'
@@ -14,6 +12,7 @@ import { NotAMemberError } from './errors.js'
 import { describeList, type GossipOutput, type KnownList, ListGossip } from './gossip.js'
 import { ListEditor } from './list-editor.js'
 import { writeListFile } from './list-file.js'
+import { membershipSlotOf } from './lookup.js'
 import type { MembershipMessage } from './messages.js'
 import { findNode, leavingVoters, type NodeList } from './node-list.js'
 import type { ClusterSettings } from './settings.js'
@@ -43,21 +42,6 @@ export interface MembershipSetup {
   readonly folder: string | undefined
   /** Closes the cluster, with this error as the argument of `end`. */
   readonly stop: (error: NotAMemberError) => void
-}
-
-/** Throws if the node list of this cluster handle cannot be changed. */
-export function membershipOf(cluster: ClusterHandle): MembershipDriver {
-  const { membership } = slotOf(cluster)
-  if (membership !== undefined) return membership
-  throw new ClusterError(
-    CsError.NOT_SUPPORTED,
-    'only a unicast node from joinCluster, or from startNode with a description, can change its node list. ' +
-      'With corosync.conf, edit the file on all nodes, then reload each daemon and restart each embedded node',
-  )
-}
-
-function slotOf(cluster: ClusterHandle): { membership?: MembershipDriver } {
-  return cluster.context.feature('membership', () => ({}))
 }
 
 export class MembershipDriver {
@@ -103,7 +87,7 @@ export class MembershipDriver {
       settings,
       isAuthenticated,
     })
-    slotOf(cluster).membership = this
+    membershipSlotOf(cluster).membership = this
   }
 
   /** Applies the stored list, and starts to talk to the peers. Call it before the services start. */

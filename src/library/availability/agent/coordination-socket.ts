@@ -6,10 +6,9 @@ import { runningStatus } from '../../coordination/backend/service-replica.js'
 import type { OpenService } from '../../coordination/server.js'
 import { CoordinationServer } from '../../coordination/server.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { NODE_VARIABLE } from './guard-messages.js'
 import { createSocketFolder, removeSocketFolder } from './process-guard.js'
 
-/** The environment variable that holds the node id and the socket path. */
-export const NODE_VARIABLE = 'COROSYNC_AMF_NODE'
 const OWN_USER_ONLY = 0o600
 
 export class CoordinationSocket {

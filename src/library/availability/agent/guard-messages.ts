@@ -3,6 +3,8 @@
 import { exitInWords, type ProcessOutcome } from './process-table.js'
 
 export const COMPONENT_VARIABLE = 'SA_AMF_COMPONENT_NAME'
+/** The environment variable that holds the node id and the socket path. */
+export const NODE_VARIABLE = 'COROSYNC_AMF_NODE'
 
 export interface GuardedCommand {
   /** The absolute path of the executable. */

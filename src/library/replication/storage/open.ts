@@ -1,5 +1,5 @@
 // Opens the directory of a replica by its path, before the replica joins: for `replicate()`, for the built-in services,
-// and for a restore.
+// and for a restore. The code of directories is loaded on demand, because most clients of a daemon have none.
 
 import { randomInt } from 'node:crypto'
 import { CsError, csErrorOfErrno } from '../../../base/cs-errors.js'
@@ -7,9 +7,8 @@ import { ClusterError, ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { ReplicaImage } from '../consensus/journal.js'
 import { FIRST_WITNESS, type ReplicaId } from '../consensus/replica-id.js'
-import { type DirectoryOptions, lockDirectory, ReplicaDirectory } from './directory.js'
+import type { DirectoryOptions, ReplicaDirectory } from './directory.js'
 import { DirectoryFiles } from './files.js'
-import { createWithImage } from './recovery.js'
 
 export interface DiskOptions {
   /**
@@ -55,11 +54,13 @@ export function openServiceDirectory(
 }
 
 /** Writes a state into a directory that is empty or does not exist. Throws a ReplicaFilesError for any other. */
-export function writeRestoredDirectory(
+export async function writeRestoredDirectory(
   path: string,
   { name, nodeId }: { readonly name: string; readonly nodeId: number },
   state: { readonly length: number; readonly image: ReplicaImage },
 ): Promise<void> {
+  const { lockDirectory } = await import('./directory.js')
+  const { createWithImage } = await import('./recovery.js')
   return withFiles(path, async files => {
     await lockDirectory(files)
     try {
@@ -70,11 +71,12 @@ export function writeRestoredDirectory(
   })
 }
 
-function openDirectory(
+async function openDirectory(
   cluster: ClusterHandle,
   path: string,
   options: Omit<DirectoryOptions, 'self' | 'log'>,
 ): Promise<ReplicaDirectory> {
+  const { ReplicaDirectory } = await import('./directory.js')
   const self = newHome(cluster.nodeId)
   const log: DirectoryOptions['log'] = (level, message) => cluster.context.log(level, message)
   return withFiles(path, files => ReplicaDirectory.open(files, { ...options, self, log }))
