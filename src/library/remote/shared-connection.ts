@@ -10,7 +10,7 @@ import { U32_MAX } from '../core/arguments.js'
 import { answerCode, pause, RETRY_MAX_MS, type ServiceListener } from '../core/service-client.js'
 import { type DaemonAccessOptions, openConnection } from './daemon-access.js'
 
-/** What a membership needs of a connection. */
+/** The part of a connection that a membership uses. */
 export type MemberLink = Pick<IpcClient, 'maxMessage' | 'isThrottled' | 'request' | 'post' | 'close'>
 
 export class SharedConnections {

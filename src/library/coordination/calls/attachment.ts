@@ -14,7 +14,7 @@ import type { Owner } from '../state/tickets.js'
 /** The status is compared at this interval. While calls are blocked it is repeated, to show that the server runs. */
 const STATUS_MS = 1000
 
-/** What a client needs of its request for a lock or a job. */
+/** The fields that a client needs of its request for a lock or a job. */
 export interface ClientTicket {
   readonly number: number
   readonly expiresAt?: number | undefined

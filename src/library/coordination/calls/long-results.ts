@@ -26,7 +26,7 @@ export function sizeOfItem({ key, name, value }: SizedItem): number {
   return ITEM_OVERHEAD_BYTES + ((key ?? name)?.length ?? 0) + (value?.length ?? 0)
 }
 
-/** What a list counts against the limits. It is capped, so that a list of any length can be read. */
+/** The size that a list counts against the limits. It is capped, so that a list of any length can be read. */
 export function listCharge(items: readonly object[]): number {
   const bytes = items.reduce<number>((sum, item) => sum + sizeOfItem(item), 0)
   return Math.min(Math.ceil(bytes * LISTED_SHARE), CONNECTION_UNREAD_BYTES_MAX / 2)

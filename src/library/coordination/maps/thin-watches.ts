@@ -1,5 +1,5 @@
 // The watches of a client without a copy of the state. In: streams of the coordination server. Out: the same changes as
-// from a copy. A stream that an outage or an overflow has ended is resumed from its revision. For the resync after a
+// from a copy. A stream that an outage or an overflow closes is resumed from its revision. For the resync after a
 // gap, a watch remembers the entries under its prefix, because a restarted server does not know what it has reported.
 
 import { CsError } from '../../../base/cs-errors.js'
@@ -146,7 +146,7 @@ class ThinWatch {
     this.#revision = revision ?? this.#revision
   }
 
-  /** Returns the handle of a stream that continues this watch. Undefined if a gap has ended it. */
+  /** Returns the handle of a stream that continues this watch. Undefined if a gap ends it. */
   async reopen(server: ServerCaller): Promise<number | undefined> {
     const { map, prefix } = this.watcher.request
     const args = { map, prefix, progress: true }

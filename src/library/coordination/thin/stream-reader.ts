@@ -4,7 +4,7 @@ import type { EventBatch } from '../calls/streams.js'
 import type { ServerCaller } from './server-caller.js'
 
 export class ServerStreamReader<Event> {
-  /** Resolves after `stop`, and when the server has ended the stream or the connection. */
+  /** Resolves after `stop`, and when the server has closed the stream or the connection. */
   readonly ended: Promise<void>
   readonly #server: ServerCaller
   readonly #handle: number
