@@ -47,7 +47,7 @@ export class ListedNodesMap {
         const value = numbers[key]
         return value === undefined ? undefined : { type: 'u32', value }
       },
-      async track(): Promise<AsyncIterable<unknown>> {
+      async trackInternally(): Promise<AsyncIterable<unknown>> {
         return map.#changes()
       },
       close(): void {},
