@@ -45,7 +45,7 @@ export const FRESH_EVENT: EventContent = {
 
 /** The object behind an event handle: an event that the client is preparing, or one that it has received. */
 export interface EvtEvent {
-  readonly channel: EvtChannel
+  readonly channel: Pick<EvtChannel, 'handle' | 'publish' | 'freeEvent'>
   /** The id of a received event. Undefined for one that is being prepared. */
   readonly id: bigint | undefined
   content: EventContent

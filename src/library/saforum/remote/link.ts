@@ -1,0 +1,109 @@
+// The connection to the coordination server that the SA Forum sessions of a cluster handle share, so that the server
+// sees one process. In: calls. Out: their replies, and notifications for the sessions. Must not know: local handles.
+
+import { CallClient } from '../../calls/client.js'
+import { type CallMessage, encodeCallMessage } from '../../calls/messages.js'
+import { WaitQueue } from '../../coordination/state/wait-queue.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { type Closable, RefCounted } from '../../core/ref-counted.js'
+import type { SaReply } from '../calls/connection.js'
+import { SA_AIS_ERR_LIBRARY } from '../common/ais.js'
+import { codeOf } from '../common/session.js'
+import { detachedCopy } from './arguments.js'
+import { START_WINDOW } from './bulk-calls.js'
+
+/** A longer I/O vector may exceed the text limit of a plain request. */
+const PLAIN_VECTOR_MAX = 4096
+
+export interface SaLinkListener {
+  pendingChanged(isPending: boolean): void
+  disconnected(): void
+}
+
+export class SaLink implements Closable {
+  /** The sessions, by their handles on the server. */
+  readonly listeners = new Map<bigint, SaLinkListener>()
+  readonly #client: CallClient
+  /** The calls that wait for room in the window, or behind such a call. */
+  readonly #waiting = new WaitQueue<() => void>()
+  #starting = 0
+
+  private constructor(cluster: ClusterHandle, path: string) {
+    const client = new CallClient(path)
+    const close = (): void => client.close()
+    this.#client = client
+    cluster.once('end', close)
+    client.onEvent = ({ event, handle, pending }): void => {
+      if (event === 'sa.pending') this.listeners.get(handle as bigint)?.pendingChanged(pending === true)
+    }
+    client.closed.then(() => {
+      cluster.off('end', close)
+      for (const listener of this.listeners.values()) listener.disconnected()
+    })
+  }
+
+  /** Resolves with undefined if there is no server, it is of an older release, or its socket is not accessible. */
+  static async acquire(
+    cluster: ClusterHandle,
+  ): Promise<{ readonly kept: SaLink; release(): Promise<void> } | undefined> {
+    const path = cluster.context.serverSocket
+    if (path === undefined) return undefined
+    const open = async (): Promise<SaLink> => {
+      const link = new SaLink(cluster, path)
+      await link.#client.ready
+      return link
+    }
+    const shared = cluster.context.feature('sa link', () => new RefCounted(open))
+    return shared.acquire().catch(() => undefined)
+  }
+
+  get isOver(): boolean {
+    return this.#client.socket.destroyed
+  }
+
+  async close(): Promise<void> {
+    this.#client.close()
+  }
+
+  /** Calls start on the server in this order. The caller may reuse its buffers at once. Never rejects. */
+  call(name: string, args: CallMessage): Promise<SaReply> {
+    if (this.#starting < START_WINDOW) return this.#send(name, args)
+    const copy = detachedCopy(args)
+    return new Promise(resolve => this.#waiting.add(() => resolve(this.#send(name, copy))))
+  }
+
+  async #send(call: string, args: CallMessage): Promise<SaReply> {
+    const isStart = call.endsWith('Async')
+    if (isStart) this.#starting++
+    try {
+      return detachedCopy(
+        await (isStart ? this.#client.call<SaReply>('sa.start', { call, args }) : this.#request(call, args)),
+      )
+    } catch (error) {
+      if (!this.isOver) return { rc: codeOf(error) }
+      // The sessions must learn of the loss before the application repeats the call.
+      await this.#client.closed
+      return { rc: SA_AIS_ERR_LIBRARY }
+    } finally {
+      if (isStart) this.#started()
+    }
+  }
+
+  #request(call: string, args: CallMessage): Promise<SaReply> {
+    const isLong = Array.isArray(args.ioVector) && args.ioVector.length > PLAIN_VECTOR_MAX
+    if (!isLong) return this.#client.call(call, args)
+    return this.#client.call('sa.vector', {
+      call,
+      frame: encodeCallMessage(args).subarray(Uint32Array.BYTES_PER_ELEMENT),
+    })
+  }
+
+  #started(): void {
+    this.#starting--
+    for (const send of this.#waiting) {
+      if (this.#starting >= START_WINDOW) return
+      this.#waiting.delete(send)
+      send()
+    }
+  }
+}

@@ -1,0 +1,31 @@
+// The functions of the services with replicated state, as this process executes them itself.
+
+import type { ClusterHandle } from '../../core/handle.js'
+import type { SaReply } from '../calls/connection.js'
+import * as ckpt from '../ckpt/api.js'
+import { chosenCluster, saUseCluster } from '../common/cluster.js'
+import * as evt from '../evt/api.js'
+import * as lck from '../lck/api.js'
+import * as msg from '../msg/api.js'
+
+export type SaFunction = (...args: unknown[]) => Promise<SaReply>
+export type StatefulApi = typeof ckpt & typeof evt & typeof lck & typeof msg
+
+export const LOCAL_API: Readonly<Record<string, unknown>> = { ...ckpt, ...evt, ...lck, ...msg }
+
+export function callLocally(name: string, args: readonly unknown[]): Promise<SaReply> {
+  return (LOCAL_API[name] as SaFunction)(...args)
+}
+
+/** Initializes a service on the cluster that `saUseCluster` had chosen at an earlier time. */
+export function initializeLocally(
+  service: string,
+  chosen: ClusterHandle | undefined,
+  args: readonly unknown[],
+): Promise<SaReply> {
+  const current = chosenCluster()
+  saUseCluster(chosen)
+  const reply = callLocally(`${service}Initialize`, args)
+  saUseCluster(current)
+  return reply
+}
