@@ -21,11 +21,14 @@ export class DeliveryQueue<Item> {
     return this.#byPriority.reduce((sum, items) => sum + items.length, 0)
   }
 
-  /** Adds an item, and returns the item that was dropped, if any. `notice` creates the loss notice. */
-  push(item: Item, priority: number, notice: () => Item): Item | undefined {
+  /**
+   * Adds an item, and returns the item that was dropped, if any. `notice` creates the loss notice. `isExempt` ignores
+   * the size.
+   */
+  push(item: Item, priority: number, notice: () => Item, isExempt = false): Item | undefined {
     const { length } = this
     if (length < this.#resume) this.#isFull = false
-    if (length >= this.#size && !this.#isFull) {
+    if (length >= this.#size && !this.#isFull && !isExempt) {
       this.#isFull = true
       this.#byPriority[0]!.push(notice())
     }

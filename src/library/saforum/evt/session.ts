@@ -33,6 +33,8 @@ import {
 } from './types.js'
 
 const LOST_PUBLISHER = 'EVENT_SERVICE'
+/** An estimate of the memory of a queued event without patterns and data. */
+const DELIVERY_BYTES = 512
 
 export const FRESH_EVENT: EventContent = {
   priority: SA_EVT_LOWEST_PRIORITY,
@@ -73,6 +75,8 @@ export class EvtSession extends SaSession {
   /** The scheduled callbacks, each of which delivers one event from the queue. */
   readonly #scheduled: SaCallback[] = []
   #isFinalized = false
+  /** How many more bytes of events are queued regardless of the limits. */
+  burstBytes = 0
 
   /** `release` is called after all channels are closed. */
   constructor(
@@ -121,7 +125,10 @@ export class EvtSession extends SaSession {
   }
 
   deliver(delivery: Delivery): void {
-    const dropped = this.#queue.push(delivery, delivery.content.priority, () => noticeFor(delivery))
+    const { priority, patterns, data } = delivery.content
+    if (this.burstBytes > 0)
+      this.burstBytes -= patterns.reduce((sum, { length }) => sum + length, DELIVERY_BYTES + data.length)
+    const dropped = this.#queue.push(delivery, priority, () => noticeFor(delivery), this.burstBytes > 0)
     dropped?.channel.notDelivered(dropped.id)
     while (this.#scheduled.length < this.#queue.length) this.#scheduled.push(this.later(() => this.#deliverNext()))
   }

@@ -6,8 +6,9 @@ import type { CallHandler, CallTable } from '../../calls/session.js'
 import { SaConnection, type SaReply } from '../calls/connection.js'
 import { SA_TYPES, type SaFields, saChoice, saObject } from '../calls/types.js'
 import { SA_AIS_ERR_BAD_HANDLE, SA_AIS_ERR_TRY_AGAIN, SA_AIS_OK } from '../common/ais.js'
+import { findSaSession } from '../common/session.js'
 import type { EventContent } from '../evt/messages.js'
-import { EVT_CHANNELS, EVT_EVENTS, FRESH_EVENT } from '../evt/session.js'
+import { EVT_CHANNELS, EVT_EVENTS, EvtSession, FRESH_EVENT } from '../evt/session.js'
 import { SA_PARAMETERS } from './arguments.js'
 import { listSections } from './iteration.js'
 
@@ -16,6 +17,8 @@ export const FORWARDED_SERVICES = ['saCkpt', 'saEvt', 'saLck', 'saMsg'] as const
 /** Enough for the default backlog of a subscriber. */
 export const TAKE_CALLBACKS_MAX = 1024
 const TAKE_BYTES_MAX = 4 << 20
+/** One commit can deliver more than a full backlog, before even an idle subscriber can take any of it. */
+const BURST_BYTES = 16 << 20
 /** A client with at most this many unanswered `sa.start` calls is slowed down, but never refused. */
 export const START_WINDOW = 256
 /** Enough for one element for each section of the largest checkpoint. */
@@ -33,7 +36,7 @@ export interface TakenCallback {
   readonly event?: TakenEvent
 }
 
-const { HANDLE, U32, BYTES } = SA_TYPES
+const { HANDLE, U32, BYTES, BOOLEAN } = SA_TYPES
 const { eventHandle: _, ...ATTRIBUTES } = Object.fromEntries(SA_PARAMETERS.get('saEvtEventAttributesSet')!.inputs!)
 
 function handlerOf(
@@ -51,7 +54,7 @@ function callNamed(connection: SaConnection, name: string, args: unknown): Promi
   return connection.call(name, Object.values(SA_PARAMETERS.get(name)!.read(args, 'args', connection.client) as object))
 }
 
-async function take(connection: SaConnection, { service, handle, limit }: CallMessage): Promise<SaReply> {
+async function take(connection: SaConnection, { service, handle, limit, blocking }: CallMessage): Promise<SaReply> {
   const callbacks: TakenCallback[] = []
   let bytes = 0
   let reply: SaReply & Partial<TakenCallback>
@@ -70,6 +73,8 @@ async function take(connection: SaConnection, { service, handle, limit }: CallMe
     callbacks.length < Math.min(limit as number, TAKE_CALLBACKS_MAX) &&
     bytes < TAKE_BYTES_MAX
   )
+  const session = findSaSession(handle as bigint)
+  if (blocking && !reply.pending && session instanceof EvtSession) session.burstBytes = BURST_BYTES
   return { rc: reply.rc, callbacks, pending: reply.pending }
 }
 
@@ -108,7 +113,10 @@ async function start(connection: SaConnection, { call, args }: CallMessage): Pro
 }
 
 export const SA_BULK_CALLS: CallTable = {
-  'sa.take': handlerOf({ service: saChoice(FORWARDED_SERVICES), handle: HANDLE, limit: U32 }, take),
+  'sa.take': handlerOf(
+    { service: saChoice(FORWARDED_SERVICES), handle: HANDLE, limit: U32, blocking: { ...BOOLEAN, isOptional: true } },
+    take,
+  ),
   'sa.publish': handlerOf({ channelHandle: HANDLE, eventData: BYTES, ...ATTRIBUTES }, publish),
   'sa.sections': handlerOf({ sectionIterationHandle: HANDLE, position: U32, limit: U32 }, (_, args) =>
     listSections(args.sectionIterationHandle as bigint, args.position as number, args.limit as number),

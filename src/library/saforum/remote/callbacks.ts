@@ -13,7 +13,10 @@ import { type SaCallback, SaSession } from '../common/session.js'
 import { TAKE_CALLBACKS_MAX } from './bulk-calls.js'
 
 /** Fetches up to `limit` callbacks, and passes them to `add`. `pending` is true if it left some behind. */
-export type FetchCallbacks = (limit: number) => Promise<{ readonly rc: SaAisErrorT; readonly pending?: unknown }>
+export type FetchCallbacks = (
+  limit: number,
+  blocking: boolean,
+) => Promise<{ readonly rc: SaAisErrorT; readonly pending?: unknown }>
 
 export class RemoteCallbacks extends SaSession {
   readonly #fetch: FetchCallbacks
@@ -48,7 +51,9 @@ export class RemoteCallbacks extends SaSession {
     const isOne = flags === SA_DISPATCH_ONE
     while (!this.#isFinalized) {
       const { rc, pending } =
-        this.#fetched.length > 0 ? { rc: SA_AIS_OK, pending: true } : await this.#fetch(isOne ? 1 : TAKE_CALLBACKS_MAX)
+        this.#fetched.length > 0
+          ? { rc: SA_AIS_OK, pending: true }
+          : await this.#fetch(isOne ? 1 : TAKE_CALLBACKS_MAX, flags === SA_DISPATCH_BLOCKING)
       while (this.#fetched.length > 0 && !this.#isFinalized) {
         const run = this.#fetched.shift()!
         this.#mark()

@@ -76,7 +76,7 @@ interface Invocation {
 }
 
 export class RemoteSaSession {
-  readonly queue = new RemoteCallbacks(limit => this.#fetch(limit))
+  readonly queue = new RemoteCallbacks((limit, blocking) => this.#fetch(limit, blocking))
   readonly channels = new Map<bigint, RemoteEvtChannel>()
   readonly iterations = new Map<bigint, RemoteIteration>()
   readonly #options: RemoteSaOptions
@@ -218,11 +218,11 @@ export class RemoteSaSession {
       if (fields.checkpointHandle === handle) this.#invocations.delete(number)
   }
 
-  async #fetch(limit: number): Promise<SaReply> {
+  async #fetch(limit: number, blocking: boolean): Promise<SaReply> {
     const { service } = this.#options
     const { link, id } = this.#placement ?? {}
     if (link !== undefined) {
-      const reply = await link.call('sa.take', { service, handle: id, limit })
+      const reply = await link.call('sa.take', { service, handle: id, limit, blocking })
       const runs = ((reply.callbacks ?? []) as TakenCallback[]).map(taken => this.#prepare(taken))
       // The application must see the results that arrived together with these callbacks first.
       await nextTurn()

@@ -191,6 +191,21 @@ for (const place of ['embedded', 'thin'] as const) {
   })
 }
 
+it(
+  'loses no event of a burst while it waits in a blocking dispatch',
+  scenario('sa events', 'thin', async () => {
+    let count = 0
+    const { evtHandle, eventHandle } = await subscribe(() => count++)
+    const dispatching = sa.saEvtDispatch(evtHandle, sa.SA_DISPATCH_BLOCKING)
+    await sa.saEvtDispatch(evtHandle, sa.SA_DISPATCH_ALL)
+    await Promise.all(Array.from({ length: 1300 }, () => sa.saEvtEventPublish(eventHandle)))
+    await sa.saEvtDispatch(evtHandle, sa.SA_DISPATCH_ALL)
+    assert.equal(count, 1300)
+    await sa.saEvtFinalize(evtHandle)
+    assert.deepEqual(await dispatching, OK)
+  }),
+)
+
 describe('a client whose coordination server restarts', () => {
   for (const release of ['new', 'older'] as const) {
     const place = release === 'new' ? 'thin' : 'any'
