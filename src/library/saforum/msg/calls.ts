@@ -3,6 +3,7 @@
 // acknowledges it, and requests are looked up again after every interruption.
 
 import { clock } from '../../coordination/backend/clock.js'
+import { processOf } from '../../coordination/state/tickets.js'
 import { ClusterError, CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
 import { startTimer } from '../../core/wait-options.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
@@ -43,8 +44,11 @@ interface Call {
 export class MsgCalls {
   readonly #shared: MsgShared
   readonly #calls = new Map<number, Call>()
-  /** The requests whose results were handed to the client, but not yet acknowledged to the state. */
-  readonly #taken = new Set<number>()
+  /**
+   * The requests whose results were handed to the client, but not yet acknowledged to the state. The value is the
+   * connection if the result has a message, and otherwise 0.
+   */
+  readonly #taken = new Map<number, number>()
   /** The abandoned requests and connections that may still be in the replicated state. */
   readonly #requests = new Set<number>()
   readonly #connections = new Set<number>()
@@ -95,8 +99,12 @@ export class MsgCalls {
     return this.#flush()
   }
 
-  /** Cancels all requests of a connection, and releases what they obtained. */
-  closeConnection(connection: number): Promise<void> {
+  /**
+   * Cancels all requests of a connection, and releases what they obtained. If its process has exited, its
+   * unacknowledged messages are redelivered.
+   */
+  closeConnection(connection: number, hasExited = false): Promise<void> {
+    if (hasExited) for (const [number, receiver] of this.#taken) if (receiver === connection) this.#taken.delete(number)
     for (const call of this.#calls.values()) {
       // A pending `get` has the same result as when only its queue is closed.
       const answer = msgAnswer(call.body.kind === 'get' ? 'interrupted' : 'lost')
@@ -208,12 +216,16 @@ export class MsgCalls {
   }
 
   async #submit(number: number, connection: number, epoch: number, body: MsgBody): Promise<MsgAnswer> {
-    const taken = [...this.#taken]
-    this.#taken.clear()
+    // In a coordination server, a call of one client must not acknowledge the message of another.
+    const due = [...this.#taken].filter(
+      ([, receiver]) => connection === 0 || receiver === 0 || processOf(receiver) === processOf(connection),
+    )
+    const taken = due.map(([each]) => each)
+    for (const each of taken) this.#taken.delete(each)
     try {
       return await this.#shared.submit(encodeMsgCommand({ number, epoch, connection, clock: clock(), taken }, body))
     } catch (error) {
-      for (const each of taken) this.#taken.add(each)
+      for (const [each, receiver] of due) this.#taken.set(each, receiver)
       throw error
     }
   }
@@ -228,7 +240,7 @@ export class MsgCalls {
 
   #finish(call: Call, answer: MsgAnswer): void {
     this.#end(call)
-    this.#taken.add(call.number)
+    this.#taken.set(call.number, answer.message === undefined ? 0 : call.connection)
     if (answer.message !== undefined) this.#flushing ??= setTimeout(() => this.#flush(), TAKEN_MS).unref()
     call.resolve(answer)
   }

@@ -88,8 +88,8 @@ export class MsgState {
     return this.#calls.closeQueue(open)
   }
 
-  closeConnection(connection: number): Promise<void> {
-    return this.#calls.closeConnection(connection)
+  closeConnection(connection: number, hasExited = false): Promise<void> {
+    return this.#calls.closeConnection(connection, hasExited)
   }
 
   /** Returns the queue, or undefined if this process no longer has it open through request `open`. */

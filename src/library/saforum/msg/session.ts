@@ -88,7 +88,7 @@ export class MsgSession extends SaSession {
     this.callbacks = callbacks
     this.#connection = state.connect(pid)
     this.onFinalize(release)
-    this.onFinalize(() => state.closeConnection(this.#connection))
+    this.onFinalize(() => state.closeConnection(this.#connection, this.client?.exited.aborted))
     const unwatch = state.watch({
       arrived: open => this.#tellArrivals(open),
       groupsChanged: () => this.#reviewTrackings(),

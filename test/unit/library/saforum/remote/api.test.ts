@@ -25,7 +25,11 @@ const bytes = (...values: number[]) => Uint8Array.from(values)
 /** Stops the server of node 1, and starts one of this release or one without the call protocol. */
 type Restart = (release: 'new' | 'older') => Promise<void>
 
-function scenario(service: string, place: 'embedded' | 'thin' | 'any', steps: (restart: Restart) => Promise<void>) {
+function scenario(
+  service: string,
+  place: 'embedded' | 'thin' | 'any',
+  steps: (restart: Restart, t: TestContext) => Promise<void>,
+) {
   return async (t: TestContext) => {
     const { shared, run } = await CoordinationServers.start(t)
     await run(Promise.all(shared.options.map(async ({ replicaOf }) => (await replicaOf(service))!.sync())))
@@ -42,7 +46,7 @@ function scenario(service: string, place: 'embedded' | 'thin' | 'any', steps: (r
         await server.close()
         server = new CoordinationServer(release === 'new' ? shared.options[0]! : older)
         await server.listen()
-      }),
+      }, t),
     )
     if (place === 'thin') assert.equal([...loadedReplicas(cluster)].length, 0)
   }
@@ -258,6 +262,25 @@ describe('a client whose coordination server restarts', () => {
       }),
     )
   }
+
+  it(
+    'gets a message again that it received just before',
+    scenario('sa messages', 'thin', async (restart, t) => {
+      const { msgHandle = 0n } = await sa.saMsgInitialize({}, VERSION)
+      const attributes = { creationFlags: sa.SA_MSG_QUEUE_PERSISTENT, size: [9], retentionTime: 0n }
+      const open = () => sa.saMsgQueueOpen(msgHandle, 'a', attributes, sa.SA_MSG_QUEUE_CREATE)
+      let { queueHandle } = await open()
+      await sa.saMsgMessageSend(msgHandle, 'a', { type: 5, version: 0, priority: 0, data: bytes(1) })
+      // Stops the timer that acknowledges the message.
+      t.mock.timers.enable({ apis: ['setTimeout'] })
+      assert.equal((await sa.saMsgMessageGet(queueHandle!)).message?.type, 5)
+      await restart('new')
+      t.mock.timers.reset()
+      do queueHandle = (await open()).queueHandle
+      while (queueHandle === undefined)
+      assert.equal((await sa.saMsgMessageGet(queueHandle, 0n)).message?.type, 5)
+    }),
+  )
 
   it(
     'learns that its subscriptions are lost',
