@@ -2,7 +2,6 @@
 // those of a Node.js program with an embedded node. Both clusters run on the same hosts, and take turns. The goal is
 // half the embedded rate. Needs root and a C compiler. --memory runs both without state directories.
 
-import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { startNode } from '../src/index.js'
@@ -49,11 +48,11 @@ async function startWriters({ testbed }: ServiceCluster, isInMemory: boolean): P
   const { hosts, directory } = testbed
   const libraries = await new CLibraries(directory, ['-O2']).install()
   const program = await libraries.compile('bench/checkpoints.c', '-lSaCkpt')
-  await Promise.all(hosts.map(host => startServerOn(host, ...(isInMemory ? ['--state-dir', ''] : []))))
+  await Promise.all(hosts.map(host => startServerOn(host, ...(isInMemory ? ['--memory-only'] : []))))
   const nodes = hosts.map(host => ({ nodeId: host.index, address: host.address() }))
   const [embedded] = hosts.map(host => {
     const config = { nodeId: host.index, port: EMBEDDED_PORT, nodes, totem: { transport: 'udpu' } }
-    const storage = isInMemory ? { memoryOnly: true } : { stateDir: join(host.directory, 'embedded') }
+    const storage = isInMemory ? { memoryOnly: true } : { stateDir: host.directory }
     return host.spawn(process.execPath, [
       fileURLToPath(import.meta.url),
       'node',
@@ -67,7 +66,7 @@ async function measure(): Promise<void> {
   const options = readOptions({
     nodes: { type: 'string', default: '3' },
     rounds: { type: 'string', default: '9' },
-    writes: { type: 'string', default: '2000' },
+    writes: { type: 'string', default: '1000' },
     memory: { type: 'boolean', default: false },
   })
   const [rounds, writes] = [wholeNumber('rounds', options.rounds, 1), wholeNumber('writes', options.writes, 1)]

@@ -257,8 +257,10 @@ export async function saClmClusterTrack(
 ): Promise<{ rc: SaAisErrorT; notificationBuffer?: SaClmClusterNotificationBufferT }> {
   return resultWith(async () => {
     checkTrackFlags(trackFlags)
+    // As in openais, an invalid handle takes precedence over an empty buffer.
+    const session = CLM.get(clmHandle)
     const room = roomIn(notificationBuffer)
-    const current = CLM.get(clmHandle).track(trackFlags, room !== undefined)
+    const current = session.track(trackFlags, room !== undefined)
     if (current === undefined) return { rc: SA_AIS_OK }
     const notification = current.notification.slice(0, room)
     const rc = notification.length < current.numberOfItems ? SA_AIS_ERR_NO_SPACE : SA_AIS_OK

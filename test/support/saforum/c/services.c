@@ -73,6 +73,7 @@ static void membership(void)
 	on_view(&buffer, 1, SA_AIS_OK);
 	buffer.numberOfItems = 0;
 	FAILS(INVALID_PARAM, saClmClusterTrack(handle, SA_TRACK_CURRENT, &buffer));
+	FAILS(BAD_HANDLE, saClmClusterTrack(0, SA_TRACK_CURRENT, &buffer));
 	free(buffer.notification);
 
 	EQUAL(is_readable(fd), 0);
