@@ -30,7 +30,7 @@ const SMALL_REQUEST_BYTES = 1024
 const ITEM_BYTES = 2048
 /** After this many requests, other clients get their turn. */
 const REQUESTS_PER_TURN = 256
-/** While the server does not read, only a write reveals that the client has exited. */
+/** After a pause of this length, the server tells the client that it is alive. That write also reveals an exit. */
 const PROBE_MS = 1000
 const REQUEST_FIELDS = { id: unchecked, call: unchecked, args: unchecked }
 
@@ -70,6 +70,8 @@ export class CallDispatcher {
   readonly #session: CallSession
   readonly #running = new Map<number, Call>()
   #requestBytes = 0
+  /** The running requests that count for a pause: those that have started since the last stall. */
+  #recent = { bytes: 0 }
   /** Runs while the socket is paused. */
   #probe: NodeJS.Timeout | undefined
   #nextTurn: NodeJS.Immediate | undefined
@@ -110,7 +112,7 @@ export class CallDispatcher {
     for (let count = 0; !socket.destroyed; count++) {
       if (this.#isAhead || count === REQUESTS_PER_TURN) {
         socket.pause()
-        this.#probe ??= setInterval(() => socket.writableLength > 0 || this.#send({ event: 'busy' }), PROBE_MS).unref()
+        this.#probe ??= setInterval(() => this.#stalled(), PROBE_MS).unref()
         this.#readLater()
         return
       }
@@ -129,7 +131,14 @@ export class CallDispatcher {
   }
 
   get #isAhead(): boolean {
-    return this.#socket.writableLength >= PAUSE_BYTES || this.#requestBytes >= PAUSE_BYTES
+    return this.#socket.writableLength >= PAUSE_BYTES || this.#recent.bytes >= PAUSE_BYTES
+  }
+
+  /** The running calls may wait for a request that is still unread, so they must not pause the connection for long. */
+  #stalled(): void {
+    this.#recent = { bytes: 0 }
+    if (this.#socket.writableLength === 0) this.#send({ event: 'busy' })
+    this.#readLater()
   }
 
   async #drained(): Promise<void> {
@@ -171,6 +180,8 @@ export class CallDispatcher {
   async #run(id: number, request: CallMessage, bytes: number): Promise<void> {
     const call = new Call(this.#session)
     this.#running.set(id, call)
+    const recent = this.#recent
+    recent.bytes += bytes
     this.#requestBytes += bytes
     this.#options.grew(ITEM_BYTES)
     try {
@@ -182,6 +193,7 @@ export class CallDispatcher {
       this.#send({ id, error: callFailureOf(error) })
     }
     this.#running.delete(id)
+    recent.bytes -= bytes
     this.#requestBytes -= bytes
     this.#readLater()
   }

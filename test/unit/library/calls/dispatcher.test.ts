@@ -91,11 +91,13 @@ describe('the call protocol', { timeout: 120_000 }, () => {
     for (const { value } of await Promise.all(large)) assert.equal(value.length, MIB)
   })
 
-  it('notices the exit of a client from which it has stopped reading', async t => {
+  it('keeps serving a client whose large calls wait, and notices its exit', async t => {
     const { seen, connect } = await serve(t)
     const client = await connect()
-    for (const size of [16 * MIB, MIB]) client.call('wait', { value: new Uint8Array(size) }).catch(() => {})
-    await eventually('the first call', () => seen.waiting === 1)
+    for (const size of [16 * MIB, 16 * MIB]) {
+      client.call('wait', { value: new Uint8Array(size) }).catch(() => {})
+    }
+    await eventually('both calls', () => seen.waiting === 2)
     client.close()
     await eventually('its cancellation', () => seen.waiting === 0)
   })
