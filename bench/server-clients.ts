@@ -65,6 +65,8 @@ function row(what: string, own: number, peer: string, other: number, goal: Goal 
 async function callRows(): Promise<string[][]> {
   const missing = missingServer('etcd')
   if (missing !== undefined) console.error(`etcd is skipped: ${missing} is not in PATH`)
+  // Otherwise the first client would pay for the compilation of the daemons' and servers' code.
+  await run('calls', 'replicating', calls)
   const peers = missing === undefined ? [['etcd', cluster.host(1).directory, calls]] : []
   const [thin = {}, copy = {}, etcd] = await alternate(
     ['calls', 'thin', calls],
