@@ -81,7 +81,7 @@ SaAisErrorT saCkptCheckpointOpen(
 	if (checkpointCreationAttributes != NULL)
 		put_SaCkptCheckpointCreationAttributesT(&call, "checkpointCreationAttributes", checkpointCreationAttributes);
 	put_number(&call, "checkpointOpenFlags", checkpointOpenFlags);
-	put_i64(&call, "timeout", timeout);
+	put_lenient_timeout(&call, "timeout", timeout);
 	require(&call, checkpointHandle);
 	if (call_run(&call)) {
 		*checkpointHandle = integer_of(call_result(&call, "checkpointHandle"));
@@ -207,7 +207,7 @@ SaAisErrorT saCkptCheckpointSynchronize(SaUint64T checkpointHandle, SaTimeT time
 
 	call_begin(&call, __func__);
 	put_handle(&call, "checkpointHandle", checkpointHandle);
-	put_i64(&call, "timeout", timeout);
+	put_timeout(&call, "timeout", timeout);
 	call_run(&call);
 	return call_end(&call);
 }

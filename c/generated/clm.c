@@ -56,7 +56,7 @@ SaAisErrorT saClmClusterNodeGet(SaUint64T clmHandle, SaUint32T nodeId, SaTimeT t
 	call_begin(&call, __func__);
 	put_handle(&call, "clmHandle", clmHandle);
 	put_number(&call, "nodeId", nodeId);
-	put_i64(&call, "timeout", timeout);
+	put_timeout(&call, "timeout", timeout);
 	require(&call, clusterNode);
 	if (call_run(&call)) {
 		get_SaClmClusterNodeT(call_result(&call, "clusterNode"), clusterNode);

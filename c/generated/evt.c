@@ -36,7 +36,7 @@ SaAisErrorT saEvtChannelOpen(
 	put_handle(&call, "evtHandle", evtHandle);
 	put_SaNameT(&call, "channelName", channelName);
 	put_number(&call, "channelOpenFlags", channelOpenFlags);
-	put_i64(&call, "timeout", timeout);
+	put_timeout(&call, "timeout", timeout);
 	require(&call, channelHandle);
 	if (call_run(&call)) {
 		*channelHandle = integer_of(call_result(&call, "channelHandle"));

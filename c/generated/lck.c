@@ -49,7 +49,7 @@ SaAisErrorT saLckResourceOpen(
 	put_handle(&call, "lckHandle", lckHandle);
 	put_SaNameT(&call, "lockResourceName", lockResourceName);
 	put_number(&call, "resourceFlags", resourceFlags);
-	put_timeout(&call, "timeout", timeout);
+	put_lenient_timeout(&call, "timeout", timeout);
 	require(&call, lockResourceHandle);
 	if (call_run(&call)) {
 		*lockResourceHandle = integer_of(call_result(&call, "lockResourceHandle"));
@@ -101,7 +101,7 @@ SaAisErrorT saLckResourceLock(
 	put_number(&call, "lockMode", lockMode);
 	put_number(&call, "lockFlags", lockFlags);
 	put_u64(&call, "waiterSignal", waiterSignal);
-	put_i64(&call, "timeout", timeout);
+	put_timeout(&call, "timeout", timeout);
 	require(&call, lockStatus);
 	if (call_run(&call)) {
 		*lockId = integer_of(call_result(&call, "lockId"));
@@ -139,7 +139,7 @@ SaAisErrorT saLckResourceUnlock(SaUint64T lockId, SaTimeT timeout)
 
 	call_begin(&call, __func__);
 	put_handle(&call, "lockId", lockId);
-	put_timeout(&call, "timeout", timeout);
+	put_lenient_timeout(&call, "timeout", timeout);
 	call_run(&call);
 	return call_end(&call);
 }

@@ -104,7 +104,7 @@ SaAisErrorT saMsgQueueOpen(
 	if (creationAttributes != NULL)
 		put_SaMsgQueueCreationAttributesT(&call, "creationAttributes", creationAttributes);
 	put_number(&call, "openFlags", openFlags);
-	put_timeout(&call, "timeout", timeout);
+	put_lenient_timeout(&call, "timeout", timeout);
 	require(&call, queueHandle);
 	if (call_run(&call)) {
 		*queueHandle = integer_of(call_result(&call, "queueHandle"));
@@ -252,7 +252,7 @@ SaAisErrorT saMsgMessageSend(
 	put_handle(&call, "msgHandle", msgHandle);
 	put_SaNameT(&call, "destination", destination);
 	put_SaMsgMessageT(&call, "message", message);
-	put_timeout(&call, "timeout", timeout);
+	put_lenient_timeout(&call, "timeout", timeout);
 	call_run(&call);
 	return call_end(&call);
 }
@@ -299,7 +299,7 @@ SaAisErrorT saMsgMessageReply(
 	put_SaMsgMessageT(&call, "replyMessage", replyMessage);
 	if (require(&call, senderId))
 		put_u64(&call, "senderId", *senderId);
-	put_timeout(&call, "timeout", timeout);
+	put_lenient_timeout(&call, "timeout", timeout);
 	call_run(&call);
 	return call_end(&call);
 }

@@ -4,6 +4,14 @@
 
 #include "amf.h"
 
+#define SERVER_STARTUP_MS 60000
+
+/* At boot, the daemon may start its components before the server listens. */
+static int startup_ms(void)
+{
+	return secure_getenv("SA_AMF_COMPONENT_NAME") != NULL ? SERVER_STARTUP_MS : 0;
+}
+
 /* The server acts for this process, so it needs the variables that the agent has set for it. */
 static void put_environment(struct call *call)
 {
@@ -148,4 +156,5 @@ const struct service amf_service = {
 		       { "saAmfExternalComponentInstantiateCallback", on_lifecycle },
 		       { "saAmfExternalComponentCleanupCallback", on_lifecycle } },
 	.initializing = put_environment,
+	.startup_ms = startup_ms,
 };

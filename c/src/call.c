@@ -15,6 +15,10 @@
 #define TEXT_BYTES_MAX (1u << 20)
 #define DATA_BYTES_MAX (128u << 20)
 #define JSON_INTEGER_MAX ((UINT64_C(1) << 53) - 1)
+/* A live server reports a timeout itself, so the library waits this much longer. */
+#define SERVER_FIRST_MS 2000
+/* A call with a timeout of 0 waits for no other client, but it does wait for its commit. */
+#define COMMIT_MS 10000
 
 static void append(struct call *call, struct buffer *buffer, const void *bytes, uint64_t size, size_t limit)
 {
@@ -78,6 +82,15 @@ static SaAisErrorT code_of(const struct call *call)
 	return rc != 0 ? rc : SA_AIS_ERR_LIBRARY;
 }
 
+static void cancel(const struct call *late)
+{
+	struct call call;
+
+	call_begin(&call, "cancel");
+	put_number(&call, "id", late->id);
+	call_post(&call, late);
+}
+
 bool call_run(struct call *call)
 {
 	add_text(call, "}}");
@@ -88,8 +101,47 @@ bool call_run(struct call *call)
 	pthread_cleanup_push(call_cleanup, call);
 	connection_exchange(call);
 	pthread_cleanup_pop(false);
-	call->rc = code_of(call);
+	if (call->is_abandoned && !call->is_posted)
+		cancel(call);
+	call_fail(call, code_of(call));
 	return call->rc == SA_AIS_OK;
+}
+
+void call_post(struct call *call, const struct call *cause)
+{
+	int cancellation = defer_cancellation();
+
+	call->connection = connection_share(cause->connection);
+	call->deadline_ms = cause->deadline_ms;
+	call->is_posted = true;
+	call_run(call);
+	call_end(call);
+	pthread_setcancelstate(cancellation, NULL);
+}
+
+void call_undo(const struct call *late)
+{
+	static const struct {
+		const char *key, *release;
+	} results[] = {
+		{ "checkpointHandle", "saCkptCheckpointClose" },
+		{ "channelHandle", "saEvtChannelClose" },
+		{ "lockResourceHandle", "saLckResourceClose" },
+		{ "lockId", "saLckResourceUnlock" },
+		{ "queueHandle", "saMsgQueueClose" },
+		{ "receipt", "sa.requeue" },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(results); i++) {
+		uint64_t handle = integer_of(call_result(late, results[i].key));
+		struct call call;
+
+		if (handle == 0)
+			continue;
+		call_begin(&call, results[i].release);
+		put_handle(&call, results[i].key, handle);
+		call_post(&call, late);
+	}
 }
 
 const struct value *call_result(const struct call *call, const char *key)
@@ -186,8 +238,18 @@ void put_i64(struct call *call, const char *key, int64_t integer)
 
 void put_timeout(struct call *call, const char *key, SaTimeT timeout)
 {
+	int64_t ms = timeout > 0 ? timeout / SA_TIME_ONE_MILLISECOND : COMMIT_MS;
+
+	put_i64(call, key, timeout);
+	/* The server treats longer timeouts as infinite, too. */
+	if (ms <= INT32_MAX)
+		call->deadline_ms = monotonic_ms() + ms + SERVER_FIRST_MS;
+}
+
+void put_lenient_timeout(struct call *call, const char *key, SaTimeT timeout)
+{
 	if (timeout != 0)
-		put_i64(call, key, timeout);
+		put_timeout(call, key, timeout);
 }
 
 void put_handle(struct call *call, const char *key, uint64_t handle)

@@ -16,6 +16,12 @@ struct call {
 	uint32_t id;
 	/* The handle argument. That of a session selects the session's connection. */
 	uint64_t handle;
+	/* When the caller stops waiting, in the time of monotonic_ms; 0 for never. */
+	int64_t deadline_ms;
+	/* The caller does not wait for the reply. */
+	bool is_posted;
+	/* The deadline has passed, and a background thread has taken over the request. */
+	bool is_abandoned;
 	struct buffer text;
 	struct buffer data;
 	/* A reference, which call_end releases. */
@@ -26,6 +32,10 @@ struct call {
 void call_begin(struct call *call, const char *name);
 /* Sends the request and waits for the reply. Returns true for SA_AIS_OK. */
 bool call_run(struct call *call);
+/* Replaces call_run and call_end for a request about the call `cause`. Does not wait for the reply. */
+void call_post(struct call *call, const struct call *cause);
+/* Releases the lock, handle or message in a reply that the program does not get. */
+void call_undo(const struct call *late);
 /* A field of the result, valid until call_end. Some errors have results, too. */
 const struct value *call_result(const struct call *call, const char *key);
 SaAisErrorT call_end(struct call *call);
@@ -47,8 +57,10 @@ void put_number(struct call *call, const char *key, int64_t number);
 void put_size(struct call *call, const char *key, uint64_t size);
 void put_u64(struct call *call, const char *key, uint64_t integer);
 void put_i64(struct call *call, const char *key, int64_t integer);
-/* Omits a timeout of 0, so that the call has none. */
+/* Also sets the deadline. */
 void put_timeout(struct call *call, const char *key, SaTimeT timeout);
+/* Omits a timeout of 0, so that the call has none. */
+void put_lenient_timeout(struct call *call, const char *key, SaTimeT timeout);
 void put_handle(struct call *call, const char *key, uint64_t handle);
 void put_pointer(struct call *call, const char *key, const void *pointer);
 /* The word must need no escaping. */

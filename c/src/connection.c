@@ -9,14 +9,23 @@
 
 struct waiter {
 	struct call *call;
-	pthread_cond_t replied;
+	/* Only one request of a connection is SENDING. */
+	enum { QUEUED, SENDING, SENT } phase;
+	size_t sent_bytes;
+	pthread_cond_t changed;
 	struct waiter *next;
+};
+
+/* A call that continues after its caller has returned. */
+struct abandoned {
+	struct waiter waiter;
+	struct call call;
 };
 
 struct connection {
 	int fd;
 	pthread_t reader;
-	pthread_mutex_t sending;
+	bool is_sending;
 	struct waiter *waiters;
 	unsigned references;
 	bool is_lost;
@@ -88,7 +97,7 @@ static void deliver(struct connection *connection, struct message *message)
 		if (waiter != NULL && waiter->call->reply.root == NULL) {
 			waiter->call->reply = *message;
 			*message = (struct message){ 0 };
-			pthread_cond_signal(&waiter->replied);
+			pthread_cond_signal(&waiter->changed);
 		}
 	}
 	unlock_state();
@@ -109,7 +118,7 @@ static void *read_messages(void *argument)
 	lock_state();
 	connection->is_lost = true;
 	for (struct waiter *waiter = connection->waiters; waiter != NULL; waiter = waiter->next)
-		pthread_cond_signal(&waiter->replied);
+		pthread_cond_signal(&waiter->changed);
 	for (struct session *session = sessions; session != NULL; session = session->next)
 		if (session->connection == connection)
 			set_readable(session, true);
@@ -117,14 +126,14 @@ static void *read_messages(void *argument)
 	return NULL;
 }
 
-/* The reader blocks all signals, so that the program's handlers run in the program's threads. */
-static bool start_reader(struct connection *connection)
+/* The thread blocks all signals, so that the program's handlers run in the program's threads. */
+static bool start_thread(pthread_t *thread, void *(*run)(void *), void *argument)
 {
 	sigset_t all, before;
 
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	int error = pthread_create(&connection->reader, NULL, read_messages, connection);
+	int error = pthread_create(thread, NULL, run, argument);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
 	return error == 0;
 }
@@ -135,10 +144,10 @@ static SaAisErrorT create(struct connection **created)
 
 	if (connection == NULL)
 		return SA_AIS_ERR_NO_MEMORY;
-	*connection = (struct connection){ .sending = PTHREAD_MUTEX_INITIALIZER, .references = 1 };
+	*connection = (struct connection){ .references = 1 };
 
 	SaAisErrorT rc = transport_open(&connection->fd);
-	if (rc == SA_AIS_OK && !start_reader(connection)) {
+	if (rc == SA_AIS_OK && !start_thread(&connection->reader, read_messages, connection)) {
 		close(connection->fd);
 		rc = SA_AIS_ERR_NO_RESOURCES;
 	}
@@ -205,22 +214,69 @@ void connection_release(struct connection *connection)
 	shutdown(connection->fd, SHUT_RDWR);
 	pthread_join(connection->reader, NULL);
 	close(connection->fd);
-	pthread_mutex_destroy(&connection->sending);
 	free(connection);
 	pthread_setcancelstate(cancellation, NULL);
 }
 
-static void send_request(const struct call *call)
+static void add_locked(struct waiter *waiter)
 {
-	struct connection *connection = call->connection;
-	int cancellation = defer_cancellation();
+	pthread_condattr_t attributes;
 
-	pthread_mutex_lock(&connection->sending);
-	/* A partial frame makes the connection useless. The reader notices the shutdown, and fails all calls. */
-	if (!transport_send(connection->fd, &call->text, &call->data))
-		shutdown(connection->fd, SHUT_RDWR);
-	pthread_mutex_unlock(&connection->sending);
+	pthread_condattr_init(&attributes);
+	pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+	pthread_cond_init(&waiter->changed, &attributes);
+	pthread_condattr_destroy(&attributes);
+	waiter->next = waiter->call->connection->waiters;
+	waiter->call->connection->waiters = waiter;
+}
+
+/* Like the next two functions, returns false once the deadline has passed. */
+static bool wait_locked(struct waiter *waiter)
+{
+	int64_t ms = waiter->call->deadline_ms;
+	struct timespec deadline = { .tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000 };
+
+	if (ms == 0)
+		pthread_cond_wait(&waiter->changed, &state);
+	else if (monotonic_ms() < ms)
+		pthread_cond_timedwait(&waiter->changed, &state, &deadline);
+	else
+		return false;
+	return true;
+}
+
+static bool send_locked(struct waiter *waiter)
+{
+	struct connection *connection = waiter->call->connection;
+
+	while (waiter->phase == QUEUED && connection->is_sending)
+		if (!wait_locked(waiter))
+			return false;
+	waiter->phase = SENDING;
+	connection->is_sending = true;
+	unlock_state();
+	bool is_sent = transport_send(connection->fd, waiter->call, &waiter->sent_bytes);
+	lock_state();
+	if (!is_sent)
+		return false;
+	waiter->phase = SENT;
+	connection->is_sending = false;
+	for (struct waiter *other = connection->waiters; other != NULL; other = other->next)
+		if (other->phase == QUEUED)
+			pthread_cond_signal(&other->changed);
+	return true;
+}
+
+static bool exchange_locked(struct waiter *waiter)
+{
+	const struct call *call = waiter->call;
+	int cancellation = defer_cancellation();
+	bool is_in_time = waiter->phase == SENT || send_locked(waiter);
+
 	pthread_setcancelstate(cancellation, NULL);
+	while (is_in_time && !call->is_posted && call->reply.root == NULL && !call->connection->is_lost)
+		is_in_time = wait_locked(waiter);
+	return is_in_time;
 }
 
 static void remove_and_unlock(void *argument)
@@ -231,22 +287,68 @@ static void remove_and_unlock(void *argument)
 		link = &(*link)->next;
 	*link = waiter->next;
 	unlock_state();
-	pthread_cond_destroy(&waiter->replied);
+	pthread_cond_destroy(&waiter->changed);
+}
+
+static void *finish_abandoned(void *argument)
+{
+	struct abandoned *abandoned = argument;
+
+	lock_state();
+	exchange_locked(&abandoned->waiter);
+	remove_and_unlock(&abandoned->waiter);
+	call_undo(&abandoned->call);
+	call_end(&abandoned->call);
+	free(abandoned);
+	return NULL;
+}
+
+/* Moves a request to a new thread, because a partial frame must be completed and a late grant must be released. The
+ * socket's buffer limits the number of such threads. */
+static bool abandon_locked(const struct waiter *waiter)
+{
+	struct abandoned *abandoned = malloc(sizeof(*abandoned));
+	struct call *call = waiter->call;
+	pthread_t thread;
+
+	if (abandoned == NULL || !start_thread(&thread, finish_abandoned, abandoned)) {
+		free(abandoned);
+		return false;
+	}
+	pthread_detach(thread);
+	*abandoned = (struct abandoned){
+		.waiter = { .call = &abandoned->call, .phase = waiter->phase, .sent_bytes = waiter->sent_bytes },
+		.call = *call,
+	};
+	abandoned->call.deadline_ms = 0;
+	share_locked(call->connection);
+	add_locked(&abandoned->waiter);
+	call->text = call->data = (struct buffer){ 0 };
+	call->reply = (struct message){ 0 };
+	call->is_abandoned = true;
+	return true;
+}
+
+static void time_out_locked(struct waiter *waiter)
+{
+	if ((waiter->phase == QUEUED && !waiter->call->is_posted) || abandon_locked(waiter)) {
+		call_fail(waiter->call, SA_AIS_ERR_TIMEOUT);
+		return;
+	}
+	/* Without a thread, returning late is better than leaking a lock. */
+	waiter->call->deadline_ms = 0;
+	exchange_locked(waiter);
 }
 
 void connection_exchange(struct call *call)
 {
-	struct waiter waiter = { .call = call, .replied = PTHREAD_COND_INITIALIZER };
+	struct waiter waiter = { .call = call };
 
 	lock_state();
-	waiter.next = call->connection->waiters;
-	call->connection->waiters = &waiter;
-	unlock_state();
-	send_request(call);
-	lock_state();
+	add_locked(&waiter);
 	pthread_cleanup_push(remove_and_unlock, &waiter);
-	while (call->reply.root == NULL && !call->connection->is_lost)
-		pthread_cond_wait(&waiter.replied, &state);
+	if (!exchange_locked(&waiter))
+		time_out_locked(&waiter);
 	pthread_cleanup_pop(true);
 }
 

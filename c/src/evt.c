@@ -138,7 +138,14 @@ static void on_event(struct call *call, any_callback function)
 					       integer_argument(call, 2));
 }
 
+/* The library cannot tell when the program waits on the selection object. */
+static void put_options(struct call *call)
+{
+	put_true(call, "absorbBursts");
+}
+
 const struct service evt_service = {
 	EVT_NAMES,
+	.initializing = put_options,
 	.callbacks = { { "saEvtChannelOpenCallback", on_opened }, { "saEvtEventDeliverCallback", on_event } },
 };

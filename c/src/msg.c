@@ -44,6 +44,16 @@ static bool receive(struct call *call, const char *key, SaMsgMessageT *message)
 	return allocated(call, message->data);
 }
 
+/* The server keeps a message until it knows that this process has it. */
+static void confirm(const struct call *get)
+{
+	struct call call;
+
+	call_begin(&call, "sa.confirm");
+	put_handle(&call, "receipt", integer_of(call_result(get, "receipt")));
+	call_post(&call, get);
+}
+
 SaAisErrorT saMsgMessageGet(SaMsgQueueHandleT queueHandle, SaMsgMessageT *message, SaTimeT *sendTime,
 			    SaMsgSenderIdT *senderId, SaTimeT timeout)
 {
@@ -51,12 +61,15 @@ SaAisErrorT saMsgMessageGet(SaMsgQueueHandleT queueHandle, SaMsgMessageT *messag
 
 	call_begin(&call, __func__);
 	put_handle(&call, "queueHandle", queueHandle);
-	put_i64(&call, "timeout", timeout);
+	put_timeout(&call, "timeout", timeout);
 	require(&call, senderId);
 	if (receive(&call, "message", message)) {
 		*senderId = integer_of(call_result(&call, "senderId"));
 		if (sendTime != NULL)
 			*sendTime = integer_of(call_result(&call, "sendTime"));
+		confirm(&call);
+	} else {
+		call_undo(&call);
 	}
 	return call_end(&call);
 }
@@ -71,7 +84,7 @@ SaAisErrorT saMsgMessageSendReceive(SaMsgHandleT msgHandle, const SaNameT *desti
 	put_handle(&call, "msgHandle", msgHandle);
 	put_SaNameT(&call, "destination", destination);
 	put_SaMsgMessageT(&call, "sendMessage", sendMessage);
-	put_i64(&call, "timeout", timeout);
+	put_timeout(&call, "timeout", timeout);
 	if (receive(&call, "receiveMessage", receiveMessage) && replySendTime != NULL)
 		*replySendTime = integer_of(call_result(&call, "replySendTime"));
 	return call_end(&call);

@@ -8,6 +8,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#define CONNECT_RETRY_MS 50
+
 static void begin_on(struct call *call, const struct session *session, const char *name)
 {
 	call_begin(call, name);
@@ -57,6 +59,16 @@ static void get_version(const struct value *value, SaVersionT *version)
 		*version = supported;
 }
 
+static SaAisErrorT connect_for(const struct service *service, struct connection **connection)
+{
+	int64_t deadline_ms = monotonic_ms() + (service->startup_ms != NULL ? service->startup_ms() : 0);
+	SaAisErrorT rc;
+
+	while ((rc = connection_open(connection)) == SA_AIS_ERR_TRY_AGAIN && monotonic_ms() < deadline_ms)
+		poll(NULL, 0, CONNECT_RETRY_MS);
+	return rc;
+}
+
 static SaAisErrorT open_session(struct session *session, const void *callbacks, SaVersionT *version)
 {
 	const struct service *service = session->service;
@@ -68,7 +80,7 @@ static SaAisErrorT open_session(struct session *session, const void *callbacks, 
 		put_version(&call, version);
 	if (service->initializing != NULL)
 		service->initializing(&call);
-	call_fail(&call, connection_open(&call.connection));
+	call_fail(&call, connect_for(service, &call.connection));
 	if (call_run(&call)) {
 		session->handle = integer_of(call_result(&call, service->handle));
 		session->connection = connection_share(call.connection);
@@ -157,6 +169,8 @@ static SaAisErrorT dispatch_one(struct dispatch *dispatch)
 	struct call call;
 
 	begin_on(&call, dispatch->session, dispatch->session->service->dispatch);
+	if (dispatch->waits)
+		put_true(&call, "blocking");
 	if (call_run(&call)) {
 		pthread_cleanup_push(call_cleanup, &call);
 		run_callback(dispatch, &call);

@@ -17,6 +17,8 @@ struct service {
 	struct callback callbacks[CALLBACKS_MAX];
 	/* Optional: adds arguments to the initialization. */
 	void (*initializing)(struct call *call);
+	/* Optional: how long the initialization waits for a server to start. */
+	int (*startup_ms)(void);
 	/* Optional: frees what the library has kept for a session. */
 	void (*finalized)(uint64_t handle);
 };

@@ -2,12 +2,14 @@
 
 #include <endian.h>
 #include <errno.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <time.h>
 #include <unistd.h>
 
 #define REPLY_BYTES_MAX (1u << 30)
@@ -37,21 +39,41 @@ void hint_error(const struct value *error)
 	hint(text);
 }
 
-static bool send_all(int fd, struct iovec *parts, size_t count)
+int64_t monotonic_ms(void)
 {
-	while (count > 0) {
-		ssize_t sent = sendmsg(fd, &(struct msghdr){ .msg_iov = parts, .msg_iovlen = count }, MSG_NOSIGNAL);
+	struct timespec now;
 
-		if (sent < 0 && errno == EINTR)
-			continue;
-		if (sent < 0)
-			return false;
-		for (; count > 0 && (size_t)sent >= parts->iov_len; parts++, count--)
-			sent -= parts->iov_len;
-		if (count > 0)
-			*parts = (struct iovec){ (char *)parts->iov_base + sent, parts->iov_len - sent };
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+static bool wait_until_writable(int fd, int64_t deadline_ms)
+{
+	int64_t left_ms = deadline_ms == 0 ? INT32_MAX : deadline_ms - monotonic_ms();
+
+	if (left_ms > 0)
+		poll(&(struct pollfd){ .fd = fd, .events = POLLOUT }, 1, left_ms < INT32_MAX ? left_ms : INT32_MAX);
+	return left_ms > 0;
+}
+
+/* Skips the first `total` bytes, and adds those that it sends. Returns 0, or a value of errno. */
+static int send_all(int fd, struct iovec *parts, size_t count, size_t *total, int64_t deadline_ms)
+{
+	for (size_t skipped = *total;; *total += skipped) {
+		for (; count > 0 && skipped >= parts->iov_len; parts++, count--)
+			skipped -= parts->iov_len;
+		if (count == 0)
+			return 0;
+		*parts = (struct iovec){ (char *)parts->iov_base + skipped, parts->iov_len - skipped };
+
+		struct msghdr message = { .msg_iov = parts, .msg_iovlen = count };
+		ssize_t sent = sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+		if (sent < 0 && errno != EINTR && errno != EAGAIN)
+			return errno;
+		if (sent < 0 && !wait_until_writable(fd, deadline_ms))
+			return ETIMEDOUT;
+		skipped = sent < 0 ? 0 : sent;
 	}
-	return true;
 }
 
 static bool receive_all(int fd, uint8_t *bytes, size_t size)
@@ -71,13 +93,17 @@ static bool receive_all(int fd, uint8_t *bytes, size_t size)
 	return true;
 }
 
-bool transport_send(int fd, const struct buffer *text, const struct buffer *data)
+bool transport_send(int fd, const struct call *call, size_t *sent)
 {
+	const struct buffer *text = &call->text, *data = &call->data;
 	uint32_t size = MESSAGE_HEADER_BYTES + text->size + data->size;
 	uint32_t header[] = { htole32(size), htole32(MESSAGE_TAG), htole32(text->size) };
 	struct iovec parts[] = { { header, sizeof(header) }, { text->bytes, text->size }, { data->bytes, data->size } };
+	int error = send_all(fd, parts, COUNT_OF(parts), sent, call->deadline_ms);
 
-	return send_all(fd, parts, COUNT_OF(parts));
+	if (error != 0 && error != ETIMEDOUT)
+		shutdown(fd, SHUT_RDWR);
+	return error != ETIMEDOUT;
 }
 
 bool transport_receive(int fd, struct message *message)
@@ -138,7 +164,7 @@ static int greet(int fd, const char *path)
 	while (connect(fd, (struct sockaddr *)&address, sizeof(address)) != 0)
 		if (errno != EINTR)
 			return errno;
-	if (!send_all(fd, &(struct iovec){ (void *)GREETING, sizeof(GREETING) - 1 }, 1))
+	if (send_all(fd, &(struct iovec){ (void *)GREETING, sizeof(GREETING) - 1 }, 1, &(size_t){ 0 }, 0) != 0)
 		return errno;
 
 	int error = transport_receive(fd, &hello) ? 0 : errno;

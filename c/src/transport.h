@@ -6,7 +6,10 @@
 
 /* Connects, and waits for the server's greeting. Prints a hint on failure. */
 SaAisErrorT transport_open(int *fd);
-bool transport_send(int fd, const struct buffer *text, const struct buffer *data);
+int64_t monotonic_ms(void);
+/* Sends a request from the offset `sent`, and advances that. Returns false if the call's deadline passes first. After
+ * an error it shuts the socket down, so that the reader fails all calls. */
+bool transport_send(int fd, const struct call *call, size_t *sent);
 /* Call message_free even if this returns false. */
 bool transport_receive(int fd, struct message *message);
 /* Prints the message of a protocol error, which an error code cannot carry. Does nothing for NULL. */

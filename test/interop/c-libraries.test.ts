@@ -130,12 +130,14 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       const [component] = await Promise.all([
         libraries.compile(`${SOURCES}/component.c`, '-lsaAmf'),
         libraries.compile(`${SOURCES}/services.c`, '-lais', '-levs'),
-        libraries.compile(`${SOURCES}/processes.c`, '-lSaLck', '-lSaCkpt'),
+        libraries.compile(`${SOURCES}/processes.c`, '-lSaLck', '-lSaCkpt', '-lSaMsg'),
       ])
       writeFileSync(join(folder, 'log'), '')
       writeFileSync(join(folder, 'amf.conf'), modelOf(component, join(folder, 'log')))
       cluster = await ServiceCluster.create(['ours'], { totem: LONG_TOKEN, more: 'amf {\n  mode: enabled\n}' })
       cluster.host(1).start(['env', `COROSYNC_AMF_CONFIG_FILE=${folder}/amf.conf`, ...daemonCommand('ours')])
+      const isWaiting = () => readFileSync(join(folder, 'log'), 'utf8').includes('cannot connect') || undefined
+      await until('a component that waits for the server', WAIT_MS, isWaiting)
       server = await startServerOn(cluster.host(1))
     })
     after(() => cluster?.down())
@@ -143,7 +145,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
     for (const name of ['membership', 'checkpoints', 'events', 'messages', 'locks', 'timers', 'groups']) {
       it(`marshal the calls and callbacks of ${name}`, () => passes('services', name))
     }
-    for (const name of ['threads', 'blocking', 'cancellation', 'signals', 'forks']) {
+    for (const name of ['threads', 'blocking', 'cancellation', 'signals', 'forks', 'receipts']) {
       it(`work with ${name}`, () => passes('processes', name))
     }
 
@@ -161,6 +163,19 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       await logged('remove safCsi=work,')
       await logged(`terminate ${name}\n`)
       assert.doesNotMatch(log(), /^line \d+|Sanitizer|runtime error/m)
+    })
+
+    it('time out while the server is frozen, and leak no lock or handle', { timeout: WAIT_MS }, async t => {
+      const program = cluster.host(1).spawn(join(folder, 'processes'), ['frozen'])
+      await printed(program, /connected/)
+      t.after(() => server.signal('SIGCONT'))
+      server.signal('SIGSTOP')
+      const isStopped = () => readFileSync(`/proc/${server.pid()}/stat`, 'utf8').includes(') T ') || undefined
+      await until('a stopped server', WAIT_MS, isStopped)
+      program.child.stdin!.write('stopped\n')
+      await printed(program, /timed out/)
+      server.signal('SIGCONT')
+      assert.equal(await program.exited, 0, program.stderr)
     })
 
     it('report the loss of the server, print a hint, and connect again', async () => {

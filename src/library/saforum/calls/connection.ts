@@ -3,10 +3,11 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { CallSession } from '../../calls/session.js'
+import { ConnectionShare } from '../../coordination/calls/share.js'
 import * as amf from '../amf/api.js'
 import * as ckpt from '../ckpt/api.js'
 import { checkOpening } from '../ckpt/checks.js'
-import { SECTION_ITERATIONS } from '../ckpt/session.js'
+import { CHECKPOINTS, reopenCheckpoint, SECTION_ITERATIONS } from '../ckpt/session.js'
 import * as clm from '../clm/api.js'
 import {
   SA_AIS_ERR_NO_RESOURCES,
@@ -15,10 +16,11 @@ import {
   SA_DISPATCH_ONE,
   type SaAisErrorT,
 } from '../common/ais.js'
-import { SaClient } from '../common/client.js'
+import { type CancellableCall, SaClient } from '../common/client.js'
 import { findSaSession, resultWith, within } from '../common/session.js'
 import * as evs from '../evs/api.js'
 import * as evt from '../evt/api.js'
+import { EvtSession } from '../evt/session.js'
 import * as lck from '../lck/api.js'
 import * as msg from '../msg/api.js'
 import * as tmr from '../tmr/api.js'
@@ -32,8 +34,9 @@ export const CLIENT_SESSIONS_MAX = 1024
 const CLIENT_OPERATIONS_MAX = 1024
 /** How long the reply to an asynchronous call waits for the commit. */
 const COMMIT_MS = 250
-/** The calls that create handles, timers or subscriptions. Each dispatched event has a handle. */
-const ALLOCATES = /Initialize$|Open|Allocate$|EventSubscribe$|TimerStart$|^saEvtDispatch$/
+/** The calls that create handles, timers, subscriptions, patterns or receipts. Each dispatched event has a handle. */
+const ALLOCATES =
+  /Initialize$|Open|reopen$|AttributesSet$|MessageGet$|Allocate$|EventSubscribe$|TimerStart$|^saEvtDispatch$/
 
 const FUNCTIONS: Readonly<Record<string, unknown>> = {
   ...amf,
@@ -44,9 +47,19 @@ const FUNCTIONS: Readonly<Record<string, unknown>> = {
   ...lck,
   ...msg,
   ...tmr,
+  'sa.reopen': reopenCheckpoint,
+  saCkptCheckpointOpen: openCheckpoint,
   saCkptCheckpointOpenAsync: openCheckpointLater,
   saCkptSectionIterationNext: nextSectionOf,
   saEvtEventDataGet: eventDataOf,
+}
+
+/** Adds the id for `sa.reopen`. */
+async function openCheckpoint(...args: Parameters<typeof ckpt.saCkptCheckpointOpen>): Promise<SaReply> {
+  const reply = await ckpt.saCkptCheckpointOpen(...args)
+  return reply.checkpointHandle === undefined
+    ? reply
+    : { ...reply, checkpointId: CHECKPOINTS.find(reply.checkpointHandle)?.id }
 }
 
 /** The function reports invalid arguments through its callback, but C programs expect them as its result. */
@@ -84,14 +97,15 @@ export class SaConnection {
   /** The callback that the running dispatch has taken. */
   #taken: { readonly callback: string; readonly args: readonly unknown[] } | undefined
 
-  constructor({ cluster, peer, connection, notify }: CallSession) {
-    this.client = new SaClient(cluster, peer.pid, connection)
+  constructor(session: CallSession) {
+    const { cluster, peer, connection, notify } = session
+    this.client = new SaClient(cluster, peer.pid, connection, async () => ConnectionShare.of(session).turn())
     this.#notify = notify
   }
 
-  call(name: string, args: readonly unknown[]): Promise<SaReply> {
+  call(name: string, args: readonly unknown[], running?: CancellableCall): Promise<SaReply> {
     if (this.client.handles.isFull && ALLOCATES.test(name)) return Promise.resolve({ rc: SA_AIS_ERR_NO_RESOURCES })
-    return this.client.run(() => (FUNCTIONS[name] as (...args: unknown[]) => Promise<SaReply>)(...args))
+    return this.client.run(() => (FUNCTIONS[name] as (...args: unknown[]) => Promise<SaReply>)(...args), running)
   }
 
   /** Programs written for openais expect that an asynchronous call has taken effect when it returns. */
@@ -140,11 +154,14 @@ export class SaConnection {
   }
 
   /** Takes only one callback, because it may cancel the later ones. */
-  async dispatch(name: string, handle: bigint): Promise<SaReply> {
+  async dispatch(name: string, handle: bigint, isBlocking = false): Promise<SaReply> {
     const dispatching = this.call(name, [handle, SA_DISPATCH_ONE])
     const taken = this.#taken
     this.#taken = undefined
-    return { ...(await dispatching), ...taken, pending: findSaSession(handle)?.isPending ?? false }
+    const reply = await dispatching
+    const session = findSaSession(handle)
+    if (isBlocking && session instanceof EvtSession && !session.isPending) session.bursts.caughtUp()
+    return { ...reply, ...taken, pending: session?.isPending ?? false }
   }
 
   finalize(name: string, handle: bigint): Promise<SaReply> {

@@ -20,9 +20,9 @@ const out = (type: SaType): SaType => ({ ...type, isOutput: true })
 const optional = (type: SaType): SaType => ({ ...type, isOptional: true })
 const inC = (c: string, type: SaType): SaType => ({ ...type, c })
 
-const timeout = optional(TIME)
+const timeout: SaType = { ...optional(TIME), scalar: 'timeout' }
 /** openais ignores the timeouts of these calls, and its programs pass 0. So in C, 0 means no timeout. */
-const lenientTimeout: SaType = { ...timeout, scalar: 'timeout' }
+const lenientTimeout: SaType = { ...timeout, scalar: 'lenient_timeout' }
 const invocation = U64
 const limitValue = out({ ...SIZE, c: 'SaLimitValueT', member: 'uint64Value' })
 const TRACKING = { trackFlags: U8, notificationBuffer: optional(saObject({ numberOfItems: optional(U32) })) }
@@ -72,7 +72,13 @@ function ckpt(): SaInterface {
     handle: 'ckptHandle',
     callbacks: ['saCkptCheckpointOpenCallback', 'saCkptCheckpointSynchronizeCallback'],
     generated: {
-      saCkptCheckpointOpen: { ckptHandle, checkpointName: NAME, ...opening, timeout, checkpointHandle: out(HANDLE) },
+      saCkptCheckpointOpen: {
+        ckptHandle,
+        checkpointName: NAME,
+        ...opening,
+        timeout: lenientTimeout,
+        checkpointHandle: out(HANDLE),
+      },
       saCkptCheckpointOpenAsync: {
         ckptHandle,
         invocation,

@@ -3,12 +3,15 @@
 
 import { AGENT_VARIABLE } from '../../availability/agent/component-frames.js'
 import { COMPONENT_VARIABLE } from '../../availability/agent/guard-messages.js'
-import type { CallHandler, CallSession, CallTable } from '../../calls/session.js'
+import type { CallHandler, CallTable, RunningCall } from '../../calls/session.js'
+import { findSaSession } from '../common/session.js'
+import { EvtSession } from '../evt/session.js'
 import { SaConnection, type SaReply } from './connection.js'
 import { SA_INTERFACES, type SaInterface, saLifecycleOf } from './functions.js'
 import { SA_TYPES, type SaFields, saArray, saChoice, saObject } from './types.js'
 
-const { HANDLE, NAME, U8 } = SA_TYPES
+const { BOOLEAN, HANDLE, NAME, U8 } = SA_TYPES
+const FLAG = { ...BOOLEAN, isOptional: true }
 const VERSION = saObject({ releaseCode: NAME, majorVersion: U8, minorVersion: U8 })
 const VARIABLE = { ...NAME, isOptional: true }
 const ENVIRONMENT = { ...saObject({ [AGENT_VARIABLE]: VARIABLE, [COMPONENT_VARIABLE]: VARIABLE }), isOptional: true }
@@ -16,12 +19,13 @@ const ENVIRONMENT = { ...saObject({ [AGENT_VARIABLE]: VARIABLE, [COMPONENT_VARIA
 /** `run` receives the arguments in the order of `parameters`. */
 function handlerOf(
   parameters: SaFields,
-  run: (connection: SaConnection, args: readonly unknown[], session: CallSession) => Promise<SaReply>,
+  run: (connection: SaConnection, args: readonly unknown[], running: RunningCall) => Promise<SaReply>,
 ): CallHandler {
   const { read } = saObject(parameters)
-  return (args, { session }) => {
+  return (args, running) => {
+    const { session } = running
     const connection = session.state('sa', () => new SaConnection(session))
-    return run(connection, Object.values(read(args, 'args', connection.client) as object), session)
+    return run(connection, Object.values(read(args, 'args', connection.client) as object), running)
   }
 }
 
@@ -31,25 +35,35 @@ function initializerOf(prefix: string, { callbacks }: SaInterface): CallHandler 
     callbacks: { ...saArray(saChoice(callbacks)), isOptional: true },
     ...(prefix !== 'evs' && { version: VERSION }),
     ...(isAmf && { environment: ENVIRONMENT }),
+    ...(prefix === 'saEvt' && { absorbBursts: FLAG }),
   }
-  return handlerOf(parameters, async (connection, [names = [], version, environment], session) => {
+  return handlerOf(parameters, async (connection, [names = [], version, option], { session }) => {
     // All other AMF calls need the handle that this one returns.
     if (isAmf) await session.authorize('amf')
-    Object.assign(connection.client.environment, environment)
-    return connection.initialize(prefix, names as string[], version)
+    if (isAmf) Object.assign(connection.client.environment, option)
+    const reply = await connection.initialize(prefix, names as string[], version)
+    const created = findSaSession(reply.evtHandle as bigint)
+    if (created instanceof EvtSession) created.bursts.absorbsBursts = option === true
+    return reply
   })
 }
 
 function* callsOf(prefix: string, service: SaInterface): Generator<[string, CallHandler]> {
   const names = saLifecycleOf(prefix)
   yield [names.initialize, initializerOf(prefix, service)]
-  for (const step of ['select', 'dispatch', 'finalize'] as const) {
+  yield [
+    names.dispatch,
+    handlerOf({ [service.handle]: HANDLE, blocking: FLAG }, (connection, [own, blocking]) =>
+      connection.dispatch(names.dispatch, own as bigint, blocking === true),
+    ),
+  ]
+  for (const step of ['select', 'finalize'] as const) {
     const name = names[step]
     yield [name, handlerOf({ [service.handle]: HANDLE }, (connection, [own]) => connection[step](name, own as bigint))]
   }
   for (const [name, parameters] of Object.entries({ ...service.generated, ...service.custom })) {
     const method = name.endsWith('Async') ? 'callAsync' : 'call'
-    yield [name, handlerOf(parameters, (connection, args) => connection[method](name, args))]
+    yield [name, handlerOf(parameters, (connection, args, running) => connection[method](name, args, running))]
   }
 }
 

@@ -16,7 +16,7 @@ export interface SaType {
   /** The C type. */
   readonly c?: string
   /** The suffix of the C functions `put_...` and `get_...` of a scalar. A structure has those named after `c`. */
-  readonly scalar?: 'number' | 'size' | 'u64' | 'i64' | 'pointer' | 'timeout'
+  readonly scalar?: 'number' | 'size' | 'u64' | 'i64' | 'pointer' | 'timeout' | 'lenient_timeout'
   /** The members of a structure whose C functions are generated. */
   readonly fields?: SaFields
   /** The fields of an object, without the outputs. */

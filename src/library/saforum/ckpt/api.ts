@@ -336,7 +336,11 @@ export function saCkptCheckpointRead(
     })
     const opened = CHECKPOINTS.get(checkpointHandle)
     opened.checkAccess(SA_CKPT_CHECKPOINT_READ)
-    const { sections } = usableCheckpoint(await opened.read(allowStale))
+    const checkpoint = usableCheckpoint(await opened.read(allowStale))
+    const sizeOf = ({ sectionId, dataSize = Number.POSITIVE_INFINITY }: SaCkptIOVectorElementT): number =>
+      Math.min(dataSize, checkpoint.sections.find(sectionId)?.size ?? 0)
+    const turn = opened.session.client?.turnFor(ioVector.reduce((sum, element) => sum + sizeOf(element), 0))
+    const { sections } = turn === undefined ? checkpoint : await turn.then(() => opened.known())
     // Elements may repeat a section, so a short request could otherwise exhaust the memory of the server.
     let bytesLeft = opened.session.client === undefined ? Number.POSITIVE_INFINITY : CLIENT_BYTES_MAX
     const read = mapVector(ioVector, element => {

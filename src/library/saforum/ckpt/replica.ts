@@ -5,6 +5,7 @@
 
 import { clock } from '../../coordination/backend/clock.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
+import { FIRST_CONNECTION } from '../../coordination/state/connections.js'
 import type { Owner } from '../../coordination/state/tickets.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'
@@ -30,12 +31,20 @@ const KEEP_AGAIN_MS = 100
 type Untimed<Command> = Command extends unknown ? Omit<Command, 'clock'> : never
 export type CheckpointRequest = Untimed<CheckpointCommand>
 
+/** The caller must close `opening`, even if the open is refused or fails. */
+export interface StartedOpening {
+  readonly opening: number
+  readonly answer: Promise<CheckpointAnswer>
+}
+
 export class CheckpointState {
   readonly replica: ServiceReplica<CheckpointTable, CheckpointAnswer>
   readonly #overdue: RetentionWatch<CheckpointDeadline>
-  /** Maps each opening's number to its checkpoint's number, which is 0 while the open is in flight. */
-  readonly #openings = new Map<number, number>()
-  readonly #activators = new WeakSet<SaClient>()
+  /**
+   * The openings of this process (undefined) and of each client that it serves. Maps each opening's number to its
+   * checkpoint's number, which is 0 while the open is in flight.
+   */
+  readonly #openings = new Map<SaClient | undefined, Map<number, number>>()
   #lastOpening = 0
   /** `interrupted`: the replica was active, but other nodes may now commit without this one. */
   #phase: 'idle' | 'active' | 'interrupted' = 'idle'
@@ -44,7 +53,7 @@ export class CheckpointState {
   constructor(cluster: ClusterHandle) {
     const output = {
       began: (deadline: CheckpointDeadline) =>
-        this.#overdue.add(deadline, deadline.number, this.replica.isOwn(deadline) ? 0 : OWNER_FIRST_MS),
+        this.#overdue.add(deadline, deadline.number, this.#isOwnOrServed(deadline) ? 0 : OWNER_FIRST_MS),
       ended: (deadline: CheckpointDeadline) => this.#overdue.delete(deadline),
       restarted: (replicas: readonly Owner[]): void => {
         if (!includesMember(replicas, this.replica.self)) return
@@ -56,7 +65,7 @@ export class CheckpointState {
       replaced: () => {},
       activeChanged: isActive => {
         this.#turn(isActive ? 'active' : 'interrupted')
-        if (isActive) this.#keep()
+        if (isActive) for (const client of this.#openings.keys()) this.#keep(client)
       },
       closed: () => {
         this.#overdue.clear()
@@ -74,17 +83,29 @@ export class CheckpointState {
     const command = commandOf(request)
     await this.#resumed()
     await this.#overdue.catchUp()
-    if (request.kind === 'activate' && client !== undefined) return this.#activateAs(client, command)
-    return this.replica.submit(command)
+    return this.#submit(command, request.kind === 'activate' || request.kind === 'open' ? client : undefined)
   }
 
-  /** An active replica ends with the process that has set it, so the client owns this command instead of the server. */
-  #activateAs(client: SaClient, command: Uint8Array): Promise<CheckpointAnswer> {
-    // The client's checkpoints close first. Otherwise the server, which has opened them, would inherit the replica.
-    const exited = (): unknown => setImmediate(() => reportExit(client, this.replica))
-    if (!this.#activators.has(client)) client.exited.addEventListener('abort', exited)
-    this.#activators.add(client)
-    return submitAs(client, this.replica, command)
+  /** An active replica passes between the processes that have the checkpoint open, so each client is an owner. */
+  #submit(command: Uint8Array, client: SaClient | undefined): Promise<CheckpointAnswer> {
+    return client === undefined ? this.replica.submit(command) : submitAs(client, this.replica, command)
+  }
+
+  #isOwnOrServed(deadline: CheckpointDeadline): boolean {
+    const { nodeId, pid } = deadline.owner
+    const isServed = this.replica.clients.replica !== undefined && pid >= FIRST_CONNECTION
+    return isServed ? nodeId === this.replica.self.nodeId : this.replica.isOwn(deadline)
+  }
+
+  #openingsOf(client: SaClient | undefined): Map<number, number> {
+    const openings = this.#openings.get(client) ?? new Map<number, number>()
+    if (this.#openings.has(client) || client?.exited.aborted) return openings
+    this.#openings.set(client, openings)
+    client?.exited.addEventListener('abort', () => {
+      this.#openings.delete(client)
+      reportExit(client, this.replica)
+    })
+    return openings
   }
 
   /** Returns the up-to-date table. With `isLocal`, a partitioned node returns its local one instead of failing. */
@@ -100,52 +121,59 @@ export class CheckpointState {
     return this.replica.open()
   }
 
-  /** Starts opening a checkpoint. The caller must close `opening`, even if the open is refused or fails. */
-  open(
-    name: string,
-    attributes: CheckpointAttributes | undefined,
-  ): { readonly opening: number; readonly answer: Promise<CheckpointAnswer> } {
-    const opening = ++this.#lastOpening
-    this.#openings.set(opening, 0)
-    return { opening, answer: this.#open(opening, name, attributes) }
+  /** Starts opening a checkpoint by its name, or again by its number. */
+  open(target: string | number, attributes: CheckpointAttributes | undefined, client?: SaClient): StartedOpening {
+    const number = ++this.#lastOpening
+    const finding =
+      typeof target === 'string'
+        ? this.change({ kind: 'open', number, name: target, attributes }, client)
+        : this.#find(target)
+    return { opening: number, answer: this.#open(number, finding, client) }
   }
 
-  async #open(number: number, name: string, attributes: CheckpointAttributes | undefined): Promise<CheckpointAnswer> {
-    const answer = await this.change({ kind: 'open', number, name, attributes })
+  async #find(checkpoint: number): Promise<CheckpointAnswer> {
+    return (await this.table(false)).find(checkpoint) === undefined ? { refusal: 'gone' } : { checkpoint }
+  }
+
+  async #open(number: number, finding: Promise<CheckpointAnswer>, client?: SaClient): Promise<CheckpointAnswer> {
+    const openings = this.#openingsOf(client).set(number, 0)
+    const answer = await finding
     if (answer.checkpoint === undefined) {
-      this.#openings.delete(number)
+      openings.delete(number)
       return answer
     }
-    const isWanted = this.#openings.has(number)
-    if (isWanted) this.#openings.set(number, answer.checkpoint)
-    // The client closed the checkpoint, or the cluster dropped this process, while the open was in flight.
-    if (this.replica.machine.isOpen(this.replica.self, number) !== isWanted) this.#keep()
+    const isWanted = openings.has(number)
+    if (isWanted) openings.set(number, answer.checkpoint)
+    const { nodeId, pid } = this.replica.self
+    // They differ after an open by number, or if the client closed the checkpoint or was dropped in the meantime.
+    if (this.replica.machine.isOpen({ nodeId, pid: client?.connection ?? pid }, number) !== isWanted) this.#keep(client)
     return answer
   }
 
   /**
    * Resolves when the close is committed, or at once on a partitioned node, whose openings the cluster closes anyway.
    */
-  async close(openings: readonly number[]): Promise<void> {
-    const numbers = openings.filter(number => this.#openings.delete(number))
+  async close(openings: readonly number[], client?: SaClient): Promise<void> {
+    const numbers = openings.filter(number => this.#openings.get(client)?.delete(number))
     if (numbers.length === 0 || this.#phase !== 'active') return
     try {
-      await this.replica.submit(commandOf({ kind: 'close', numbers }))
+      await this.#submit(commandOf({ kind: 'close', numbers }), client)
     } catch {
-      this.#keep()
+      this.#keep(client)
     }
   }
 
   /**
    * Submits the list of open checkpoints if the replica is active. Commands keep their order, so the list is accurate.
    */
-  async #keep(): Promise<void> {
-    if (this.#phase !== 'active' || this.#lastOpening === 0) return
-    const openings = Array.from(this.#openings, ([number, checkpoint]) => ({ number, checkpoint }))
+  async #keep(client: SaClient | undefined): Promise<void> {
+    const own = this.#openings.get(client)
+    if (this.#phase !== 'active' || own === undefined) return
+    const openings = Array.from(own, ([number, checkpoint]) => ({ number, checkpoint }))
     try {
-      await this.replica.submit(commandOf({ kind: 'keep', openings }))
+      await this.#submit(commandOf({ kind: 'keep', openings }), client)
     } catch {
-      setTimeout(() => this.#keep(), KEEP_AGAIN_MS).unref()
+      setTimeout(() => this.#keep(client), KEEP_AGAIN_MS).unref()
     }
   }
 

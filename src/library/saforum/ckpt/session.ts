@@ -13,7 +13,7 @@ import {
   SA_AIS_ERR_NOT_EXIST,
   type SaAisErrorT,
 } from '../common/ais.js'
-import { Handles, type SaCallback, SaError, SaService, SaSession, within } from '../common/session.js'
+import { Handles, resultOf, type SaCallback, SaError, SaService, SaSession, within } from '../common/session.js'
 import type { CheckpointRequest, CheckpointState } from './replica.js'
 import {
   type CheckpointAnswer,
@@ -70,14 +70,15 @@ export class OpenCheckpoint {
   readonly session: CheckpointSession
   /** The number that identifies this open handle in the replicated state. */
   readonly opening: number
-  readonly #id: number
+  /** Distinguishes the checkpoint from others that had or will have its name. */
+  readonly id: number
   readonly #flags: number
   #recent: Promise<SharedCheckpoint> | undefined
 
   constructor(session: CheckpointSession, opening: number, id: number, flags: number) {
     this.session = session
     this.opening = opening
-    this.#id = id
+    this.id = id
     this.#flags = flags
   }
 
@@ -88,7 +89,7 @@ export class OpenCheckpoint {
 
   async change(request: OpenCheckpointRequest): Promise<CheckpointAnswer> {
     const { state, client } = this.session
-    return checked(await state.change({ ...request, checkpoint: this.#id } as CheckpointRequest, client))
+    return checked(await state.change({ ...request, checkpoint: this.id } as CheckpointRequest, client))
   }
 
   /** Reads the checkpoint with all acknowledged writes. With `isLocal`, a partitioned node returns its local copy. */
@@ -133,7 +134,7 @@ export class OpenCheckpoint {
   }
 
   #find(table: CheckpointTable): SharedCheckpoint {
-    const checkpoint = table.find(this.#id)
+    const checkpoint = table.find(this.id)
     if (checkpoint === undefined) throw new SaError(SA_AIS_ERR_BAD_HANDLE)
     return checkpoint
   }
@@ -165,14 +166,14 @@ export class CheckpointSession extends SaSession {
     this.onFinalize(() => this.close([...this.#openings.keys()]))
   }
 
-  /** Opens a checkpoint. `ms`: the timeout, or undefined for none. */
+  /** Opens a checkpoint by its name or id. `ms`: the timeout, or undefined for none. */
   async open(
-    name: string,
+    target: string | number,
     attributes: SaCkptCheckpointCreationAttributesT | undefined,
     flags: number,
     ms: number | undefined,
   ): Promise<SaCkptCheckpointHandleT> {
-    const { opening, answer } = this.state.open(name, attributes)
+    const { opening, answer } = this.state.open(target, attributes, this.client)
     this.#openings.set(opening, undefined)
     try {
       const { checkpoint } = checked(await within(ms, answer))
@@ -197,10 +198,19 @@ export class CheckpointSession extends SaSession {
       for (const iteration of iterations) SECTION_ITERATIONS.delete(iteration)
       CHECKPOINTS.delete(handle)
     }
-    return this.state.close(openings)
+    return this.state.close(openings, this.client)
   }
 }
 
 export const CKPT = new SaService<CheckpointSession>({ releaseCode: 'B', majorVersion: 1, minorVersion: 1 })
 export const CHECKPOINTS = new Handles<OpenCheckpoint>()
 export const SECTION_ITERATIONS = new Handles<SectionIteration>()
+
+/** Replaces a handle of an earlier coordination server. The result is BAD_HANDLE if the checkpoint is deleted. */
+export function reopenCheckpoint(
+  ckptHandle: bigint,
+  id: number,
+  flags: number,
+): Promise<{ rc: SaAisErrorT; checkpointHandle?: SaCkptCheckpointHandleT }> {
+  return resultOf(async () => ({ checkpointHandle: await CKPT.get(ckptHandle).open(id, undefined, flags, undefined) }))
+}

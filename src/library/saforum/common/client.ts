@@ -10,6 +10,8 @@ export const CLIENT_HANDLES_MAX = 65_536
 export const CLIENT_CALLBACKS_MAX = 2 * CLIENT_HANDLES_MAX
 /** The data behind the handles, such as received events. The queued callbacks may hold as much again. */
 export const CLIENT_BYTES_MAX = 128 << 20
+/** Reads copy this much at once. Further ones take turns, as fast as the client reads the replies. */
+const UNPACED_BYTES_MAX = 4 << 20
 
 /** Counts items and their size. */
 class Quota {
@@ -36,7 +38,17 @@ class Quota {
   }
 }
 
+export interface CancellableCall {
+  readonly signal: AbortSignal
+}
+
 let calling: SaClient | undefined
+let running: CancellableCall | undefined
+
+/** Aborts if the client cancels the running function. Valid until the first `await`. */
+export function callingSignal(): AbortSignal | undefined {
+  return running?.signal
+}
 
 /** The client for which the running function was called; undefined for this process. Valid until the first `await`. */
 export function callingClient(): SaClient | undefined {
@@ -55,8 +67,12 @@ export class SaClient {
   /** The commands of asynchronous calls that are not committed yet. */
   readonly operations = new Set<Promise<unknown>>()
   readonly #exit = new AbortController()
+  readonly #turn: () => Promise<void>
+  #unpacedBytes = 0
 
-  constructor(cluster: ClusterHandle, pid: number, connection: number) {
+  /** `turn` resolves for one caller at a time, while the client reads its replies. */
+  constructor(cluster: ClusterHandle, pid: number, connection: number, turn = (): Promise<void> => Promise.resolve()) {
+    this.#turn = turn
     this.cluster = cluster
     this.pid = pid
     this.connection = connection
@@ -71,12 +87,25 @@ export class SaClient {
     this.#exit.abort()
   }
 
-  run<Result>(call: () => Result): Result {
+  /** Returns what a call must wait for, if anything, before it copies `bytes` into its reply. */
+  turnFor(bytes: number): Promise<void> | undefined {
+    if (this.#unpacedBytes >= UNPACED_BYTES_MAX) return this.#turn()
+    const reset = (): void => {
+      this.#unpacedBytes = 0
+    }
+    if (this.#unpacedBytes === 0 && bytes > 0) this.#turn().then(reset, () => {})
+    this.#unpacedBytes += bytes
+    return undefined
+  }
+
+  run<Result>(call: () => Result, cancellable?: CancellableCall): Result {
+    running = cancellable
     calling = this
     try {
       return call()
     } finally {
       calling = undefined
+      running = undefined
     }
   }
 

@@ -116,6 +116,15 @@ export class Handles<Kept> {
     return handle
   }
 
+  /** Replaces the `bytes` of `add`. */
+  resize(handle: bigint, bytes: number): void {
+    const served = Handles.#served.get(handle)
+    if (served === undefined) return
+    served.client.handles.remove(served.bytes)
+    served.client.handles.add(bytes)
+    Handles.#served.set(handle, { ...served, bytes })
+  }
+
   /** Returns undefined for an unknown or closed handle. */
   find(handle: bigint): Kept | undefined {
     return this.#kept.get(handle)

@@ -45,7 +45,7 @@ import {
 import { unreadEventLimits } from './limits.js'
 import { EVT_MAX_DATA_BYTES, EVT_MAX_PATTERN_BYTES, EVT_MAX_PATTERNS } from './messages.js'
 import { evtStateOf } from './replica.js'
-import { EVT_CHANNELS, EVT_EVENTS, EvtSession, FRESH_EVENT } from './session.js'
+import { EVT_CHANNELS, EVT_EVENTS, EvtSession, eventBytesOf, FRESH_EVENT } from './session.js'
 import {
   SA_EVT_CHANNEL_CREATE,
   SA_EVT_CHANNEL_PUBLISHER,
@@ -203,6 +203,7 @@ export function saEvtEventAttributesSet(
       patterns: patterns ?? content.patterns,
       publisherName: publisherName ?? content.publisherName,
     }
+    EVT_EVENTS.resize(eventHandle, eventBytesOf(event.content))
     return {}
   })
 }

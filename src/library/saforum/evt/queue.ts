@@ -22,13 +22,13 @@ export class DeliveryQueue<Item> {
   }
 
   /**
-   * Adds an item, and returns the item that was dropped, if any. `notice` creates the loss notice. `isExempt` ignores
+   * Adds an item, and returns the item that was dropped, if any. `notice` creates the loss notice. `extra` is added to
    * the size.
    */
-  push(item: Item, priority: number, notice: () => Item, isExempt = false): Item | undefined {
+  push(item: Item, priority: number, notice: () => Item, extra = 0): Item | undefined {
     const { length } = this
     if (length < this.#resume) this.#isFull = false
-    if (length >= this.#size && !this.#isFull && !isExempt) {
+    if (length >= this.#size + extra && !this.#isFull) {
       this.#isFull = true
       this.#byPriority[0]!.push(notice())
     }

@@ -12,6 +12,7 @@ import {
   SA_AIS_ERR_NOT_EXIST,
 } from '../common/ais.js'
 import { Handles, type SaCallback, SaError, SaSession } from '../common/session.js'
+import { BurstAllowance } from './bursts.js'
 import { filtersMatch, type SaEvtEventFilterT } from './filters.js'
 import type { UnreadEventLimits } from './limits.js'
 import type { EventContent, OpenedChannel, ServiceEvent } from './messages.js'
@@ -33,8 +34,8 @@ import {
 } from './types.js'
 
 const LOST_PUBLISHER = 'EVENT_SERVICE'
-/** An estimate of the memory of a queued event without patterns and data. */
-const DELIVERY_BYTES = 512
+/** An estimate of the memory of an empty pattern or filter. */
+const PATTERN_BYTES = 256
 
 export const FRESH_EVENT: EventContent = {
   priority: SA_EVT_LOWEST_PRIORITY,
@@ -75,8 +76,7 @@ export class EvtSession extends SaSession {
   /** The scheduled callbacks, each of which delivers one event from the queue. */
   readonly #scheduled: SaCallback[] = []
   #isFinalized = false
-  /** How many more bytes of events are queued regardless of the limits. */
-  burstBytes = 0
+  readonly bursts = new BurstAllowance()
 
   /** `release` is called after all channels are closed. */
   constructor(
@@ -126,9 +126,9 @@ export class EvtSession extends SaSession {
 
   deliver(delivery: Delivery): void {
     const { priority, patterns, data } = delivery.content
-    if (this.burstBytes > 0)
-      this.burstBytes -= patterns.reduce((sum, { length }) => sum + length, DELIVERY_BYTES + data.length)
-    const dropped = this.#queue.push(delivery, priority, () => noticeFor(delivery), this.burstBytes > 0)
+    const bytes = patterns.reduce((sum, { length }) => sum + length, data.length)
+    const extra = this.bursts.admit(bytes, this.#queue.length)
+    const dropped = this.#queue.push(delivery, priority, () => noticeFor(delivery), extra)
     dropped?.channel.notDelivered(dropped.id)
     while (this.#scheduled.length < this.#queue.length) this.#scheduled.push(this.later(() => this.#deliverNext()))
   }
@@ -186,7 +186,7 @@ export class EvtChannel implements EvtChannelUser {
   }
 
   addEvent(event: EvtEvent): bigint {
-    const handle = EVT_EVENTS.add(event, this.session.client, event.content.data.length)
+    const handle = EVT_EVENTS.add(event, this.session.client, eventBytesOf(event.content))
     this.#events.add(handle)
     return handle
   }
@@ -200,7 +200,7 @@ export class EvtChannel implements EvtChannelUser {
   release(): void {
     EVT_CHANNELS.delete(this.handle)
     for (const handle of this.#events) EVT_EVENTS.delete(handle)
-    for (const id of this.subscriptions.keys()) this.#freeId(id)
+    for (const id of this.subscriptions.keys()) this.#removeSubscription(id)
   }
 
   async publish(content: EventContent): Promise<bigint> {
@@ -220,12 +220,19 @@ export class EvtChannel implements EvtChannelUser {
     this.#check()
     if (typeof session.callbacks.saEvtEventDeliverCallback !== 'function') throw new SaError(SA_AIS_ERR_INIT)
     this.#checkRight(SA_EVT_CHANNEL_SUBSCRIBER)
-    await session.state.sync()
+    const bytes = filterBytesOf(filters)
+    // The filters count during the sync too, or concurrent calls would all pass the limit.
+    session.client?.handles.add(bytes)
+    try {
+      await session.state.sync()
+    } finally {
+      session.client?.handles.remove(bytes)
+    }
     // The channel may have been closed or lost during the sync.
     EVT_CHANNELS.get(this.handle).#check()
     if (session.subscriptionIds.has(this.#nameOf(id))) throw new SaError(SA_AIS_ERR_EXIST)
     session.subscriptionIds.add(this.#nameOf(id))
-    session.client?.handles.add(0)
+    session.client?.handles.add(bytes)
     this.subscriptions.set(id, filters)
     this.#isBehind = true
     this.catchUp()
@@ -243,14 +250,15 @@ export class EvtChannel implements EvtChannelUser {
 
   unsubscribe(id: number): void {
     this.#check()
-    if (!this.subscriptions.delete(id)) throw new SaError(SA_AIS_ERR_NOT_EXIST)
-    this.#freeId(id)
+    if (!this.subscriptions.has(id)) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+    this.#removeSubscription(id)
     this.session.reviewQueue(this)
   }
 
-  #freeId(id: number): void {
+  #removeSubscription(id: number): void {
     this.session.subscriptionIds.delete(this.#nameOf(id))
-    this.session.client?.handles.remove(0)
+    this.session.client?.handles.remove(filterBytesOf(this.subscriptions.get(id)!))
+    this.subscriptions.delete(id)
   }
 
   #nameOf(id: number): string {
@@ -293,6 +301,15 @@ export class EvtChannel implements EvtChannelUser {
   #checkRight(flag: SaEvtChannelOpenFlagsT): void {
     if ((this.#flags & flag) === 0) throw new SaError(SA_AIS_ERR_ACCESS)
   }
+}
+
+/** The memory behind an event handle. */
+export function eventBytesOf({ patterns, data }: EventContent): number {
+  return patterns.reduce((sum, { length }) => sum + PATTERN_BYTES + length, data.length)
+}
+
+function filterBytesOf(filters: readonly SaEvtEventFilterT[]): number {
+  return filters.reduce((sum, { filter }) => sum + PATTERN_BYTES + filter.length, 0)
 }
 
 /**

@@ -14,7 +14,7 @@ import {
   type SaTimeT,
   type SaVersionT,
 } from '../common/ais.js'
-import { callingClient } from '../common/client.js'
+import { callingClient, callingSignal } from '../common/client.js'
 import { acquireCluster, endingWith } from '../common/cluster.js'
 import {
   checkSaFlags,
@@ -234,7 +234,9 @@ export function saLckResourceLock(
   return resultOf(() => {
     checkLock(lockMode, lockFlags, waiterSignal)
     const waitMs = msOf(timeout)
-    return granted(want(lockResourceHandle, lockMode, lockFlags, waiterSignal), waitMs)
+    const lock = want(lockResourceHandle, lockMode, lockFlags, waiterSignal)
+    callingSignal()?.addEventListener('abort', () => saLckResourceUnlock(lock.id))
+    return granted(lock, waitMs)
   })
 }
 

@@ -28,7 +28,16 @@ export interface MsgShared {
   find(number: number): MsgRequest | undefined
 }
 
+export interface MsgAskOptions {
+  /** After this time, the result is 'expired'. */
+  readonly waitMs?: number | undefined
+  readonly signal?: AbortSignal | undefined
+  /** A message in the result stays unacknowledged until `confirm`, because it has yet to reach another process. */
+  readonly needsReceipt?: boolean
+}
+
 interface Call {
+  readonly needsReceipt: boolean
   readonly number: number
   readonly connection: number
   readonly body: MsgBody
@@ -67,16 +76,19 @@ export class MsgCalls {
     return this.#isActive
   }
 
-  /**
-   * Submits a request. After `waitMs` the result is 'expired'. Rejects with an error code if it cannot be committed.
-   */
-  ask(connection: number, body: MsgBody, waitMs?: number): Promise<{ readonly number: number } & MsgAnswer> {
+  /** Submits a request. Rejects with an error code if it cannot be committed. */
+  ask(
+    connection: number,
+    body: MsgBody,
+    { waitMs, signal, needsReceipt = false }: MsgAskOptions = {},
+  ): Promise<{ readonly number: number } & MsgAnswer> {
     const number = ++this.#last
     return new Promise((resolve, reject) => {
       const call: Call = {
         number,
         connection,
         body,
+        needsReceipt,
         resolve: answer => resolve({ ...answer, number }),
         reject,
         state: 'asking',
@@ -84,8 +96,21 @@ export class MsgCalls {
         timer: startTimer(waitMs, () => this.#expire(call)),
       }
       this.#calls.set(number, call)
+      signal?.addEventListener('abort', () => this.#giveUp(call, msgAnswer('interrupted')))
       this.#begin(call)
     })
+  }
+
+  /** Schedules the acknowledgement of the message that a request has obtained. */
+  confirm(connection: number, number: number): void {
+    this.#taken.set(number, connection)
+    this.#flushing ??= setTimeout(() => this.#flush(), TAKEN_MS).unref()
+  }
+
+  /** Returns an unconfirmed message to the front of its queue. */
+  requeue(number: number): Promise<void> {
+    this.#requests.add(number)
+    return this.#flush()
   }
 
   /**
@@ -240,8 +265,8 @@ export class MsgCalls {
 
   #finish(call: Call, answer: MsgAnswer): void {
     this.#end(call)
-    this.#taken.set(call.number, answer.message === undefined ? 0 : call.connection)
-    if (answer.message !== undefined) this.#flushing ??= setTimeout(() => this.#flush(), TAKEN_MS).unref()
+    if (answer.message === undefined) this.#taken.set(call.number, 0)
+    else if (!call.needsReceipt) this.confirm(call.connection, call.number)
     call.resolve(answer)
   }
 

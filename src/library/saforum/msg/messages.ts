@@ -131,7 +131,10 @@ export function saMsgMessageGet(
     if (message === undefined) return { rc: msgCodeOf(answer), ...(size > 0 ? { size } : {}) }
     const { slot, senderNode, sendTime } = message
     const senderId = slot === 0 ? 0n : (BigInt(senderNode) << NODE_SHIFT) | BigInt(slot)
-    return { rc: SA_AIS_OK, message: messageOf(message), sendTime: saTimeOf(sendTime), senderId }
+    const result = { rc: SA_AIS_OK, message: messageOf(message), sendTime: saTimeOf(sendTime), senderId } as const
+    return session.client === undefined
+      ? result
+      : { ...result, receipt: session.addReceipt(answer.number, message.data.length) }
   })
 }
 

@@ -7,7 +7,7 @@ import { firstNumberOf } from '../../coordination/state/tickets.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'
 import { RetentionWatch } from '../common/retention-watch.js'
-import { MsgCalls } from './calls.js'
+import { type MsgAskOptions, MsgCalls } from './calls.js'
 import { encodeMsgCommand, MSG_PRIORITIES, type MsgAnswer, type MsgBody } from './commands.js'
 import type { MsgGroup } from './groups.js'
 import type { MsgQueue } from './queues.js'
@@ -80,8 +80,16 @@ export class MsgState {
   }
 
   /** Submits a request; see `ask` of MsgCalls. */
-  ask(connection: number, body: MsgBody, waitMs?: number): Promise<{ readonly number: number } & MsgAnswer> {
-    return this.#calls.ask(connection, body, waitMs)
+  ask(connection: number, body: MsgBody, options?: MsgAskOptions): Promise<{ readonly number: number } & MsgAnswer> {
+    return this.#calls.ask(connection, body, options)
+  }
+
+  confirm(connection: number, number: number): void {
+    this.#calls.confirm(connection, number)
+  }
+
+  requeue(number: number): Promise<void> {
+    return this.#calls.requeue(number)
   }
 
   closeQueue(open: number): Promise<void> {

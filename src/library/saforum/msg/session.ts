@@ -21,6 +21,7 @@ import {
   SA_AIS_OK,
   type SaAisErrorT,
 } from '../common/ais.js'
+import { callingSignal } from '../common/client.js'
 import { Handles, SaError, SaSession } from '../common/session.js'
 import type { MsgAnswer, MsgBody, MsgOutcome } from './commands.js'
 import type { MsgGroup } from './groups.js'
@@ -73,6 +74,8 @@ export interface OpenedQueue {
 }
 
 export const OPENED_QUEUES = new Handles<OpenedQueue>()
+/** The messages that the coordination server has sent to a client, which has not confirmed them yet. */
+export const MSG_RECEIPTS = new Handles<{ readonly session: MsgSession; readonly request: number }>()
 
 export class MsgSession extends SaSession {
   readonly state: MsgState
@@ -80,6 +83,7 @@ export class MsgSession extends SaSession {
   readonly #connection: number
   /** The queue handles, keyed by the number of the request that opened them. */
   readonly #queues = new Map<number, SaMsgQueueHandleT>()
+  readonly #receipts = new Set<bigint>()
   readonly #trackings = new Map<string, GroupTracking>()
 
   constructor(state: MsgState, callbacks: SaMsgCallbacksT, release: () => Promise<void>, pid: number) {
@@ -88,6 +92,9 @@ export class MsgSession extends SaSession {
     this.callbacks = callbacks
     this.#connection = state.connect(pid)
     this.onFinalize(release)
+    this.onFinalize(() => {
+      for (const receipt of this.#receipts) MSG_RECEIPTS.delete(receipt)
+    })
     this.onFinalize(() => state.closeConnection(this.#connection, this.client?.exited.aborted))
     const unwatch = state.watch({
       arrived: open => this.#tellArrivals(open),
@@ -106,7 +113,22 @@ export class MsgSession extends SaSession {
   }
 
   ask(body: MsgBody, waitMs?: number): Promise<{ readonly number: number } & MsgAnswer> {
-    return this.state.ask(this.#connection, body, waitMs)
+    const needsReceipt = this.client !== undefined && body.kind === 'get'
+    return this.state.ask(this.#connection, body, { waitMs, signal: callingSignal(), needsReceipt })
+  }
+
+  addReceipt(request: number, bytes: number): bigint {
+    const receipt = MSG_RECEIPTS.add({ session: this, request }, this.client, bytes)
+    this.#receipts.add(receipt)
+    return receipt
+  }
+
+  async settleReceipt(receipt: bigint, isReceived: boolean): Promise<void> {
+    const { request } = MSG_RECEIPTS.get(receipt)
+    MSG_RECEIPTS.delete(receipt)
+    this.#receipts.delete(receipt)
+    if (isReceived) this.state.confirm(this.#connection, request)
+    else await this.state.requeue(request)
   }
 
   /** Submits a request, and throws its error code unless the result is 'done'. */

@@ -1,14 +1,16 @@
-// The server's end of the SA Forum calls for clients with many calls in flight (spec: sa-calls 6). They only combine
-// the plain calls: with a round trip for each callback, a subscriber would fall behind a publisher and lose events.
+// The server's end of the SA Forum calls that have no function (spec: sa-calls 6 and 7). Most combine the plain calls:
+// with a round trip for each callback, a subscriber would fall behind a publisher and lose events.
 
 import { type CallMessage, decodeCallMessage } from '../../calls/messages.js'
 import type { CallHandler, CallTable } from '../../calls/session.js'
 import { SaConnection, type SaReply } from '../calls/connection.js'
 import { SA_TYPES, type SaFields, saChoice, saObject } from '../calls/types.js'
+import { CHECKPOINTS } from '../ckpt/session.js'
 import { SA_AIS_ERR_BAD_HANDLE, SA_AIS_ERR_TRY_AGAIN, SA_AIS_OK } from '../common/ais.js'
-import { findSaSession } from '../common/session.js'
+import { resultOf } from '../common/session.js'
 import type { EventContent } from '../evt/messages.js'
-import { EVT_CHANNELS, EVT_EVENTS, EvtSession, FRESH_EVENT } from '../evt/session.js'
+import { EVT_CHANNELS, EVT_EVENTS, FRESH_EVENT } from '../evt/session.js'
+import { MSG_RECEIPTS } from '../msg/session.js'
 import { SA_PARAMETERS } from './arguments.js'
 import { listSections } from './iteration.js'
 
@@ -17,8 +19,6 @@ export const FORWARDED_SERVICES = ['saCkpt', 'saEvt', 'saLck', 'saMsg'] as const
 /** Enough for the default backlog of a subscriber. */
 export const TAKE_CALLBACKS_MAX = 1024
 const TAKE_BYTES_MAX = 4 << 20
-/** One commit can deliver more than a full backlog, before even an idle subscriber can take any of it. */
-const BURST_BYTES = 16 << 20
 /** A client with at most this many unanswered `sa.start` calls is slowed down, but never refused. */
 export const START_WINDOW = 256
 /** Enough for one element for each section of the largest checkpoint. */
@@ -34,9 +34,10 @@ export interface TakenCallback {
   readonly callback: string
   readonly args: unknown[]
   readonly event?: TakenEvent
+  readonly checkpointId?: number | undefined
 }
 
-const { HANDLE, U32, BYTES, BOOLEAN } = SA_TYPES
+const { HANDLE, U32, SIZE, BYTES, BOOLEAN } = SA_TYPES
 const { eventHandle: _, ...ATTRIBUTES } = Object.fromEntries(SA_PARAMETERS.get('saEvtEventAttributesSet')!.inputs!)
 
 function handlerOf(
@@ -59,13 +60,15 @@ async function take(connection: SaConnection, { service, handle, limit, blocking
   let bytes = 0
   let reply: SaReply & Partial<TakenCallback>
   do {
-    reply = await connection.dispatch(`${service}Dispatch`, handle as bigint)
+    reply = await connection.dispatch(`${service}Dispatch`, handle as bigint, blocking === true)
     const { callback, args = [] } = reply
     if (callback === 'saEvtEventDeliverCallback') {
       const event = takeEvent(args[1] as bigint)
       if (event === undefined) continue
       bytes += event.content.patterns.reduce((sum, { length }) => sum + length, event.content.data.length)
       callbacks.push({ callback, args, event })
+    } else if (callback === 'saCkptCheckpointOpenCallback') {
+      callbacks.push({ callback, args, checkpointId: CHECKPOINTS.find(args[1] as bigint)?.id })
     } else if (callback !== undefined) callbacks.push({ callback, args })
   } while (
     reply.rc === SA_AIS_OK &&
@@ -73,8 +76,6 @@ async function take(connection: SaConnection, { service, handle, limit, blocking
     callbacks.length < Math.min(limit as number, TAKE_CALLBACKS_MAX) &&
     bytes < TAKE_BYTES_MAX
   )
-  const session = findSaSession(handle as bigint)
-  if (blocking && !reply.pending && session instanceof EvtSession) session.burstBytes = BURST_BYTES
   return { rc: reply.rc, callbacks, pending: reply.pending }
 }
 
@@ -112,7 +113,21 @@ async function start(connection: SaConnection, { call, args }: CallMessage): Pro
   return reply
 }
 
+function receiptHandlerOf(isReceived: boolean): CallHandler {
+  return handlerOf({ receipt: HANDLE }, (_, { receipt }) =>
+    resultOf(async () => {
+      await MSG_RECEIPTS.get(receipt as bigint).session.settleReceipt(receipt as bigint, isReceived)
+      return {}
+    }),
+  )
+}
+
 export const SA_BULK_CALLS: CallTable = {
+  'sa.confirm': receiptHandlerOf(true),
+  'sa.requeue': receiptHandlerOf(false),
+  'sa.reopen': handlerOf({ ckptHandle: HANDLE, checkpointId: SIZE, checkpointOpenFlags: U32 }, (connection, args) =>
+    connection.call('sa.reopen', Object.values(args)),
+  ),
   'sa.take': handlerOf(
     { service: saChoice(FORWARDED_SERVICES), handle: HANDLE, limit: U32, blocking: { ...BOOLEAN, isOptional: true } },
     take,

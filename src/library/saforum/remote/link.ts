@@ -7,13 +7,30 @@ import { WaitQueue } from '../../coordination/state/wait-queue.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { type Closable, RefCounted } from '../../core/ref-counted.js'
 import type { SaReply } from '../calls/connection.js'
-import { SA_AIS_ERR_LIBRARY } from '../common/ais.js'
-import { codeOf } from '../common/session.js'
+import { SA_AIS_ERR_LIBRARY, SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN, SA_AIS_OK } from '../common/ais.js'
+import { codeOf, msOf } from '../common/session.js'
 import { detachedCopy } from './arguments.js'
 import { START_WINDOW } from './bulk-calls.js'
+import { ReplyDeadlines } from './deadlines.js'
 
 /** A longer I/O vector may exceed the text limit of a plain request. */
 const PLAIN_VECTOR_MAX = 4096
+const BLOCKING_CALLS = new Set(['saLckResourceLock', 'saMsgMessageGet', 'saMsgMessageSendReceive'])
+const READS = /Read$|StatusGet$|IterationInitialize$|^sa\.sections$/
+/** The call that releases each field of a result. */
+const RELEASES: Readonly<Record<string, string>> = {
+  ckptHandle: 'saCkptFinalize',
+  checkpointHandle: 'saCkptCheckpointClose',
+  sectionIterationHandle: 'saCkptSectionIterationFinalize',
+  evtHandle: 'saEvtFinalize',
+  channelHandle: 'saEvtChannelClose',
+  lckHandle: 'saLckFinalize',
+  lockResourceHandle: 'saLckResourceClose',
+  lockId: 'saLckResourceUnlock',
+  msgHandle: 'saMsgFinalize',
+  queueHandle: 'saMsgQueueClose',
+  receipt: 'sa.requeue',
+}
 
 export interface SaLinkListener {
   pendingChanged(isPending: boolean): void
@@ -23,6 +40,7 @@ export interface SaLinkListener {
 export class SaLink implements Closable {
   /** The sessions, by their handles on the server. */
   readonly listeners = new Map<bigint, SaLinkListener>()
+  readonly deadlines: ReplyDeadlines
   readonly #client: CallClient
   /** The calls that wait for room in the window, or behind such a call. */
   readonly #waiting = new WaitQueue<() => void>()
@@ -32,6 +50,7 @@ export class SaLink implements Closable {
     const client = new CallClient(path)
     const close = (): void => client.close()
     this.#client = client
+    this.deadlines = new ReplyDeadlines(cluster, client)
     cluster.once('end', close)
     client.onEvent = ({ event, handle, pending }): void => {
       if (event === 'sa.pending') this.listeners.get(handle as bigint)?.pendingChanged(pending === true)
@@ -42,7 +61,7 @@ export class SaLink implements Closable {
     })
   }
 
-  /** Resolves with undefined if there is no server, it is of an older release, or its socket is not accessible. */
+  /** Resolves with undefined if the server is absent, frozen, inaccessible or of an older release. */
   static async acquire(
     cluster: ClusterHandle,
   ): Promise<{ readonly kept: SaLink; release(): Promise<void> } | undefined> {
@@ -50,6 +69,8 @@ export class SaLink implements Closable {
     if (path === undefined) return undefined
     const open = async (): Promise<SaLink> => {
       const link = new SaLink(cluster, path)
+      // Closing makes `ready` reject.
+      if ((await link.deadlines.wait(link.#client.ready)) === undefined) await link.close()
       await link.#client.ready
       return link
     }
@@ -66,18 +87,47 @@ export class SaLink implements Closable {
   }
 
   /** Calls start on the server in this order. The caller may reuse its buffers at once. Never rejects. */
-  call(name: string, args: CallMessage): Promise<SaReply> {
-    if (this.#starting < START_WINDOW) return this.#send(name, args)
-    const copy = detachedCopy(args)
-    return new Promise(resolve => this.#waiting.add(() => resolve(this.#send(name, copy))))
+  async call(name: string, args: CallMessage): Promise<SaReply> {
+    const { timeout } = args
+    const cancellation = 'timeout' in args ? new AbortController() : undefined
+    const timeoutMs = typeof timeout === 'bigint' && timeout > 0n ? msOf(timeout) : undefined
+    const replying = this.callWithoutDeadline(name, args, cancellation?.signal)
+    const reply = await this.deadlines.wait(replying, timeoutMs, BLOCKING_CALLS.has(name))
+    if (reply === undefined) {
+      // A late unlock is better than none.
+      if (name !== 'saLckResourceUnlock') cancellation?.abort()
+      replying.then(late => late.rc === SA_AIS_OK && this.#undo(name, args, late))
+      return { rc: READS.test(name) ? SA_AIS_ERR_TRY_AGAIN : SA_AIS_ERR_TIMEOUT }
+    }
+    if (reply.receipt === undefined) return reply
+    const { receipt, ...result } = reply
+    this.#send('sa.confirm', { receipt })
+    return result
   }
 
-  async #send(call: string, args: CallMessage): Promise<SaReply> {
+  callWithoutDeadline(name: string, args: CallMessage, signal?: AbortSignal): Promise<SaReply> {
+    if (this.#starting < START_WINDOW) return this.#send(name, args, signal)
+    const copy = detachedCopy(args)
+    return new Promise(resolve => this.#waiting.add(() => resolve(this.#send(name, copy, signal))))
+  }
+
+  /** Releases what a call has obtained after the application got an error for it. */
+  #undo(name: string, { channelHandle, subscriptionId }: CallMessage, late: SaReply): void {
+    if (name === 'saEvtEventSubscribe') this.#send('saEvtEventUnsubscribe', { channelHandle, subscriptionId })
+    for (const field in late) this.releaseField(field, late[field])
+  }
+
+  /** Releases the handle, lock or message in a field of a result. Ignores other fields. */
+  releaseField(field: string, value: unknown): void {
+    if (field in RELEASES) this.#send(RELEASES[field]!, { [field]: value })
+  }
+
+  async #send(call: string, args: CallMessage, signal?: AbortSignal): Promise<SaReply> {
     const isStart = call.endsWith('Async')
     if (isStart) this.#starting++
     try {
       return detachedCopy(
-        await (isStart ? this.#client.call<SaReply>('sa.start', { call, args }) : this.#request(call, args)),
+        await (isStart ? this.#client.call<SaReply>('sa.start', { call, args }) : this.#request(call, args, signal)),
       )
     } catch (error) {
       if (!this.isOver) return { rc: codeOf(error) }
@@ -89,9 +139,9 @@ export class SaLink implements Closable {
     }
   }
 
-  #request(call: string, args: CallMessage): Promise<SaReply> {
+  #request(call: string, args: CallMessage, signal?: AbortSignal): Promise<SaReply> {
     const isLong = Array.isArray(args.ioVector) && args.ioVector.length > PLAIN_VECTOR_MAX
-    if (!isLong) return this.#client.call(call, args)
+    if (!isLong) return this.#client.call(call, args, signal)
     return this.#client.call('sa.vector', {
       call,
       frame: encodeCallMessage(args).subarray(Uint32Array.BYTES_PER_ELEMENT),

@@ -3,6 +3,7 @@
 import type { ClusterHandle } from '../../core/handle.js'
 import type { SaReply } from '../calls/connection.js'
 import * as ckpt from '../ckpt/api.js'
+import { reopenCheckpoint } from '../ckpt/session.js'
 import { chosenCluster, saUseCluster } from '../common/cluster.js'
 import * as evt from '../evt/api.js'
 import * as lck from '../lck/api.js'
@@ -14,7 +15,7 @@ export type StatefulApi = typeof ckpt & typeof evt & typeof lck & typeof msg
 export const LOCAL_API: Readonly<Record<string, unknown>> = { ...ckpt, ...evt, ...lck, ...msg }
 
 export function callLocally(name: string, args: readonly unknown[]): Promise<SaReply> {
-  return (LOCAL_API[name] as SaFunction)(...args)
+  return ((name === 'sa.reopen' ? reopenCheckpoint : LOCAL_API[name]) as SaFunction)(...args)
 }
 
 /** Initializes a service on the cluster that `saUseCluster` had chosen at an earlier time. */

@@ -7,7 +7,6 @@ import type { CallMessage } from '../../calls/messages.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { SaReply } from '../calls/connection.js'
 import { SA_INTERFACES } from '../calls/functions.js'
-import { SA_CKPT_CHECKPOINT_CREATE } from '../ckpt/types.js'
 import {
   SA_AIS_ERR_BAD_HANDLE,
   SA_AIS_ERR_LIBRARY,
@@ -47,6 +46,13 @@ const COMPLETION_CALLBACKS = new Set(Object.values(COMPLETIONS).map(([callback])
 const HANDLE_ARGUMENTS: Readonly<Record<string, number>> = {
   saLckLockWaiterCallback: 1,
   saMsgMessageReceivedCallback: 0,
+}
+/** The name of the handle that each of these callbacks gets. */
+const OPENED_FIELDS: Readonly<Record<string, string>> = {
+  saCkptCheckpointOpenCallback: 'checkpointHandle',
+  saEvtChannelOpenCallback: 'channelHandle',
+  saLckResourceOpenCallback: 'lockResourceHandle',
+  saMsgQueueOpenCallback: 'queueHandle',
 }
 const REOPENED_FIELDS = ['checkpointHandle', 'lockResourceHandle']
 export const HANDLE_FIELD = /Handle$|^lockId$/
@@ -89,6 +95,8 @@ export class RemoteSaSession {
   readonly #restored = new Map<bigint, Promise<bigint>>()
   readonly #trackedGroups = new Set<unknown>()
   #placement: Placement | undefined
+  /** The running `sa.take`, which outlasts its dispatch if the server is frozen. */
+  #taking: Promise<SaReply> | undefined
   #lastInvocation = 0n
   #handle: bigint = SA_HANDLE_INVALID
 
@@ -158,17 +166,20 @@ export class RemoteSaSession {
     const started = this.#send(name, { ...args, invocation })
     if (invocation !== undefined && fields.ackFlags !== 0) this.#invocations.set(invocation, { name, fields })
     const filters = detachedCopy(fields.filters) as SaEvtEventFilterT[] | undefined
-    const reply = await started
+    const { checkpointId, ...reply } = await started
     if (reply.rc !== SA_AIS_OK) {
       if (invocation !== undefined) this.#invocations.delete(invocation)
       return reply
     }
     if (filters !== undefined)
       this.channels.get(fields.channelHandle as bigint)?.subscriptions.set(fields.subscriptionId as number, filters)
+    // The active replica outlasts the session, so this reference keeps the connection open until the cluster closes.
+    if (name === 'saCkptActiveReplicaSet') SaLink.acquire(this.#options.cluster)
     if (name === 'saMsgQueueGroupTrackStop') this.#trackedGroups.delete(fields.queueGroupName)
     if (name === 'saMsgQueueGroupTrack' && tracksChanges(fields.trackFlags as number))
       this.#trackedGroups.add(fields.queueGroupName)
-    for (const field in reply) if (HANDLE_FIELD.test(field)) reply[field] = this.#adopt(reply[field] as bigint, fields)
+    for (const field in reply)
+      if (HANDLE_FIELD.test(field)) reply[field] = this.#adopt(reply[field] as bigint, { ...fields, checkpointId })
     return reply
   }
 
@@ -180,7 +191,7 @@ export class RemoteSaSession {
   /** Returns the application's handle for one that a call with these arguments has created. */
   #adopt(
     id: bigint,
-    { channelName, checkpointHandle, checkpointName, checkpointOpenFlags, lockResourceName }: CallMessage,
+    { channelName, checkpointHandle, checkpointId, checkpointOpenFlags, lockResourceName }: CallMessage,
   ): bigint {
     const handle = this.#pages.toLocal(id)
     if (channelName !== undefined) {
@@ -191,12 +202,8 @@ export class RemoteSaSession {
       const list = (args: CallMessage): Promise<SaReply> =>
         this.call('sa.sections', 'sectionIterationHandle', { sectionIterationHandle: handle, ...args })
       this.iterations.set(handle, new RemoteIteration(checkpointHandle, list))
-    } else if (checkpointName !== undefined) {
-      const flags = (checkpointOpenFlags as number) & ~SA_CKPT_CHECKPOINT_CREATE
-      this.#openings.set(handle, [
-        'saCkptCheckpointOpen',
-        { checkpointName, checkpointCreationAttributes: undefined, checkpointOpenFlags: flags },
-      ])
+    } else if (checkpointId !== undefined) {
+      this.#openings.set(handle, ['sa.reopen', { checkpointId, checkpointOpenFlags }])
     } else if (lockResourceName !== undefined) {
       this.#openings.set(handle, ['saLckResourceOpen', { lockResourceName, resourceFlags: SA_LCK_RESOURCE_CREATE }])
     }
@@ -222,12 +229,9 @@ export class RemoteSaSession {
     const { service } = this.#options
     const { link, id } = this.#placement ?? {}
     if (link !== undefined) {
-      const reply = await link.call('sa.take', { service, handle: id, limit, blocking })
-      const runs = ((reply.callbacks ?? []) as TakenCallback[]).map(taken => this.#prepare(taken))
-      // The application must see the results that arrived together with these callbacks first.
-      await nextTurn()
-      for (const run of runs) this.queue.add(run)
-      if (!link.isOver) return reply
+      this.#taking ??= this.#take(link, { service, handle: id, limit, blocking })
+      const reply = await link.deadlines.wait(this.#taking)
+      if (!link.isOver) return reply ?? { rc: SA_AIS_OK }
     } else if (id !== undefined)
       return callLocally(`${service}Dispatch`, [id, limit === 1 ? SA_DISPATCH_ONE : SA_DISPATCH_ALL])
     return resultOf(() => {
@@ -236,8 +240,18 @@ export class RemoteSaSession {
     })
   }
 
+  async #take(link: SaLink, args: CallMessage): Promise<SaReply> {
+    const reply = await link.callWithoutDeadline('sa.take', args)
+    const runs = ((reply.callbacks ?? []) as TakenCallback[]).map(taken => this.#prepare(taken))
+    // The application must see the results that arrived together with these callbacks first.
+    await nextTurn()
+    for (const run of runs) this.queue.add(run)
+    this.#taking = undefined
+    return reply
+  }
+
   /** Translates the handles now, while they are those of this server. Cancellation is checked when it runs. */
-  #prepare({ callback, args, event }: TakenCallback): () => void {
+  #prepare({ callback, args, event, checkpointId }: TakenCallback): () => void {
     if (event !== undefined) {
       const channel = this.#pages.toLocal(event.channelHandle)
       return () => {
@@ -249,8 +263,12 @@ export class RemoteSaSession {
     if (position !== undefined) args[position] = this.#pages.toLocal(args[position] as bigint)
     if (!COMPLETION_CALLBACKS.has(callback)) return () => this.#run(callback, args)
     const [number, ...results] = args as [bigint, ...unknown[]]
-    if (callback.endsWith('OpenCallback') && results[0])
-      results[0] = this.#adopt(results[0] as bigint, this.#invocations.get(number)?.fields ?? {})
+    if (callback in OPENED_FIELDS && results[0]) {
+      const fields = this.#invocations.get(number)?.fields
+      // Without an invocation, the call has timed out.
+      if (fields === undefined) this.#placement?.link?.releaseField(OPENED_FIELDS[callback]!, results[0])
+      else results[0] = this.#adopt(results[0] as bigint, { ...fields, checkpointId })
+    }
     return () => this.#complete(number, callback, results)
   }
 
@@ -334,10 +352,7 @@ export class RemoteSaSession {
       throw new SaError(field === 'lockId' ? SA_AIS_ERR_NOT_EXIST : SA_AIS_ERR_BAD_HANDLE)
     const [name, args] = opening
     const id = await this.#restore(this.#handle, this.#handleField)
-    const reply = await this.#send(name, { [this.#handleField]: id, ...args })
-    if (reply.rc !== SA_AIS_ERR_NOT_EXIST) return handleIn(reply, field)
-    this.#openings.delete(handle)
-    throw new SaError(SA_AIS_ERR_BAD_HANDLE)
+    return handleIn(await this.#send(name, { [this.#handleField]: id, ...args }), field)
   }
 }
 

@@ -54,8 +54,7 @@ int main(int argc, char **argv)
 
 	EQUAL(freopen(argv[argc - 1], "a", stderr) != NULL, 1);
 	setvbuf(stderr, NULL, _IOLBF, 0);
-	while (saAmfInitialize(&handle, &callbacks, VERSION) == SA_AIS_ERR_TRY_AGAIN)
-		usleep(50000);
+	OK(saAmfInitialize(&handle, &callbacks, VERSION));
 	OK(saAmfComponentNameGet(handle, &name));
 	FAILS(INVALID_PARAM, saAmfHealthcheckStop(handle, &name, &(SaAmfHealthcheckKeyT){ "", 99 }));
 	OK(saAmfComponentRegister(handle, &name, NULL));

@@ -6,6 +6,7 @@
 
 #include <corosync/saCkpt.h>
 #include <corosync/saLck.h>
+#include <corosync/saMsg.h>
 
 #include "check.h"
 
@@ -167,6 +168,68 @@ static void forks(void)
 	OK(saLckFinalize(handle));
 }
 
+static void receipts(void)
+{
+	SaMsgQueueCreationAttributesT attributes = { SA_MSG_QUEUE_PERSISTENT, { 9 }, 0 };
+	SaMsgMessageT message = { .data = &(char){ 1 }, .size = 1 };
+	SaUint64T service, queue, sender;
+
+	for (int round = 0; round < 2; round++) {
+		OK(saMsgInitialize(&service, NULL, VERSION));
+		OK(saMsgQueueOpen(service, NAME("receipts"), &attributes, SA_MSG_QUEUE_CREATE, FOREVER, &queue));
+		message.type = round;
+		OK(saMsgMessageSend(service, NAME("receipts"), &message, FOREVER));
+		OK(saMsgMessageGet(queue, &message, NULL, &sender, FOREVER));
+		EQUAL(message.type, round);
+		OK(saMsgFinalize(service));
+	}
+}
+
+/* Together, these messages exceed the socket's buffer. */
+static void *send_in_vain(void *service)
+{
+	static char data[1 << 16];
+	SaMsgMessageT message = { .data = data, .size = sizeof(data) };
+
+	FAILS(TIMEOUT, saMsgMessageSend(*(SaMsgHandleT *)service, NAME("frozen"), &message, 1));
+	return NULL;
+}
+
+static void *open_in_vain(void *unused)
+{
+	SaLckResourceHandleT own;
+
+	FAILS(TIMEOUT, saLckResourceOpen(handle, NAME("frozen"), SA_LCK_RESOURCE_CREATE, SA_TIME_ONE_SECOND, &own));
+	return unused;
+}
+
+/* The test stops the server after the first line of output, and resumes it after the second. */
+static void frozen(void)
+{
+	SaUint64T messages, other, id;
+	SaLckLockStatusT status;
+	pthread_t all[THREADS];
+
+	resource = open_resource(&handle);
+	OK(saMsgInitialize(&messages, NULL, VERSION));
+	puts("connected");
+	wait_readable(STDIN_FILENO);
+	for (int i = 0; i < THREADS; i++)
+		pthread_create(&all[i], NULL, i == 0 ? open_in_vain : send_in_vain, &messages);
+	FAILS(TIMEOUT, saLckResourceLock(resource, &id, SA_LCK_EX_LOCK_MODE, 0, 1, SA_TIME_ONE_SECOND, &status));
+	for (int i = 0; i < THREADS; i++)
+		pthread_join(all[i], NULL);
+	puts("timed out");
+	EQUAL(lock(open_resource(&other), 0), SA_LCK_LOCK_GRANTED);
+	/* The resource exists until the library has closed the late handle. */
+	while (saLckResourceOpen(handle, NAME("frozen"), 0, FOREVER, &id) != SA_AIS_ERR_NOT_EXIST)
+		OK(saLckResourceClose(id));
+	FAILS(NOT_EXIST, saMsgQueueUnlink(messages, NAME("frozen")));
+	OK(saMsgFinalize(messages));
+	OK(saLckFinalize(other));
+	OK(saLckFinalize(handle));
+}
+
 /* The test kills the server after the first line of output, and starts it after the second. */
 static void restart(void)
 {
@@ -201,6 +264,8 @@ int main(int argc, char **argv)
 	CASE(cancellation);
 	CASE(signals);
 	CASE(forks);
+	CASE(frozen);
+	CASE(receipts);
 	CASE(restart);
 	return 2;
 }

@@ -31,18 +31,20 @@ function start(t: TestContext) {
   cpg.reconfigure([[1, 2, 3]])
   const connect = (pid: number, node = 1) => {
     const events: unknown[] = []
+    const reader = { drained: Promise.resolve() }
     const session = new CallSession({
       cluster: clusters[node - 1]!,
       peer: { pid, uid: 1, gid: 1 },
       connection: FIRST_CONNECTION + pid,
       authorize: service => Promise.reject(new ClusterError(CsError.ACCESS, `no access to ${service}`)),
+      drained: () => reader.drained,
       notify: ({ pending }) => events.push(pending),
     })
     t.after(() => session.close())
     const send = async (name: string, args: Record<string, unknown>) =>
-      (await SA_CALLS[name]!(args, { session, signal: t.signal })) as SaReply
+      (await SA_CALLS[name]!(args, { session, signal: new AbortController().signal })) as SaReply
     const call = (name: string, args: Record<string, unknown>) => settled(cpg, send(name, args))
-    return { session, events, send, call }
+    return { session, reader, events, send, call }
   }
   const initialize = async (service: string, pid: number, callbacks: string[] = []) => {
     for (const node of [2, 3]) await connect(pid, node).call(`${service}Initialize`, { version })
@@ -59,9 +61,9 @@ function start(t: TestContext) {
     }
     return { ...client, lock }
   }
-  const writer = async (pid: number, creationFlags: number) => {
+  const writer = async (pid: number, creationFlags: number, size = 1) => {
     const client = await initialize('saCkpt', pid, ['saCkptCheckpointSynchronizeCallback'])
-    const sizes = { checkpointSize: 1, maxSections: 1, maxSectionSize: 1, maxSectionIdSize: 1 }
+    const sizes = { checkpointSize: size, maxSections: 1, maxSectionSize: size, maxSectionIdSize: 1 }
     const { checkpointHandle } = await client.call('saCkptCheckpointOpen', {
       ckptHandle: client.ckptHandle,
       checkpointName: 'a',
@@ -69,9 +71,22 @@ function start(t: TestContext) {
       checkpointOpenFlags: 7,
     })
     const rcOf = async (name: string, args = {}) => (await client.call(name, { checkpointHandle, ...args })).rc
-    return { ...client, rcOf }
+    return { ...client, checkpointHandle, rcOf }
   }
-  return { cpg, cluster: clusters[0]!, connect, initialize, locker, writer }
+  const subscriber = async (absorbBursts: boolean) => {
+    const client = await initialize('saEvt', 1)
+    const { call } = client
+    const { evtHandle } = await call('saEvtInitialize', {
+      version,
+      callbacks: ['saEvtEventDeliverCallback'],
+      absorbBursts,
+    })
+    const { channelHandle } = await call('saEvtChannelOpen', { evtHandle, channelName: 'a', channelOpenFlags: 7 })
+    await call('saEvtEventSubscribe', { channelHandle, filters: [], subscriptionId: 1 })
+    const { eventHandle } = await call('saEvtEventAllocate', { channelHandle })
+    return { ...client, evtHandle, channelHandle, eventHandle }
+  }
+  return { cpg, cluster: clusters[0]!, connect, initialize, locker, writer, subscriber }
 }
 
 describe('the SA Forum calls', () => {
@@ -168,6 +183,85 @@ describe('a connection with SA Forum calls', () => {
     await quiesce(cpg)
     assert.equal(await (await writer(2, flags)).rcOf('saCkptCheckpointStatusGet'), sa.SA_AIS_ERR_NOT_EXIST)
   })
+
+  it('passes its active replica on, until the last client of the node has exited', async t => {
+    const { writer, cpg } = start(t)
+    const flags = sa.SA_CKPT_WR_ACTIVE_REPLICA | sa.SA_CKPT_CHECKPOINT_COLLOCATED
+    const [first, second] = [await writer(1, flags), await writer(2, flags)]
+    await first.rcOf('saCkptActiveReplicaSet')
+    first.session.close()
+    await quiesce(cpg)
+    assert.equal(await second.rcOf('saCkptCheckpointStatusGet'), sa.SA_AIS_OK)
+    second.session.close()
+    assert.equal(await (await writer(3, flags)).rcOf('saCkptCheckpointStatusGet'), sa.SA_AIS_ERR_NOT_EXIST)
+  })
+
+  it('keeps a checkpoint open across a partition', async t => {
+    const { writer, cpg } = start(t)
+    const { rcOf, call, ckptHandle } = await writer(1, sa.SA_CKPT_WR_ALL_REPLICAS)
+    for (const rings of [[[1], [2, 3]], [[1, 2, 3]]]) {
+      cpg.reconfigure(rings)
+      await quiesce(cpg)
+    }
+    assert.equal((await call('saCkptCheckpointUnlink', { ckptHandle, checkpointName: 'a' })).rc, sa.SA_AIS_OK)
+    assert.equal(await rcOf('saCkptCheckpointStatusGet'), sa.SA_AIS_OK)
+  })
+
+  it('gets only 4 MiB of concurrent reads while it does not read its replies', async t => {
+    const { writer, cpg } = start(t)
+    const { rcOf, send, reader, checkpointHandle } = await writer(1, sa.SA_CKPT_WR_ALL_REPLICAS, 1 << 19)
+    const sectionId = sa.SA_CKPT_DEFAULT_SECTION_ID
+    await rcOf('saCkptSectionOverwrite', { sectionId, dataBuffer: new Uint8Array(1 << 19) })
+    let resume = () => {}
+    reader.drained = new Promise(resolve => {
+      resume = resolve
+    })
+    const codes: number[] = []
+    const read = async () =>
+      codes.push((await send('saCkptCheckpointRead', { checkpointHandle, ioVector: [{ sectionId }] })).rc)
+    const reads = Array.from({ length: 12 }, read)
+    await rcOf('saCkptCheckpointStatusGet')
+    assert.equal(codes.length, 8)
+    resume()
+    await settled(cpg, Promise.all(reads))
+    assert.deepEqual(codes, Array(12).fill(sa.SA_AIS_OK))
+  })
+
+  it('has limited memory for patterns and filters', async t => {
+    const { call, session, channelHandle, eventHandle } = await start(t).subscriber(false)
+    const { handles } = session.state<SaConnection>('sa', () => assert.fail()).client
+    const filter = new Uint8Array(1000)
+    handles.add(CLIENT_BYTES_MAX - filter.length)
+    const subscribe = async (subscriptionId: number) =>
+      (await call('saEvtEventSubscribe', { channelHandle, filters: [{ filterType: 1, filter }], subscriptionId })).rc
+    const set = async () =>
+      (await call('saEvtEventAttributesSet', { eventHandle, patternArray: [filter], priority: 0, retentionTime: 0 })).rc
+    const onlyFirst = [sa.SA_AIS_OK, sa.SA_AIS_ERR_NO_RESOURCES]
+    assert.deepEqual(await Promise.all([subscribe(2), subscribe(3)]), onlyFirst)
+    assert.equal(handles.isFull, true)
+    await call('saEvtEventUnsubscribe', { channelHandle, subscriptionId: 2 })
+    assert.deepEqual([await set(), await set()], onlyFirst)
+    await call('saEvtEventFree', { eventHandle })
+    assert.equal(handles.isFull, false)
+  })
+
+  for (const [absorbBursts, blocking, expected] of [
+    [true, false, 30],
+    [false, true, 30],
+    [false, false, 11],
+  ] as const) {
+    it(`gets ${expected} callbacks for a burst of 30 events with ${JSON.stringify({ absorbBursts, blocking })}`, async t => {
+      const { subscriber, cpg, cluster } = start(t)
+      // Limits the backlog to 10 events.
+      t.mock.method(cluster.cmap, 'get', async () => ({ value: 10 }))
+      const { send, evtHandle, eventHandle } = await subscriber(absorbBursts)
+      await send('saEvtDispatch', { evtHandle, blocking })
+      await settled(cpg, Promise.all(Array.from({ length: 30 }, () => send('saEvtEventPublish', { eventHandle }))))
+      let count = 0
+      while ((await send('saEvtDispatch', { evtHandle })).callback !== undefined) count++
+      assert.equal(count, expected)
+    })
+  }
 
   it('gets no synchronize callback after closing the checkpoint', async t => {
     const { writer, cpg } = start(t)

@@ -84,6 +84,19 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
+      'keeps its active replica after finalizing',
+      scenario('sa checkpoints', place, async () => {
+        const creationFlags = sa.SA_CKPT_WR_ACTIVE_REPLICA | sa.SA_CKPT_CHECKPOINT_COLLOCATED
+        for (const call of [sa.saCkptActiveReplicaSet, sa.saCkptCheckpointSynchronize]) {
+          const { ckptHandle = 0n } = await sa.saCkptInitialize({}, VERSION)
+          const opened = await sa.saCkptCheckpointOpen(ckptHandle, 'a', { ...CHECKPOINT, creationFlags }, ALL_FLAGS)
+          assert.deepEqual(await call(opened.checkpointHandle!), OK)
+          await sa.saCkptFinalize(ckptHandle)
+        }
+      }),
+    )
+
+    it(
       'skips a section that is deleted during an iteration',
       scenario('sa checkpoints', place, async () => {
         const { ckptHandle = 0n } = await sa.saCkptInitialize({}, VERSION)
@@ -226,6 +239,21 @@ describe('a client whose coordination server restarts', () => {
         assert.equal((await read()).rc, sa.SA_AIS_ERR_BAD_HANDLE)
         assert.deepEqual(await sa.saCkptFinalize(service), OK)
         await openCheckpoint()
+      }),
+    )
+
+    it(
+      `does not mistake a new checkpoint for an unlinked one (${release} server)`,
+      scenario('sa checkpoints', place, async restart => {
+        const [service, unlinked] = await openCheckpoint()
+        await sa.saCkptCheckpointUnlink(service, 'a')
+        const [, successor] = await openCheckpoint()
+        await restart(release)
+        // The first call may still use the old connection.
+        await sa.saCkptCheckpointStatusGet(successor)
+        assert.equal((await sa.saCkptSectionOverwrite(unlinked, ID, bytes(9))).rc, sa.SA_AIS_ERR_BAD_HANDLE)
+        const { ioVector } = await sa.saCkptCheckpointRead(successor, [{ sectionId: ID }])
+        assert.deepEqual(ioVector?.[0]?.dataBuffer, bytes(1, 2, 3))
       }),
     )
 
