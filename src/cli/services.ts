@@ -7,6 +7,7 @@ import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
 import { nodesInWords } from '../library/core/members.js'
+import { isMisspelling } from '../library/core/nearest-option.js'
 import { userOrGroup } from '../runtime/executive/host.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { getopt, wholeNumber } from './getopt.js'
@@ -15,7 +16,7 @@ import { durationOption, type OptionValues, SERVICES_PROGRAM as PROGRAM } from '
 import { overviewOf } from './services/overview.js'
 import { waitUntilReady } from './services/ready.js'
 import { serve } from './services/serve.js'
-import { isShellCommand, runShellCommand } from './services/shell-commands.js'
+import { isShellCommand, runShellCommand, SHELL_COMMAND_NAMES } from './services/shell-commands.js'
 import { backupCommand } from './services-backup.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
 
@@ -105,6 +106,8 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   const [first, second] = commandLine.operands
   // A single word is a name to list, even if it is also a command.
   if (!isServing && second !== undefined && isShellCommand(first)) return runShellCommand(first, args, USAGE, terminal)
+  const meant = isServing || first === undefined ? undefined : meantCommand(first)
+  if (meant !== undefined && second !== undefined) throw misuse(`unknown command '${first}'; did you mean '${meant}'?`)
   const options = new Map<string, string>()
   for (const { name, value } of commandLine.options) {
     if (name === '?') throw new Failure(`${value}\n${USAGE}`)
@@ -132,6 +135,11 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
     await work.finally(() => cluster.close())
   }
   return 0
+}
+
+function meantCommand(word: string): string | undefined {
+  const names = [SERVE, 'backup', 'restore', ...SHELL_COMMAND_NAMES]
+  return names.includes(word) ? undefined : names.find(name => isMisspelling(word, name))
 }
 
 function misuse(message: string): Failure {

@@ -35,6 +35,8 @@ export type Tool = (args: readonly string[], terminal: Terminal) => Promise<numb
  */
 export async function runTool(tool: Tool, args: readonly string[]): Promise<void> {
   nameProcess()
+  // Without a handler, Node.js would open its debugger, through which any local user can run code in this process.
+  process.on('SIGUSR1', () => {})
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (unwritable !== undefined) return
     unwritable = error.code === 'EPIPE' ? 0 : 1

@@ -47,6 +47,10 @@ describe('a lock that moves between nodes', { skip: interopSkip() }, () => {
     assert.equal(await finished(next), 0)
     assert.equal(await finished(program), 124)
     assert.match(program.stdout, /terminated/)
+    const standby = site.start('exec $cs elect standby -- true', 3)
+    await site.fails('$cs lock -n -E 0 free -- true', 125, /nothing was granted: no quorum/, 3)
+    site.cluster.heal()
+    assert.equal(await finished(standby), 0)
   })
 
   it('stops the command while its server is frozen', async () => {

@@ -53,6 +53,15 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
     assert.equal(await finished(program), 137)
   })
 
+  it('opens no debugger if it gets SIGUSR1 while it waits', async () => {
+    const { wrapper } = await site.holder('debugger')
+    const next = await site.successor('debugger')
+    next.signal('SIGUSR1')
+    await site.waiters('debugger')
+    await site.output(`kill -KILL ${wrapper}`)
+    assert.deepEqual([await finished(next), next.stderr], [0, ''])
+  })
+
   it('is stopped if the guard is killed', async () => {
     const { program, guard } = await site.holder('guard', { options: '-k 0.1' })
     const next = await site.successor('guard')
@@ -77,7 +86,7 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
     await site.output(`kill -USR2 ${command}`)
     assert.equal(await finished(next), 0)
     assert.equal(await finished(program), 140)
-    assert.match(program.stderr, /stopping its background processes/)
+    assert.match(program.stderr, /stopping its background processes.*SIGKILL.*--kill-after/s)
   })
 
   it('does not leave the lock to a daemon that has inherited the connection', async () => {

@@ -123,7 +123,8 @@ export class CommandSupervisor {
       signalSession(session, 'SIGTERM')
       warn('the command has exited; stopping its background processes')
     }
-    await sessionExits(session, killAfterMs)
+    if (!(await sessionExits(session, killAfterMs)))
+      warn('sending SIGKILL to the remaining processes; see --kill-after')
     await killSession(session)
   }
 }

@@ -81,7 +81,9 @@ export function parseShellArguments(
   for (const [a, b] of CONTRADICTIONS) if (options.has(a) && options.has(b)) throw misuse(`--${a} contradicts --${b}`)
   // Node.js has replaced the invalid bytes, which would silently change a key or a file name.
   if (args.some(arg => arg.includes('\ufffd')) && !isUtf8(readFileSync('/proc/self/cmdline')))
-    throw servicesFailure('an argument is not UTF-8; pass binary data on standard input')
+    throw servicesFailure(
+      `an argument is not UTF-8; ${words.length > 0 ? 'put the command in a script' : 'pass binary data on standard input'}`,
+    )
   const format = (['json', 'bytes'] as const).find(each => options.has(each)) ?? 'text'
   return { operands, options, format, words }
 }

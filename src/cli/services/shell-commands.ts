@@ -45,6 +45,8 @@ const COMMANDS = {
   },
 } satisfies Record<string, ShellCommand>
 
+export const SHELL_COMMAND_NAMES: readonly string[] = Object.keys(COMMANDS)
+
 export function isShellCommand(word: string | undefined): word is keyof typeof COMMANDS {
   return word !== undefined && Object.hasOwn(COMMANDS, word)
 }

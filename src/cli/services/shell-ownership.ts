@@ -2,7 +2,8 @@
 // In: parsed arguments. Out: calls of the coordination server, a supervised command, and an exit status.
 
 import { constants } from 'node:os'
-import { WaitTimeoutError } from '../../library/core/errors.js'
+import { setTimeout as pause } from 'node:timers/promises'
+import { NoQuorumError, ResultUnknownError, WaitTimeoutError } from '../../library/core/errors.js'
 import type { Terminal } from '../tool.js'
 import { CommandGuard } from './command-guard.js'
 import type { CommandExit, WrappedCommand } from './command-process.js'
@@ -19,6 +20,8 @@ const STATUS_MAX = 255
 /** Shells report death by a signal as this plus the signal's number. */
 const SIGNAL_STATUS = 128
 const KILL_AFTER_MS = 1000
+/** The delay before a request is repeated on a node without a majority. */
+const RETRY_MS = 250
 
 interface Grant {
   readonly handle: number
@@ -108,10 +111,22 @@ function acquirer<Held extends Grant>(
 ): (connection: ShellConnection) => Promise<Held> {
   const waitMs = options.has('nonblock') ? 0 : durationOption(options, 'timeout')
   const status = integerOption(options, 'conflict-exit-code', 0, STATUS_MAX) ?? conflictStatus
-  return connection =>
-    connection.wait<Held>(call, args, waitMs).catch(error => {
-      throw error instanceof WaitTimeoutError ? new ShellOutcome(error.message, status) : error
-    })
+  return async connection => {
+    const end = performance.now() + (waitMs ?? Number.POSITIVE_INFINITY)
+    let outage: Error | undefined
+    for (let leftMs = waitMs; ; leftMs = waitMs && Math.max(1, Math.ceil(end - performance.now()))) {
+      try {
+        return await connection.wait<Held>(call, args, leftMs)
+      } catch (error) {
+        if (error instanceof WaitTimeoutError) throw outage ?? new ShellOutcome(error.message, status)
+        if (!(error instanceof NoQuorumError || error instanceof ResultUnknownError)) throw error
+        // The message speaks of a replicated command, which a user would take for the wrapped one.
+        outage = servicesFailure(`nothing was granted: ${error.message.replace(/the command/g, 'the request')}`)
+        if (performance.now() >= end) throw outage
+      }
+      await pause(RETRY_MS)
+    }
+  }
 }
 
 async function own<Held extends Grant>(
@@ -122,6 +137,8 @@ async function own<Held extends Grant>(
   const acquire = acquirer(parsed, ownership)
   const killAfterMs = durationOption(parsed.options, 'kill-after') ?? KILL_AFTER_MS
   const warn = (message: string): void => terminal.err(`${SERVICES_PROGRAM}: ${message}`)
+  const changed = Object.keys(process.env).filter(name => process.env[name]?.includes('\ufffd'))
+  if (changed.length > 0) warn(`bytes that are not UTF-8 were replaced in the environment: ${changed.join(', ')}`)
   const exit = await ShellConnection.use(async connection => {
     const guard = new CommandGuard(connection)
     try {

@@ -62,6 +62,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     assert.equal(await wrong('--jsn'), "corosync-services: unrecognized option '--jsn'")
     assert.equal(await wrong('--begin', '--json'), 'corosync-services: --begin cannot be combined with other arguments')
     assert.equal(await wrong('a', 'b'), "corosync-services: unexpected argument: 'b'")
+    assert.equal(await wrong('lokc', 'a'), "corosync-services: unknown command 'lokc'; did you mean 'lock'?")
     assert.equal(await wrong('serve', 'a'), "corosync-services: unexpected argument: 'a'")
     assert.equal(
       await wrong('serve', '--mode=rw'),

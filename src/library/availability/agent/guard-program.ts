@@ -143,7 +143,7 @@ function checkDeadlines(): void {
 
 prioritize()
 // A service manager may send these signals to all processes of a service. The guard must exit last.
-for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT'] as const) process.on(signal, () => {})
+for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1'] as const) process.on(signal, () => {})
 createInterface({ input: process.stdin })
   .on('line', line => receive(parse(line)))
   .on('close', async () => {
