@@ -43,7 +43,7 @@ function get(value, type, place) {
 
 /** Collects the converters of a structure and its members. Those without a body are written in c/src. */
 function addConverters(converters, type, isOutput) {
-  if (type.scalar || type.isAlwaysTrueInC || type.c === 'SaNameT') return
+  if (type.scalar || type.suppliedInC || type.c === 'SaNameT') return
   if (!type.c) return addConverters(converters, type.item, isOutput)
   const fields = Object.entries(type.fields ?? {})
   for (const [, member] of fields) addConverters(converters, member, isOutput)
@@ -62,13 +62,13 @@ function addConverters(converters, type, isOutput) {
 }
 
 function parameterOf([name, type]) {
-  if (type.isAlwaysTrueInC) return []
+  if (type.suppliedInC) return []
   if (type.isOutput) return declare(type.c, `*${name}`)
   return type.scalar ? declare(type.pointer ?? type.c, name) : `const ${type.c} *${name}`
 }
 
 function inputOf([name, type]) {
-  if (type.isAlwaysTrueInC) return [`put_true(&call, "${name}");`]
+  if (type.suppliedInC) return [`put_${type.suppliedInC}(&call, "${name}");`]
   if (type.isOutput) return [`require(&call, ${name});`]
   if (type.scalar && !type.pointer) return put('&call', `"${name}"`, type, name)
   const lines = put('&call', `"${name}"`, type, `*${name}`)

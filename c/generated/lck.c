@@ -51,6 +51,7 @@ SaAisErrorT saLckResourceOpen(
 	put_number(&call, "resourceFlags", resourceFlags);
 	put_lenient_timeout(&call, "timeout", timeout);
 	require(&call, lockResourceHandle);
+	put_thread(&call, "thread");
 	if (call_run(&call)) {
 		*lockResourceHandle = integer_of(call_result(&call, "lockResourceHandle"));
 	}
@@ -70,6 +71,7 @@ SaAisErrorT saLckResourceOpenAsync(
 	put_u64(&call, "invocation", invocation);
 	put_SaNameT(&call, "lockResourceName", lockResourceName);
 	put_number(&call, "resourceFlags", resourceFlags);
+	put_thread(&call, "thread");
 	call_run(&call);
 	return call_end(&call);
 }

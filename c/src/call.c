@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "connection.h"
 
@@ -213,6 +215,11 @@ void end_array(struct call *call)
 void put_true(struct call *call, const char *key)
 {
 	put(call, key, "true");
+}
+
+void put_thread(struct call *call, const char *key)
+{
+	put_number(call, key, syscall(SYS_gettid));
 }
 
 void put_number(struct call *call, const char *key, int64_t number)

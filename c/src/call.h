@@ -53,6 +53,8 @@ void end_object(struct call *call);
 void begin_array(struct call *call, const char *key);
 void end_array(struct call *call);
 void put_true(struct call *call, const char *key);
+/* A number that identifies the calling thread. */
+void put_thread(struct call *call, const char *key);
 void put_number(struct call *call, const char *key, int64_t number);
 void put_size(struct call *call, const char *key, uint64_t size);
 void put_u64(struct call *call, const char *key, uint64_t integer);

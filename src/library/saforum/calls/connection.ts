@@ -32,6 +32,9 @@ export type SaReply = { readonly rc: SaAisErrorT } & Record<string, unknown>
 export const CLIENT_SESSIONS_MAX = 1024
 /** The asynchronous calls whose commands are not committed yet. */
 const CLIENT_OPERATIONS_MAX = 1024
+/** With more uncommitted calls, the reply to an asynchronous send waits for the oldest. */
+const SEND_WINDOW = 256
+const SENDS = /^saMsgMessage(Send|Reply)Async$/
 /** How long the reply to an asynchronous call waits for the commit. */
 const COMMIT_MS = 250
 /** The calls that create handles, timers, subscriptions, patterns or receipts. Each dispatched event has a handle. */
@@ -94,6 +97,9 @@ export class SaConnection {
   /** The name of the finalizing function of each open session. */
   readonly #sessions = new Map<bigint, string>()
   #initializing = 0
+  /** The first send waits for its commit, because the replica may still be starting. */
+  #hasSent = false
+  #lastSend: Promise<unknown> | undefined
   /** The callback that the running dispatch has taken. */
   #taken: { readonly callback: string; readonly args: readonly unknown[] } | undefined
 
@@ -105,6 +111,7 @@ export class SaConnection {
 
   call(name: string, args: readonly unknown[], running?: CancellableCall): Promise<SaReply> {
     if (this.client.handles.isFull && ALLOCATES.test(name)) return Promise.resolve({ rc: SA_AIS_ERR_NO_RESOURCES })
+    if (name.startsWith('saLckResourceOpen')) this.client.thread = args.at(-1) as number | undefined
     return this.client.run(() => (FUNCTIONS[name] as (...args: unknown[]) => Promise<SaReply>)(...args), running)
   }
 
@@ -114,11 +121,26 @@ export class SaConnection {
     if (operations.size >= CLIENT_OPERATIONS_MAX) return { rc: SA_AIS_ERR_TRY_AGAIN }
     const reply = await this.call(name, args)
     const latest = [...operations].at(-1)
-    if (reply.rc === SA_AIS_OK && latest !== undefined) {
-      await within(COMMIT_MS, latest).catch(() => {})
-      await nextTurn()
-    }
+    if (reply.rc !== SA_AIS_OK) return reply
+    const isSend = SENDS.test(name)
+    if (isSend) this.#lastSend = latest
+    if (!isSend || !this.#hasSent) await this.#committed(latest)
+    else if (operations.size > SEND_WINDOW) await this.#committed(operations.values().next().value)
+    this.#hasSent ||= isSend
     return reply
+  }
+
+  /** Sends return before their commit, so the calls that would reveal this wait instead. */
+  sendsCommitted(): Promise<void> | undefined {
+    const last = this.#lastSend
+    this.#lastSend = undefined
+    return last && this.#committed(last)
+  }
+
+  async #committed(operation: Promise<unknown> | undefined): Promise<void> {
+    if (operation === undefined) return
+    await within(COMMIT_MS, operation).catch(() => {})
+    await nextTurn()
   }
 
   async initialize(prefix: string, callbackNames: readonly string[], version: unknown): Promise<SaReply> {

@@ -84,7 +84,7 @@ function ckpt(): SaInterface {
         invocation,
         checkpointName: optional(NAME),
         ...opening,
-        validateFirst: { ...optional(BOOLEAN), isAlwaysTrueInC: true },
+        validateFirst: { ...optional(BOOLEAN), suppliedInC: 'true' },
       },
       saCkptCheckpointUnlink: { ckptHandle, checkpointName: NAME },
       saCkptCheckpointRetentionDurationSet: { checkpointHandle, retentionDuration: TIME },
@@ -231,6 +231,7 @@ function msg(): SaInterface {
 function lck(): SaInterface {
   const [lckHandle, lockResourceHandle] = [HANDLE, HANDLE]
   const opening = { lockResourceName: NAME, resourceFlags: U32 }
+  const thread: SaType = { ...optional(U32), suppliedInC: 'thread' }
   const request = { lockId: out(LOCK_ID), lockMode: saNumber('SaLckLockModeT'), lockFlags: U32, waiterSignal: U64 }
   return {
     handle: 'lckHandle',
@@ -242,8 +243,8 @@ function lck(): SaInterface {
     ],
     generated: {
       saLckOptionCheck: { lckHandle, lckOptions: out(U32) },
-      saLckResourceOpen: { lckHandle, ...opening, timeout: lenientTimeout, lockResourceHandle: out(HANDLE) },
-      saLckResourceOpenAsync: { lckHandle, invocation, ...opening },
+      saLckResourceOpen: { lckHandle, ...opening, timeout: lenientTimeout, lockResourceHandle: out(HANDLE), thread },
+      saLckResourceOpenAsync: { lckHandle, invocation, ...opening, thread },
       saLckResourceClose: { lockResourceHandle },
       saLckResourceLock: { lockResourceHandle, ...request, timeout, lockStatus: out(saNumber('SaLckLockStatusT')) },
       saLckResourceLockAsync: { lockResourceHandle, invocation, ...request },

@@ -16,6 +16,8 @@ const VERSION = saObject({ releaseCode: NAME, majorVersion: U8, minorVersion: U8
 const VARIABLE = { ...NAME, isOptional: true }
 const ENVIRONMENT = { ...saObject({ [AGENT_VARIABLE]: VARIABLE, [COMPONENT_VARIABLE]: VARIABLE }), isOptional: true }
 
+const AFTER_SENDS = ['saMsgDispatch', 'saMsgQueueStatusGet', 'saMsgFinalize']
+
 /** `run` receives the arguments in the order of `parameters`. */
 function handlerOf(
   parameters: SaFields,
@@ -67,6 +69,16 @@ function* callsOf(prefix: string, service: SaInterface): Generator<[string, Call
   }
 }
 
+function afterSends(handler: CallHandler): CallHandler {
+  return (args, running) => {
+    const { session } = running
+    const committing = session.state('sa', () => new SaConnection(session)).sendsCommitted()
+    return committing?.then(() => handler(args, running)) ?? handler(args, running)
+  }
+}
+
 export const SA_CALLS: CallTable = Object.fromEntries(
-  Object.entries(SA_INTERFACES).flatMap(([prefix, service]) => [...callsOf(prefix, service)]),
+  Object.entries(SA_INTERFACES)
+    .flatMap(([prefix, service]) => [...callsOf(prefix, service)])
+    .map(([name, handler]) => [name, AFTER_SENDS.includes(name) ? afterSends(handler) : handler]),
 )

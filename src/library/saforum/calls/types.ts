@@ -27,8 +27,8 @@ export interface SaType {
   readonly pointer?: string
   /** The member of a C union that receives an output. */
   readonly member?: string
-  /** The C function has no such parameter. */
-  readonly isAlwaysTrueInC?: boolean
+  /** The C function has no such parameter, and `put_...` with this suffix supplies the value. */
+  readonly suppliedInC?: 'true' | 'thread'
   readonly isOptional?: boolean
   readonly isOutput?: boolean
   readonly isHandle?: boolean

@@ -66,6 +66,8 @@ export class SaClient {
   readonly callbacks = new Quota(CLIENT_CALLBACKS_MAX)
   /** The commands of asynchronous calls that are not committed yet. */
   readonly operations = new Set<Promise<unknown>>()
+  /** The client's number for the thread that is opening a lock resource. Valid until the first `await`. */
+  thread: number | undefined
   readonly #exit = new AbortController()
   readonly #turn: () => Promise<void>
   #unpacedBytes = 0

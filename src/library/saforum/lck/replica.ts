@@ -50,6 +50,9 @@ export interface OpenedLck {
   readonly number: number
   readonly name: string
   readonly user: LckUser
+  readonly thread: number | undefined
+  /** The vertex in the wait-for graph. */
+  readonly connection: number
   readonly locks: Set<WantedLck>
   /** True once the open command is committed. */
   isOpen: boolean
@@ -151,9 +154,26 @@ export class LckState extends Claims<WantedLck, LckLock> {
     return { connection: ++this.#lastConnection, opened: new Set(), blocked }
   }
 
+  /** Threads that share a session can wait for each other, so each one is a vertex of its own. */
+  #connectionOf(user: LckUser, thread: number | undefined): number {
+    if (thread === undefined) return user.connection
+    for (const opened of user.opened) if (opened.thread === thread) return opened.connection
+    return ++this.#lastConnection
+  }
+
   /** Opens a resource. `waitMs`: the timeout, or undefined for none. */
   async open(user: LckUser, name: string, isCreating: boolean, waitMs: number | undefined): Promise<OpenedLck> {
-    const opened: OpenedLck = { number: ++this.#lastOpened, name, user, locks: new Set(), isOpen: false }
+    const thread = this.client?.thread
+    const connection = this.#connectionOf(user, thread)
+    const opened: OpenedLck = {
+      number: ++this.#lastOpened,
+      name,
+      user,
+      thread,
+      connection,
+      locks: new Set(),
+      isOpen: false,
+    }
     this.#opened.set(opened.number, opened)
     user.opened.add(opened)
     try {
@@ -393,9 +413,8 @@ export class LckState extends Claims<WantedLck, LckLock> {
   }
 }
 
-function openCommand({ number, name, user }: OpenedLck, isCreating: boolean): Uint8Array {
-  const { connection, blocked } = user
-  return openLckCommand({ number, name, connection, isCreating, hasCallback: blocked !== undefined })
+function openCommand({ number, name, user, connection }: OpenedLck, isCreating: boolean): Uint8Array {
+  return openLckCommand({ number, name, connection, isCreating, hasCallback: user.blocked !== undefined })
 }
 
 /** Maps an unknown outcome to TRY_AGAIN. A retry is safe, because the library undoes such a command. */

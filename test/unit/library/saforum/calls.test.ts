@@ -160,6 +160,37 @@ describe('a connection with SA Forum calls', () => {
     assert.equal((await requests[1 - refused]!).lockStatus, sa.SA_LCK_LOCK_GRANTED)
   })
 
+  it('lets a thread wait for another thread, but not for itself', async t => {
+    const { call, lckHandle } = await start(t).initialize('saLck', 1)
+    const lock = async (thread: number) => {
+      const { lockResourceHandle } = await call('saLckResourceOpen', {
+        lckHandle,
+        lockResourceName: 'a',
+        resourceFlags: 1,
+        thread,
+      })
+      const request = { lockResourceHandle, lockMode: 2, lockFlags: sa.SA_LCK_LOCK_NO_QUEUE, waiterSignal: 0 }
+      return (await call('saLckResourceLock', request)).lockStatus
+    }
+    assert.deepEqual(
+      [await lock(1), await lock(2), await lock(1)],
+      [sa.SA_LCK_LOCK_GRANTED, sa.SA_LCK_LOCK_NOT_QUEUED, sa.SA_LCK_LOCK_DEADLOCK],
+    )
+  })
+
+  it('waits for the commit of an asynchronous send only when it dispatches', async t => {
+    const { call, send, msgHandle } = await start(t).initialize('saMsg', 1, ['saMsgMessageDeliveredCallback'])
+    const message = { type: 0, version: 0, priority: 0, data: new Uint8Array(1) }
+    const args = { msgHandle, destination: 'a', message }
+    await call('saMsgMessageSend', args)
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    await call('saMsgMessageSendAsync', { ...args, invocation: 1, ackFlags: 0 })
+    // The ring does not run during `send`.
+    await send('saMsgMessageSendAsync', { ...args, invocation: 2, ackFlags: 1 })
+    assert.deepEqual((await call('saMsgDispatch', { msgHandle })).args, [2n, sa.SA_AIS_ERR_NOT_EXIST])
+    t.mock.timers.reset()
+  })
+
   it('loses its locks in a partition, and can lock again afterwards', async t => {
     const { locker, cpg } = start(t)
     const { lock, call } = await locker(1)
