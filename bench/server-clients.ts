@@ -44,6 +44,7 @@ function spawn(node: number, ...args: readonly unknown[]): HostProcess {
 async function run(...args: readonly unknown[]): Promise<Readings> {
   const client = spawn(1, CLIENT, ...args)
   if ((await client.exited) !== 0) throw new Error(`the client '${args.join(' ')}' failed: ${client.stderr}`)
+  console.error(`${Math.round(process.uptime())} s: ${args.join(' ')}: ${client.stdout.trim()}`)
   return JSON.parse(client.stdout)
 }
 
