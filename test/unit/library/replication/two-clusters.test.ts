@@ -81,10 +81,11 @@ describe('a replica with the data of another cluster', { timeout: 120_000 }, () 
     await shop.read()
     const [stray] = (await start([1], [1, 2, 3], port)) as [Cluster]
     await eventually('one ring', () => stray.members.length === 3)
-    await assert.rejects(
-      openRegister(stray).then(({ read }) => read()),
-      /two clusters have met/,
-    )
+    await assert.rejects(async () => {
+      const { read } = await openRegister(stray)
+      // If the others reply late, node 1 first continues as the only voter of its own state.
+      await eventually('the refusal', async () => (await read()) !== 'stray')
+    }, /two clusters have met/)
     assert.equal(await shop.read(), 'shop')
     await closeAll()
 
