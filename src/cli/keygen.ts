@@ -14,7 +14,7 @@ const RANDOM_FILE = '/dev/urandom'
 const BYTES_MIN = 128
 const BYTES_MAX = 4096
 
-/** What differs between the two programs. */
+/** The differences between the two programs. */
 interface KeyGenerator {
   readonly program: string
   readonly title: string

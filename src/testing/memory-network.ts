@@ -19,7 +19,7 @@ interface Port extends AttachedEngine {
   readonly inbox: Fifo<{ readonly bytes: Uint8Array; readonly from: string }>
 }
 
-/** What the latest run of a node knows about its peers. */
+/** The peers of a node, as its latest run knows them. */
 interface PeerTable {
   /** The address of each listed node, including this one. */
   addresses: ReadonlyMap<number, string>
