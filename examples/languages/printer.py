@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Prints pages while it holds the lock 'printer'. It continues where printer.sh or printer.ts stopped."""
 
 import json
