@@ -23,6 +23,15 @@ export const JOIN_SAFELY = 0x100
 export const JOIN_EARLY_RECEIPTS = 0x200
 const RECEIPT_PREFIX = 0x29024d52
 const RECORD_PREFIX = 0x2c024d52
+const CONFIRM_PREFIX = 0x42024d52
+const BARRIER_BYTES = 36
+const BARRIER_VIEW = 20
+
+/** With JOIN_EARLY_RECEIPTS, a replica's read barrier is delivered only on the node of its sender. */
+export function isReadBarrier(buf: Uint8Array, off: number, len: number): boolean {
+  if (len !== BARRIER_BYTES || readU32(buf, off, true) !== CONFIRM_PREFIX) return false
+  return readU32(buf, off + BARRIER_VIEW, true) === 0
+}
 
 /** The mask of the JOIN flags that configure safe delivery. */
 export const JOIN_SAFETY_FLAGS = JOIN_SAFELY | JOIN_EARLY_RECEIPTS

@@ -57,6 +57,13 @@ export async function syncReplica<Result>(driver: ReplicaDriver<Result>): Promis
   return new Promise((resolve, reject) => driver.algorithm.sync(resolve, error => rejectWith(reject, error)))
 }
 
+/** Like `syncReplica`, without involving the other replicas or a disk where that is possible. */
+export function readReplica<Result>(driver: ReplicaDriver<Result>): Promise<void> {
+  const { control } = driver.algorithm
+  if (control === undefined || driver.isClosed) return syncReplica(driver)
+  return new Promise((resolve, reject) => control.read(resolve, error => rejectWith(reject, error)))
+}
+
 function checkCommand<Result>(driver: ReplicaDriver<Result>, { length }: Uint8Array): void {
   if (driver.isClosed) throw driver.closeError('no')
   if (length <= COMMAND_BYTES_MAX) return

@@ -145,7 +145,7 @@ class CommittedReplica implements CpgListener, SimReplica {
     // Reads use a separate client id, because a replica's reads and commands may overtake each other.
     const call = this.#checker.called(`read ${this.#reads++} of ${this.pid}`, command, -this.pid, this.copy)
     this.waiting++
-    this.core.sync(
+    this.core[this.#reads % 2 === 0 ? 'sync' : 'read'](
       () => {
         this.waiting--
         this.#checker.answeredRead(this.copy, call, audited.read(command))

@@ -108,7 +108,12 @@ export class LocalConnection implements CpgConnection {
 
   deliverSafely(hasEarlyReceipts = false): void {
     if (this.safe !== undefined) return
-    this.safe = new SafeDelivery(this.listener, () => this.#host.beginsWaiting(this), hasEarlyReceipts)
+    this.safe = new SafeDelivery(
+      this.listener,
+      () => this.#host.beginsWaiting(this),
+      hasEarlyReceipts,
+      this.#host.port.nodeId,
+    )
     this.listener = this.safe
     this.#host.followsSafety(this)
   }

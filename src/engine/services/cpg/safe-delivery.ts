@@ -6,7 +6,7 @@
 //   uncertain    The ring is gone. Held events and the ring's remaining events are delivered immediately, although
 //                other nodes may not have them. This state lasts until the next ring is announced.
 
-import { earlyKindOf } from '../../../base/wire/cpg-safety-ipc.js'
+import { earlyKindOf, isReadBarrier } from '../../../base/wire/cpg-safety-ipc.js'
 import type { RingIdentity } from '../../totem/types.js'
 import { KeptEvents } from './kept-events.js'
 import type { CpgListener, CpgMembershipChange, CpgPartialType } from './types.js'
@@ -16,6 +16,7 @@ export class SafeDelivery implements CpgListener {
   /** Returns the current event's position in the total order. */
   readonly #position: () => number
   readonly #hasEarlyReceipts: boolean
+  readonly #nodeId: number
   readonly #kept = new KeptEvents()
   /**
    * The position of the last replicated record that not every node has yet, or 0. Used only with early receipts, which
@@ -26,7 +27,8 @@ export class SafeDelivery implements CpgListener {
   /** True once the listener has been notified that earlier messages may be missing. */
   #isTorn = false
 
-  constructor(listener: CpgListener, position: () => number, hasEarlyReceipts = false) {
+  constructor(listener: CpgListener, position: () => number, hasEarlyReceipts = false, nodeId = 0) {
+    this.#nodeId = nodeId
     this.#listener = listener
     this.#position = position
     this.#hasEarlyReceipts = hasEarlyReceipts
@@ -58,6 +60,7 @@ export class SafeDelivery implements CpgListener {
   }
 
   deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
+    if (this.#hasEarlyReceipts && nodeId !== this.#nodeId && isReadBarrier(buf, off, len)) return
     const kind = this.#isCertain && this.#hasEarlyReceipts ? earlyKindOf(buf, off, len) : undefined
     if (kind !== undefined) {
       if (kind === 'record') this.#unsafeRecord = this.#position()

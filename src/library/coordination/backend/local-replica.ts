@@ -8,6 +8,7 @@ import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer } from '../../core/timers.js'
 import { createAlgorithm } from '../../replication/algorithm.js'
 import {
+  readReplica,
   relayCommand,
   submitCommand,
   submitWithCallbacks,
@@ -62,6 +63,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   /** Keeps the replicated service time. Undefined for a service that does not use one. */
   readonly #time: TimeKeeper | undefined
   readonly #lease: LeaseLength
+  readonly #hasLeases: boolean
   readonly #limit: { readonly max: number }
   readonly #batches: CommandBatches
   readonly #evictor: Evictor | undefined
@@ -139,7 +141,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
           onEnd(error)
         },
       })
-      replica = new LocalReplica(cluster, machine, driver)
+      replica = new LocalReplica(cluster, service, machine, driver)
       unfollow = await followQuorum(cluster, driver, voters)
       await driver.join()
       keepGrants(cluster, machine.gate, driver)
@@ -151,10 +153,16 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     }
   }
 
-  private constructor(cluster: ClusterHandle, machine: ConnectedMachine<unknown>, driver: ReplicaDriver<unknown>) {
+  private constructor(
+    cluster: ClusterHandle,
+    service: string,
+    machine: ConnectedMachine<unknown>,
+    driver: ReplicaDriver<unknown>,
+  ) {
     this.driver = driver
     this.#machine = machine
     this.#lease = LeaseLength.of(cluster)
+    this.#hasLeases = isLockService(service) || service === 'queues'
     this.#limit = commandLimitOf(cluster)
     this.#batches = new CommandBatches((batch, resolve, reject) => {
       // The service time is still known: it was when the commands were batched, in this same turn of the event loop.
@@ -283,7 +291,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     // Waiting commands are submitted before the read.
     if (time !== undefined && this.#waiting > 0) await this.#settleRead(time)
     this.#batches.flush()
-    await syncReplica(this.driver)
+    // A client renews its lease by reading until it learns of level 3, so the other replicas must see such reads.
+    await (this.#hasLeases ? syncReplica : readReplica)(this.driver)
     if (time === undefined || time.isReady || this.driver.algorithm.index === 0) return
     await this.#settleRead(time, this.#lease.callSeconds - (this.driver.timers.now() - calledAt) / 1000)
   }

@@ -172,6 +172,13 @@ export class ConsensusCore implements ReplicaContext {
     return this.#ring
   }
 
+  /** The open term, if it has committed its first entry and this replica can commit further ones. */
+  get committingTerm(): Term | undefined {
+    if (!this.follows || !this.isCertain || this.#isDeparting || this.#isUnfit) return undefined
+    const isHealthy = this.memory.log.isOpenCommitted && !this.awaitsDisks && this.obstacle === undefined
+    return isHealthy ? this.#term?.id : undefined
+  }
+
   get hasOpenTerm(): boolean {
     return this.#term !== undefined
   }

@@ -75,6 +75,11 @@ export class MachineQueue<Result> {
     return this.#restores > 0
   }
 
+  /** Everything that was committed has been applied. */
+  get isIdle(): boolean {
+    return this.#work.length === 0 && !this.#calls.isBusy
+  }
+
   /** Queues a reset of the command count and of incomplete commands, because a new replicated state starts here. */
   begin(): void {
     this.#work.push(() => {

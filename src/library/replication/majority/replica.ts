@@ -33,6 +33,7 @@ import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
 import { haltError } from './halt-errors.js'
 import { QuorumFollower } from './quorum-follower.js'
+import { ReadBarriers } from './read-barriers.js'
 import { replicaHealth } from './status.js'
 import { VoterChanges } from './voter-changes.js'
 
@@ -98,6 +99,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   readonly #submissions = new SequenceMap<Submission<Result>>()
   readonly #syncs = new Map<number, CommandCallbacks<void>[]>()
+  readonly #barriers: ReadBarriers
   /** Messages of the upgrade protocol, which overtake all others. */
   readonly #urgent: Uint8Array[] = []
   /** The number of the command in the message that was taken last, or 0. */
@@ -145,7 +147,15 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       ...(directory === undefined ? {} : { storage: directory }),
       ...(directory?.isSynced ? { home: directory.home } : {}),
     })
-    this.#group = new ConfirmedDelivery(this.#core, true)
+    this.#barriers = new ReadBarriers(this.#core, {
+      completed: ({ resolve, reject }) => {
+        this.#stalledSeconds = 0
+        if (this.#machine.isIdle) resolve()
+        else this.sync(resolve, reject)
+      },
+      syncInstead: ({ resolve, reject }) => this.sync(resolve, reject),
+    })
+    this.#group = new ConfirmedDelivery(this.#core, true, this.#barriers)
     this.#voters = new VoterChanges(this.#core)
     this.#configuredVoters = new ConfiguredVoters(
       this.#core,
@@ -324,6 +334,12 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#options.output.wake()
   }
 
+  read(resolve: () => void, reject: (error: unknown) => void): void {
+    if (this.#state !== 'active' || this.#group.barriers === undefined) this.sync(resolve, reject)
+    else this.#barriers.add({ resolve, reject })
+    this.#options.output.wake()
+  }
+
   /** Calls back when the change of voters is committed. */
   setVoter(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void {
     if (this.#refuses(reject)) return
@@ -379,7 +395,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   #rejectSyncs(error: Error): void {
-    const waiting = [...this.#syncs.values()].flat()
+    const waiting = [...this.#syncs.values(), this.#barriers.clear()].flat()
     this.#syncs.clear()
     for (const { reject } of waiting) reject(error)
   }
@@ -511,7 +527,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
    */
   #watchStall(): void {
     const limit = this.#options.service?.stallSeconds
-    const hasCalls = this.#submissions.size + this.#syncs.size > 0 && !this.#machine.isRestoring
+    const isWaiting = this.#submissions.size + this.#syncs.size > 0 || !this.#barriers.isEmpty
+    const hasCalls = isWaiting && !this.#machine.isRestoring
     this.#stalledSeconds = hasCalls ? this.#stalledSeconds + 1 : 0
     // rule: stalled-calls-fail
     if (limit === undefined || !hasCalls || this.#stalledSeconds < limit()) return
@@ -610,6 +627,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   /** Runs after every event. */
   #review(): void {
     this.#machine.run()
+    this.#barriers.review()
     this.#voters.review()
     this.#configuredVoters.review()
     this.#quorumFollower?.review(this.#group.isExcluded)

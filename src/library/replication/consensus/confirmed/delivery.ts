@@ -37,7 +37,15 @@ type Waiting =
   | { readonly place: number; readonly from: ReplicaAddress; readonly bytes: Uint8Array }
   | { readonly place: number; readonly members: readonly ReplicaAddress[] }
 
+/** The read barriers of this replica (../../majority/read-barriers.ts). */
+export interface BarrierSource {
+  take(): number | undefined
+  returned(number: number): void
+}
+
 export class ConfirmedDelivery {
+  /** Set only with safe delivery. */
+  readonly barriers: BarrierSource | undefined
   readonly #core: ConsensusCore
   readonly #self: ReplicaId
   readonly #isSafe: boolean
@@ -78,7 +86,8 @@ export class ConfirmedDelivery {
   #patience = 0
 
   /** `isSafe` is true if the process group itself provides safe delivery; `uncertain` and `torn` are then called. */
-  constructor(core: ConsensusCore, isSafe: boolean) {
+  constructor(core: ConsensusCore, isSafe: boolean, barriers?: BarrierSource) {
+    this.barriers = barriers
     this.#core = core
     this.#self = core.options.self
     this.#isSafe = isSafe
@@ -145,7 +154,10 @@ export class ConfirmedDelivery {
   deliver(from: ReplicaAddress, bytes: Uint8Array): void {
     const message = decodeViewMessage(bytes)
     if (message === undefined) this.#keep(from, bytes)
-    else if (this.#isCurrent(message.ring) && !this.#isTorn) this.#hear({ ...from, ...message })
+    else if (message.type === ViewMessage.CONFIRM && message.view.number === NO_VIEW.number) {
+      const isOwn = message.incarnation === this.#self.incarnation && compareAddresses(from, this.#self) === 0
+      if (isOwn) this.barriers?.returned(message.place)
+    } else if (this.#isCurrent(message.ring) && !this.#isTorn) this.#hear({ ...from, ...message })
   }
 
   /** Sets the members that are known not to be replicas. Views do not wait for them. */
@@ -186,7 +198,9 @@ export class ConfirmedDelivery {
       this.#confirmed = view.length
       return encodeViewMessage({ type: ViewMessage.CONFIRM, ...this.#header, view: view.id, place: view.length })
     }
-    return this.#core.take()
+    const barrier = this.barriers?.take()
+    if (barrier === undefined) return this.#core.take()
+    return encodeViewMessage({ type: ViewMessage.CONFIRM, ...this.#header, view: NO_VIEW, place: barrier })
   }
 
   // Passing messages to the core.
@@ -381,7 +395,7 @@ export class ConfirmedDelivery {
     // rule: overflow-forgets
     this.#forget()
     this.#core.membershipChanged([])
-    return new ConfirmedDelivery(this.#core, this.#isSafe)
+    return new ConfirmedDelivery(this.#core, this.#isSafe, this.barriers)
   }
 
   /** Adds members to the view without interrupting the existing ones. */

@@ -7,7 +7,8 @@
 //   VIEW     65  number u32, view that it extends 8, ring 8, members (node, process, incarnation, safe; u32 each)
 //   CONFIRM  66  view 8, place f64
 //
-// A view is its number and the incarnation of its opener, u32 each.
+// A view is its number and the incarnation of its opener, u32 each. A CONFIRM of view 0 is a read barrier,
+// with its number as the place. Replicas of all releases ignore it, and do not count it as a message of their view.
 
 import { FieldReader, FieldWriter } from '../../../codecs/fields.js'
 import { MESSAGE_PREFIX } from '../messages.js'

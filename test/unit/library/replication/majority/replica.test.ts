@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { SafeDelivery } from '../../../../../src/engine/services/cpg/safe-delivery.js'
 import { NoQuorumError } from '../../../../../src/library/core/errors.js'
 import { MajorityReplica, type StateDirectory } from '../../../../../src/library/replication/majority/replica.js'
 import { SimDirectory } from '../../../../../src/sim/replicas/disk.js'
@@ -58,6 +59,96 @@ class Ring {
   }
 }
 
+class ManualDisk extends SimDirectory implements StateDirectory {
+  readonly isSynced = true
+  attach(core: Parameters<StateDirectory['attach']>[0]): void {
+    this.open(core)
+  }
+  takeFound(): undefined {}
+}
+
+describe('a linearizable read', () => {
+  function durableRing() {
+    const disks = MEMBERS.map(member => new ManualDisk({ ...member, incarnation: 1 }))
+    const ring = new Ring(disks)
+    const write = () => {
+      for (let i = 0; i < 4; i++) {
+        for (const disk of disks) disk.write(Number.POSITIVE_INFINITY)
+        ring.run()
+      }
+    }
+    ring.reform()
+    write()
+    const [reader, writer] = ring.cores as [MajorityReplica<number>, MajorityReplica<number>]
+    const seen: unknown[] = []
+    const read = () =>
+      reader.read(
+        () => seen.push(reader.index),
+        error => seen.push(error),
+      )
+    return { ring, write, reader, writer, seen, read }
+  }
+
+  it('needs no disk and no other replica, and shares only a barrier that is not sent yet', () => {
+    const { ring, reader, seen, read } = durableRing()
+    read()
+    read()
+    const barrier = reader.take()!
+    read()
+    reader.messageDelivered(MEMBERS[1]!, barrier)
+    assert.deepEqual(seen, [])
+    reader.messageDelivered(MEMBERS[0]!, barrier)
+    assert.deepEqual(seen, [0, 0])
+    ring.run([reader])
+    assert.deepEqual(seen, [0, 0, 0])
+  })
+
+  it('is delivered only on its own node, once it is safe', () => {
+    const { reader, read } = durableRing()
+    read()
+    const barrier = reader.take()!
+    const senders: number[] = []
+    const delivery = new SafeDelivery({ deliver: (node: number) => senders.push(node) } as never, () => 7, true, 1)
+    for (const node of NODES) delivery.deliver(node, 1, barrier, 0, barrier.length)
+    assert.equal(senders.length, 0)
+    delivery.safeReached(7)
+    assert.deepEqual(senders, [1])
+  })
+
+  for (const source of ['reader', 'writer'] as const) {
+    it(`waits for an earlier command of the ${source}`, () => {
+      const { ring, write, seen, read, ...cores } = durableRing()
+      cores[source].submit(new Uint8Array(1), () => {}, assert.ifError)
+      if (source === 'writer') ring.run()
+      read()
+      ring.run()
+      assert.deepEqual(seen, [])
+      write()
+      assert.deepEqual(seen, [1])
+    })
+  }
+
+  it('waits for the next term if the ring fails before its barrier is safe', () => {
+    const { ring, write, reader, seen, read } = durableRing()
+    read()
+    const barrier = reader.take()!
+    reader.uncertain([1], false)
+    reader.messageDelivered(MEMBERS[0]!, barrier)
+    assert.deepEqual(seen, [])
+    ring.reform()
+    write()
+    assert.deepEqual(seen, [0])
+  })
+
+  it('fails when the replica closes', () => {
+    const { reader, seen, read } = durableRing()
+    const error = new Error('closed')
+    read()
+    reader.close(error)
+    assert.deepEqual(seen, [error])
+  })
+})
+
 describe('the members of a replica', () => {
   it('are the same list while nobody comes or goes', () => {
     const ring = new Ring()
@@ -71,14 +162,6 @@ describe('the members of a replica', () => {
 })
 
 describe('a replica whose disks are slow after a membership change', () => {
-  class ManualDisk extends SimDirectory implements StateDirectory {
-    readonly isSynced = true
-    attach(core: Parameters<StateDirectory['attach']>[0]): void {
-      this.open(core)
-    }
-    takeFound(): undefined {}
-  }
-
   it('stays active for some seconds, so that locks are kept, and then reports the disks', () => {
     const disks = MEMBERS.map(member => new ManualDisk({ ...member, incarnation: 1 }))
     const ring = new Ring(disks)
