@@ -24,6 +24,7 @@ import {
 } from './model.js'
 import { adviceOnModel } from './model-advice.js'
 import { type AmfProblem, ObjectReader } from './object-reader.js'
+import { withGroupLimits } from './openais-limits.js'
 import { readShortForm } from './short-form.js'
 import { warnOfUnusedKeys } from './unused-keys.js'
 
@@ -161,10 +162,11 @@ function readApplication(reader: ObjectReader): AmfApplication {
   const groups = reader.objects('safSg', group => readGroup(group, folder))
   // `safCSType` objects are informational and are ignored.
   reader.objects('safCSType', type => type.all('safAmfCSAttrName'))
+  const instances = reader.objects('safSi', instance => readInstance(instance, groups))
   return {
     name: reader.name,
-    groups,
-    instances: reader.objects('safSi', instance => readInstance(instance, groups)),
+    groups: groups.map(group => withGroupLimits(group, instances, (message, help) => reader.warn(message, help))),
+    instances,
   }
 }
 

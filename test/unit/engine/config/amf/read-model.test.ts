@@ -131,6 +131,32 @@ describe('amf.conf', () => {
     assert.deepEqual(instances[0]!.parts[1]!.dependencies, ['shop-web'])
   })
 
+  describe('with components whose limits of 1 contradict those of their group', () => {
+    const text = file({ group: 'saAmfSGMaxStandbySIsperSUs=3' })
+      .replace('ActiveSIsperSUs=0', 'ActiveSIsperSUs=2')
+      .replaceAll('ActiveCsi=2', 'ActiveCsi=1\nsaAmfCompNumMaxStandbyCsi=1')
+    const limitsOf = (source: string) => {
+      const { maxActive, maxStandby } = modelOf(source).applications[0]!.groups[0]!.units[1]!.components[0]!
+      return [maxActive, maxStandby]
+    }
+
+    it("uses the group's limits, with a warning", () => {
+      assert.deepEqual(limitsOf(text), [2, 3])
+      const reading = readAmfModel(text)
+      assert.ok('warnings' in reading)
+      assert.match(reading.warnings[0]!.message, /overrides the limit of 1 of component web in one/)
+    })
+
+    for (const [reason, from, to] of [
+      ['enough units are active', 'nplusm', 'nplusm\nsaAmfSGNumPrefActiveSUs=2'],
+      ['the group has no limit', 'ActiveSIsperSUs=2', 'ActiveSIsperSUs=0'],
+      ['the group is not N+M', 'nplusm', '2n'],
+      ['the capability says so too', 'x_active_or', 'one_active_or'],
+    ] as const) {
+      it(`keeps their limits if ${reason}`, () => assert.deepEqual(limitsOf(text.replaceAll(from, to)), [1, 1]))
+    }
+  })
+
   it('AMF-2: may have blanks before a comment, and words or digits for flags', () => {
     for (const [text, expected] of [
       ['true', true],
