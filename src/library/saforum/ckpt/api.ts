@@ -10,7 +10,6 @@ import {
   SA_AIS_OK,
   SA_HANDLE_INVALID,
   SA_TIME_END,
-  SA_TIME_ONE_MICROSECOND,
   type SaAisErrorT,
   type SaDispatchFlagsT,
   type SaInvocationT,
@@ -47,13 +46,13 @@ import {
   CKPT,
   type OpenCheckpointRequest,
   SECTION_ITERATIONS,
+  sectionDescriptorOf,
   usableCheckpoint,
   VectorError,
 } from './session.js'
 import {
   SA_CKPT_CHECKPOINT_READ,
   SA_CKPT_CHECKPOINT_WRITE,
-  SA_CKPT_SECTION_VALID,
   type SaCkptCallbacksT,
   type SaCkptCheckpointCreationAttributesT,
   type SaCkptCheckpointDescriptorT,
@@ -269,16 +268,7 @@ export function saCkptSectionIterationNext(
     const { sections } = await opened.recent()
     for (let next = ids.next(); next.done !== true; next = ids.next()) {
       const section = sections.find(next.value)
-      if (section === undefined) continue
-      const { id, expirationTime, size, lastUpdate } = section
-      const sectionDescriptor = {
-        sectionId: id.slice(),
-        expirationTime,
-        sectionSize: size,
-        sectionState: SA_CKPT_SECTION_VALID,
-        lastUpdate: BigInt(lastUpdate) * SA_TIME_ONE_MICROSECOND,
-      } as const
-      return { sectionDescriptor }
+      if (section !== undefined) return { sectionDescriptor: sectionDescriptorOf(section) }
     }
     throw new SaError(SA_AIS_ERR_NO_SECTIONS)
   })

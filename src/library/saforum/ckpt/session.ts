@@ -11,10 +11,12 @@ import {
   SA_AIS_ERR_NO_RESOURCES,
   SA_AIS_ERR_NO_SPACE,
   SA_AIS_ERR_NOT_EXIST,
+  SA_TIME_ONE_MICROSECOND,
   type SaAisErrorT,
 } from '../common/ais.js'
 import { Handles, resultOf, type SaCallback, SaError, SaService, SaSession, within } from '../common/session.js'
 import type { CheckpointRequest, CheckpointState } from './replica.js'
+import type { StoredSection } from './sections.js'
 import {
   type CheckpointAnswer,
   type CheckpointRefusal,
@@ -24,10 +26,12 @@ import {
 } from './state.js'
 import {
   SA_CKPT_CHECKPOINT_WRITE,
+  SA_CKPT_SECTION_VALID,
   SA_CKPT_WR_ALL_REPLICAS,
   type SaCkptCallbacksT,
   type SaCkptCheckpointCreationAttributesT,
   type SaCkptCheckpointHandleT,
+  type SaCkptSectionDescriptorT,
   type SaCkptSectionIdT,
   type SaCkptSectionIterationHandleT,
 } from './types.js'
@@ -144,6 +148,16 @@ export class OpenCheckpoint {
 export function usableCheckpoint(checkpoint: SharedCheckpoint): SharedCheckpoint {
   if (!isUsable(checkpoint)) throw new SaError(SA_AIS_ERR_NOT_EXIST)
   return checkpoint
+}
+
+export function sectionDescriptorOf({ id, expirationTime, size, lastUpdate }: StoredSection): SaCkptSectionDescriptorT {
+  return {
+    sectionId: id.slice(),
+    expirationTime,
+    sectionSize: size,
+    sectionState: SA_CKPT_SECTION_VALID,
+    lastUpdate: BigInt(lastUpdate) * SA_TIME_ONE_MICROSECOND,
+  }
 }
 
 function checked(answer: CheckpointAnswer): CheckpointAnswer {

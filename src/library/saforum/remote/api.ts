@@ -55,6 +55,8 @@ async function forward(
     const eventHandle = session.channels.get(args[0] as bigint)?.addEvent()
     return eventHandle === undefined ? { rc: SA_AIS_ERR_BAD_HANDLE } : { rc: SA_AIS_OK, eventHandle }
   }
+  if (name === 'saCkptSectionIterationNext')
+    return session.iterations.get(args[0] as bigint)?.next() ?? { rc: SA_AIS_ERR_BAD_HANDLE }
   let fields: CallMessage
   try {
     fields = namedArguments(name, args)
@@ -64,8 +66,6 @@ async function forward(
       return forward(session, name, field, [args[0], args[1], undefined, undefined, 0])
     return refusalOf(name, args)
   }
-  if (name === 'saCkptSectionIterationNext')
-    return session.iterations.get(args[0] as bigint)?.next() ?? { rc: SA_AIS_ERR_BAD_HANDLE }
   if (name !== 'saCkptCheckpointRead') return session.call(name, field, fields)
   const elements = args[1] as readonly SaCkptIOVectorElementT[]
   if (elements.some(({ dataBuffer }) => dataBuffer && !(dataBuffer instanceof Uint8Array))) return refusalOf(name, args)

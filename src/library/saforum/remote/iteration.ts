@@ -3,10 +3,10 @@
 
 import type { CallMessage } from '../../calls/messages.js'
 import type { SaReply } from '../calls/connection.js'
-import { saCkptSectionIterationNext } from '../ckpt/api.js'
-import { SECTION_ITERATIONS, type SectionIteration } from '../ckpt/session.js'
+import { SECTION_ITERATIONS, type SectionIteration, sectionDescriptorOf } from '../ckpt/session.js'
 import type { SaCkptSectionDescriptorT, SaCkptSectionIdT } from '../ckpt/types.js'
-import { SA_AIS_ERR_BAD_HANDLE, SA_AIS_OK } from '../common/ais.js'
+import { SA_AIS_ERR_NO_SECTIONS, SA_AIS_OK } from '../common/ais.js'
+import { resultOf, SaError } from '../common/session.js'
 
 /** Bounds a reply, and the time for which the server is busy with it. */
 const BATCH_MAX = 1024
@@ -23,29 +23,27 @@ interface ListedSection {
 const IDS = new WeakMap<SectionIteration, readonly SaCkptSectionIdT[]>()
 
 /** The server's end. Returns at least one section, or an error. */
-export async function listSections(handle: bigint, from: number, limit: number): Promise<SaReply> {
-  const iteration = SECTION_ITERATIONS.find(handle)
-  if (iteration === undefined) return { rc: SA_AIS_ERR_BAD_HANDLE }
-  const ids = IDS.get(iteration) ?? [...{ [Symbol.iterator]: () => iteration.sections }]
-  IDS.set(iteration, ids)
-  let position = from
-  function* rest(): Generator<SaCkptSectionIdT> {
-    while (ids[position] !== undefined) yield ids[position++]!
-  }
-  const cursor = SECTION_ITERATIONS.add({ ...iteration, sections: rest() })
-  const sections: ListedSection[] = []
-  let bytes = 0
-  try {
-    do {
-      const { rc, sectionDescriptor } = await saCkptSectionIterationNext(cursor)
-      if (sectionDescriptor === undefined) return { rc: sections.length > 0 ? SA_AIS_OK : rc, sections }
-      sections.push({ sectionDescriptor, position })
-      bytes += sectionDescriptor.sectionId.length
-    } while (sections.length < Math.min(limit, BATCH_MAX) && bytes < BATCH_ID_BYTES_MAX)
-    return { rc: SA_AIS_OK, sections }
-  } finally {
-    SECTION_ITERATIONS.delete(cursor)
-  }
+export function listSections(handle: bigint, from: number, limit: number): Promise<SaReply> {
+  return resultOf(async () => {
+    const iteration = SECTION_ITERATIONS.get(handle)
+    const { opened } = iteration
+    const ids = IDS.get(iteration) ?? [...{ [Symbol.iterator]: () => iteration.sections }]
+    IDS.set(iteration, ids)
+    const recent = await opened.recent()
+    const turn = opened.session.client?.turnFor(BATCH_ID_BYTES_MAX)
+    const checkpoint = turn === undefined ? recent : await turn.then(() => opened.known())
+    const sections: ListedSection[] = []
+    let bytes = 0
+    for (let position = from; ids[position] !== undefined; ) {
+      const section = checkpoint.sections.find(ids[position++]!)
+      if (section === undefined) continue
+      sections.push({ sectionDescriptor: sectionDescriptorOf(section), position })
+      bytes += section.id.length
+      if (sections.length >= Math.min(limit, BATCH_MAX) || bytes >= BATCH_ID_BYTES_MAX) break
+    }
+    if (sections.length === 0) throw new SaError(SA_AIS_ERR_NO_SECTIONS)
+    return { sections }
+  })
 }
 
 export class RemoteIteration {

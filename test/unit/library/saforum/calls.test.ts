@@ -17,6 +17,7 @@ import { CLIENT_BYTES_MAX, CLIENT_HANDLES_MAX, SaClient } from '../../../../src/
 import { saNameLength, saNameOf } from '../../../../src/library/saforum/common/names.js'
 import { SaSession } from '../../../../src/library/saforum/common/session.js'
 import { lckStateOf } from '../../../../src/library/saforum/lck/replica.js'
+import { SA_BULK_CALLS } from '../../../../src/library/saforum/remote/bulk-calls.js'
 import * as sa from '../../../../src/sa.js'
 import { fakeCluster, quiesce, settled } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'
@@ -42,7 +43,10 @@ function start(t: TestContext) {
     })
     t.after(() => session.close())
     const send = async (name: string, args: Record<string, unknown>) =>
-      (await SA_CALLS[name]!(args, { session, signal: new AbortController().signal })) as SaReply
+      (await (SA_CALLS[name] ?? SA_BULK_CALLS[name])!(args, {
+        session,
+        signal: new AbortController().signal,
+      })) as SaReply
     const call = (name: string, args: Record<string, unknown>) => settled(cpg, send(name, args))
     return { session, reader, events, send, call }
   }
@@ -256,6 +260,26 @@ describe('a connection with SA Forum calls', () => {
     resume()
     await settled(cpg, Promise.all(reads))
     assert.deepEqual(codes, Array(12).fill(sa.SA_AIS_OK))
+  })
+
+  it('gets only 4 batches of sections while it does not read its replies', async t => {
+    const { writer, cpg } = start(t)
+    const { rcOf, call, send, reader, checkpointHandle } = await writer(1, sa.SA_CKPT_WR_ALL_REPLICAS)
+    const chosen = { checkpointHandle, sectionsChosen: sa.SA_CKPT_SECTIONS_ANY }
+    const { sectionIterationHandle } = await call('saCkptSectionIterationInitialize', chosen)
+    let resume = () => {}
+    reader.drained = new Promise(resolve => {
+      resume = resolve
+    })
+    const codes: number[] = []
+    const list = async () =>
+      codes.push((await send('sa.sections', { sectionIterationHandle, position: 0, limit: 1 })).rc)
+    const lists = Array.from({ length: 6 }, list)
+    await rcOf('saCkptCheckpointStatusGet')
+    assert.equal(codes.length, 4)
+    resume()
+    await settled(cpg, Promise.all(lists))
+    assert.deepEqual(codes, Array(6).fill(sa.SA_AIS_OK))
   })
 
   it('has limited memory for patterns and filters', async t => {
