@@ -49,7 +49,7 @@ SaAisErrorT saAmfProtectionGroupTrack(SaAmfHandleT amfHandle, const SaNameT *csi
 	put_handle(&call, "amfHandle", amfHandle);
 	put_SaNameT(&call, "csiName", csiName);
 	put_number(&call, "trackFlags", trackFlags);
-	if (buffer != NULL)
+	if (buffer != NULL && (trackFlags & SA_TRACK_CURRENT))
 		put_capacity(&call, buffer->notification, &buffer->numberOfItems);
 	call_run(&call);
 	get_notifications(&call, call_result(&call, "notificationBuffer"), buffer);

@@ -64,11 +64,19 @@ __attribute__((format(printf, 3, 4))) static void put(struct call *call, const c
 	add_text(call, text);
 }
 
+/* A late reply to these calls cannot be undone: the program would miss a section, get the grant of a released lock, or
+ * get a timer's data after freeing it. */
+static bool may_time_out(const char *name)
+{
+	return strcmp(name, "saCkptSectionIterationNext") != 0 && strcmp(name, "saLckResourceLockAsync") != 0 &&
+	       strcmp(name, "saTmrTimerStart") != 0;
+}
+
 void call_begin(struct call *call, const char *name)
 {
 	static atomic_uint last_id;
 
-	*call = (struct call){ .rc = SA_AIS_OK, .id = ++last_id };
+	*call = (struct call){ .rc = SA_AIS_OK, .id = ++last_id, .is_watched = may_time_out(name) };
 	begin_object(call, NULL);
 	put_number(call, "id", call->id);
 	put_word(call, "call", name);
@@ -109,16 +117,31 @@ bool call_run(struct call *call)
 	return call->rc == SA_AIS_OK;
 }
 
-void call_post(struct call *call, const struct call *cause)
+static void run_for(struct call *call, const struct call *cause)
 {
 	int cancellation = defer_cancellation();
 
 	call->connection = connection_share(cause->connection);
 	call->deadline_ms = cause->deadline_ms;
-	call->is_posted = true;
+	call->is_watched = false;
 	call_run(call);
 	call_end(call);
 	pthread_setcancelstate(cancellation, NULL);
+}
+
+void call_post(struct call *call, const struct call *cause)
+{
+	call->is_posted = call->must_be_sent = true;
+	run_for(call, cause);
+}
+
+bool call_ping(const struct call *cause)
+{
+	struct call call;
+
+	call_begin(&call, "ping");
+	run_for(&call, cause);
+	return call.rc != SA_AIS_ERR_TIMEOUT;
 }
 
 void call_undo(const struct call *late)
@@ -126,6 +149,16 @@ void call_undo(const struct call *late)
 	static const struct {
 		const char *key, *release;
 	} results[] = {
+		{ "amfHandle", "saAmfFinalize" },
+		{ "ckptHandle", "saCkptFinalize" },
+		{ "clmHandle", "saClmFinalize" },
+		{ "evtHandle", "saEvtFinalize" },
+		{ "lckHandle", "saLckFinalize" },
+		{ "msgHandle", "saMsgFinalize" },
+		{ "timerHandle", "saTmrFinalize" },
+		{ "handle", "evs_finalize" },
+		{ "sectionIterationHandle", "saCkptSectionIterationFinalize" },
+		{ "eventHandle", "saEvtEventFree" },
 		{ "checkpointHandle", "saCkptCheckpointClose" },
 		{ "channelHandle", "saEvtChannelClose" },
 		{ "lockResourceHandle", "saLckResourceClose" },
@@ -248,6 +281,7 @@ void put_timeout(struct call *call, const char *key, SaTimeT timeout)
 	int64_t ms = timeout > 0 ? timeout / SA_TIME_ONE_MILLISECOND : COMMIT_MS;
 
 	put_i64(call, key, timeout);
+	call->is_watched = false;
 	/* The server treats longer timeouts as infinite, too. */
 	if (ms <= INT32_MAX)
 		call->deadline_ms = monotonic_ms() + ms + SERVER_FIRST_MS;

@@ -18,6 +18,10 @@ struct call {
 	uint64_t handle;
 	/* When the caller stops waiting, in the time of monotonic_ms; 0 for never. */
 	int64_t deadline_ms;
+	/* The call has no timeout, and waits for as long as the server responds to pings. */
+	bool is_watched;
+	/* The request is sent even if its deadline passes first. */
+	bool must_be_sent;
 	/* The caller does not wait for the reply. */
 	bool is_posted;
 	/* The deadline has passed, and a background thread has taken over the request. */
@@ -34,6 +38,8 @@ void call_begin(struct call *call, const char *name);
 bool call_run(struct call *call);
 /* Replaces call_run and call_end for a request about the call `cause`. Does not wait for the reply. */
 void call_post(struct call *call, const struct call *cause);
+/* Returns false if the server of the call `cause` does not respond before that call's deadline. */
+bool call_ping(const struct call *cause);
 /* Releases the lock, handle or message in a reply that the program does not get. */
 void call_undo(const struct call *late);
 /* A field of the result, valid until call_end. Some errors have results, too. */
@@ -59,7 +65,7 @@ void put_number(struct call *call, const char *key, int64_t number);
 void put_size(struct call *call, const char *key, uint64_t size);
 void put_u64(struct call *call, const char *key, uint64_t integer);
 void put_i64(struct call *call, const char *key, int64_t integer);
-/* Also sets the deadline. */
+/* Also sets the deadline, and clears is_watched. */
 void put_timeout(struct call *call, const char *key, SaTimeT timeout);
 /* Omits a timeout of 0, so that the call has none. */
 void put_lenient_timeout(struct call *call, const char *key, SaTimeT timeout);

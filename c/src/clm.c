@@ -1,12 +1,35 @@
 /* The cluster membership service: callbacks, and the functions with buffers. */
+#include <arpa/inet.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "clm.h"
+
+/* openais gave addresses as text, but programs for other implementations expect them in network byte order. */
+static bool wants_binary_addresses(void)
+{
+	const char *format = secure_getenv("COROSYNC_CLM_ADDRESS_FORMAT");
+
+	return format != NULL && strcmp(format, "binary") == 0;
+}
+
+static void make_binary(SaClmNodeAddressT *address)
+{
+	bool is_ipv6 = address->family == SA_CLM_AF_INET6;
+	char text[sizeof(address->value) + 1] = "";
+
+	memcpy(text, address->value, address->length);
+	*address = (SaClmNodeAddressT){ .family = address->family };
+	if (inet_pton(is_ipv6 ? AF_INET6 : AF_INET, text, address->value) == 1)
+		address->length = is_ipv6 ? sizeof(struct in6_addr) : sizeof(struct in_addr);
+}
 
 void get_SaClmNodeAddressT(const struct value *value, SaClmNodeAddressT *address)
 {
 	address->family = integer_of(field(value, "family"));
 	address->length = copy_padded(field(value, "value"), address->value, sizeof(address->value));
+	if (wants_binary_addresses())
+		make_binary(address);
 }
 
 DEFINE_GET_NOTIFICATIONS(SaClmClusterNotificationBufferT, SaClmClusterNotificationT)
@@ -26,7 +49,7 @@ SaAisErrorT saClmClusterTrack(SaClmHandleT clmHandle, SaUint8T trackFlags, SaClm
 	call_begin(&call, __func__);
 	put_handle(&call, "clmHandle", clmHandle);
 	put_number(&call, "trackFlags", trackFlags);
-	if (buffer != NULL)
+	if (buffer != NULL && (trackFlags & SA_TRACK_CURRENT))
 		put_capacity(&call, buffer->notification, &buffer->numberOfItems);
 	call_run(&call);
 	get_view(&call, call_result(&call, "notificationBuffer"), buffer);

@@ -7,6 +7,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+/* How long a call without a timeout waits before it pings the server, and then for the response. */
+#define PING_AFTER_MS 2000
+#define FROZEN_AFTER_MS 10000
+
 struct waiter {
 	struct call *call;
 	/* Only one request of a connection is SENDING. */
@@ -331,13 +335,42 @@ static bool abandon_locked(const struct waiter *waiter)
 
 static void time_out_locked(struct waiter *waiter)
 {
-	if ((waiter->phase == QUEUED && !waiter->call->is_posted) || abandon_locked(waiter)) {
+	if ((waiter->phase == QUEUED && !waiter->call->must_be_sent) || abandon_locked(waiter)) {
 		call_fail(waiter->call, SA_AIS_ERR_TIMEOUT);
 		return;
 	}
 	/* Without a thread, returning late is better than leaking a lock. */
 	waiter->call->deadline_ms = 0;
 	exchange_locked(waiter);
+}
+
+/* Distinguishes a slow call from a frozen server. A ping cannot overtake a request that is still being sent. */
+static bool is_responsive_locked(struct waiter *waiter)
+{
+	struct call *call = waiter->call;
+	int cancellation = defer_cancellation();
+	bool is_responsive;
+
+	call->deadline_ms = monotonic_ms() + FROZEN_AFTER_MS;
+	if (waiter->phase == SENT) {
+		unlock_state();
+		is_responsive = call_ping(call);
+		lock_state();
+	} else {
+		is_responsive = send_locked(waiter);
+	}
+	pthread_setcancelstate(cancellation, NULL);
+	return is_responsive || call->reply.root != NULL;
+}
+
+static bool exchange_watched_locked(struct waiter *waiter)
+{
+	do {
+		waiter->call->deadline_ms = monotonic_ms() + PING_AFTER_MS;
+		if (exchange_locked(waiter))
+			return true;
+	} while (is_responsive_locked(waiter));
+	return false;
 }
 
 void connection_exchange(struct call *call)
@@ -347,7 +380,7 @@ void connection_exchange(struct call *call)
 	lock_state();
 	add_locked(&waiter);
 	pthread_cleanup_push(remove_and_unlock, &waiter);
-	if (!exchange_locked(&waiter))
+	if (!(call->is_watched ? exchange_watched_locked(&waiter) : exchange_locked(&waiter)))
 		time_out_locked(&waiter);
 	pthread_cleanup_pop(true);
 }

@@ -35,8 +35,8 @@ SaAisErrorT connection_open(struct connection **connection);
 SaAisErrorT connection_for(uint64_t handle, struct connection **connection);
 struct connection *connection_share(struct connection *connection);
 void connection_release(struct connection *connection);
-/* Sets the call's reply, unless the connection is lost. Fails the call with TIMEOUT at its deadline. The wait for the
- * reply is a cancellation point. */
+/* Sets the call's reply, unless the connection is lost. Fails the call with TIMEOUT at its deadline, or if it is
+ * watched and the server is frozen. The wait for the reply is a cancellation point. */
 void connection_exchange(struct call *call);
 
 /* Takes an allocated session with its descriptor and connection. It has one reference until it is finalized. */

@@ -127,7 +127,7 @@ SaAisErrorT saMsgQueueGroupTrack(SaMsgHandleT msgHandle, const SaNameT *queueGro
 	put_handle(&call, "msgHandle", msgHandle);
 	put_SaNameT(&call, "queueGroupName", queueGroupName);
 	put_number(&call, "trackFlags", trackFlags);
-	if (buffer != NULL)
+	if (buffer != NULL && (trackFlags & SA_TRACK_CURRENT))
 		put_capacity(&call, buffer->notification, &buffer->numberOfItems);
 	call_run(&call);
 	get_group(&call, call_result(&call, "notificationBuffer"), buffer);

@@ -22,6 +22,8 @@ static SaAisErrorT call_on(const struct session *session, const char *name)
 	struct call call;
 
 	begin_on(&call, session, name);
+	/* The program cannot repeat the finalization, which releases its locks. */
+	call.must_be_sent = session->is_finalized;
 	call_run(&call);
 	return call_end(&call);
 }
@@ -169,6 +171,8 @@ static SaAisErrorT dispatch_one(struct dispatch *dispatch)
 	struct call call;
 
 	begin_on(&call, dispatch->session, dispatch->session->service->dispatch);
+	/* The callback in a late reply would be lost. */
+	call.is_watched = false;
 	if (dispatch->waits)
 		put_true(&call, "blocking");
 	if (call_run(&call)) {

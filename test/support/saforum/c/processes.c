@@ -203,23 +203,42 @@ static void *open_in_vain(void *unused)
 	return unused;
 }
 
+static void *initialize_in_vain(void *unused)
+{
+	SaLckHandleT own;
+
+	FAILS(TIMEOUT, saLckInitialize(&own, NULL, VERSION));
+	return unused;
+}
+
 /* The test stops the server after the first line of output, and resumes it after the second. */
 static void frozen(void)
 {
-	SaUint64T messages, other, id;
+	SaMsgQueueCreationAttributesT attributes = { SA_MSG_QUEUE_PERSISTENT, { 9 }, 0 };
+	SaUint64T messages, owner, other, id;
+	SaAisErrorT rc;
 	SaLckLockStatusT status;
-	pthread_t all[THREADS];
+	pthread_t all[THREADS], initializer;
 
 	resource = open_resource(&handle);
 	OK(saMsgInitialize(&messages, NULL, VERSION));
+	OK(saMsgInitialize(&owner, NULL, VERSION));
+	OK(saMsgQueueOpen(owner, NAME("owned"), &attributes, SA_MSG_QUEUE_CREATE, FOREVER, &id));
 	puts("connected");
 	wait_readable(STDIN_FILENO);
+	pthread_create(&initializer, NULL, initialize_in_vain, NULL);
 	for (int i = 0; i < THREADS; i++)
 		pthread_create(&all[i], NULL, i == 0 ? open_in_vain : send_in_vain, &messages);
 	FAILS(TIMEOUT, saLckResourceLock(resource, &id, SA_LCK_EX_LOCK_MODE, 0, 1, SA_TIME_ONE_SECOND, &status));
 	for (int i = 0; i < THREADS; i++)
 		pthread_join(all[i], NULL);
+	/* The socket is full, but the library must still close the queue later. */
+	FAILS(TIMEOUT, saMsgFinalize(owner));
+	pthread_join(initializer, NULL);
 	puts("timed out");
+	while ((rc = saMsgQueueOpen(messages, NAME("owned"), NULL, 0, FOREVER, &id)) == SA_AIS_ERR_BUSY)
+		usleep(10000);
+	OK(rc);
 	EQUAL(lock(open_resource(&other), 0), SA_LCK_LOCK_GRANTED);
 	/* The resource exists until the library has closed the late handle. */
 	while (saLckResourceOpen(handle, NAME("frozen"), 0, FOREVER, &id) != SA_AIS_ERR_NOT_EXIST)

@@ -74,6 +74,8 @@ static void membership(void)
 	buffer.numberOfItems = 0;
 	FAILS(INVALID_PARAM, saClmClusterTrack(handle, SA_TRACK_CURRENT, &buffer));
 	FAILS(BAD_HANDLE, saClmClusterTrack(0, SA_TRACK_CURRENT, &buffer));
+	OK(saClmClusterTrack(handle, SA_TRACK_CHANGES, &buffer));
+	OK(saClmClusterTrackStop(handle));
 	free(buffer.notification);
 
 	EQUAL(is_readable(fd), 0);
@@ -86,6 +88,10 @@ static void membership(void)
 	OK(saClmDispatch(handle, SA_DISPATCH_ALL));
 	EQUAL(callbacks, 4);
 	EQUAL(is_readable(fd), 0);
+	setenv("COROSYNC_CLM_ADDRESS_FORMAT", "binary", 1);
+	OK(saClmClusterNodeGet(handle, 1, FOREVER, &node));
+	EQUAL(node.nodeAddress.length, 4);
+	EQUAL(memcmp(node.nodeAddress.value, (SaUint8T[]){ 10, 77, 0, 1 }, 4), 0);
 	OK(saClmFinalize(handle));
 	FAILS(BAD_HANDLE, saClmFinalize(handle));
 }
