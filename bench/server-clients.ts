@@ -3,6 +3,7 @@
 // etcdctl in PATH for their rows. The clients are in server-client-process.ts.
 
 import { join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
 import { type HostProcess, interopSkip, until } from '../test/support/testbed/testbed.js'
@@ -16,14 +17,22 @@ import { machine } from './record.js'
 
 const CLIENT = fileURLToPath(new URL('./server-client-process.js', import.meta.url))
 const SERVICES = fileURLToPath(new URL('../../bin/corosync-services', import.meta.url))
+/** These rounds are not counted, because V8 is still compiling the code of clients, servers and daemons. */
+const WARM_UP_ROUNDS = 5
+const STARTS = 9
 
 type Readings = Readonly<Record<string, number>>
+
+interface Client {
+  measure(): Promise<Readings>
+  stop(): Promise<unknown>
+}
 
 const options = readOptions({
   megabytes: { type: 'string', default: '500' },
   'value-bytes': { type: 'string', default: '10000' },
-  calls: { type: 'string', default: '3000' },
-  rounds: { type: 'string', default: '5' },
+  calls: { type: 'string', default: '200' },
+  rounds: { type: 'string', default: '25' },
   'memory-only': { type: 'boolean' },
 })
 const megabytes = wholeNumber('megabytes', options.megabytes, 1, 700)
@@ -37,64 +46,101 @@ const cluster = await ServiceCluster.form(['ours', 'ours', 'ours'], { totem: () 
 
 function spawn(node: number, ...args: readonly unknown[]): HostProcess {
   const host = cluster.host(node)
-  const env = { ...process.env, COROSYNC_SERVICES_SOCKET: join(host.directory, 'services.sock') }
+  // Node.js loads extra certificates at its start, which takes about as long as loading the library.
+  const env = {
+    ...process.env,
+    NODE_EXTRA_CA_CERTS: undefined,
+    COROSYNC_SERVICES_SOCKET: join(host.directory, 'services.sock'),
+  }
   return host.spawn(process.execPath, args.map(String), env)
 }
 
-async function run(...args: readonly unknown[]): Promise<Readings> {
+function startClient(...args: readonly unknown[]): Client {
   const client = spawn(1, CLIENT, ...args)
-  if ((await client.exited) !== 0) throw new Error(`the client '${args.join(' ')}' failed: ${client.stderr}`)
-  console.error(`${Math.round(process.uptime())} s: ${args.join(' ')}: ${client.stdout.trim()}`)
-  return JSON.parse(client.stdout)
-}
-
-/** Runs the clients in turn, and returns the medians of each. */
-async function alternate(...clients: readonly (readonly unknown[])[]): Promise<readonly Readings[]> {
-  const runs = clients.map((): Readings[] => [])
-  for (let round = 0; round < rounds; round++) {
-    for (const [i, args] of clients.entries()) runs[i]!.push(await run(...args))
+  const lines = createInterface(client.child.stdout!)[Symbol.asyncIterator]()
+  return {
+    async measure(): Promise<Readings> {
+      client.child.stdin!.write('\n')
+      const { done, value } = await lines.next()
+      if (!done) return JSON.parse(value)
+      await client.exited
+      throw new Error(`the client '${args.join(' ')}' failed: ${client.stderr}`)
+    },
+    stop(): Promise<unknown> {
+      client.child.stdin!.end()
+      return client.exited
+    },
   }
-  return runs.map(all =>
-    Object.fromEntries(Object.keys(all[0]!).map(name => [name, median(all.map(each => each[name]!))])),
-  )
 }
 
-function row(what: string, own: number, peer: string, other: number, goal: Goal = {}): string[] {
-  return [what, own.toFixed(3), peer, other.toFixed(3), besideGoal(own / other, goal)]
+function progress(text: string): void {
+  console.error(`${Math.round(process.uptime())} s: ${text}`)
+}
+
+async function run(...args: readonly unknown[]): Promise<Readings> {
+  const client = startClient(...args)
+  const readings = await client.measure()
+  await client.stop()
+  progress(`${args.join(' ')}: ${JSON.stringify(readings)}`)
+  return readings
+}
+
+/** Returns the readings of each client by round. The order of the clients is reversed in every other round. */
+async function alternate(clients: readonly Client[]): Promise<readonly Readings[][]> {
+  const runs = clients.map(client => ({ client, all: [] as Readings[] }))
+  const total = WARM_UP_ROUNDS + rounds
+  for (let round = 1; round <= total; round++) {
+    for (const { client, all } of round % 2 === 0 ? runs.toReversed() : runs) all.push(await client.measure())
+    progress(`round ${round} of ${total}`)
+  }
+  await Promise.all(clients.map(client => client.stop()))
+  return runs.map(({ all }) => all.slice(WARM_UP_ROUNDS))
+}
+
+function column(all: readonly Readings[], name: string): number[] {
+  return all.map(readings => readings[name]!)
+}
+
+/** Ratios are taken within a round, where the machine's other load affects both clients alike. */
+function row(what: string, own: readonly number[], peer: string, other: readonly number[], goal: Goal = {}): string[] {
+  const ratio = median(own.map((value, round) => value / other[round]!))
+  return [what, median(own).toFixed(3), peer, median(other).toFixed(3), besideGoal(ratio, goal)]
 }
 
 async function callRows(): Promise<string[][]> {
   const missing = missingServer('etcd')
   if (missing !== undefined) console.error(`etcd is skipped: ${missing} is not in PATH`)
-  // Otherwise the first client would pay for the compilation of the daemons' and servers' code.
-  await run('calls', 'replicating', calls)
-  const peers = missing === undefined ? [['etcd', cluster.host(1).directory, calls]] : []
-  const [thin = {}, copy = {}, etcd] = await alternate(
-    ['calls', 'thin', calls],
-    ['calls', 'replicating', calls],
-    ...peers,
-  )
+  const [copy = [], thin = [], etcd = []] = await alternate([
+    startClient('calls', 'replicating', calls),
+    startClient('calls', 'thin', calls),
+    ...(missing === undefined ? [startClient('etcd', cluster.host(1).directory, calls)] : []),
+  ])
   const beside = (name: string, goal?: Goal): string[] =>
-    row(`${name}, ms`, thin[name]!, 'replicating', copy[name]!, goal)
+    row(`${name}, ms`, column(thin, name), 'replicating', column(copy, name), goal)
+  const updateAndGet = copy.map(({ update }, round) => update! + thin[round]!['local get']!)
   return [
     ...['lock and release', 'set', 'set, 64 at once'].map(name => beside(name, { most: 1 })),
-    row('update, ms', thin.update!, 'replicating + a local get', copy.update! + thin['local get']!, { most: 1 }),
+    row('update, ms', column(thin, 'update'), 'replicating + a local get', updateAndGet, { most: 1 }),
     ...['local get', 'get', 'get, 64 at once'].map(name => beside(name)),
-    ...Object.entries(etcd ?? {}).map(([name, ms]) => row(`${name}, ms`, thin[name]!, 'etcd', ms, { most: 1 })),
-    row('peak memory during these calls, MB', thin.peak!, 'replicating', copy.peak!),
+    ...Object.keys(etcd[0] ?? {}).map(name =>
+      row(`${name}, ms`, column(thin, name), 'etcd', column(etcd, name), { most: 1 }),
+    ),
+    row('peak memory during these calls, MB', [thin.at(-1)!.peak!], 'replicating', [copy.at(-1)!.peak!]),
   ]
 }
 
 async function startRows(): Promise<string[][]> {
   await run('fill', valueBytes, Math.ceil((megabytes * 1e6) / valueBytes))
-  const [thin = {}] = await alternate(['start', 'thin'])
+  const thin: Readings[] = []
+  while (thin.length < STARTS) thin.push(await run('start', 'thin'))
   const copy = await run('start', 'replicating')
-  return Object.entries({ 'start to first read, s': 0.3, 'peak memory, MB': 70 }).map(([name, most]) =>
-    row(`${megabytes} MB in maps: ${name}`, thin[name]!, 'replicating', copy[name]!).with(
+  return Object.entries({ 'start to first read, s': 0.3, 'peak memory, MB': 70 }).map(([name, most]) => {
+    const own = median(column(thin, name))
+    return row(`${megabytes} MB in maps: ${name}`, [own], 'replicating', [copy[name]!]).with(
       1,
-      besideGoal(thin[name]!, { most }),
-    ),
-  )
+      besideGoal(own, { most }),
+    )
+  })
 }
 
 try {
