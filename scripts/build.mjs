@@ -2,7 +2,8 @@
 // the last build. It uses only Node.js, so that it runs in a fresh clone.
 // usage: node scripts/build.mjs [--clean] [--package]
 //   --clean     compiles everything into an empty dist/
-//   --package   removes the references to source maps, which the npm package leaves out. The next build restores them
+//   --package   removes comments and the references to source maps, which the npm package leaves out. The next build
+//               restores the references
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
@@ -33,9 +34,10 @@ const modules = join(dist, 'src')
 const entryPoints = ['index', 'sa', 'testing']
 /** The type declarations of the package's main entry point. */
 const declarations = join(modules, 'index.d.ts')
-/** The script that bundles each program. */
-const joiner = join(root, 'scripts', 'programs.mjs')
-const programs = join(dist, 'programs')
+/** The scripts that bundle the programs and the entry points, each into the folder of its name. */
+const bundlers = Object.entries({ programs: [], exports: entryPoints })
+  .map(([name, args]) => ({ script: join(root, 'scripts', `${name}.mjs`), args, output: join(dist, name) }))
+  .filter(({ script }) => existsSync(script))
 const folders = ['src', 'test', 'bench', 'examples']
 /** The page of the timeline runs in a browser, not in Node, so it is a project of its own. */
 const projects = [root, join(root, 'src', 'sim', 'timeline', 'page')]
@@ -63,7 +65,7 @@ function sources() {
 function stateOf(files) {
   const hash = createHash('sha256')
   const others = [join(root, 'tsconfig.json'), join(root, 'package-lock.json'), ...filesIn(join(root, 'bin'))]
-  if (existsSync(joiner)) others.push(joiner)
+  others.push(...bundlers.map(({ script }) => script))
   for (const file of [...others, ...files]) {
     const { size, mtimeMs } = statSync(file)
     hash.update(`${relative(root, file)} ${size} ${mtimeMs}\n`)
@@ -82,7 +84,7 @@ function isBuilt() {
     readFileSync(stamp, 'utf8') === stateOf(files) &&
     files.every(source => existsSync(compiled(source))) &&
     existsSync(join(dist, 'types')) === existsSync(declarations) &&
-    existsSync(programs) === existsSync(joiner)
+    bundlers.every(({ output }) => existsSync(output))
   )
 }
 
@@ -100,24 +102,50 @@ function publicDeclarations(entries) {
 /**
  * Writes the entry points for `require` to dist/types, with a copy of the public declarations as those of CommonJS.
  * Compilers before TypeScript 5.8 refuse `require` of a package whose declarations are those of an ES module.
+ * The declarations for `import` re-export them.
  */
 function writeEntryPoints() {
   const types = join(dist, 'types')
   rmSync(types, { recursive: true, force: true })
   if (!existsSync(declarations)) return
   const entries = entryPoints.filter(name => existsSync(join(modules, `${name}.d.ts`)))
-  const reached = publicDeclarations(entries)
-  for (const file of reached) {
+  for (const file of publicDeclarations(entries)) {
     const copy = join(types, relative(modules, file))
     mkdirSync(dirname(copy), { recursive: true })
     writeFileSync(copy, readFileSync(file))
   }
-  for (const name of entries)
-    writeFileSync(join(types, `${name}.js`), `module.exports = require('../src/${name}.js')\n`)
+  for (const name of entries) {
+    writeFileSync(join(types, `${name}.js`), `module.exports = require('../exports/${name}.js')\n`)
+    writeFileSync(join(types, `${name}.d.mts`), `export * from './${name}.js'\n`)
+  }
   writeFileSync(join(types, 'package.json'), '{ "type": "commonjs" }\n')
-  // The npm package has no other declarations.
-  const kept = [...reached].map(file => `!/${relative(modules, file).replaceAll('\\', '/')}\n`)
-  writeFileSync(join(modules, '.npmignore'), `*.d.ts\n${kept.join('')}`)
+}
+
+/** Replaces a file atomically, because programs may start meanwhile. */
+function replaceFile(file, text) {
+  writeFileSync(`${file}.new`, text)
+  renameSync(`${file}.new`, file)
+}
+
+/**
+ * Empties the comment lines of the compiled code, so that positions stay the same. It keeps the references to source
+ * maps, and the module names in bundles. The compiler's `removeComments` would also strip the declarations.
+ */
+async function removeComments() {
+  const { parse } = await import('acorn')
+  for (const file of [modules, join(dist, 'exports')].flatMap(filesIn).filter(each => each.endsWith('.js'))) {
+    const text = readFileSync(file, 'utf8')
+    let kept = ''
+    let from = 0
+    const onComment = (_isBlock, comment, start, end) => {
+      const lineStart = text.lastIndexOf('\n', start) + 1
+      if (text.slice(lineStart, start).trim() !== '' || text[end] !== '\n' || /^(#| src\/)/.test(comment)) return
+      kept += text.slice(from, lineStart) + comment.replace(/[^\n]+/g, '')
+      from = end
+    }
+    parse(text, { ecmaVersion: 'latest', sourceType: 'module', onComment })
+    if (from > 0) replaceFile(file, kept + text.slice(from))
+  }
 }
 
 /** Adds or removes the comment that names a module's source map. Bundlers warn about a map that is missing. */
@@ -128,9 +156,7 @@ function linkSourceMaps(isWanted) {
     const text = readFileSync(file, 'utf8')
     const comment = `//# sourceMappingURL=${basename(file)}.map`
     if (text.endsWith(comment) === isWanted) continue
-    // Replaced atomically, because programs may start meanwhile.
-    writeFileSync(`${file}.new`, isWanted ? text + comment : text.slice(0, -comment.length))
-    renameSync(`${file}.new`, file)
+    replaceFile(file, isWanted ? text + comment : text.slice(0, -comment.length))
   }
   if (isWanted) rmSync(unlinked)
 }
@@ -172,8 +198,8 @@ function build() {
     compile()
   }
   writeEntryPoints()
-  if (existsSync(joiner)) {
-    const status = run(process.execPath, [joiner])
+  for (const { script, args } of bundlers) {
+    const status = run(process.execPath, [script, ...args])
     if (status !== 0) process.exit(status)
   }
   writeFileSync(stamp, state)
@@ -227,5 +253,6 @@ if (!packaged && !nested) {
   }
   if (process.argv.includes('--clean')) rmSync(dist, { recursive: true, force: true })
   if (!isBuilt()) build()
+  if (process.argv.includes('--package')) await removeComments()
   linkSourceMaps(!process.argv.includes('--package'))
 }

@@ -69,9 +69,9 @@ stage_program() {
   cp -r bin package.json "$program/"
   install -m 755 packaging/kill-leftovers "$program/"
   cp conf/*.html conf/corosync.conf.example.one-node "$program/conf/"
-  cp -r dist/src "$program/dist/"
+  cp -r dist/{exports,src} "$program/dist/"
   cp dist/programs/*.{js,json,map} "$program/dist/programs/"
-  find "$program/dist/src" \( -name '*.map' -o -name '*.d.ts' -o -name .npmignore \) -delete
+  find "$program/dist/src" \( -name '*.map' -o -name '*.d.ts' \) -delete
   find "$program/dist/src" -name '*.js' -exec sed -i '/^\/\/# sourceMappingURL=/d' {} +
   # A daemon that runs as root takes the system's Node.js, not the first one on the caller's PATH.
   sed -i '1s|^#!.*|#!/usr/bin/node|' "$program"/bin/*

@@ -74,7 +74,7 @@ describe('the package, installed from a git URL', () => {
     return child.stdout
   }
   const write = (name: string, text: string): void => writeFileSync(join(project, name), text)
-  const bundle = (from: string, to: string, format: string): Promise<string> =>
+  const bundle = (from: string, to: string, format: string, ...options: string[]): Promise<string> =>
     run(
       'npx',
       'esbuild',
@@ -84,6 +84,7 @@ describe('the package, installed from a git URL', () => {
       `--format=${format}`,
       '--log-level=error',
       `--outfile=${to}`,
+      ...options,
     )
 
   before(
@@ -115,10 +116,13 @@ describe('the package, installed from a git URL', () => {
   })
 
   it('runs a node from within a bundle, and says how to get the native engine there', async () => {
-    await bundle('nodes.mjs', 'bundled/nodes.mjs', 'esm')
-    const output = await run('node', 'bundled/nodes.mjs', String(await freeUdpPort()), '1')
-    assert.match(output, /--external:corosync-ts/)
-    assert.match(output, /^engines dgram$/m)
+    // Without the condition `module`, a bundler gets the package's own bundles.
+    for (const options of [[], ['--conditions=node']]) {
+      await bundle('nodes.mjs', 'bundled/nodes.mjs', 'esm', ...options)
+      const output = await run('node', 'bundled/nodes.mjs', String(await freeUdpPort()), '1')
+      assert.match(output, /--external:corosync-ts/)
+      assert.match(output, /^engines dgram$/m)
+    }
   })
 
   it('is a client of a daemon from within a bundle in CommonJS', async () => {

@@ -42,7 +42,7 @@ describe('the build', () => {
     folder = mkdtempSync(join(tmpdir(), 'corosync-build-'))
     for (const name of ['scripts', 'src/old', 'test', 'node_modules']) mkdirSync(path(name), { recursive: true })
     cpSync(join(ROOT, 'scripts/build.mjs'), path('scripts/build.mjs'))
-    for (const name of ['typescript', '@typescript']) {
+    for (const name of ['typescript', '@typescript', 'acorn']) {
       symlinkSync(join(ROOT, 'node_modules', name), path(`node_modules/${name}`))
     }
     for (const name of ['package-lock.json', 'node_modules/.package-lock.json']) write(name, '{ "packages": {} }')
@@ -116,5 +116,11 @@ describe('the build', () => {
     write('dist/package.deb', '')
     compiles('--clean')
     assert.ok(!existsSync(path('dist/package.deb')))
+  })
+
+  it('empties comment lines for the package, and moves no code', () => {
+    write('src/commented.ts', '// One.\n/**\n * Two.\n */\nexport const text = /* Three. */ `\n// Four.\n`\n')
+    compiles('--package')
+    assert.equal(read('dist/src/commented.js'), '\n\n\n\nexport const text = /* Three. */ `\n// Four.\n`;\n')
   })
 })
