@@ -72,7 +72,8 @@ describe('programs that work together', { skip: elsewhere }, () => {
   })
 
   it('print one at a time', async () => {
-    const programs = await start('printer', 'a\n', 'b\n', 'c\n')
+    // The first requests may time out while the cluster is still starting, so the programs keep competing.
+    const programs = await start('printer', ...['a\n', 'b\n', 'c\n'].map(line => line.repeat(30)))
     const fences: number[] = []
     for (const pattern of [/prints [abc] with fence (\d+)/, /was not free within 3000 ms: process \d+ on node \d/]) {
       const [, fence] = await until(programs, pattern)
