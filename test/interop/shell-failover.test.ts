@@ -44,6 +44,8 @@ describe('a lock that moves between nodes', { skip: interopSkip() }, () => {
     const next = await site.successor('partition')
     t.after(() => site.cluster.heal())
     site.cluster.partition([1, 2], [3])
+    // Not a conflict, although the wait usually times out before the node detects the partition.
+    await site.fails('$cs lock -w 0.2 -E 0 free -- true', 125, /nothing was granted: no (quorum|decision)/, 3)
     assert.equal(await finished(next), 0)
     assert.equal(await finished(program), 124)
     assert.match(program.stdout, /terminated/)

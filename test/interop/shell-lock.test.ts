@@ -38,6 +38,10 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
     await site.fails('COROSYNC_SERVICES_SOCKET=none $cs lock a -- true', 125, /ENOENT; start it with/)
   })
 
+  it('returns 128 plus the number of a real-time signal that kills it', async () => {
+    for (const signal of [34, 64]) await site.fails(`$cs lock rt -- sh -c 'kill -${signal} $$'`, 128 + signal, /^$/)
+  })
+
   it('does not run if the lock is not free in time', async () => {
     await site.fails('$cs elect b -- $cs elect -w 0.1 b -- true', 1, /'b'.* within 100 ms/)
     const script = `$cs lock -s b -- sh -ec '$cs lock -sn b -- echo shared; $cs lock -n -E 0 b -- echo exclusive'`

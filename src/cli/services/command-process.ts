@@ -5,6 +5,8 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, existsSync } from 'node:fs'
 import { Socket } from 'node:net'
+import { constants } from 'node:os'
+import { type ReapedChild, reapChild } from '../../base/sys/child-exit.js'
 import { killGroupOnExit } from '../../base/sys/group-kill.js'
 import { openPipe } from '../../base/sys/pipe.js'
 import { signalSession } from './command-session.js'
@@ -14,6 +16,8 @@ import { SERVICES_PROGRAM, servicesFailure } from './options.js'
 const GATE = 'read -r _ <&3 && exec "$@" 3<&-'
 /** The command inherits the connection here, above the descriptors that shell scripts use. */
 const CONNECTION_FD = 19
+/** Shells report death by a signal as this plus the signal's number. */
+export const SIGNAL_STATUS = 128
 const FORWARDED = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 'SIGWINCH', 'SIGCONT'] as const
 
 export interface WrappedCommand {
@@ -59,17 +63,25 @@ export async function prepareCommand(command: WrappedCommand, connectionFd: numb
     detached: true,
   })
   if (stdin !== 0) closeSync(stdin)
-  await once(child, 'spawn').catch(error => {
+  const session = child.pid
+  if (session === undefined) {
+    const [error] = await once(child, 'error')
     throw servicesFailure(`cannot start the command: ${error.message}`)
-  })
-  const session = child.pid!
+  }
   killGroupOnExit(session)
   const gate = (child.stdio[3] as Socket).on('error', () => {})
   return {
     session,
-    exited: new Promise(resolve => child.on('exit', (code, signal) => resolve(code ?? signal!))),
+    exited: reapChild(child).then(commandExitOf),
     start: () => gate.end('\n'),
   }
+}
+
+/** Real-time signals have no names, so they become the status that a shell would report. */
+function commandExitOf(child: ReapedChild): CommandExit {
+  if ('status' in child) return child.status
+  const names = Object.keys(constants.signals) as NodeJS.Signals[]
+  return names.find(name => constants.signals[name] === child.signal) ?? SIGNAL_STATUS + child.signal
 }
 
 /** Passes this process's signals to the session. Returns a function that restores their default actions. */

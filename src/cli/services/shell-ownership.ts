@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { NoQuorumError, ResultUnknownError, WaitTimeoutError } from '../../library/core/errors.js'
 import type { Terminal } from '../tool.js'
 import { CommandGuard } from './command-guard.js'
-import type { CommandExit, WrappedCommand } from './command-process.js'
+import { type CommandExit, SIGNAL_STATUS, type WrappedCommand } from './command-process.js'
 import { CommandSupervisor } from './command-supervisor.js'
 import { durationOption, integerOption, SERVICES_PROGRAM, ShellOutcome, servicesFailure } from './options.js'
 import type { ShellArguments } from './shell-arguments.js'
@@ -17,11 +17,11 @@ import { outputOfValue, writeOutput } from './shell-io.js'
 /** The exit status if the lock is not free, as with flock(1). */
 const CONFLICT_STATUS = 1
 const STATUS_MAX = 255
-/** Shells report death by a signal as this plus the signal's number. */
-const SIGNAL_STATUS = 128
 const KILL_AFTER_MS = 1000
 /** The delay before a request is repeated on a node without a majority. */
 const RETRY_MS = 250
+/** How long the majority may take to reply to the last request, after the wait has timed out. */
+const LAST_REPLY_MS = 5000
 
 interface Grant {
   readonly handle: number
@@ -113,20 +113,34 @@ function acquirer<Held extends Grant>(
   const status = integerOption(options, 'conflict-exit-code', 0, STATUS_MAX) ?? conflictStatus
   return async connection => {
     const end = performance.now() + (waitMs ?? Number.POSITIVE_INFINITY)
-    let outage: Error | undefined
     for (let leftMs = waitMs; ; leftMs = waitMs && Math.max(1, Math.ceil(end - performance.now()))) {
       try {
-        return await connection.wait<Held>(call, args, leftMs)
+        return await connection.wait<Held>(call, args, leftMs).catch(error => {
+          if (waitMs === 0 || !(error instanceof WaitTimeoutError)) throw error
+          return confirmTimeout(error, connection.wait<Held>(call, args, 0))
+        })
       } catch (error) {
-        if (error instanceof WaitTimeoutError) throw outage ?? new ShellOutcome(error.message, status)
+        if (error instanceof WaitTimeoutError) throw new ShellOutcome(error.message, status)
         if (!(error instanceof NoQuorumError || error instanceof ResultUnknownError)) throw error
-        // The message speaks of a replicated command, which a user would take for the wrapped one.
-        outage = servicesFailure(`nothing was granted: ${error.message.replace(/the command/g, 'the request')}`)
-        if (performance.now() >= end) throw outage
+        // The full message speaks of a replicated command, which a user would take for the wrapped one.
+        const reason = error instanceof NoQuorumError ? `no quorum: ${error.reason}` : error.reason
+        if (performance.now() >= end) throw servicesFailure(`nothing was granted: ${reason}`)
       }
       await pause(RETRY_MS)
     }
   }
+}
+
+/**
+ * A wait also times out on a partitioned node, even before the node detects the partition. A request that does not
+ * wait tells this from a conflict, because only a majority can refuse it.
+ */
+async function confirmTimeout<Held>(timeout: WaitTimeoutError, lastRequest: Promise<Held>): Promise<Held> {
+  const held = await Promise.race([lastRequest, pause(LAST_REPLY_MS, undefined, { ref: false })]).catch(error => {
+    throw error instanceof WaitTimeoutError ? timeout : error
+  })
+  if (held !== undefined) return held
+  throw servicesFailure(`nothing was granted: no decision by a majority of the nodes (${timeout.message})`)
 }
 
 async function own<Held extends Grant>(

@@ -124,7 +124,8 @@ export class DeliveryUnknownError extends ClusterError {
 }
 
 const NO_QUORUM = 'no quorum: '
-const NOT_APPLIED = '; the command was not applied'
+const BEFORE_FATE = '; the command '
+const NOT_APPLIED = `${BEFORE_FATE}was not applied`
 
 /** Too few nodes hold the replicated state: this side of the partition is read-only. The command was not applied. */
 export class NoQuorumError extends ClusterError {
@@ -150,13 +151,15 @@ export class NoQuorumError extends ClusterError {
 export class ResultUnknownError extends ClusterError {
   override readonly applied: CommandFate
 
-  constructor(
-    applied: 'yes' | 'unknown' = 'unknown',
-    reason = 'the result of the command was lost in a membership change',
-  ) {
+  constructor(applied: 'yes' | 'unknown' = 'unknown', reason = 'the result was lost in a membership change') {
     const fate = applied === 'yes' ? 'was applied' : 'may have been applied'
-    super(CsError.INTERRUPT, `${reason}; the command ${fate}`)
+    super(CsError.INTERRUPT, `${reason}${BEFORE_FATE}${fate}`)
     this.applied = applied
+  }
+
+  /** What interrupted the command. Parsed from the message, like the reason of a NoQuorumError. */
+  get reason(): string {
+    return this.message.slice(0, this.message.lastIndexOf(BEFORE_FATE))
   }
 }
 

@@ -9,6 +9,8 @@ import { type HostProcess, until } from './testbed.js'
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 const WAIT_MS = 90_000
+/** The default token timeout, so that a stall of the machine costs no node its locks. */
+const TIMERS = '  token: 3000\n  token_coefficient: 0\n'
 const ENVIRONMENT = {
   PATH: `${ROOT}bin:${dirname(process.execPath)}:${process.env.PATH}`,
   PYTHONPATH: `${ROOT}examples/languages`,
@@ -46,7 +48,7 @@ export class ShellSite {
   }
 
   static async form(nodes: number): Promise<ShellSite> {
-    const site = new ShellSite(await ServiceCluster.form(Array(nodes).fill('ours')))
+    const site = new ShellSite(await ServiceCluster.form(Array(nodes).fill('ours'), { totem: TIMERS }))
     try {
       for (const node of site.cluster.nodes) site.servers.set(node, site.start('exec $cs serve --memory-only', node))
       for (const server of site.servers.values()) await printed(server, /serves programs/)
