@@ -1,11 +1,13 @@
 // The program `corosync`: parses the command line, and then tests or translates a configuration, or starts the daemon.
 
 import { parseCommandLine } from '../daemon/options.js'
+import { serverArguments } from '../daemon/server-process.js'
 import { start } from '../daemon/start.js'
 import { versionText } from '../daemon/version.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
 import { translateHere } from './corosync-translate.js'
 import { showDaemonCommandLine } from './daemon-command-line.js'
+import { serveOptionsProblem } from './services/serve-options.js'
 
 /** `withServer` also runs the coordination server, as `aisexec` does. */
 export async function main(args: readonly string[], { withServer = false } = {}): Promise<void> {
@@ -22,6 +24,12 @@ export async function main(args: readonly string[], { withServer = false } = {})
   const { options } = commandLine
   if (options.translate) {
     process.exitCode = await translateHere(options.configFile, process.env)
+    return
+  }
+  const problem = withServer ? serveOptionsProblem(serverArguments(process.env)) : undefined
+  if (problem !== undefined) {
+    process.stderr.write(`aisexec: invalid SERVICES_OPTIONS: ${problem}\n`)
+    process.exitCode = ExitCode.USAGE
     return
   }
   if (options.test) {

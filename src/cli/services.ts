@@ -8,23 +8,19 @@ import { connect } from '../library/connect.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
 import { nodesInWords } from '../library/core/members.js'
 import { isMisspelling } from '../library/core/nearest-option.js'
-import { userOrGroup } from '../runtime/executive/host.js'
 import type { LogRecord } from '../runtime/log/record.js'
-import { getopt, wholeNumber } from './getopt.js'
-import { doubtLines, onlyNamed, overviewLines, storageLines } from './services/lines.js'
-import { durationOption, type OptionValues, SERVICES_PROGRAM as PROGRAM } from './services/options.js'
+import { getopt } from './getopt.js'
+import { doubtLines, isEmptyOverview, onlyNamed, overviewLines, storageLines } from './services/lines.js'
+import { durationOption, SERVICES_PROGRAM as PROGRAM } from './services/options.js'
 import { overviewOf } from './services/overview.js'
 import { waitUntilReady } from './services/ready.js'
 import { serve } from './services/serve.js'
+import { parseServeOptions, SOCKET_MODE } from './services/serve-options.js'
 import { isShellCommand, runShellCommand, SHELL_COMMAND_NAMES } from './services/shell-commands.js'
 import { backupCommand } from './services-backup.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
 
 const SERVE = 'serve'
-/** The default socket permissions: read and write for the owner and the group. */
-const SOCKET_MODE = '660'
-/** The largest valid group id: chown treats 0xffffffff as "no change". */
-const GID_MAX = 0xffff_fffe
 const MS_PER_S = 1000
 const READY_S = 60
 
@@ -95,19 +91,21 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
     await backupCommand(args[0], args.slice(1), USAGE, terminal)
     return 0
   }
-  const isServing = args[0] === SERVE
-  const commandLine = getopt(PROGRAM, isServing ? args.slice(1) : args, {
+  if (args[0] === SERVE) {
+    await runServer(args.slice(1), terminal)
+    return 0
+  }
+  const commandLine = getopt(PROGRAM, args, {
     short: 'h',
-    long: isServing
-      ? { help: 'h', 'memory-only': 'memory-only' }
-      : { help: 'h', json: 'json', 'force-recovery': 'force-recovery', begin: 'begin', ready: 'ready' },
-    longWithArgument: isServing ? ['socket', 'mode', 'group', 'state-dir', 'hand-over'] : ['timeout'],
+    long: { help: 'h', json: 'json', 'force-recovery': 'force-recovery', begin: 'begin', ready: 'ready' },
+    longWithArgument: ['timeout'],
   })
   const [first, second] = commandLine.operands
   // A single word is a name to list, even if it is also a command.
-  if (!isServing && second !== undefined && isShellCommand(first)) return runShellCommand(first, args, USAGE, terminal)
-  const meant = isServing || first === undefined ? undefined : meantCommand(first)
-  if (meant !== undefined && second !== undefined) throw misuse(`unknown command '${first}'; did you mean '${meant}'?`)
+  if (second !== undefined && isShellCommand(first)) return runShellCommand(first, args, USAGE, terminal)
+  const meant = first === undefined ? undefined : meantCommand(first)
+  const isListing = second === undefined && commandLine.options.every(({ name }) => name !== '?')
+  if (meant !== undefined && !isListing) throw misuse(`unknown command '${first}'; did you mean '${meant}'?`)
   const options = new Map<string, string>()
   for (const { name, value } of commandLine.options) {
     if (name === '?') throw new Failure(`${value}\n${USAGE}`)
@@ -117,24 +115,38 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
     }
     options.set(name, value)
   }
-  const [name, extra] = isServing ? [undefined, ...commandLine.operands] : commandLine.operands
-  if (extra !== undefined) throw misuse(`unexpected argument: '${extra}'`)
+  if (second !== undefined) throw misuse(`unexpected argument: '${second}'`)
   if (options.has('timeout') && !options.has('ready')) throw misuse('--timeout needs --ready')
   // --begin is the deprecated name of --force-recovery.
   const commands = ['force-recovery', 'begin', 'ready', 'json'].filter(command => options.has(command))
   const [command = 'json'] = commands
-  if (command !== 'json' && (commands.length > 1 || name !== undefined))
+  if (command !== 'json' && (commands.length > 1 || first !== undefined))
     throw misuse(`--${command} cannot be combined with other arguments`)
 
-  if (isServing) await runServer(options, terminal)
-  else if (command === 'ready') await waitUntilReady(durationOption(options, 'timeout') ?? READY_S * MS_PER_S, terminal)
+  if (command === 'ready') await waitUntilReady(durationOption(options, 'timeout') ?? READY_S * MS_PER_S, terminal)
+  else if (command !== 'json') await withCluster(cluster => forceRecovery(cluster, terminal))
   else {
-    const cluster = await connect()
-    const work =
-      command === 'json' ? list(cluster, name, options.has('json'), terminal) : forceRecovery(cluster, terminal)
-    await work.finally(() => cluster.close())
+    let isFound = false
+    try {
+      isFound = await withCluster(cluster => list(cluster, first, options.has('json'), terminal))
+    } finally {
+      // Only a hint: scripts may list a lock named 'server', whether or not it is held.
+      if (!isFound && args.length === 1 && first !== undefined) hintAtCommand(first, terminal)
+    }
   }
   return 0
+}
+
+async function withCluster<Result>(work: (cluster: Cluster) => Promise<Result>): Promise<Result> {
+  const cluster = await connect()
+  return work(cluster).finally(() => cluster.close())
+}
+
+function hintAtCommand(word: string, terminal: Terminal): void {
+  const meant = meantCommand(word)
+  const taken = `${PROGRAM}: '${escapeControls(word)}' was taken as a name to list`
+  if (meant !== undefined) terminal.err(`${taken}; did you mean the command '${meant}'?`)
+  else if (isShellCommand(word)) terminal.err(`${taken}; the command '${word}' needs arguments, see --help`)
 }
 
 function meantCommand(word: string): string | undefined {
@@ -146,26 +158,13 @@ function misuse(message: string): Failure {
   return new Failure(`${PROGRAM}: ${message}\n${USAGE}`)
 }
 
-function groupIdOf(group: string | undefined): number | undefined {
-  if (group === undefined) return undefined
-  const gid = /^\d+$/.test(group) ? wholeNumber(group, 0, GID_MAX) : userOrGroup('group', group)
-  if (gid !== undefined) return gid
-  throw new Failure(`${PROGRAM}: --group: there is no group '${escapeControls(group)}' on this host`)
-}
-
-async function runServer(options: OptionValues, terminal: Terminal): Promise<void> {
-  const mode = options.get('mode') ?? SOCKET_MODE
-  if (!/^[0-7]{3,4}$/.test(mode))
-    throw new Failure(`${PROGRAM}: --mode must be an octal mode such as ${SOCKET_MODE}, not '${mode}'`)
-  const gid = groupIdOf(options.get('group'))
-  const chosen = options.get('state-dir')
-  if (chosen === '') throw new Failure(`${PROGRAM}: --state-dir must not be empty`)
-  if (chosen !== undefined && options.has('memory-only')) throw misuse('--state-dir contradicts --memory-only')
-  const stateDir = options.has('memory-only') ? '' : chosen
+async function runServer(args: readonly string[], terminal: Terminal): Promise<void> {
+  const options = parseServeOptions(args, USAGE)
+  if (options === 'help') return terminal.out(USAGE)
   const log = ({ level, message }: LogRecord): void => terminal.err(`${PROGRAM}: ${level}: ${message}`)
-  const cluster = await connect({ log, handOverMs: durationOption(options, 'hand-over') ?? HAND_OVER_MS })
+  const cluster = await connect({ log, handOverMs: options.handOverMs ?? HAND_OVER_MS })
   try {
-    await serve(cluster, { socket: options.get('socket'), mode: Number.parseInt(mode, 8), gid, stateDir }, terminal)
+    await serve(cluster, options, terminal)
   } finally {
     await cluster.close()
   }
@@ -187,7 +186,8 @@ async function forceRecovery(cluster: Cluster, terminal: Terminal): Promise<void
   if (begun.length === 0) terminal.out('no service is waiting for missing nodes')
 }
 
-async function list(cluster: Cluster, name: string | undefined, json: boolean, terminal: Terminal): Promise<void> {
+/** Returns false if there is nothing to list. */
+async function list(cluster: Cluster, name: string | undefined, json: boolean, terminal: Terminal): Promise<boolean> {
   const overview = onlyNamed(await overviewOf(cluster), name)
   const services = await cluster.serviceStatus()
   if (json) terminal.out(printableJson({ schema: 'corosync-services/1', ...overview, services }, 2))
@@ -197,4 +197,5 @@ async function list(cluster: Cluster, name: string | undefined, json: boolean, t
   }
   const doubts = doubtLines(overview.uncertain).map(line => `${PROGRAM}: ${escapeControls(line)}`)
   if (doubts.length > 0) throw new Failure(doubts.join('\n'))
+  return !isEmptyOverview(overview)
 }

@@ -23,6 +23,11 @@ export interface ServerProcessOptions {
   readonly clients: DaemonPrograms
 }
 
+/** The arguments of `corosync-services serve`. */
+export function serverArguments(environment: ServerProcessOptions['environment']): readonly string[] {
+  return environment.SERVICES_OPTIONS?.match(/\S+/g) ?? []
+}
+
 export class ServerProcess implements DaemonPrograms {
   readonly #options: ServerProcessOptions
   #state: 'new' | 'started' | 'stopping' = 'new'
@@ -59,7 +64,7 @@ export class ServerProcess implements DaemonPrograms {
 
   #spawn(): void {
     const { logger, ipcPrefix, environment, clients } = this.#options
-    const options = environment.SERVICES_OPTIONS?.match(/\S+/g) ?? []
+    const options = serverArguments(environment)
     const begun = performance.now()
     // A separate session, so that signals of the terminal reach only the daemon.
     const child: ChildProcess = spawn(process.execPath, [...inheritedNodeFlags(), PROGRAM, 'serve', ...options], {

@@ -48,10 +48,13 @@ export function onlyNamed(overview: SharedOverview, name: string | undefined): S
   return Object.fromEntries(kinds)
 }
 
+export function isEmptyOverview(overview: SharedOverview): boolean {
+  return Object.values(overview).every(things => things.length === 0)
+}
+
 /** Formats the overview. If `name` is given, the overview is already filtered by it and nothing is truncated. */
 export function* overviewLines(overview: SharedOverview, name: string | undefined): Generator<string> {
   const excerpt = new Excerpt(name !== undefined)
-  let isEmpty = overview.uncertain.length === 0
   for (const [kind, things] of kindsOf(overview, excerpt)) {
     const byInterest = things.toSorted((a, b) => Number(isQuiet(a)) - Number(isQuiet(b)))
     // Reorder the items only if some must be omitted.
@@ -63,10 +66,9 @@ export function* overviewLines(overview: SharedOverview, name: string | undefine
       if (told.more > 0) yield `  and ${told.more} more`
     }
     if (more > 0) yield `${kind}: ${more} more`
-    isEmpty &&= things.length === 0
   }
   if (!excerpt.isComplete) yield 'For the full list, use --json or give the name of one item.'
-  if (isEmpty) yield name === undefined ? 'nothing is shared' : `nothing named '${name}' is shared`
+  if (isEmptyOverview(overview)) yield name === undefined ? 'nothing is shared' : `nothing named '${name}' is shared`
 }
 
 /** Warnings about services whose state is stale or unknown, one line per reason. */

@@ -14,22 +14,13 @@ import { serviceStatus } from '../../library/readiness.js'
 import { SERVER_CALLS } from '../../library/server-calls.js'
 import { holdServices, keepReplica } from '../../library/services.js'
 import { Failure, type Terminal } from '../tool.js'
+import type { ServeOptions } from './serve-options.js'
 import { deleteSharedCounts, publishSharedCounts } from './shared-counts.js'
 import { hasDaemonAgent, nodeFolderOf } from './state-directory.js'
 
 const PROGRAM = 'corosync-services'
 /** How often the metrics are updated. */
 const PUBLISH_MS = 2000
-
-export interface ServeOptions {
-  readonly socket: string | undefined
-  /** The permissions of the socket. */
-  readonly mode: number
-  /** The group of the socket. */
-  readonly gid: number | undefined
-  /** The state directory. An empty string keeps the state in memory only. */
-  readonly stateDir: string | undefined
-}
 
 /** Runs the coordination server until it is stopped. The caller then closes the cluster, which hands over the state. */
 export async function serve(cluster: Cluster, options: ServeOptions, terminal: Terminal): Promise<void> {

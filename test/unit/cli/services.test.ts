@@ -63,6 +63,10 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     assert.equal(await wrong('--begin', '--json'), 'corosync-services: --begin cannot be combined with other arguments')
     assert.equal(await wrong('a', 'b'), "corosync-services: unexpected argument: 'b'")
     assert.equal(await wrong('lokc', 'a'), "corosync-services: unknown command 'lokc'; did you mean 'lock'?")
+    assert.equal(
+      await wrong('sevre', '--memory-only'),
+      "corosync-services: unknown command 'sevre'; did you mean 'serve'?",
+    )
     assert.equal(await wrong('serve', 'a'), "corosync-services: unexpected argument: 'a'")
     assert.equal(
       await wrong('serve', '--mode=rw'),
@@ -122,6 +126,9 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     assert.match((await run('news')).stdout, /^channel news: .*\n$/)
     assert.equal((await run('serve', '--help')).code, 0)
     assert.equal((await run('--', 'serve')).stdout, "nothing named 'serve' is shared\n")
+    const misspelt = await run('sevre')
+    assert.deepEqual([misspelt.code, misspelt.stdout], [0, "nothing named 'sevre' is shared\n"])
+    assert.match(misspelt.stderr, /'sevre' was taken as a name to list; did you mean the command 'serve'\?/)
     const { schema, locks, queues } = JSON.parse((await run('--json')).stdout)
     assert.equal(schema, 'corosync-services/1')
     assert.equal(locks[0].holders[0].fence, lock.fence)

@@ -1,0 +1,72 @@
+// The options of `corosync-services serve`, which `aisexec` also checks before it starts the daemon. In: arguments.
+// Out: checked values, or a Failure that names the option.
+
+import { escapeControls } from '../../base/printable.js'
+import { userOrGroup } from '../../runtime/executive/host.js'
+import { getopt, wholeNumber } from '../getopt.js'
+import { Failure } from '../tool.js'
+import { durationOption, SERVICES_PROGRAM, servicesFailure } from './options.js'
+
+/** The default socket permissions: read and write for the owner and the group. */
+export const SOCKET_MODE = '660'
+/** The largest valid group id: chown treats 0xffffffff as "no change". */
+const GID_MAX = 0xffff_fffe
+
+export interface ServeOptions {
+  readonly socket: string | undefined
+  /** The permissions of the socket. */
+  readonly mode: number
+  /** The group of the socket. */
+  readonly gid: number | undefined
+  /** The state directory. An empty string keeps the state in memory only. */
+  readonly stateDir: string | undefined
+  readonly handOverMs: number | undefined
+}
+
+/** `usage` follows the message of a syntax error. */
+export function parseServeOptions(args: readonly string[], usage: string): ServeOptions | 'help' {
+  const commandLine = getopt(SERVICES_PROGRAM, args, {
+    short: 'h',
+    long: { help: 'h', 'memory-only': 'memory-only' },
+    longWithArgument: ['socket', 'mode', 'group', 'state-dir', 'hand-over'],
+  })
+  const options = new Map<string, string>()
+  for (const { name, value } of commandLine.options) {
+    if (name === '?') throw new Failure(`${value}\n${usage}`)
+    if (name === 'h') return 'help'
+    options.set(name, value)
+  }
+  const [extra] = commandLine.operands
+  if (extra !== undefined) throw servicesFailure(`unexpected argument: '${extra}'\n${usage}`)
+  const mode = options.get('mode') ?? SOCKET_MODE
+  if (!/^[0-7]{3,4}$/.test(mode))
+    throw servicesFailure(`--mode must be an octal mode such as ${SOCKET_MODE}, not '${mode}'`)
+  const stateDir = options.get('state-dir')
+  if (stateDir === '') throw servicesFailure('--state-dir must not be empty')
+  if (stateDir !== undefined && options.has('memory-only'))
+    throw servicesFailure(`--state-dir contradicts --memory-only\n${usage}`)
+  return {
+    socket: options.get('socket'),
+    mode: Number.parseInt(mode, 8),
+    gid: groupIdOf(options.get('group')),
+    stateDir: options.has('memory-only') ? '' : stateDir,
+    handOverMs: durationOption(options, 'hand-over'),
+  }
+}
+
+/** Returns why no server would start with these arguments, or undefined if they are valid. */
+export function serveOptionsProblem(args: readonly string[]): string | undefined {
+  try {
+    return parseServeOptions(args, `See ${SERVICES_PROGRAM}(8).`) === 'help' ? '--help starts no server' : undefined
+  } catch (error) {
+    if (error instanceof Failure) return error.message
+    throw error
+  }
+}
+
+function groupIdOf(group: string | undefined): number | undefined {
+  if (group === undefined) return undefined
+  const gid = /^\d+$/.test(group) ? wholeNumber(group, 0, GID_MAX) : userOrGroup('group', group)
+  if (gid !== undefined) return gid
+  throw servicesFailure(`--group: there is no group '${escapeControls(group)}' on this host`)
+}
