@@ -4,6 +4,7 @@
 import { networkInterfaces } from 'node:os'
 import { CsError } from '../../../base/cs-errors.js'
 import { sameAddress } from '../../../engine/config/addresses.js'
+import { isLoopback, parseIp } from '../../../engine/config/ip.js'
 import { transportInForce } from '../../../engine/config/transport-in-force.js'
 import { hostAnswers } from '../../../runtime/executive/host-answers.js'
 import { departureOf, refusalOf } from '../../../runtime/observe/departure.js'
@@ -97,8 +98,10 @@ async function lostOwnAddresses({ cmap }: ExplainSession): Promise<readonly stri
     const links = await cmap.get(`runtime.members.${nodeId?.value}.ip`)
     const own = Array.from(String(links?.value).matchAll(/ip\(([^)%]+)/g), match => match[1]!)
     const present = Object.values(networkInterfaces()).flatMap(list => list ?? [])
-    const isPresent = (text: string): boolean =>
-      text.startsWith('127.') || present.some(({ address }) => sameAddress(address, text))
+    const isPresent = (text: string): boolean => {
+      const ip = parseIp(text)
+      return (ip !== undefined && isLoopback(ip)) || present.some(({ address }) => sameAddress(address, text))
+    }
     return own.length === 0 || own.some(isPresent) ? undefined : own
   } catch {
     // A sandbox may forbid listing the interfaces.
