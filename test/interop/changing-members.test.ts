@@ -17,7 +17,8 @@ import {
 } from '../../src/index.js'
 import { configurationText } from '../../src/library/embedded/node-description.js'
 import { membershipOf } from '../../src/library/membership/lookup.js'
-import { addressed, changingCluster, eventually, idsOf, KEY, untilVoters } from '../support/library/changing-cluster.js'
+import { addressed, changingCluster, idsOf, KEY, untilVoters } from '../support/library/changing-cluster.js'
+import { eventually } from '../support/processes/eventually.js'
 
 const ENCRYPTED = { encryption: { key: KEY } }
 const CLEAR = { engine: 'dgram' } as const

@@ -1,11 +1,9 @@
 // Embedded nodes on loopback addresses, for tests that change the node list. Node N is at 127.0.0.N by default.
 
-import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import {
   type Cluster,
   type JoinClusterOptions,
@@ -15,19 +13,12 @@ import {
   startNode,
 } from '../../../src/index.js'
 import { followingReplicas, settledVoters } from '../../../src/library/membership/local-voters.js'
+import { eventually } from '../processes/eventually.js'
 import { freeUdpPort } from '../processes/free-port.js'
 
 export const KEY = 'b1946ac92492d2347c6235b4d2611184'
 export const addressed = (...ids: number[]) => ids.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
 export const idsOf = (cluster: Cluster) => cluster.nodeList().map(({ nodeId }) => nodeId)
-
-export async function eventually(what: string, condition: () => boolean | Promise<boolean>) {
-  const limit = performance.now() + 60_000
-  while (!(await condition())) {
-    assert.ok(performance.now() < limit, `timed out: ${what}`)
-    await pause(10)
-  }
-}
 
 /** Waits until every replica on these nodes has exactly these voters, and the nodes are ready. */
 export async function untilVoters(voters: readonly number[], ...nodes: Cluster[]) {

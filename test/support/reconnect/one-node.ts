@@ -17,9 +17,10 @@ import {
   type VoteTrackEvent,
   WaitTimeoutError,
 } from '../../../src/index.js'
+import { eventually } from '../processes/eventually.js'
 import { isStopped } from '../processes/stopped.js'
 import { exampleOf } from '../tools/page-examples.js'
-import { collect, eventually, listMachine, nextReconnect, type Site } from './site.js'
+import { collect, listMachine, nextReconnect, type Site } from './site.js'
 
 function brief(event: GroupEvent): string {
   if (event.type !== 'membership') return event.type === 'ring' ? 'ring' : Buffer.from(event.data).toString()

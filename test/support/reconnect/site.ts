@@ -71,10 +71,6 @@ export class Site {
   }
 }
 
-export async function eventually(what: string, isTrue: () => unknown): Promise<void> {
-  await until(what, WAIT_MS, async () => ((await isTrue()) ? true : undefined), undefined, 5)
-}
-
 /** Reads a stream in the background. `end` is its error, or 'done'. */
 export function collect<Event>(stream: AsyncIterable<Event>): { readonly events: Event[]; end?: unknown } {
   const seen: { events: Event[]; end?: unknown } = { events: [] }

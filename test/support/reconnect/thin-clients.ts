@@ -10,7 +10,8 @@ import { thinServicesOf } from '../../../src/library/coordination/backend/server
 import { askServerStatus, type ServerStatus } from '../../../src/library/coordination/backend/server-requests.js'
 import type { EventBatch } from '../../../src/library/coordination/calls/streams.js'
 import { mapServiceOf } from '../../../src/library/coordination/maps/api.js'
-import { collect, eventually, nextReconnect, type Site } from './site.js'
+import { eventually } from '../processes/eventually.js'
+import { collect, nextReconnect, type Site } from './site.js'
 
 /** The client changes between replicating and thin, as when its server is upgraded and downgraded. */
 async function serverReleases(site: Site): Promise<void> {

@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Cluster, ClusterError, connect, OwnershipLostError, replicate, witness } from '../../../src/index.js'
-import { collect, eventually, listMachine, nextReconnect, type Site } from './site.js'
+import { eventually } from '../processes/eventually.js'
+import { collect, listMachine, nextReconnect, type Site } from './site.js'
 
 const RANDOM_KILLS = 15
 const WRITE_PAUSE_MS = 50

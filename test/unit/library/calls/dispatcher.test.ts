@@ -12,7 +12,7 @@ import { CoordinationServer, type CoordinationServerOptions } from '../../../../
 import { NoQuorumError } from '../../../../src/library/core/errors.js'
 import type { ClusterHandle } from '../../../../src/library/core/handle.js'
 import { fuzzCalls } from '../../../support/calls/fuzz.js'
-import { eventually } from '../../../support/library/changing-cluster.js'
+import { eventually } from '../../../support/processes/eventually.js'
 
 const MIB = 1 << 20
 

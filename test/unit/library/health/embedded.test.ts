@@ -8,9 +8,9 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { type Cluster, type StartOptions, startNode } from '../../../../src/index.js'
 import { configurationText } from '../../../../src/library/embedded/node-description.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { freeTcpPort, freeUdpPort } from '../../../support/processes/free-port.js'
 
 async function site(t: TestContext, count: number, engine: 'native' | 'dgram') {
@@ -47,14 +47,14 @@ function getter(port: number) {
   }
 }
 
-async function eventually(read: () => Promise<string>, pattern: RegExp): Promise<string> {
-  const deadline = performance.now() + 30_000
-  for (;;) {
-    const text = await read()
-    if (pattern.test(text)) return text
-    if (performance.now() > deadline) assert.match(text, pattern)
-    await pause(10)
+async function untilMatch(read: () => Promise<string>, pattern: RegExp): Promise<string> {
+  let text = ''
+  const matches = async () => {
+    text = await read()
+    return pattern.test(text)
   }
+  await eventually(`${pattern}`, matches, () => text)
+  return text
 }
 
 describe('the health of an embedded node', { concurrency: true }, () => {
@@ -63,11 +63,11 @@ describe('the health of an embedded node', { concurrency: true }, () => {
       const { start } = await site(t, 2, engine)
       const one = await start(1)
       assert.equal(await one.get('/livez'), '200 ok\n')
-      await eventually(() => one.get('/readyz'), /^503 the ring has no majority without node 2\n.*locks, maps/)
+      await untilMatch(() => one.get('/readyz'), /^503 the ring has no majority without node 2\n.*locks, maps/)
 
       const two = await start(2)
-      for (const { get } of [one, two]) await eventually(() => get('/readyz'), /^200 ok\n$/)
-      const metrics = await eventually(() => one.get('/metrics'), /^corosync_replica_durable\{name="maps"\} 1$/m)
+      for (const { get } of [one, two]) await untilMatch(() => get('/readyz'), /^200 ok\n$/)
+      const metrics = await untilMatch(() => one.get('/metrics'), /^corosync_replica_durable\{name="maps"\} 1$/m)
       assert.match(metrics, /^corosync_node_member\{cluster_name="shop",node_id="2"\} 1$/m)
       assert.match(await one.get('/explain/why-not-joining'), /^200 Every configured node is a member/)
 
@@ -79,9 +79,9 @@ describe('the health of an embedded node', { concurrency: true }, () => {
         assert.equal(await two.get(path), '503 the cluster is closed\n', path)
       }
 
-      await eventually(() => one.get('/readyz'), /^503 the ring has no majority without node 2\n/)
+      await untilMatch(() => one.get('/readyz'), /^503 the ring has no majority without node 2\n/)
       assert.equal(await one.get('/livez'), '200 ok\n')
-      await eventually(
+      await untilMatch(
         () => one.get('/metrics'),
         /^corosync_ring_has_majority 0$.*^corosync_node_stops_total\{node_id="2"\} 1$/ms,
       )
@@ -123,7 +123,7 @@ describe('the health of an embedded node', { concurrency: true }, () => {
     writeFileSync(config, `${configurationText(description(1))}system {\nstatus_listen: 127.0.0.1:${port}\n}\n`)
     const { cluster } = await start(1, { config, memoryOnly: true })
     const get = getter(port)
-    await eventually(() => get('/readyz'), /^200/)
+    await untilMatch(() => get('/readyz'), /^200/)
     assert.match(await get('/status.json'), /^200 .*"clusterName": "shop"/s)
     assert.match(await get('/'), /^200 <!doctype html>/i)
     await cluster.close()

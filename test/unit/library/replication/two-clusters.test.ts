@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { type Cluster, replicate, startNode } from '../../../../src/index.js'
-import { eventually } from '../../../support/library/changing-cluster.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 
 const WAIT_MS = 20_000
