@@ -15,6 +15,8 @@ export interface BrokenRule {
   readonly fault: RegExp
   /** Restricts which histories of the coordination services are searched. */
   readonly focus?: Focus
+  /** The seed that found the fault, as the test prints it. It only saves time: all other seeds are tried after it. */
+  readonly firstSeed?: number
 }
 
 const WORKER = fileURLToPath(new URL('./history-mutant-worker.js', import.meta.url))
@@ -25,11 +27,12 @@ const SEEDS = 500
 
 export function testBrokenRules(histories: HistoryMutantTask['histories'], rules: readonly BrokenRule[]): void {
   describe('it shows when', { concurrency: 2 }, () => {
-    for (const { words, change, fault: expected, focus } of rules) {
-      it(words, async () => {
-        const task: HistoryMutantTask = { histories, mutation: mutate(change), seeds: SEEDS, focus }
-        const { fault } = await askMutant<HistoryMutantAnswer>(WORKER, task, TIMEOUT_MS)
+    for (const { words, change, fault: expected, focus, firstSeed } of rules) {
+      it(words, async t => {
+        const task: HistoryMutantTask = { histories, mutation: mutate(change), seeds: SEEDS, focus, firstSeed }
+        const { fault, seed } = await askMutant<HistoryMutantAnswer>(WORKER, task, TIMEOUT_MS)
         assert.match(fault ?? 'nothing', expected)
+        t.diagnostic(`seed ${seed}`)
       })
     }
   })

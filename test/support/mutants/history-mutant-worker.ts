@@ -22,6 +22,7 @@ export interface HistoryMutantTask {
   readonly histories: keyof typeof HISTORIES
   readonly mutation: MutatedModule
   readonly seeds: number
+  readonly firstSeed?: number | undefined
   readonly focus?: Focus | undefined
 }
 
@@ -31,10 +32,16 @@ export interface HistoryMutantAnswer {
   readonly seed?: number
 }
 
-async function run({ histories, mutation, seeds, focus }: HistoryMutantTask): Promise<HistoryMutantAnswer> {
+async function run({
+  histories,
+  mutation,
+  seeds,
+  firstSeed = 1,
+  focus,
+}: HistoryMutantTask): Promise<HistoryMutantAnswer> {
   register('./mutant-hooks.js', import.meta.url, { data: mutation })
   const History = await HISTORIES[histories]()
-  for (let seed = 1; seed <= seeds; seed++) {
+  for (const seed of new Set([firstSeed, ...Array.from({ length: seeds }, (_, i) => i + 1)])) {
     try {
       await new History(seed, undefined, focus).run()
     } catch (error) {

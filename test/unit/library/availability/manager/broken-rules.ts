@@ -21,31 +21,37 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'others take over from a program that does not end',
+    firstSeed: 28,
     change: skip('no-takeover-after-failed-stop'),
     fault: /are active for/,
   },
   {
     words: 'a component is ready for others while it is active',
+    firstSeed: 61,
     change: force('no-standby-while-active', true),
     fault: /becomes standby while it is active/,
   },
   {
     words: 'a component becomes active while it has other work',
+    firstSeed: 156,
     change: force('release-other-work-first', true),
     fault: /becomes active while it is standby|times active/,
   },
   {
     words: 'a part becomes active before what it depends on',
+    firstSeed: 35,
     change: skip('dependencies-first'),
     fault: /becomes active on .* before/,
   },
   {
     words: 'restarts are not counted',
+    firstSeed: 25,
     change: skip('count-unit-restarts'),
     fault: /does not come to rest/,
   },
   {
     words: 'failovers are not counted',
+    firstSeed: 42,
     change: [...skip('count-unit-failovers'), ...skip('count-node-failovers')],
     fault: /does not come to rest/,
   },
