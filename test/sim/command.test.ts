@@ -7,6 +7,7 @@ import { after, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import { type CampaignOptions, campaignKey, readState, runCampaign } from '../../src/cli/sim/campaign.js'
+import { refusalOf } from '../support/sim/refusal.js'
 
 const COMMAND = fileURLToPath(new URL('../../../bin/corosync-sim', import.meta.url))
 const folder = mkdtempSync(join(tmpdir(), 'corosync-sim-'))
@@ -78,7 +79,7 @@ describe('corosync-sim run', () => {
     for (const line of lines) assert.match(story.stdout, line)
   })
 
-  it('says what is wrong with the command line, and exits 2', () => {
+  it('says what is wrong with the command line, and exits 2', async () => {
     for (const args of [
       ['run', '--seeds', '5'],
       ['run', '--seeds', '9..3'],
@@ -96,7 +97,6 @@ describe('corosync-sim run', () => {
       ['record', '--group', 'g', '--out', 'x', '--load', '0'],
       ['record', '--group', 'g', '--out', 'x', '--bytes', '4'],
       ['replay', '1', '--html'],
-      ['replay', '1', '--nodes', '2', '--html', join(folder, 'missing', 'run.html')],
       ['run', '--html', 'run.html'],
       ['repeat', '1'],
       ['votequorum', '--histories', 'all'],
@@ -111,8 +111,10 @@ describe('corosync-sim run', () => {
       ['fuzz', '--nodes', '3..5'],
       ['fuzz', '--rounds', 'garbage,rubbish'],
       ['fuzz', '3'],
-      [],
     ]) {
+      assert.match(await refusalOf(args), /^corosync-sim: /)
+    }
+    for (const args of [[], ['replay', '1', '--nodes', '2', '--html', join(folder, 'missing', 'run.html')]]) {
       const { status, stderr } = command(...args)
       assert.equal(status, 2, args.join(' '))
       assert.match(stderr, /^corosync-sim: /)

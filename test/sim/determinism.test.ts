@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
+import { before, describe, it } from 'node:test'
 import { runScenario, runSeed } from '../../src/sim/run.js'
 import { generateScenario, type Scenario } from '../../src/sim/scenario.js'
 import { formatFailure, formatStoryLine } from '../../src/sim/trace.js'
@@ -8,8 +8,13 @@ const NEAR_WRAP = 0xfffffff0
 const SEEDS = [11, 12, 13, 14]
 
 describe('a seed', () => {
+  const firstRuns = new Map<number, ReturnType<typeof runSeed>>()
+  before(() => {
+    for (const seed of SEEDS) firstRuns.set(seed, runSeed(seed))
+  })
+
   it('gives the same run every time, to the last event', () => {
-    for (const seed of SEEDS) assert.deepEqual(runSeed(seed), runSeed(seed), `seed ${seed}`)
+    for (const seed of SEEDS) assert.deepEqual(runSeed(seed), firstRuns.get(seed), `seed ${seed}`)
   })
 
   it('gives the same story every time', () => {
@@ -29,7 +34,7 @@ describe('a seed', () => {
   })
 
   it('gives another run than another seed', () => {
-    const hashes = new Set(SEEDS.map(seed => runSeed(seed).hash))
+    const hashes = new Set(SEEDS.map(seed => firstRuns.get(seed)!.hash))
     assert.equal(hashes.size, SEEDS.length)
   })
 
@@ -37,7 +42,7 @@ describe('a seed', () => {
     for (const seed of SEEDS) {
       const scenario = generateScenario(seed)
       const copy = JSON.parse(JSON.stringify(scenario)) as Scenario
-      assert.equal(runScenario(copy).hash, runScenario(scenario).hash)
+      assert.equal(runScenario(copy).hash, firstRuns.get(seed)!.hash)
     }
   })
 })

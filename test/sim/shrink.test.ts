@@ -11,6 +11,7 @@ import { factoryFor, runScenario } from '../../src/sim/run.js'
 import { generateScenario, type Scenario } from '../../src/sim/scenario.js'
 import { readScenario } from '../../src/sim/scenario-file.js'
 import { shrink } from '../../src/sim/shrink.js'
+import { refusalOf } from '../support/sim/refusal.js'
 
 const COMMAND = fileURLToPath(new URL('../../../bin/corosync-sim', import.meta.url))
 /** Six nodes, ten faults, among them an end and a new start, which the defect needs. */
@@ -107,7 +108,7 @@ describe('corosync-sim shrink', () => {
     assert.match(stderr, /out of time after \d+ tries/)
   })
 
-  it('says what is wrong with the command line or the file, and exits 2', () => {
+  it('says what is wrong with the command line or the file, and exits 2', async () => {
     const good = file('good.json', impatient())
     const bad = file('bad.json', { ...impatient(), faults: [{ atMs: 3 }] })
     const cases: [args: string[], message: RegExp][] = [
@@ -121,13 +122,15 @@ describe('corosync-sim shrink', () => {
       [['replay', '--scenario', bad], /bad\.json is not a scenario: faults\[0\]\.fault: is missing/],
       [['replay', '--scenario', file('text.json', 'no JSON')], /text\.json is not JSON: /],
       [['shrink', '--scenario', join(folder, 'absent.json')], /ENOENT.*absent\.json/],
-      [['shrink', '--scenario', good, '--out', join(folder, 'no', 'such', 'folder')], /ENOENT/],
     ]
     for (const [args, message] of cases) {
-      const { status, stderr } = command(...args)
-      assert.equal(status, 2, args.join(' '))
-      assert.match(stderr, message)
-      assert.doesNotMatch(stderr, /\n\s+at /, 'no stack')
+      const text = await refusalOf(args)
+      assert.match(text, message)
+      assert.doesNotMatch(text, /\n\s+at /, 'no stack')
     }
+    const { status, stderr } = command('shrink', '--scenario', good, '--out', join(folder, 'no', 'such', 'folder'))
+    assert.equal(status, 2)
+    assert.match(stderr, /ENOENT/)
+    assert.doesNotMatch(stderr, /\n\s+at /, 'no stack')
   })
 })

@@ -110,17 +110,18 @@ export async function main(argv: readonly string[]): Promise<void> {
   nameProcess()
   // Exit quietly when the reader closes the pipe, as head does.
   process.stdout.on('error', () => process.exit(process.exitCode ?? 0))
+  process.exitCode = await simulatorStatus(argv, text => process.stderr.write(text))
+}
+
+/** Runs a command, and returns its exit status. */
+export async function simulatorStatus(argv: readonly string[], writeError: (text: string) => void): Promise<number> {
   try {
-    process.exitCode = await dispatch(argv)
+    return await dispatch(argv)
   } catch (error) {
-    if (error instanceof ScenarioFileError || error instanceof StateFileError) {
-      process.stderr.write(`corosync-sim: ${error.message}\n`)
-      process.exitCode = 2
-      return
-    }
-    if (!(error instanceof UsageError)) throw error
-    process.stderr.write(`corosync-sim: ${error.message}\n\n${USAGE}`)
-    process.exitCode = 2
+    if (!(error instanceof UsageError || error instanceof ScenarioFileError || error instanceof StateFileError))
+      throw error
+    writeError(`corosync-sim: ${error.message}\n${error instanceof UsageError ? `\n${USAGE}` : ''}`)
+    return 2
   }
 }
 
