@@ -4,13 +4,14 @@
 // CI=true, a skipped interoperation test is a failure, unless it needs a peer that no package provides.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { SourceMap } from 'node:module'
 import { tmpdir } from 'node:os'
-import { dirname, join, relative, resolve } from 'node:path'
+import { basename, dirname, join, relative, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { findTests, namesLike } from './test-files.mjs'
+import { batchesOf } from './test-schedule.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 /** At most this number of files are listed before they run. */
@@ -64,47 +65,56 @@ if (found.some(files => files.length === 0)) process.exit(1)
 const files = [...new Set(found.flat())]
 if (files.length <= LISTED) for (const file of files) console.log(`${file}.test.ts`)
 const withInterop = files.some(file => file.startsWith('test/interop/'))
-/**
- * Many tests mostly wait for a timeout of the protocol, so three files keep two cores busy. Tests with real C daemons
- * need spare processor time.
- */
-const FILES_AT_A_TIME = withInterop ? 2 : 3
-const folder = mkdtempSync(join(tmpdir(), 'corosync-test-'))
-const outcomesFile = join(folder, 'outcomes')
-const reporters = ['spec', 'stdout', './scripts/test-outcomes.mjs', outcomesFile].map(
-  (value, i) => `--test-reporter${i % 2 === 0 ? '' : '-destination'}=${value}`,
-)
-const run = spawn(
-  process.execPath,
-  [
-    '--test',
-    `--test-concurrency=${FILES_AT_A_TIME}`,
-    ...reporters,
-    ...options,
-    ...files.map(file => `dist/${file}.test.js`),
-  ],
-  {
-    cwd: root,
-    stdio: ['ignore', 'pipe', 'inherit'],
-    env: {
-      ...(process.stdout.isTTY && { FORCE_COLOR: '1' }),
-      // The hosts of interoperation tests have their own /run.
-      ...(!withInterop && { COROSYNC_AMF_RUN_DIR: join(folder, 'amf') }),
-      ...process.env,
-    },
-  },
-)
-const ended = once(run, 'close')
-for await (const line of createInterface({ input: run.stdout })) console.log(withSourcePlaces(line))
-const [code] = await ended
-const outcomes = existsSync(outcomesFile) ? readFileSync(outcomesFile, 'utf8').trimEnd().split('\n') : []
-rmSync(folder, { recursive: true, force: true })
+
+/** The runner sorts its files by path, so links with numbered names set their order. */
+function numberedLinks(paths, folder) {
+  return paths.map((path, index) => {
+    const link = join(folder, `${String(index).padStart(3, '0')}-${basename(path)}`)
+    symlinkSync(join(root, path), link)
+    return link
+  })
+}
+
+/** Returns the runner's exit status, and the lines of test-outcomes.mjs. */
+async function runBatch({ tests, concurrency, isOrdered }) {
+  const folder = mkdtempSync(join(tmpdir(), 'corosync-test-'))
+  const outcomesFile = join(folder, 'outcomes')
+  const reporters = ['spec', 'stdout', './scripts/test-outcomes.mjs', outcomesFile].map(
+    (value, i) => `--test-reporter${i % 2 === 0 ? '' : '-destination'}=${value}`,
+  )
+  const env = {
+    ...(process.stdout.isTTY && { FORCE_COLOR: '1' }),
+    // The hosts of interoperation tests have their own /run.
+    ...(!withInterop && { COROSYNC_AMF_RUN_DIR: join(folder, 'amf') }),
+    ...process.env,
+    // Only interoperation tests use a registry, and loading certificates more than doubles the start time of Node.js.
+    ...(!withInterop && { NODE_EXTRA_CA_CERTS: undefined }),
+  }
+  const compiled = tests.map(test => `dist/${test}.test.js`)
+  const paths = isOrdered ? numberedLinks(compiled, folder) : compiled
+  const args = ['--test', `--test-concurrency=${concurrency}`, ...reporters, ...options, ...paths]
+  const run = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'inherit'], env })
+  const ended = once(run, 'close')
+  for await (const line of createInterface({ input: run.stdout })) console.log(withSourcePlaces(line))
+  const [code] = await ended
+  const lines = existsSync(outcomesFile) ? readFileSync(outcomesFile, 'utf8').trimEnd().split('\n') : []
+  rmSync(folder, { recursive: true, force: true })
+  return { code: code ?? 1, lines }
+}
+
+let status = 0
+const outcomes = []
+for (const batch of batchesOf(files)) {
+  const { code, lines } = await runBatch(batch)
+  if (status !== 0) console.error('tests of an earlier batch have failed: search above for "failing tests"')
+  status ||= code
+  outcomes.push(...lines)
+}
 const skipped = outcomes.filter(line => line.startsWith('skipped: '))
 for (const line of skipped) console.log(line)
 
 const lacksOptionalPeer = line =>
   OPTIONAL_PEERS.some(name => process.env[name] === undefined && line.endsWith(` # ${name} is not set`))
-let status = code ?? 1
 if (status === 0 && !skipped.every(lacksOptionalPeer) && withInterop && process.env.CI === 'true') {
   console.error('CI=true: a skipped interoperation test is a failure')
   status = 1

@@ -228,7 +228,9 @@ export class Host implements Seat {
   }
 
   /** Starts a program that runs until it ends or is stopped. */
-  spawn(command: string, args: readonly string[], env: NodeJS.ProcessEnv = process.env): HostProcess {
+  spawn(command: string, args: readonly string[], variables: NodeJS.ProcessEnv = process.env): HostProcess {
+    // A host cannot reach a registry, and loading certificates more than doubles the start time of Node.js.
+    const env = { ...variables, NODE_EXTRA_CA_CERTS: undefined }
     const [wrapper, wrapped] = this.wrap(command, args)
     return new HostProcess(spawn(wrapper, wrapped, { stdio: ['pipe', 'pipe', 'pipe'], env }))
   }

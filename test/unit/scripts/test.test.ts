@@ -119,3 +119,21 @@ describe('a skipped interoperation test where CI=true', () => {
     assert.equal(run('COROSYNC_PACKAGED is not set').status, 1)
   })
 })
+
+describe('batches of interoperation tests', () => {
+  it('start long files first, all run, and fail together', t => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-batches-'))
+    t.after(() => rmSync(folder, { recursive: true }))
+    cpSync(`${ROOT}scripts`, join(folder, 'scripts'), { recursive: true })
+    mkdirSync(join(folder, 'dist/test/interop'), { recursive: true })
+    for (const [name, body] of Object.entries({ access: '', notifyd: 'throw 1', pacemaker: '' })) {
+      const test = `require('node:test').it('${name}', () => { ${body} })`
+      writeFileSync(join(folder, `dist/test/interop/${name}.test.js`), test)
+    }
+    const { NODE_TEST_CONTEXT: _, ...env } = process.env
+    const args = [join(folder, 'scripts/test.mjs'), 'interop']
+    const { status, stdout } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
+    assert.match(stdout, /✔ pacemaker.*✖ notifyd.*✔ access/s)
+    assert.equal(status, 1)
+  })
+})
