@@ -157,7 +157,7 @@ export class ResultUnknownError extends ClusterError {
     this.applied = applied
   }
 
-  /** What interrupted the command. Parsed from the message, like the reason of a NoQuorumError. */
+  /** The cause of the interruption. Parsed from the message, like the reason of a NoQuorumError. */
   get reason(): string {
     return this.message.slice(0, this.message.lastIndexOf(BEFORE_FATE))
   }
