@@ -31,8 +31,8 @@ interface Client {
 const options = readOptions({
   megabytes: { type: 'string', default: '500' },
   'value-bytes': { type: 'string', default: '10000' },
-  calls: { type: 'string', default: '200' },
-  rounds: { type: 'string', default: '25' },
+  calls: { type: 'string', default: '100' },
+  rounds: { type: 'string', default: '21' },
   'memory-only': { type: 'boolean' },
 })
 const megabytes = wholeNumber('megabytes', options.megabytes, 1, 700)
