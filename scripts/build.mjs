@@ -135,6 +135,8 @@ async function removeComments() {
   const { parse } = await import('acorn')
   for (const file of [modules, join(dist, 'exports')].flatMap(filesIn).filter(each => each.endsWith('.js'))) {
     const text = readFileSync(file, 'utf8')
+    // Modules that have only types would become identical, which rpmlint reports.
+    if (/^export \{\};$/m.test(text)) continue
     let kept = ''
     let from = 0
     const onComment = (_isBlock, comment, start, end) => {
