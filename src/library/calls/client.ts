@@ -17,6 +17,7 @@ import {
 
 const SERVER = 'the coordination server (corosync-services)'
 const REPLY_BYTES_MAX = 2 ** 30
+const READ_BUFFER = Buffer.allocUnsafeSlow(64 << 10)
 /** The first frame of a connection (spec: calls 1). */
 export const CALLS_GREETING = Buffer.from(`\x12\0\0\0\x01\0\0\0\x01\0\0\0\x06\0\0\0${CALLS_QUERY}`, 'latin1')
 
@@ -36,6 +37,8 @@ export class CallClient {
   readonly closed: Promise<Error>
   /** Receives the messages that are not replies. */
   onEvent: (message: CallMessage) => void = () => {}
+  /** Called whenever bytes arrive. */
+  onData: () => void = () => {}
   readonly #frames = new FrameReader(REPLY_BYTES_MAX)
   /** Id 0 stands for the greeting. */
   readonly #pending = new Map<number, PendingCall>()
@@ -45,9 +48,16 @@ export class CallClient {
   constructor(path: string) {
     this.ready = new Promise((resolve, reject) => this.#pending.set(0, { resolve, reject }))
     this.ready.catch(() => {})
-    this.socket = connect(path)
+    // Reading into a fixed buffer bypasses the stream layer, and an allocation of 64 KiB for each reply.
+    const callback = (count: number): boolean => {
+      const chunk = Buffer.allocUnsafe(count)
+      READ_BUFFER.copy(chunk, 0, 0, count)
+      this.onData()
+      this.#take(chunk)
+      return true
+    }
+    this.socket = connect({ path, onread: { buffer: READ_BUFFER, callback } })
     this.socket.write(CALLS_GREETING)
-    this.socket.on('data', chunk => this.#take(chunk))
     this.socket.on('error', (cause: NodeJS.ErrnoException) => {
       if (cause.syscall !== 'connect') return
       this.close(new ConnectionLostError(`cannot connect to ${SERVER} at ${path}: ${cause.code}`, { cause }))

@@ -1,5 +1,7 @@
 // Splits a byte stream into frames, each of which starts with its length as a little-endian u32.
 
+import { readU32 } from '../../base/wire/cursor.js'
+
 /** An estimate of the memory of a chunk without its bytes. It matters if the sender writes one byte at a time. */
 export const CHUNK_OVERHEAD_BYTES = 256
 
@@ -42,8 +44,7 @@ export class FrameReader {
   /** Removes the first frame, and returns it without its length. Undefined if it is incomplete. */
   next(): Uint8Array | undefined {
     if (this.#bytes < 4) return undefined
-    const head = this.#peek()
-    const length = new DataView(head.buffer, head.byteOffset).getUint32(0, true)
+    const length = readU32(this.#peek(), 0, true)
     if (length > this.#maxBytes) throw new RangeError(`a frame of ${length} bytes is too long`)
     if (this.#bytes < 4 + length) return undefined
     const { buffer, byteOffset } = this.#cut(4 + length)
@@ -51,6 +52,7 @@ export class FrameReader {
     return new Uint8Array(buffer, byteOffset + 4, length)
   }
 
+  /** Removes `length` bytes, and returns an array that starts with them. */
   #cut(length: number): Uint8Array {
     const first = this.#chunks[0]!
     const whole = first.length >= length ? first : Buffer.concat(this.#chunks)
@@ -58,6 +60,6 @@ export class FrameReader {
     else this.#chunks.shift()
     if (whole.length > length) this.#chunks.unshift(whole.subarray(length))
     this.#bytes -= length
-    return whole.subarray(0, length)
+    return whole
   }
 }

@@ -2,6 +2,7 @@
 // also contain byte strings and 64-bit integers. Must not know what the calls mean.
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
+import { readU32 } from '../../base/wire/cursor.js'
 import { ArgumentError } from '../core/arguments.js'
 import * as errors from '../core/errors.js'
 
@@ -62,13 +63,13 @@ export function encodeCallMessage(message: object): Buffer {
 
 /** Takes a frame without its length. */
 export function isCallMessage(frame: Uint8Array): boolean {
-  return frame.length >= HEADER_BYTES && new DataView(frame.buffer, frame.byteOffset).getUint32(0, true) === MESSAGE_TAG
+  return frame.length >= HEADER_BYTES && readU32(frame, 0, true) === MESSAGE_TAG
 }
 
 /** Takes a frame without its length. Byte strings are views of the frame. Throws a RangeError if it is malformed. */
 export function decodeCallMessage(frame: Uint8Array, textBytesMax = frame.length): CallMessage {
   if (!isCallMessage(frame)) throw new RangeError(`the frame is too short, or its tag is not ${MESSAGE_TAG}`)
-  const textBytes = new DataView(frame.buffer, frame.byteOffset).getUint32(4, true)
+  const textBytes = readU32(frame, 4, true)
   if (textBytes > frame.length - HEADER_BYTES) throw new RangeError('the JSON text is longer than its frame')
   if (textBytes > textBytesMax) throw new RangeError(`the JSON text has more than ${textBytesMax} bytes`)
   const data = frame.subarray(HEADER_BYTES + textBytes)

@@ -44,7 +44,7 @@ export class ServerCaller {
     socket.on('connect', () => {
       this.#hasConnected = true
     })
-    socket.on('data', () => this.#watchdog.heard())
+    this.client.onData = () => this.#watchdog.heard()
     socket.on('close', () => {
       const error = this.client.end!
       this.#end = error

@@ -33,7 +33,8 @@ export class ReplyDeadlines {
         for (const { expire } of this.#watched) expire()
       },
     })
-    client.socket.on('data', () => this.#watchdog.heard()).on('close', () => this.#watchdog.stop())
+    client.onData = () => this.#watchdog.heard()
+    client.socket.on('close', () => this.#watchdog.stop())
   }
 
   /** `mayBlock`: the call waits for other clients, so only its timeout ends it once the server has read it. */
