@@ -59,8 +59,9 @@ export async function syncReplica<Result>(driver: ReplicaDriver<Result>): Promis
 
 /** Like `syncReplica`, without involving the other replicas or a disk where that is possible. */
 export function readReplica<Result>(driver: ReplicaDriver<Result>): Promise<void> {
-  const { control } = driver.algorithm
-  if (control === undefined || driver.isClosed) return syncReplica(driver)
+  const { control, state } = driver.algorithm
+  // A replica that is still joining queues its calls, and may yet replace its algorithm.
+  if (control === undefined || state !== 'active' || driver.isClosed) return syncReplica(driver)
   return new Promise((resolve, reject) => control.read(resolve, error => rejectWith(reject, error)))
 }
 
