@@ -83,6 +83,7 @@ const TOTEM_READERS = {
   windowSize: whole(1, MOST),
   maxMessages: whole(1, MOST),
   windowOffer: whole(0, WINDOW_OFFER_MAX),
+  forwardsBulk: flag,
   missCountConst: whole(1, U32_MAX),
   cancelTokenHoldOnRetransmit: flag,
   usesDeathNotices: flag,

@@ -26,6 +26,8 @@ export interface TotemTimers {
   readonly maxMessages: number
   /** True if the file sets window_size or max_messages. */
   readonly isWindowGiven: boolean
+  /** `auto`, `yes` or `no`. */
+  readonly ringForwarding: string
   readonly missCountConst: number
   readonly blockUnlistedIps: boolean
   readonly cancelTokenHoldOnRetransmit: boolean
@@ -78,6 +80,7 @@ export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
     windowSize: number('window_size'),
     maxMessages: number('max_messages'),
     isWindowGiven: given('window_size') !== undefined || given('max_messages') !== undefined,
+    ringForwarding: settings.text('totem.ring_forwarding'),
     missCountConst: number('miss_count_const'),
     blockUnlistedIps: yes('block_unlisted_ips'),
     cancelTokenHoldOnRetransmit: yes('cancel_token_hold_on_retransmit'),
@@ -187,7 +190,7 @@ const WINDOW_OFFERS = [
 ]
 
 /** Builds the Totem parameters. `netMtu` is the part of the netmtu available to frames. */
-export function totemParameters(timers: TotemTimers, netMtu: number): TotemParameters {
+export function totemParameters(timers: TotemTimers, netMtu: number, transport: Transport): TotemParameters {
   return {
     tokenTimeoutMs: timers.tokenTimeoutMs,
     tokenWarningMs: Math.trunc((timers.tokenTimeoutMs * timers.tokenWarningPercent) / 100),
@@ -204,6 +207,9 @@ export function totemParameters(timers: TotemTimers, netMtu: number): TotemParam
     windowSize: timers.windowSize,
     maxMessages: timers.maxMessages,
     windowOffer: timers.isWindowGiven ? 0 : windowOffer(timers.windowSize, netMtu),
+    forwardsBulk:
+      transport !== 'udp' &&
+      (timers.ringForwarding === 'yes' || (timers.ringForwarding === 'auto' && !timers.isWindowGiven)),
     missCountConst: timers.missCountConst,
     cancelTokenHoldOnRetransmit: timers.cancelTokenHoldOnRetransmit,
     usesDeathNotices: timers.usesDeathNotices,
@@ -272,6 +278,7 @@ export function publishTimers(settings: Settings, timers: TotemTimers, nodes: nu
     'totem.remove_dead_daemons',
     timers.removesDeadDaemons ? 'yes' : timers.usesDeathNotices ? 'auto' : 'no',
   )
+  settings.note('totem.ring_forwarding', timers.ringForwarding)
   settings.note('totem.remove_silent_hosts', timers.removesSilentHosts ? 'yes' : 'no')
   u32('knet_pmtud_interval', settings.number('totem.knet_pmtud_interval'))
   u32('knet_mtu', settings.number('totem.knet_mtu'))

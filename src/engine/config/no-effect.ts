@@ -55,7 +55,11 @@ function transportRules(settings: Settings, { wire, transport, usesKey }: Choice
   return [
     [/^totem\.(link_mode|crypto_model|knet_|interface\.\d+\.knet_)/, transport !== 'knet', 'needs transport knet'],
     [/^totem\.interface\.\d+\.(mcastaddr|broadcast|ttl)$/, transport !== 'udp', 'needs transport udp'],
-    [/^totem\.name_lookup$/, transport === 'udp' || wire !== '3', 'needs totem.wire 3, and transport knet or udpu'],
+    [
+      /^totem\.(name_lookup|ring_forwarding)$/,
+      transport === 'udp' || wire !== '3',
+      'needs totem.wire 3, and transport knet or udpu',
+    ],
     [/^totem\.block_unlisted_ips$/, transport === 'udp', 'needs transport knet or udpu'],
     [/^totem\.(rrp_|crypto_type$)/, wire === '3', 'needs totem.wire 1.4 or 2.4'],
     [/^(compatibility|totem\.crypto_accept)$/, wire !== '1.4', 'needs totem.wire 1.4'],

@@ -79,7 +79,7 @@ export function tune(map: ReadableMap, facts: TuningFacts): Tuning {
   const knet = facts.transport === 'knet' ? tuneKnet(settings, ownLinks(map), timers.tokenTimeoutMs) : undefined
   return {
     ok: true,
-    totem: totemParameters(timers, frameMtu(facts.netMtu, facts.transport, facts.family)),
+    totem: totemParameters(timers, frameMtu(facts.netMtu, facts.transport, facts.family), facts.transport),
     blockUnlistedIps: timers.blockUnlistedIps,
     ...(knet === undefined ? {} : { knet }),
     published: copy.keys('runtime.config.totem.').map(key => [key, copy.get(key)!]),

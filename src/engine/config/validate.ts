@@ -141,7 +141,7 @@ export function validate(
       ? {}
       : { crypto: { model: crypto.model, cipher: crypto.cipher, hash: crypto.hash, key: crypto.key } }),
     ...(legacyWire === undefined ? {} : { legacyWire }),
-    totem: totemParameters(timers, frames),
+    totem: totemParameters(timers, frames, transport),
     configVersion: settings.map.getBigInt('totem.config_version', 'u64') ?? 0n,
     stateDir,
     scheduling: {

@@ -179,14 +179,18 @@ export class KnetEndpoint implements KnetEndpointApi {
   // ---- sending ------------------------------------------------------------------------------------------------------
 
   unicast(now: number, nodeId: number, buf: Uint8Array, off: number, len: number): boolean {
-    const host = this.#hosts.get(nodeId)
-    const paths = host?.nextPaths()
-    if (paths === undefined) return false
     this.#addressed.set(buf.subarray(off, off + len))
     writeTarget(this.#addressed, 0, nodeId)
-    this.#send(now, this.#addressed, 0, len, host, paths)
+    if (!this.forward(now, nodeId, this.#addressed, 0, len)) return false
     this.#options.output.flush()
     return true
+  }
+
+  forward(now: number, nodeId: number, buf: Uint8Array, off: number, len: number): boolean {
+    const host = this.#hosts.get(nodeId)
+    const paths = host?.nextPaths()
+    if (paths !== undefined) this.#send(now, buf, off, len, host, paths)
+    return paths !== undefined
   }
 
   multicast(now: number, buf: Uint8Array, off: number, len: number): void {

@@ -267,6 +267,8 @@ export interface KnetEndpointApi {
   cleanUpSecurity(now: number): void
   /** Sends one Totem packet to one peer immediately. Returns false if the peer is unreachable. */
   unicast(now: number, nodeId: number, buf: Uint8Array, off: number, len: number): boolean
+  /** Like `unicast`, for a packet that already names its target. It may be queued. */
+  forward(now: number, nodeId: number, buf: Uint8Array, off: number, len: number): boolean
   /** Sends one Totem packet to all reachable peers. */
   multicast(now: number, buf: Uint8Array, off: number, len: number): void
   /** Processes a datagram, decrypting it in place. `from` is its numeric source address, as in `KnetPath.address`. */

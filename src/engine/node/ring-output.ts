@@ -28,6 +28,11 @@ export class RingOutput implements TotemLower {
     this.#network.multicast(buf, off, len)
   }
 
+  forward(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    if (this.#network.forward === undefined) this.#network.unicast(nodeId, buf, off, len)
+    else this.#network.forward(nodeId, buf, off, len)
+  }
+
   discardInput(): number {
     return this.#network.discardInput()
   }

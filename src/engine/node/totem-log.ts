@@ -16,6 +16,12 @@ const EVIDENCE_TEXTS: Readonly<Record<Evidence, string>> = {
 /** Each cause of rejected datagrams is logged at most once in this interval, so a packet flood cannot flood the log. */
 const REFUSAL_INTERVAL_MS = 1000
 
+const FORWARDING_TEXTS = {
+  faster: 'Bulk data is forwarded along the ring, which is faster than direct sends.',
+  notFaster: 'Bulk data is sent directly, because forwarding along the ring is not faster.',
+  loss: 'Bulk data is sent directly, because packets were lost.',
+} as const
+
 export class TotemLog {
   readonly #log: LogSink
   readonly #addressesOf: AddressesOf | undefined
@@ -42,6 +48,9 @@ export class TotemLog {
       case 'recoveryEntered':
         log('debug', 'TOTEM', `entering RECOVERY state. ring=${ringText(event.ring)}`)
         if (event.window !== 0) log('debug', 'TOTEM', `All members offer a larger window. window=${event.window}`)
+        break
+      case 'forwarding':
+        log('debug', 'TOTEM', FORWARDING_TEXTS[event.verdict])
         break
       case 'operationalEntered':
         log('debug', 'TOTEM', `entering OPERATIONAL state. ring=${ringText(event.ring)}`)

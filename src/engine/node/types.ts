@@ -27,6 +27,8 @@ export interface NodeNetwork {
   unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void
   /** Sends a datagram to all other nodes. It may be queued until the next unicast or the end of the loop iteration. */
   multicast(buf: Uint8Array, off: number, len: number): void
+  /** Like `unicast`, but the datagram may be queued like a multicast. If omitted, `unicast` is used. */
+  forward?(nodeId: number, buf: Uint8Array, off: number, len: number): void
   /** Discards received datagrams that have not been processed, including those in the kernel. Returns their number. */
   discardInput(): number
   /** Returns the capacity of the receive buffers in bytes. If omitted, the capacity is unlimited. */

@@ -2,6 +2,7 @@
 // counters under the C engine's names (spec: totem 4.2, 4.16).
 
 import type { Evidence, HeaderReject } from '../../base/wire/generation.js'
+import type { ForwardingVerdict } from './forwarding-control.js'
 import type { DoubtCause } from './self-doubt.js'
 import type { RingIdentity } from './types.js'
 
@@ -94,6 +95,8 @@ export type TotemEvent =
   | { readonly kind: 'yields'; readonly nodeIds: readonly number[] }
   /** Precedes 'membershipFormed' if a running node was excluded because of these broken paths between node ids. */
   | { readonly kind: 'waysBroken'; readonly ways: readonly { readonly from: number; readonly to: number }[] }
+  /** The representative has compared forwarding with direct sends. The ring forwards bulk data only after `faster`. */
+  | { readonly kind: 'forwarding'; readonly verdict: ForwardingVerdict }
   /** The ring is idle: this node, its representative, holds the token for a while. */
   | { readonly kind: 'tokenHeld' }
   /** The last token was retransmitted, because there is no evidence that the next node received it. */

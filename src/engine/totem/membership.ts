@@ -40,7 +40,7 @@ import { RingSequence } from './ring-sequence.js'
 import { seqNext } from './sequence.js'
 import { type ConfigurationChange, ringIdentity, type TotemState } from './types.js'
 import { Verdicts } from './verdicts.js'
-import { agreedWindow, offerWindow, ownOffer } from './window-offer.js'
+import { agreedWindow, isForwardingAgreed, offerForwarding, offerWindow, ownOffer } from './window-offer.js'
 
 /** -1 as a u32. Added to a ring's first sequence number, it gives the first token's aru, which no node can be below. */
 const MINUS_ONE = 0xffffffff
@@ -520,6 +520,7 @@ export class Membership {
       log.highDelivered,
     )
     offerWindow(token, ownOffer(timers.parameters, lower))
+    if (this.#ordering.forwarding.isOffered) offerForwarding(token)
     token.memberIndex++
     copyRingId(token.ring, this.ring)
     this.#ringSeq.adopted(this.ring.seq)
@@ -568,6 +569,7 @@ export class Membership {
     )
     const window = agreedWindow(token)
     this.#ordering.begin(this.#oldRing, window, token.members.length)
+    this.#ordering.forwarding.begin(isForwardingAgreed(token) ? this.#newMemberIds : [])
     timers.startToken()
     this.#state = 'recovery'
     stats.recovery_entered++

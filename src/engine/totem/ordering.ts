@@ -5,6 +5,7 @@
 import type { OrfToken, RingId } from '../../base/wire/generation.js'
 import type { RingEnvironment } from './environment.js'
 import { FlowControl, type FlowLimits } from './flow-control.js'
+import { Forwarding } from './forwarding.js'
 import { Outbox } from './outbox.js'
 import { type DeliverFrame, ReceiveLog } from './receive-log.js'
 import { requestMissing, Served, serveRequests } from './retransmission.js'
@@ -24,6 +25,7 @@ export class Ordering {
   readonly outbox: Outbox
   /** The last token that was sent, or the one that is being held. */
   readonly copy: TokenCopy
+  readonly forwarding: Forwarding
   readonly history = new TokenHistory()
   readonly hold = new TokenHold()
   readonly safe = new SafeLine()
@@ -37,7 +39,8 @@ export class Ordering {
     const { pool, wire, firstSeq, timers } = environment
     this.#environment = environment
     this.log = new ReceiveLog(pool, wire, firstSeq, deliver)
-    this.outbox = new Outbox(environment, this.log)
+    this.forwarding = new Forwarding(environment)
+    this.outbox = new Outbox(environment, this.log, this.forwarding)
     this.copy = new TokenCopy(environment)
     this.#flow = new FlowControl(timers.parameters)
   }
@@ -57,7 +60,9 @@ export class Ordering {
     this.hold.begin(firstSeq)
     this.#flow.begin(timers.parameters, agreedWindow, members)
     this.#served.clear()
-    this.#recoveryAttempts++
+    // A member that fails while it forwards leaves the later ones without a whole visit, so skip the largest size.
+    // rule: small-recovery-after-forwarding
+    this.#recoveryAttempts += this.forwarding.wasBusy ? 2 : 1
   }
 
   /** Makes the new ring's log the regular one when that ring is installed. */
@@ -75,7 +80,7 @@ export class Ordering {
    * the flow control limits. Returns the number of multicasts sent.
    */
   exchange(token: OrfToken, ring: RingId): number {
-    const { log, outbox, hold } = this
+    const { log, outbox, hold, forwarding } = this
     const { stats, lower, event, timers } = this.#environment
     const { missCountConst, cancelTokenHoldOnRetransmit } = timers.parameters
     if (log.isRecovering) outbox.dropRecovered()
@@ -102,12 +107,16 @@ export class Ordering {
     // Do not hold the token while a member is catching up: it would receive only one visit's packets per hold time.
     if (!hold.forwards && token.aruAddr !== 0 && token.aru !== this.history.previousAru) hold.end()
 
-    allowed = this.#flow.limitToWindow(allowed, log.lastReleased, token)
-    const sent = outbox.send(token, ring, allowed)
+    const frames = log.isRecovering ? allowed : forwarding.visit(token, log.queue, allowed, outbox.waiting)
+    const sent = outbox.send(token, ring, this.#flow.limitToWindow(frames, log.lastReleased, token))
     stats.mcast_tx += sent
     if (sent > 0 && hold.isHeld) hold.end()
+    if (!hold.forwards) forwarding.tokenHeld()
 
-    this.#flow.account(token, retransmitted + sent)
+    // The window counts direct sends. A visit of forwarded frames is charged in proportion.
+    // rule: forwarded-frames-share-window
+    const charged = forwarding.isActive ? Math.ceil((sent * allowed) / frames) : sent
+    this.#flow.account(token, retransmitted + charged)
     adaptive?.visitEnds(timers.now, token, hold.isHeld)
     // rule: own-messages-advance-aru
     log.advanceAru()

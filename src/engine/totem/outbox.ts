@@ -9,6 +9,7 @@ import {
   type WireGeneration,
 } from '../../base/wire/generation.js'
 import type { RingEnvironment } from './environment.js'
+import type { Forwarding } from './forwarding.js'
 import type { Frame, FramePool } from './frame.js'
 import { ORDINARY, type ReceiveLog, WRAPPER } from './receive-log.js'
 import { RETRANS_QUEUE_SIZE } from './recovery.js'
@@ -40,10 +41,12 @@ export class Outbox {
   readonly #observer: TotemObserver | undefined
   readonly #pool: FramePool
   readonly #log: ReceiveLog
+  readonly #forwarding: Forwarding
   readonly #header = createMcastHeader()
   #thisSeqno = 0
 
-  constructor({ nodeId, self, wire, lower, observer, pool }: RingEnvironment, log: ReceiveLog) {
+  constructor({ nodeId, self, wire, lower, observer, pool }: RingEnvironment, log: ReceiveLog, forwarding: Forwarding) {
+    this.#forwarding = forwarding
     this.#nodeId = nodeId
     this.#self = self
     this.#wire = wire
@@ -130,7 +133,8 @@ export class Outbox {
       const off = frame.off + mcastHeaderLength
       this.#observer.numbered(ringIdentity(this.#wire, ring), seq, frame.buf, off, frame.len - mcastHeaderLength)
     }
-    this.#lower.multicast(frame.buf, frame.off, frame.len, false)
+    if (this.#forwarding.isActive) this.#forwarding.send(frame)
+    else this.#lower.multicast(frame.buf, frame.off, frame.len, false)
   }
 
   /**

@@ -31,6 +31,8 @@ export interface TotemParameters {
    * and `maxMessages` always apply.
    */
   readonly windowOffer: number
+  /** If true, this node offers to send bulk data along the ring (see forwarding.ts). */
+  readonly forwardsBulk: boolean
   /** Token visits during which a message may be missing before it is requested. */
   readonly missCountConst: number
   readonly cancelTokenHoldOnRetransmit: boolean
@@ -61,6 +63,7 @@ export const DEFAULT_TOTEM_PARAMETERS: TotemParameters = {
   windowSize: 50,
   maxMessages: 17,
   windowOffer: 0,
+  forwardsBulk: false,
   missCountConst: 5,
   cancelTokenHoldOnRetransmit: false,
   usesDeathNotices: false,

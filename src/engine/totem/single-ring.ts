@@ -269,6 +269,7 @@ export class SingleRing {
           timers.startTokenRetransmit()
           break
         case 'hold':
+          this.#ordering.forwarding.tokenReleased()
           if (state === 'operational' || state === 'recovery') this.#ordering.copy.send()
           break
         case 'join':
@@ -611,6 +612,7 @@ export class SingleRing {
     hold.cancel()
     if (this.#membership.isRepresentative && this.state !== 'gather' && !copy.isEmpty) {
       hold.isHeld = false
+      this.#ordering.forwarding.tokenReleased()
       copy.send()
       this.#timers.startTokenRetransmit()
     }
@@ -626,7 +628,10 @@ export class SingleRing {
     if (!sameRingId(mcast.ring, membership.ring)) {
       membership.otherRings.receiveMcast(mcast)
     } else if (this.#isExpected(mcast.encapsulated === WRAPPER) && membership.isOrigin(mcast)) {
+      const isForwarded = mcast.targetNodeId === this.#nodeId && !log.queue.has(mcast.seq)
       log.add(mcast, this.#wire.header.foreign, buf, off, len)
+      const frame = isForwarded ? log.queue.get(mcast.seq) : null
+      if (frame !== null) this.#ordering.forwarding.send(frame, membership.state === 'operational')
       if (membership.state === 'operational') log.deliverContiguous(log.high, null)
     } else {
       this.#drop()

@@ -1,12 +1,14 @@
 // A ring in virtual time behind a switch whose ports have a rate and a queue that drops what does not fit. In: the
 // ports, which nodes flood, the window that the nodes offer. Out: throughput, drops, and how long a client waits.
 
-import { DEFAULT_TOTEM_PARAMETERS } from '../../../src/engine/totem/parameters.js'
+import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../../../src/engine/totem/parameters.js'
 import { type Member, RingNetwork } from './ring-network.js'
 
 export interface Port {
   readonly mbit: number
   readonly queueBytes: number
+  /** The rate at which the node sends. Its queue drops nothing. Defaults to no limit. */
+  readonly uplinkMbit?: number
   /** The one-way delay. Defaults to that of a LAN. */
   readonly delayMs?: number
 }
@@ -29,20 +31,26 @@ export class SlowPorts {
   portOf: (nodeId: number) => Port
   readonly #members: readonly Member[]
   readonly #busyUntil = new Map<number, number>()
+  readonly #sendsUntil = new Map<number, number>()
   readonly #frameBytes: number
   #dropped = 0
 
   /** `offers` is the window that each node offers; a node with 0 behaves as a C node. */
-  constructor(offers: readonly number[], portOf: (nodeId: number) => Port, netMtu = DEFAULT_TOTEM_PARAMETERS.netMtu) {
+  constructor(
+    offers: readonly number[],
+    portOf: (nodeId: number) => Port,
+    netMtu = DEFAULT_TOTEM_PARAMETERS.netMtu,
+    changesOf: (nodeId: number) => Partial<TotemParameters> = () => ({}),
+  ) {
     const parameters = { ...DEFAULT_TOTEM_PARAMETERS, netMtu }
     const network = new RingNetwork({ parameters })
     this.#frameBytes = netMtu - HEADER_BYTES
     this.network = network
     this.portOf = portOf
-    network.transitMs = (from, to, length) => (from === to ? 0.01 : this.#transitMs(to, length))
+    network.transitMs = (from, to, length) => (from === to ? 0.01 : this.#transitMs(from, to, length))
     this.#members = offers.map((windowOffer, i) => {
       const member = network.start(i + 1)
-      member.ring.setParameters(network.now, { ...parameters, windowOffer })
+      member.ring.setParameters(network.now, { ...parameters, windowOffer, ...changesOf(i + 1) })
       return member
     })
     network.run(3000)
@@ -79,8 +87,17 @@ export class SlowPorts {
     return { frames, dropped: this.#dropped - droppedBefore, longestWaitMs }
   }
 
-  #transitMs(to: number, length: number): number {
+  #transitMs(from: number, to: number, length: number): number {
     const { now } = this.network
+    const { uplinkMbit } = this.portOf(from)
+    if (uplinkMbit === undefined) return this.#portMs(now, to, length)
+    const leaves = Math.max(now, this.#sendsUntil.get(from) ?? 0) + length / (uplinkMbit * 125)
+    this.#sendsUntil.set(from, leaves)
+    const { mbit, delayMs = LAN_DELAY_MS } = this.portOf(to)
+    return leaves - now + (mbit < uplinkMbit ? this.#portMs(leaves, to, length) : delayMs)
+  }
+
+  #portMs(now: number, to: number, length: number): number {
     const { mbit, queueBytes, delayMs = LAN_DELAY_MS } = this.portOf(to)
     const bytesPerMs = mbit * 125
     const queuedMs = Math.max(0, (this.#busyUntil.get(to) ?? 0) - now)

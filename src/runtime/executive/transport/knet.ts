@@ -165,6 +165,10 @@ export class KnetTransport implements RingTransport {
     if (!this.endpoint.unicast(this.#host.clock(), nodeId, buf, off, len)) this.stats.unsentLinkDown++
   }
 
+  forward(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    if (!this.endpoint.forward(this.#host.clock(), nodeId, buf, off, len)) this.stats.unsentLinkDown++
+  }
+
   multicast(buf: Uint8Array, off: number, len: number): void {
     this.endpoint.multicast(this.#host.clock(), buf, off, len)
   }

@@ -26,6 +26,9 @@ export class Transmitter extends QueuedTransmitter {
   readonly #failures: RateLimitedLog
   #fd = -1
   /** The address book indexes of a multicast's destinations: every other member, or the multicast group. */
+  #everyone: readonly number[] = []
+  #successor: readonly number[] = []
+  /** The destinations of the collected frames: one of the two lists above. */
   #targets: readonly number[] = []
 
   constructor(
@@ -66,15 +69,26 @@ export class Transmitter extends QueuedTransmitter {
     this.#runs.clear()
     this.sender.forget()
     this.#fd = fd
+    this.#everyone = targets
     this.#targets = targets
   }
 
   multicast(buf: Uint8Array, off: number, len: number): void {
+    this.#collect(this.#everyone, buf, off, len)
+  }
+
+  forward(place: number, buf: Uint8Array, off: number, len: number): void {
+    if (this.#successor[0] !== place) this.#successor = [place]
+    this.#collect(this.#successor, buf, off, len)
+  }
+
+  #collect(targets: readonly number[], buf: Uint8Array, off: number, len: number): void {
     if (this.#fd < 0) {
       this.#stats.unsentLinkDown++
       return
     }
-    if (!this.#runs.fits(len)) this.flush()
+    if (targets !== this.#targets || !this.#runs.fits(len)) this.flush()
+    this.#targets = targets
     this.#runs.add(buf, off, len)
   }
 

@@ -93,6 +93,11 @@ export class PlainTransport implements RingTransport {
     else this.#host.log('debug', 'TOTEM', `No address known of node ${nodeId}, token not sent`)
   }
 
+  forward(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    const member = this.#link.book.get(nodeId)
+    if (member !== undefined) this.#link.transmitter.forward(member.place, buf, off, len)
+  }
+
   multicast(buf: Uint8Array, off: number, len: number): void {
     this.#link.transmitter.multicast(buf, off, len)
   }

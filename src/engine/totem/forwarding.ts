@@ -1,0 +1,176 @@
+// Sends bulk data along the ring, as in LCR (Guerraoui et al. 2010): a sender passes each frame to its successor only,
+// and each member forwards it ahead of the token. Every link then carries a frame once, instead of the sender's link
+// once for each member. Only the route changes: a forwarded frame is an ordinary multicast with the next member as its
+// target, and retransmissions and RECOVERY use direct sends.
+// In: tokens, frames. Out: frames to the successor, and the mode in the token, which forwarding-control.ts chooses.
+
+import type { OrfToken } from '../../base/wire/generation.js'
+import { writeTarget } from '../../base/wire/generation3.js'
+import type { RingEnvironment } from './environment.js'
+import {
+  ForwardingControl,
+  forwardedVisitMax,
+  type Rotation,
+  SAMPLE_MS,
+  VISIT_FRAMES_MAX,
+} from './forwarding-control.js'
+import type { Frame } from './frame.js'
+import { seqLess } from './sequence.js'
+import { SORT_QUEUE_SIZE, type SortQueue } from './sort-queue.js'
+
+/** In `retrans_flg` of a token after RECOVERY: senders forward. The byte above has the limit of a visit, or 0. */
+export const FORWARDS_FLAG = 2
+/** A member's configuration no longer allows forwarding. */
+const VETO_FLAG = 4
+const LIMIT_SHIFT = 8
+/** A sender with less than this keeps the direct path and its latency. Three frames are more than one of 64 KiB. */
+const BULK_BYTES = 16 << 10
+const BACKLOG_FRAMES_MIN = 3
+/** After this time without bulk data, the measurements may be out of date. */
+const STALE_MS = 10_000
+/** If a token was lost behind forwarded frames, the next ring sends directly for this many token timeouts of load. */
+const PAUSE_AFTER_TOKEN_LOSS = 30
+
+export class Forwarding {
+  /** True if this visit's new frames go to the successor only. */
+  isActive = false
+  readonly #environment: RingEnvironment
+  /** 0 unless all members have offered forwarding. */
+  #successor = 0
+  #members = 0
+  /** Set on the representative. */
+  #control: ForwardingControl | undefined
+  readonly #rotation: Rotation = { ms: 0, baseMs: 0, frames: 0, bytes: 0 }
+  /** When the token started its rotation; undefined while it is held. */
+  #startedAt: number | undefined
+  #visitedAt = 0
+  #bulkAt = 0
+  #visits = 0
+  /** The number of the visit in or after which a frame was last forwarded. */
+  #forwardedIn = Number.NEGATIVE_INFINITY
+  /** The token's seq at the start of the last visit, and of the one before. */
+  #lastSeq = 0
+  #earlierSeq = 0
+  #pausedUntil = Number.NEGATIVE_INFINITY
+
+  constructor(environment: RingEnvironment) {
+    this.#environment = environment
+  }
+
+  /** The multicasts of 1.4 and 2.4 cannot name a target. */
+  get isOffered(): boolean {
+    const { timers, wire } = this.#environment
+    return timers.parameters.forwardsBulk && wire.name === '3'
+  }
+
+  /** True if frames were forwarded in the last two rotations. */
+  get wasBusy(): boolean {
+    return this.#visits - this.#forwardedIn <= 1
+  }
+
+  /** Starts a new ring. `nodeIds` are its members in ring order if all have offered forwarding, and otherwise empty. */
+  begin(nodeIds: readonly number[]): void {
+    const { nodeId, timers, event } = this.#environment
+    const { now, parameters } = timers
+    const mayBeCause = this.wasBusy || this.#control?.phase === 'trial'
+    // rule: token-loss-pauses-forwarding
+    if (mayBeCause && now - this.#visitedAt >= parameters.tokenTimeoutMs / 2) {
+      this.#pausedUntil = now + PAUSE_AFTER_TOKEN_LOSS * parameters.tokenTimeoutMs
+    }
+    const members = this.#environment.wire.name === '3' ? nodeIds.length : 0
+    this.#members = members
+    this.#successor = members > 2 ? nodeIds[(nodeIds.indexOf(nodeId) + 1) % members]! : 0
+    this.#control =
+      members > 2 && nodeIds[0] === nodeId
+        ? new ForwardingControl(members, this.#pausedUntil - now, verdict => event({ kind: 'forwarding', verdict }))
+        : undefined
+    this.isActive = false
+    this.#rotation.baseMs = Number.POSITIVE_INFINITY
+    this.#startedAt = undefined
+    this.#visits = 0
+    this.#forwardedIn = Number.NEGATIVE_INFINITY
+  }
+
+  /**
+   * Starts the sending of new frames in a visit of the installed ring. `allowed` is the allowance for direct sends, and
+   * `waiting` the backlog. Returns the allowance in the current mode.
+   */
+  visit(token: OrfToken, queue: SortQueue, allowed: number, waiting: number): number {
+    if (this.#successor === 0) return allowed
+    const { now, parameters } = this.#environment.timers
+    if (this.#control !== undefined) this.#steer(this.#control, token, queue)
+    // rule: member-vetoes-forwarding
+    if (!parameters.forwardsBulk && this.#visits >= 2) token.retransFlag = VETO_FLAG
+    this.#visits++
+    this.#visitedAt = now
+    this.#startedAt = now
+    this.isActive = false
+    // rule: light-traffic-is-direct
+    if (waiting < BACKLOG_FRAMES_MIN || waiting * parameters.netMtu < BULK_BYTES) return allowed
+    const wanted = (token.retransFlag >>> LIMIT_SHIFT) & VISIT_FRAMES_MAX
+    if (wanted === 0 || allowed === 0) return allowed
+    this.isActive = (token.retransFlag & FORWARDS_FLAG) !== 0
+    const { maxMessages } = parameters
+    // rule: forwarded-visit-grows
+    const limit = Math.min(wanted, this.isActive ? forwardedVisitMax(parameters, this.#members) : maxMessages)
+    const share = Math.min(limit, Math.ceil((allowed * limit) / maxMessages))
+    // An adaptive window can allow more than `max_messages`.
+    return limit < maxMessages ? share : Math.max(share, allowed)
+  }
+
+  tokenHeld(): void {
+    this.#startedAt = undefined
+  }
+
+  tokenReleased(): void {
+    this.#startedAt ??= this.#environment.timers.now
+  }
+
+  /** Passes on a frame of this node, or a new one that was addressed to it. The stored frame has no target. */
+  send({ buf, off, len, originNodeId }: Frame, isOperational = true): void {
+    const successor = isOperational ? this.#successor : 0
+    this.#forwardedIn = this.#visits
+    // rule: forward-until-origin
+    if (successor !== 0 && successor !== originNodeId) {
+      writeTarget(buf, off, successor)
+      const { lower } = this.#environment
+      if (lower.forward === undefined) lower.unicast(successor, buf, off, len)
+      else lower.forward(successor, buf, off, len)
+    }
+    writeTarget(buf, off, 0)
+  }
+
+  /** Measures the rotation that ends with this token, and writes the mode of the next one. */
+  #steer(control: ForwardingControl, token: OrfToken, queue: SortQueue): void {
+    const { now, parameters } = this.#environment.timers
+    if (this.#visits > 0 && this.#startedAt !== undefined) {
+      this.#rotation.baseMs = Math.min(this.#rotation.baseMs, now - this.#startedAt)
+    }
+    // Members that have not installed the ring yet still use the token's field.
+    if (this.#visits >= 2) {
+      const isVetoed = (token.retransFlag & VETO_FLAG) !== 0
+      if (isVetoed) control.stop()
+      else if (seqLess(token.aru, this.#earlierSeq)) control.lost(this.wasBusy)
+      else if (this.#startedAt !== undefined && this.#measure(token, queue, now - this.#startedAt, control.forwards)) {
+        this.#bulkAt = now
+        control.add(this.#rotation, parameters)
+      }
+      if (now - this.#bulkAt >= STALE_MS) control.idle(parameters)
+      token.retransFlag = (control.limit << LIMIT_SHIFT) | (control.forwards ? FORWARDS_FLAG : 0)
+    }
+    this.#earlierSeq = this.#lastSeq
+    this.#lastSeq = token.seq
+  }
+
+  /** Fills in `#rotation`. Returns true if it carried bulk data in the mode that is being measured. */
+  #measure(token: OrfToken, queue: SortQueue, ms: number, forwards: boolean): boolean {
+    const rotation = this.#rotation
+    rotation.ms = ms
+    rotation.frames = Math.min((token.seq - this.#lastSeq) >>> 0, SORT_QUEUE_SIZE)
+    rotation.bytes = 0
+    if (rotation.frames === 0 || (forwards && this.#forwardedIn !== this.#visits)) return false
+    for (let i = 1; i <= rotation.frames; i++) rotation.bytes += queue.get((this.#lastSeq + i) >>> 0)?.len ?? 0
+    // A rotation of one frame is bulk data, too, if it takes long enough for a backlog to build up.
+    return forwards || (rotation.bytes >= BULK_BYTES && (token.backlog >= BACKLOG_FRAMES_MIN || ms >= SAMPLE_MS))
+  }
+}
