@@ -82,7 +82,13 @@ const MCAST_THIS_SEQNO = 21
 const MCAST_RING = 25
 const MCAST_NODE_ID = 37
 const MCAST_GUARANTEE = 41
-const MCAST_LENGTH = 45
+export const MCAST_LENGTH = 45
+
+/** Sets the fields with which a multicast describes a part of a forwarded frame, in the packet's own byte order. */
+export function writePartFields(buf: Uint8Array, off: number, nodeIdField: number, guarantee: number): void {
+  writeU32(buf, off + MCAST_NODE_ID, nodeIdField, buf[off] === MAGIC_LOW)
+  writeU32(buf, off + MCAST_GUARANTEE, guarantee, buf[off] === MAGIC_LOW)
+}
 
 // The byte layout of memb_merge_detect (type 2), after the header:  13 system_from | 17 ring id | 29
 const MERGE_SYSTEM_FROM = 13

@@ -5,6 +5,7 @@
 //   direct --> trial --> forwarding <--> recheck
 //      ^---------+-----------+--------------+
 
+import { partCount } from './frame-parts.js'
 import type { TotemParameters } from './parameters.js'
 
 export type ForwardingPhase = 'direct' | 'trial' | 'forwarding' | 'recheck'
@@ -35,12 +36,18 @@ const PAUSE_MAX_MS = 60_000
 /** A recheck takes at least this many base rotations, so that delay does not hide the rate of the links. */
 const RECHECK_BASE_ROTATIONS = 8
 
+/** The frame times for which the sender's link is idle in each rotation, while its last part reaches the last member. */
+function idleFrames(netMtu: number, members: number): number {
+  return (members - 2) / partCount(netMtu, members)
+}
+
 /**
- * The most frames that a member forwards in one visit. The sender's link is idle for `members - 2` frame times in each
- * rotation, so the visit grows with the ring. It still takes only half as long as a direct visit.
+ * The most frames that a member forwards in one visit. It grows with the idle time, which stays at about a tenth of
+ * the rotation. A direct visit still takes longer.
  */
 export function forwardedVisitMax({ maxMessages, netMtu }: TotemParameters, members: number): number {
-  return Math.min(maxMessages * Math.floor(members / 2), Math.floor(VISIT_BYTES_MAX / netMtu), VISIT_FRAMES_MAX)
+  const frames = maxMessages * Math.ceil((idleFrames(netMtu, members) + 1) / 2)
+  return Math.min(frames, Math.floor(VISIT_BYTES_MAX / netMtu), VISIT_FRAMES_MAX)
 }
 
 export class ForwardingControl {
@@ -146,7 +153,8 @@ export class ForwardingControl {
   #judgeForwarded(sample: Sample, isGrowing: boolean, baseMs: number, parameters: TotemParameters): void {
     const { ms, bytes, frames, rotations } = sample
     // Small visits leave the links idle, so judge them by what large ones could reach.
-    const rate = (bytes / ms) * (isGrowing ? 1 + (rotations * (this.#members - 2)) / frames : 1)
+    const rate =
+      (bytes / ms) * (isGrowing ? 1 + (rotations * idleFrames(parameters.netMtu, this.#members)) / frames : 1)
     // rule: forwarding-must-be-faster
     const isSlow = rate < GAIN_MIN * this.#directRate
     // One slow sample is usually a process that waited for a CPU.

@@ -4,7 +4,7 @@
 // target, and retransmissions and RECOVERY use direct sends.
 // In: tokens, frames. Out: frames to the successor, and the mode in the token, which forwarding-control.ts chooses.
 
-import type { OrfToken } from '../../base/wire/generation.js'
+import type { McastHeader, OrfToken } from '../../base/wire/generation.js'
 import { writeTarget } from '../../base/wire/generation3.js'
 import type { RingEnvironment } from './environment.js'
 import {
@@ -15,8 +15,10 @@ import {
   VISIT_FRAMES_MAX,
 } from './forwarding-control.js'
 import type { Frame } from './frame.js'
+import { FrameParts, isPart, partCount } from './frame-parts.js'
+import type { ReceiveLog } from './receive-log.js'
 import { seqLess } from './sequence.js'
-import { SORT_QUEUE_SIZE, type SortQueue } from './sort-queue.js'
+import { SORT_QUEUE_SIZE } from './sort-queue.js'
 
 /** In `retrans_flg` of a token after RECOVERY: senders forward. The byte above has the limit of a visit, or 0. */
 export const FORWARDS_FLAG = 2
@@ -35,6 +37,8 @@ export class Forwarding {
   /** True if this visit's new frames go to the successor only. */
   isActive = false
   readonly #environment: RingEnvironment
+  readonly #log: ReceiveLog
+  readonly #parts = new FrameParts()
   /** 0 unless all members have offered forwarding. */
   #successor = 0
   #members = 0
@@ -53,7 +57,8 @@ export class Forwarding {
   #earlierSeq = 0
   #pausedUntil = Number.NEGATIVE_INFINITY
 
-  constructor(environment: RingEnvironment) {
+  constructor(environment: RingEnvironment, log: ReceiveLog) {
+    this.#log = log
     this.#environment = environment
   }
 
@@ -87,6 +92,7 @@ export class Forwarding {
     this.isActive = false
     this.#rotation.baseMs = Number.POSITIVE_INFINITY
     this.#startedAt = undefined
+    this.#parts.clear()
     this.#visits = 0
     this.#forwardedIn = Number.NEGATIVE_INFINITY
   }
@@ -95,10 +101,10 @@ export class Forwarding {
    * Starts the sending of new frames in a visit of the installed ring. `allowed` is the allowance for direct sends, and
    * `waiting` the backlog. Returns the allowance in the current mode.
    */
-  visit(token: OrfToken, queue: SortQueue, allowed: number, waiting: number): number {
+  visit(token: OrfToken, allowed: number, waiting: number): number {
     if (this.#successor === 0) return allowed
     const { now, parameters } = this.#environment.timers
-    if (this.#control !== undefined) this.#steer(this.#control, token, queue)
+    if (this.#control !== undefined) this.#steer(this.#control, token)
     // rule: member-vetoes-forwarding
     if (!parameters.forwardsBulk && this.#visits >= 2) token.retransFlag = VETO_FLAG
     this.#visits++
@@ -126,9 +132,35 @@ export class Forwarding {
     this.#startedAt ??= this.#environment.timers.now
   }
 
-  /** Passes on a frame of this node, or a new one that was addressed to it. The stored frame has no target. */
-  send({ buf, off, len, originNodeId }: Frame, isOperational = true): void {
-    const successor = isOperational ? this.#successor : 0
+  /** Sends a frame of this node. */
+  send(frame: Frame): void {
+    const count = partCount(frame.len, this.#members)
+    if (count === 1) this.#pass(frame, frame.originNodeId)
+    else for (let i = 0; i < count; i++) this.#pass(this.#parts.cut(frame, i, count), frame.originNodeId)
+  }
+
+  /** Stores a multicast that has a target. While the ring is operational, a new one is also passed on. */
+  receive(header: McastHeader, buf: Uint8Array, off: number, len: number, isOperational: boolean): void {
+    const log = this.#log
+    const { seq, nodeId: origin } = header
+    const { nodeId, wire } = this.#environment
+    if (log.queue.has(seq) || !log.queue.inRange(seq)) return
+    const passesOn = isOperational && header.targetNodeId === nodeId
+    if (isPart(header)) {
+      const part = this.#parts.add(header, buf, off, len)
+      if (part !== undefined && passesOn) this.#pass(part, origin)
+      const whole = this.#parts.completed
+      if (whole === undefined) return
+      log.add(header, wire.header.foreign, whole.buf, whole.off, whole.len)
+    } else log.add(header, wire.header.foreign, buf, off, len)
+    const frame = log.queue.get(seq)!
+    // A retransmission of the stored frame goes to all members.
+    writeTarget(frame.buf, frame.off, 0)
+    if (passesOn && !isPart(header)) this.#pass(frame, origin)
+  }
+
+  #pass({ buf, off, len }: Frame, originNodeId: number): void {
+    const successor = this.#successor
     this.#forwardedIn = this.#visits
     // rule: forward-until-origin
     if (successor !== 0 && successor !== originNodeId) {
@@ -136,12 +168,12 @@ export class Forwarding {
       const { lower } = this.#environment
       if (lower.forward === undefined) lower.unicast(successor, buf, off, len)
       else lower.forward(successor, buf, off, len)
+      writeTarget(buf, off, 0)
     }
-    writeTarget(buf, off, 0)
   }
 
   /** Measures the rotation that ends with this token, and writes the mode of the next one. */
-  #steer(control: ForwardingControl, token: OrfToken, queue: SortQueue): void {
+  #steer(control: ForwardingControl, token: OrfToken): void {
     const { now, parameters } = this.#environment.timers
     if (this.#visits > 0 && this.#startedAt !== undefined) {
       this.#rotation.baseMs = Math.min(this.#rotation.baseMs, now - this.#startedAt)
@@ -151,7 +183,7 @@ export class Forwarding {
       const isVetoed = (token.retransFlag & VETO_FLAG) !== 0
       if (isVetoed) control.stop()
       else if (seqLess(token.aru, this.#earlierSeq)) control.lost(this.wasBusy)
-      else if (this.#startedAt !== undefined && this.#measure(token, queue, now - this.#startedAt, control.forwards)) {
+      else if (this.#startedAt !== undefined && this.#measure(token, now - this.#startedAt, control.forwards)) {
         this.#bulkAt = now
         control.add(this.#rotation, parameters)
       }
@@ -163,13 +195,14 @@ export class Forwarding {
   }
 
   /** Fills in `#rotation`. Returns true if it carried bulk data in the mode that is being measured. */
-  #measure(token: OrfToken, queue: SortQueue, ms: number, forwards: boolean): boolean {
+  #measure(token: OrfToken, ms: number, forwards: boolean): boolean {
     const rotation = this.#rotation
     rotation.ms = ms
     rotation.frames = Math.min((token.seq - this.#lastSeq) >>> 0, SORT_QUEUE_SIZE)
     rotation.bytes = 0
     if (rotation.frames === 0 || (forwards && this.#forwardedIn !== this.#visits)) return false
-    for (let i = 1; i <= rotation.frames; i++) rotation.bytes += queue.get((this.#lastSeq + i) >>> 0)?.len ?? 0
+    for (let i = 1; i <= rotation.frames; i++)
+      rotation.bytes += this.#log.queue.get((this.#lastSeq + i) >>> 0)?.len ?? 0
     // A rotation of one frame is bulk data, too, if it takes long enough for a backlog to build up.
     return forwards || (rotation.bytes >= BULK_BYTES && (token.backlog >= BACKLOG_FRAMES_MIN || ms >= SAMPLE_MS))
   }

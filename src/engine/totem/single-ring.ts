@@ -628,10 +628,8 @@ export class SingleRing {
     if (!sameRingId(mcast.ring, membership.ring)) {
       membership.otherRings.receiveMcast(mcast)
     } else if (this.#isExpected(mcast.encapsulated === WRAPPER) && membership.isOrigin(mcast)) {
-      const isForwarded = mcast.targetNodeId === this.#nodeId && !log.queue.has(mcast.seq)
-      log.add(mcast, this.#wire.header.foreign, buf, off, len)
-      const frame = isForwarded ? log.queue.get(mcast.seq) : null
-      if (frame !== null) this.#ordering.forwarding.send(frame, membership.state === 'operational')
+      if (mcast.targetNodeId === 0) log.add(mcast, this.#wire.header.foreign, buf, off, len)
+      else this.#ordering.forwarding.receive(mcast, buf, off, len, membership.state === 'operational')
       if (membership.state === 'operational') log.deliverContiguous(log.high, null)
     } else {
       this.#drop()

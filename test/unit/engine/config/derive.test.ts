@@ -24,9 +24,18 @@ describe('timers', () => {
     assert.deepEqual(parameters('netmtu: 1500', 2), {
       ...DEFAULT_TOTEM_PARAMETERS,
       windowOffer: 300,
+      forwardsBulk: true,
       usesDeathNotices: true,
       removesDeadDaemons: false,
     })
+  })
+
+  it('allow forwarding unless the file forbids it, or sets the window and does not ask for it', () => {
+    const lines = ['ring_forwarding: no', 'max_messages: 20', 'max_messages: 20\nring_forwarding: yes']
+    assert.deepEqual(
+      lines.map(line => parameters(line, 3).forwardsBulk),
+      [false, false, true],
+    )
   })
 
   it('remove failed nodes early as the file says', () => {

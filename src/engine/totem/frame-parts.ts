@@ -1,0 +1,108 @@
+// Splits large frames into parts for forwarding (forwarding.ts), and joins them again. A member passes a part on while
+// the next one arrives. With whole frames of 64 KiB, the sender of a ring of 16 would be idle for 14 frame times in
+// each rotation. A part is a multicast with the frame's header, a target, and a piece of the payload. Its `guarantee`
+// has the number of parts and its own index, and its `node_id` the length of the whole payload.
+
+import { FRAME_SIZE_MAX, type McastHeader } from '../../base/wire/generation.js'
+import { MCAST_LENGTH, writePartFields } from '../../base/wire/generation3.js'
+import { Frame } from './frame.js'
+
+/** Each part costs a header, a short datagram and a system call. */
+const PART_BYTES_MIN = 7000
+const PARTS_MAX = 8
+const COUNT_SHIFT = 8
+const INDEX_MASK = 0xff
+/** The frames that can be incomplete at once. If parts are reordered further than that, their frame is retransmitted. */
+const SLOTS = 4
+
+/** The number of parts in which a frame of this length travels through a ring of this size. */
+export function partCount(length: number, members: number): number {
+  return Math.max(1, Math.min(members - 2, PARTS_MAX, Math.floor(length / PART_BYTES_MIN)))
+}
+
+export function isPart({ targetNodeId, guarantee }: McastHeader): boolean {
+  return targetNodeId !== 0 && guarantee >>> COUNT_SHIFT !== 0
+}
+
+interface Slot {
+  readonly frame: Frame
+  seq: number
+  count: number
+  /** One bit for each part that has arrived. */
+  received: number
+}
+
+export class FrameParts {
+  /** The frame that the last `add` has completed, if any. It is valid until the next call. */
+  completed: Frame | undefined
+  readonly #slots: (Slot | undefined)[] = []
+  #scratch: Frame | undefined
+
+  /** Returns one part of a frame. It is valid until the next call. */
+  cut({ buf, off, len }: Frame, index: number, count: number): Frame {
+    const total = len - MCAST_LENGTH
+    const payload = off + MCAST_LENGTH
+    const piece = buf.subarray(payload + startOf(index, count, total), payload + startOf(index + 1, count, total))
+    const part = this.#copy(buf, off, MCAST_LENGTH)
+    part.buf.set(piece, MCAST_LENGTH)
+    part.len += piece.length
+    writePartFields(part.buf, 0, total, (count << COUNT_SHIFT) | index)
+    return part
+  }
+
+  /** Stores a part, and returns a copy to pass on. Returns undefined if it is a duplicate or malformed. */
+  add(
+    { seq, guarantee, nodeIdField: total }: McastHeader,
+    buf: Uint8Array,
+    off: number,
+    len: number,
+  ): Frame | undefined {
+    this.completed = undefined
+    const count = guarantee >>> COUNT_SHIFT
+    const index = guarantee & INDEX_MASK
+    if (count > PARTS_MAX || index >= count || MCAST_LENGTH + total > FRAME_SIZE_MAX) return undefined
+    const start = startOf(index, count, total)
+    if (len - MCAST_LENGTH !== startOf(index + 1, count, total) - start) return undefined
+    const slot = this.#slotOf(seq, count, MCAST_LENGTH + total)
+    if ((slot.received & (1 << index)) !== 0) return undefined
+    slot.received |= 1 << index
+    const { frame } = slot
+    frame.buf.set(buf.subarray(off + MCAST_LENGTH, off + len), MCAST_LENGTH + start)
+    if (slot.received === (1 << count) - 1) {
+      frame.buf.set(buf.subarray(off, off + MCAST_LENGTH))
+      writePartFields(frame.buf, 0, 0, 0)
+      this.completed = frame
+    }
+    return this.#copy(buf, off, len)
+  }
+
+  /** Discards incomplete frames, because a new ring uses the same sequence numbers. */
+  clear(): void {
+    this.#slots.length = 0
+  }
+
+  #slotOf(seq: number, count: number, length: number): Slot {
+    const slot = this.#slots[seq % SLOTS] ?? { frame: largestFrame(), seq, count, received: 0 }
+    this.#slots[seq % SLOTS] = slot
+    if (slot.seq !== seq || slot.count !== count || slot.frame.len !== length) slot.received = 0
+    slot.seq = seq
+    slot.count = count
+    slot.frame.len = length
+    return slot
+  }
+
+  #copy(buf: Uint8Array, off: number, len: number): Frame {
+    this.#scratch ??= largestFrame()
+    this.#scratch.buf.set(buf.subarray(off, off + len))
+    this.#scratch.len = len
+    return this.#scratch
+  }
+}
+
+function startOf(index: number, count: number, total: number): number {
+  return Math.floor((index * total) / count)
+}
+
+function largestFrame(): Frame {
+  return new Frame(new Uint8Array(FRAME_SIZE_MAX), 0, FRAME_SIZE_MAX)
+}
