@@ -3,6 +3,7 @@
 // answers.
 
 import { type MeasuredTable, markdownTable, measuredTable } from './page.js'
+import { throughputs, WIRE_PLACE } from './wire/rows.js'
 
 interface Answer {
   readonly question: string
@@ -14,6 +15,18 @@ interface Answer {
 }
 
 const ANSWERS: readonly Answer[] = [
+  {
+    question: 'How much of a slow link does one sender use, over encrypted knet?',
+    section: 'beside-the-limit-of-the-network',
+    isHeadline: true,
+    answer(page) {
+      const points = throughputs(measuredTable(page, WIRE_PLACE)).filter(({ transport }) => transport === 'knet')
+      const shares = (of: 'ours' | 'c'): string =>
+        points.map(each => Math.round((100 * each[of]) / each.limit)).join(' / ')
+      const sizes = points.map(({ nodes }) => nodes).join(' / ')
+      return points.length === 0 ? undefined : `${shares('ours')} % with ${sizes} nodes; C ${shares('c')} %`
+    },
+  },
   { question: 'How fast are C clients over udpu?', section: 'over-udpu', answer: path('udpu') },
   { question: 'How fast are C clients over unencrypted knet?', section: 'over-knet', answer: path('knet') },
   {

@@ -1,6 +1,7 @@
 // Compares consecutive 1 KiB checkpoint writes of a C program, through the coordination server and the daemon, with
 // those of a Node.js program with an embedded node. Both clusters run on the same hosts, and take turns. The goal is
-// half the embedded rate. Needs root and a C compiler. --memory runs both without state directories.
+// half the embedded rate. Needs root and a C compiler. --memory runs both without state directories. --write records
+// the table in docs/reference/measurements.md.
 
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
@@ -13,7 +14,9 @@ import { wholeNumber } from './command-line.js'
 import { besideGoal } from './goals.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
+import { expectQuiet } from './quiet.js'
 import { median } from './readings.js'
+import { recordTable } from './record.js'
 
 const BYTES = 1024
 const EMBEDDED_PORT = 5505
@@ -68,8 +71,10 @@ async function measure(): Promise<void> {
     rounds: { type: 'string', default: '9' },
     writes: { type: 'string', default: '1000' },
     memory: { type: 'boolean', default: false },
+    write: { type: 'boolean', default: false },
   })
   const [rounds, writes] = [wholeNumber('rounds', options.rounds, 1), wholeNumber('writes', options.writes, 1)]
+  await expectQuiet(options.write)
   const cluster = await ServiceCluster.form(Array(wholeNumber('nodes', options.nodes, 1)).fill('ours'), { totem: '' })
   try {
     const writers = await startWriters(cluster, options.memory)
@@ -83,7 +88,9 @@ async function measure(): Promise<void> {
       median(stdout.trim().split('\n').slice(WARMUPS).map(Number)),
     )
     const row = [embedded.toFixed(0), c.toFixed(0), besideGoal(c / embedded, GOAL)]
-    console.log(markdownTable(['embedded Node.js, writes/s', 'C, writes/s', 'ratio'], [row]))
+    const table = markdownTable(['embedded Node.js, writes/s', 'C, writes/s', 'ratio'], [row])
+    console.log(table)
+    if (options.write) recordTable('checkpoints', `medians of ${rounds} rounds of ${writes} writes, in turns`, table)
   } finally {
     await cluster.down()
   }

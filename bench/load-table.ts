@@ -3,11 +3,10 @@
 // two of them.
 
 import type { LoadReport, Peer } from '../test/support/testbed/peers.js'
-import { besideGoal, type PathGoals } from './goals.js'
 import { markdownTable } from './page.js'
 import { median, processorSeconds } from './readings.js'
 
-const PINGS = 300
+export const PINGS = 300
 
 export interface LoadedRing<Engine extends string> {
   readonly engine: Engine
@@ -67,7 +66,8 @@ export async function measureLoad<Engine extends string>(
   return rows
 }
 
-function processorTime(peers: readonly Peer[]): number {
+/** The CPU time that all these engines have used so far, in seconds. */
+export function processorTime(peers: readonly Peer[]): number {
   return peers.reduce((sum, { engine }) => sum + processorSeconds(engine.pid()), 0)
 }
 
@@ -75,11 +75,10 @@ export function bytesTitle(size: number): string {
   return size < 1024 ? `${size} B` : `${size / 1024} KiB`
 }
 
-/** A table row: a title, the measured load, and its goals. */
+/** A table row: a title and the measured load. */
 export interface PathRow<Engine extends string> {
   readonly title: string
   readonly load: LoadRow<Engine>
-  readonly goals?: PathGoals | undefined
 }
 
 export interface Comparison<Engine extends string> {
@@ -96,22 +95,21 @@ export function pathTable<Engine extends string>(
   { own, other, isBrief = false }: Comparison<Engine>,
 ): string {
   const measures = [
-    { title: 'messages', unit: 'msg/s', digits: 0, of: 'flood', goal: 'messages' },
-    { title: 'latency', unit: 'latency us', digits: 0, of: 'latency', goal: 'latency' },
-    { title: 'processor', unit: 'processor us/msg', digits: 1, of: 'work', goal: undefined },
+    { title: 'messages', unit: 'msg/s', digits: 0, of: 'flood' },
+    { title: 'latency', unit: 'latency us', digits: 0, of: 'latency' },
+    { title: 'processor', unit: 'processor us/msg', digits: 1, of: 'work' },
   ] as const
-  const columns = measures.flatMap(({ title, unit, digits, of, goal }) => {
+  const columns = measures.flatMap(({ title, unit, digits, of }) => {
     const figure = (engine: Engine) => (row: PathRow<Engine>) => (row.load[of].get(engine) ?? 0).toFixed(digits)
     const mine = { title: `ours, ${unit}`, cell: figure(own) }
     if (other === undefined) return [mine]
     const [engine, name] = other
     const ratio = {
       title: `${title}, ours/${name}`,
-      cell: ({ load, goals }: PathRow<Engine>) =>
-        besideGoal((load[of].get(own) ?? 0) / (load[of].get(engine) ?? 0), goal && goals?.[goal]),
+      cell: ({ load }: PathRow<Engine>) => ((load[of].get(own) ?? 0) / (load[of].get(engine) ?? 0)).toFixed(2),
     }
     // For CPU time, the other engine's figure is omitted, because the ratio implies it.
-    const isShown = !isBrief && goal !== undefined
+    const isShown = !isBrief && of !== 'work'
     return [...(isShown ? [{ title: `${name}, ${unit}`, cell: figure(engine) }] : []), mine, ratio]
   })
   return markdownTable(

@@ -4,6 +4,8 @@
 
 /** The page that holds all generated tables, relative to the repository root. */
 export const MEASUREMENTS_PAGE = 'docs/reference/measurements.md'
+/** The page that describes the method, and opens with a generated chart. */
+export const PERFORMANCE_PAGE = 'docs/reference/performance.md'
 
 /** The note above a table that the last run could not measure. */
 const KEPT = '*Figures of an earlier run: the last one could not measure these.*'

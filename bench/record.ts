@@ -1,16 +1,23 @@
 // Writes a benchmark's figures, with a description of the machine, into the documentation in place of the previous
 // ones.
 
-import { readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { cpus, release } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { replaceFile } from '../src/cli/replace-file.js'
 import { answersTable } from './answers.js'
 import { benchCommand } from './options.js'
-import { ANSWERS_PLACE, MEASUREMENTS_PAGE, withMeasured } from './page.js'
+import {
+  ANSWERS_PLACE,
+  MEASUREMENTS_PAGE,
+  type MeasuredTable,
+  measuredTable,
+  PERFORMANCE_PAGE,
+  withMeasured,
+} from './page.js'
 
-/** Names a folder with copies of README.md and docs/reference/measurements.md, into which a trial writes. */
+/** Names a folder with copies of the pages that benchmarks edit, into which a trial writes. */
 export const TRIAL_VARIABLE = 'COROSYNC_BENCH_PAGES'
 
 export const isTrial = process.env[TRIAL_VARIABLE] !== undefined
@@ -28,13 +35,25 @@ export function record(name: string, text: string): void {
   replaceFile(path, withMeasured(readFileSync(path, 'utf8'), name, text))
 }
 
+export function recordedTable(name: string): MeasuredTable {
+  return measuredTable(readFileSync(join(PAGES, MEASUREMENTS_PAGE), 'utf8'), name)
+}
+
+/** Writes an image, and shows it at the top of the performance page. `file` is relative to the repository root. */
+export function recordChart(file: string, title: string, svg: string): void {
+  const [image, page] = [join(PAGES, file), join(PAGES, PERFORMANCE_PAGE)]
+  mkdirSync(dirname(image), { recursive: true })
+  writeFileSync(image, svg)
+  replaceFile(page, withMeasured(readFileSync(page, 'utf8'), 'chart', `![${title}](${relative(dirname(page), image)})`))
+}
+
 /**
  * Writes a table into docs/reference/measurements.md, below the command, the method (`how`, such as `medians of 7
  * rounds in turns`) and the machine. It also regenerates the summaries there and in README.md.
  */
-export function recordTable(name: string, how: string, table: string): void {
+export function recordTable(name: string, how: string, table: string, command: string = benchCommand()): void {
   const [path, readme] = [join(PAGES, MEASUREMENTS_PAGE), join(PAGES, 'README.md')]
-  const text = [`\`${benchCommand()}\`: ${how}; ${machine()}.`, '', table].join('\n')
+  const text = [`\`${command}\`: ${how}; ${machine()}.`, '', table].join('\n')
   const page = withMeasured(readFileSync(path, 'utf8'), name, text)
   const headlines = answersTable(page, MEASUREMENTS_PAGE, 'headlines')
   const welcome = withMeasured(readFileSync(readme, 'utf8'), ANSWERS_PLACE, headlines)

@@ -5,7 +5,6 @@
 // the tables in docs/reference/measurements.md.
 
 import type { Crypto } from '../test/support/testbed/knet-ring.js'
-import { goalsOf, type MeasuredPath } from './goals.js'
 import { bytesTitle, measureLoad, type PathRow, pathTable } from './load-table.js'
 import { readOptions } from './options.js'
 import { expectQuiet } from './quiet.js'
@@ -35,8 +34,8 @@ const only = options.only ?? (transport === 'knet' ? 'c,daemon' : 'c,daemon,ours
 const engines = loopbackReason ? (['ours'] as const) : (only.split(',') as BenchEngine[])
 if (loopbackReason) console.error(`on loopback, without the C engine: ${loopbackReason}`)
 
-/** The name of the table's section in the page, which is also the key of its goals. */
-function pathOf(engine: BenchEngine, crypto: Crypto): MeasuredPath {
+/** The name of the table's section in the page. */
+function pathOf(engine: BenchEngine, crypto: Crypto): string {
   if (engine === 'ours') return 'embedded'
   if (transport === 'udpu') return 'udpu'
   return crypto === 'none' ? 'knet' : 'knet-sealed'
@@ -73,7 +72,6 @@ for (const crypto of transport === 'knet' ? (options.crypto.split(',') as Crypto
         (load): PathRow<BenchEngine> => ({
           title: rowTitle(ring, load.size),
           load,
-          goals: ring.nodes === 3 ? goalsOf(path, load.size) : undefined,
         }),
       ),
     )

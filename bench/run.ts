@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { keepFigures, measureTable } from './measure-table.js'
-import { MEASUREMENTS_PAGE } from './page.js'
+import { MEASUREMENTS_PAGE, PERFORMANCE_PAGE } from './page.js'
 import { becomesQuiet } from './quiet.js'
 import { TRIAL_VARIABLE } from './record.js'
 import { type BenchTable, TABLES } from './tables.js'
@@ -23,7 +23,7 @@ function tableNames(isLong: boolean): string {
 
 const HELP = `usage: npm run bench -- [--only NAME,...] [--wait MINUTES] [--quick]
 
-Measures the tables of docs/reference/measurements.md and writes them there: about 20 minutes.
+Measures the tables of docs/reference/measurements.md and writes them there: about 30 minutes.
 
   --only NAME,...   only these tables
   --wait MINUTES    how long to wait for a quiet machine before each table (10)
@@ -71,7 +71,8 @@ const pages = options.quick ? TRIAL : ROOT
 const environment = { ...process.env }
 if (options.quick) {
   mkdirSync(join(TRIAL, 'docs/reference'), { recursive: true })
-  for (const page of ['README.md', MEASUREMENTS_PAGE]) copyFileSync(join(ROOT, page), join(TRIAL, page))
+  for (const page of ['README.md', MEASUREMENTS_PAGE, PERFORMANCE_PAGE])
+    copyFileSync(join(ROOT, page), join(TRIAL, page))
   environment[TRIAL_VARIABLE] = TRIAL
 }
 
@@ -94,7 +95,7 @@ const leftOut: string[] = []
 const began = performance.now()
 const secondsSince = (then: number) => `${Math.round((performance.now() - then) / 1000)} s`
 for (const table of chosen) {
-  process.stdout.write(`${table.name.padEnd(12)}${table.what} ... `)
+  process.stdout.write(`${table.name.padEnd(16)}${table.what} ... `)
   const isQuiet = options.quick || (await becomesQuiet(waitMs, interrupted.signal))
   if (interrupted.signal.aborted) break
   const started = performance.now()

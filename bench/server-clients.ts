@@ -1,6 +1,7 @@
 // Measures Node.js clients of the coordination server on three testbed hosts: calls beside a client that replicates the
 // state, linearizable reads beside etcd, and the start of a client once the maps are large. Needs root, and etcd and
-// etcdctl in PATH for their rows. The clients are in server-client-process.ts.
+// etcdctl in PATH for their rows. The clients are in server-client-process.ts. --write records the table in
+// docs/reference/measurements.md.
 
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -12,8 +13,9 @@ import { missingServer } from './commit-servers.js'
 import { besideGoal, type Goal } from './goals.js'
 import { benchCommand, readOptions } from './options.js'
 import { markdownTable } from './page.js'
+import { expectQuiet } from './quiet.js'
 import { median } from './readings.js'
-import { machine } from './record.js'
+import { machine, recordTable } from './record.js'
 
 const CLIENT = fileURLToPath(new URL('./server-client-process.js', import.meta.url))
 const SERVICES = fileURLToPath(new URL('../../bin/corosync-services', import.meta.url))
@@ -34,12 +36,14 @@ const options = readOptions({
   calls: { type: 'string', default: '100' },
   rounds: { type: 'string', default: '21' },
   'memory-only': { type: 'boolean' },
+  write: { type: 'boolean', default: false },
 })
 const megabytes = wholeNumber('megabytes', options.megabytes, 1, 700)
 const valueBytes = wholeNumber('value-bytes', options['value-bytes'], 1, 1_000_000)
 const calls = wholeNumber('calls', options.calls, 1)
 const rounds = wholeNumber('rounds', options.rounds, 1)
 if (interopSkip()) refuse(`${interopSkip()}`)
+await expectQuiet(options.write)
 
 // The default timers, because the short ones of the tests may break the ring under this load.
 const cluster = await ServiceCluster.form(['ours', 'ours', 'ours'], { totem: () => '' })
@@ -155,8 +159,10 @@ try {
     )
   }
   const rows = [...(await callRows()), ...(await startRows())]
-  console.log(`\`${benchCommand()}\`: medians of ${rounds} rounds of ${calls} calls; ${machine()}.\n`)
-  console.log(markdownTable(['', 'thin client', 'beside', 'its figure', 'ratio'], rows))
+  const how = `medians of ${rounds} rounds of ${calls} calls`
+  const table = markdownTable(['measure', 'thin client', 'beside', 'its figure', 'ratio'], rows)
+  console.log(`\`${benchCommand()}\`: ${how}; ${machine()}.\n\n${table}`)
+  if (options.write) recordTable('server-clients', how, table)
 } finally {
   await cluster.down()
 }

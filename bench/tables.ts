@@ -20,6 +20,13 @@ const QUICK_CONTEST = [...QUICK_LOAD, '--warmup', '0.1']
 
 export const TABLES: readonly BenchTable[] = [
   {
+    name: 'wire',
+    what: 'rings of 3 to 16 nodes, beside C and the limit of the network',
+    program: 'wire',
+    quick: ['--nodes', '3', '--seconds', '1'],
+    places: ['wire'],
+  },
+  {
     name: 'ring',
     what: 'a ring over udpu, C programs and the engine inside, beside C',
     program: 'ring',
@@ -98,6 +105,20 @@ export const TABLES: readonly BenchTable[] = [
     program: 'scale',
     quick: ['--many', '1000'],
     places: ['scale'],
+  },
+  {
+    name: 'server-clients',
+    what: 'clients of the coordination server: start, memory and calls, beside etcd',
+    program: 'server-clients',
+    quick: ['--megabytes', '1', '--calls', '5', '--rounds', '1'],
+    places: ['server-clients'],
+  },
+  {
+    name: 'checkpoints',
+    what: '1 KiB checkpoint writes from C, beside an embedded Node.js program',
+    program: 'checkpoints',
+    quick: ['--rounds', '1', '--writes', '20'],
+    places: ['checkpoints'],
   },
   {
     name: 'scrape',

@@ -14,8 +14,6 @@ const OTHERS = [
   { name: 'crowd', what: '200 clients of one daemon, some killed at random' },
   { name: 'pulls', what: 'replicated state under pulled cables, kills and freezes' },
   { name: 'failover', what: 'failover time of a service, beside Pacemaker' },
-  { name: 'server-clients', what: 'clients of the coordination server: start, memory and calls, beside etcd' },
-  { name: 'checkpoints', what: '1 KiB checkpoint writes from C, beside an embedded Node.js program' },
   { name: 'crypto', what: 'encryption and decryption of a packet', usage: '' },
   { name: 'loopback', what: 'the cost of one datagram, by driver', usage: '[DATAGRAMS]' },
 ]

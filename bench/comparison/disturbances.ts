@@ -4,6 +4,7 @@
 // away from the default timeouts: three nodes remove a silent node after 7.3 to 8 s.
 
 import { pause } from '../../test/support/testbed/testbed.js'
+import { HOST_QUEUE_BYTES } from '../network.js'
 import type { DisturbedRing, Firewall, Setup } from './disturbed-ring.js'
 
 type Fault = (ring: DisturbedRing) => void | Promise<void>
@@ -43,8 +44,7 @@ const RESTART_MS = 1000
  * partition.
  */
 const PARTIAL_CUT_MS = 22_000
-/** The transmit queue of an Ethernet interface, 1000 packets, and the buffer of a small router. */
-const HOST_QUEUE_BYTES = 1_500_000
+/** The buffer of a small router. */
 const ROUTER_QUEUE_BYTES = 65_536
 const FLOOD_SECONDS = 10
 /**
@@ -375,6 +375,39 @@ export const DISTURBANCES: readonly Disturbance[] = [
     floodSeconds: FLOOD_SECONDS,
     network: ring => {
       for (const node of ring.nodes) ring.limitPort(node, 10, ROUTER_QUEUE_BYTES)
+    },
+    disturb: flood,
+  },
+  {
+    name: 'flood-slow-node',
+    title: 'a flood at 100 Mbit/s; daemon 3 runs for only 10 ms in every 100 ms',
+    nodes: 5,
+    floodSeconds: FLOOD_SECONDS,
+    network: ring => ring.limitLinks(100, HOST_QUEUE_BYTES),
+    disturb: ring => {
+      ring.throttle(3, 10, 100)
+      return flood(ring)
+    },
+  },
+  {
+    name: 'flood-slow-link',
+    title: 'a flood at 100 Mbit/s; node 3 can send only 10 Mbit/s',
+    nodes: 5,
+    floodSeconds: FLOOD_SECONDS,
+    network: ring => {
+      ring.limitLinks(100, HOST_QUEUE_BYTES, except(ring, 3))
+      ring.limitLinks(10, HOST_QUEUE_BYTES, [3])
+    },
+    disturb: flood,
+  },
+  {
+    name: 'flood-delay',
+    title: 'a flood at 100 Mbit/s, with a one-way delay of 50 ms between all nodes',
+    nodes: 5,
+    floodSeconds: FLOOD_SECONDS,
+    network: ring => {
+      ring.limitLinks(100, HOST_QUEUE_BYTES)
+      return ring.delayLinks(50)
     },
     disturb: flood,
   },

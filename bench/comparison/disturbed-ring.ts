@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { compileClient } from '../../test/support/testbed/clients.js'
 import { installCpgload } from '../../test/support/testbed/peers.js'
 import { type Host, type HostProcess, pause, until, type Way } from '../../test/support/testbed/testbed.js'
+import { delayCable, tokenBucket } from '../network.js'
 import { clockMs } from '../readings.js'
 import { type Engine, stepLimitMs, type Transport, WatchedRing } from '../watched-ring.js'
 import { type Downtime, type NodeHistory, type Outcome, parseEvents, quorateMembers } from './outcome.js'
@@ -162,14 +163,39 @@ export class DisturbedRing {
     this.#repairs.push(() => this.#ring.testbed.switchCommand('nft', ['delete table bridge shrink']))
   }
 
-  /** Limits what each host sends. */
-  limitLinks(megabits: number, queueBytes: number): void {
-    for (const node of this.nodes) this.#host(node).network('tc', tokenBucket('eth0', megabits, queueBytes))
+  /** Limits what each of these hosts sends. */
+  limitLinks(megabits: number, queueBytes: number, nodes: readonly number[] = this.nodes): void {
+    for (const node of nodes) this.#host(node).network('tc', tokenBucket('eth0', megabits, queueBytes))
   }
 
   /** Limits what the switch sends to one node. */
   limitPort(node: number, megabits: number, queueBytes: number): void {
     this.#ring.testbed.switchCommand('tc', tokenBucket(`v0-${node}`, megabits, queueBytes))
+  }
+
+  /** Delays every packet from one node to another. */
+  async delayLinks(oneWayMs: number): Promise<void> {
+    // A packet passes two cables.
+    await Promise.all(this.nodes.map(node => delayCable(this.#ring.testbed, node, oneWayMs / 2)))
+  }
+
+  /** Lets a daemon run for only a part of each period, as a CPU quota does. */
+  throttle(node: number, runMs: number, periodMs: number): void {
+    const daemon = this.#host(node).daemon!
+    let isThrottled = true
+    const cycles = (async () => {
+      while (isThrottled) {
+        daemon.signal('SIGSTOP')
+        await pause(periodMs - runMs)
+        daemon.signal('SIGCONT')
+        await pause(runMs)
+        isThrottled &&= daemon.running
+      }
+    })()
+    this.#repairs.push(() => {
+      isThrottled = false
+      return cycles
+    })
   }
 
   /** Waits `afterMs`, then resumes paused daemons and undoes all network faults. */
@@ -275,8 +301,4 @@ export class DisturbedRing {
 async function succeeded(commands: readonly HostProcess[]): Promise<void> {
   for (const command of commands)
     if ((await command.exited) !== 0) throw new Error(`a network command failed: ${command.stderr}`)
-}
-
-function tokenBucket(device: string, megabits: number, queueBytes: number): string[] {
-  return `qdisc add dev ${device} root tbf rate ${megabits}mbit burst 32k limit ${queueBytes}`.split(' ')
 }

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { besideGoal, goalsOf } from '../../../bench/goals.js'
+import { besideGoal } from '../../../bench/goals.js'
 import { markdownTable, measuredTable, measuredText, withKept, withMeasured } from '../../../bench/page.js'
 
 const OLD = markdownTable(['size', 'ours'], [['64 B', '1']])
@@ -75,6 +75,5 @@ describe('a figure beside its goal', () => {
 
   it('stands alone where there is none', () => {
     assert.equal(besideGoal(3), '3.00')
-    assert.equal(goalsOf('udpu', 100), undefined)
   })
 })

@@ -1,0 +1,45 @@
+// Makes the links of a testbed slow or long, and waits for the small C programs that benchmarks run on its hosts.
+
+import { compileClient } from '../test/support/testbed/clients.js'
+import { type HostProcess, type Testbed, until } from '../test/support/testbed/testbed.js'
+
+/** The transmit queue of an Ethernet interface: 1000 packets. */
+export const HOST_QUEUE_BYTES = 1_500_000
+const OUTPUT_TIMEOUT_MS = 60_000
+
+let delayLine: string | undefined
+
+/** The arguments of `tc` that limit what a device sends. */
+export function tokenBucket(device: string, megabits: number, queueBytes: number): string[] {
+  return `qdisc add dev ${device} root tbf rate ${megabits}mbit burst 32k limit ${queueBytes}`.split(' ')
+}
+
+/** Delays the frames between a host and the switch, in each direction. */
+export async function delayCable(testbed: Testbed, host: number, delayMs: number): Promise<void> {
+  delayLine ??= compileClient('delay-line', [])
+  const [near, far, bridge] = [`near${host}`, `far${host}`, `cable${host}`]
+  await ready(testbed.spawnAtSwitch(delayLine, [`${delayMs}`, near, far]))
+  const commands = [
+    `link add ${bridge} up type bridge mcast_snooping 0`,
+    `link set v0-${host} master ${bridge}`,
+    `link set ${near} master ${bridge} up`,
+    `link set ${far} master br0 up`,
+  ]
+  testbed.switchCommand('ip', ['-batch', '-'], `${commands.join('\n')}\n`)
+}
+
+/** The numbers in each complete line of output that starts with `word`. Throws if the program has exited. */
+export function linesOf(program: HostProcess, word: string): number[][] {
+  if (!program.running) throw new Error(`a program of the benchmark exited (${program.result}): ${program.stderr}`)
+  const lines = program.stdout.split('\n').slice(0, -1)
+  return lines.filter(line => line.startsWith(word)).map(line => line.split(' ').slice(1).map(Number))
+}
+
+/** Waits for the line of `linesOf` with this index. */
+export function lineOf(program: HostProcess, word: string, index: number): Promise<number[]> {
+  return until(`the output '${word}'`, OUTPUT_TIMEOUT_MS, () => linesOf(program, word)[index])
+}
+
+export async function ready(program: HostProcess): Promise<void> {
+  await lineOf(program, 'ready', 0)
+}

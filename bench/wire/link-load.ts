@@ -1,0 +1,64 @@
+// The load on a ring with shaped links: one client of link-load.c on each node. Floods are only ever added, because
+// the backlog of a daemon can take minutes to drain. The clients exit with their hosts.
+
+import { compileClient } from '../../test/support/testbed/clients.js'
+import { type Host, type HostProcess, pause } from '../../test/support/testbed/testbed.js'
+import { lineOf, linesOf, ready } from '../network.js'
+import { median } from '../readings.js'
+import type { Reading } from './rows.js'
+
+const PINGS = 51
+
+let compiled: string | undefined
+
+export class LinkLoad {
+  readonly #clients: readonly HostProcess[]
+
+  constructor(hosts: readonly Host[]) {
+    compiled ??= compileClient('link-load', ['cpg'])
+    const program = compiled
+    this.#clients = hosts.map(host => host.spawn(program, [`${hosts.length}`]))
+  }
+
+  async joined(): Promise<void> {
+    await Promise.all(this.#clients.map(ready))
+  }
+
+  /** Starts a flood on the first `senders` nodes. */
+  flood(senders: number): void {
+    for (const client of this.#clients.slice(0, senders)) client.child.stdin!.write('f')
+  }
+
+  /** The MB/s that the last node receives in the next `seconds`. */
+  async throughput(seconds: number): Promise<Reading> {
+    const [before] = await Promise.all([this.#count(), pause(seconds * 1000)])
+    const after = await this.#count()
+    return this.#reading((after.bytes - before.bytes) / (after.atMs - before.atMs) / 1000)
+  }
+
+  /**
+   * The median latency on node 2, in ms. Messages are sent at fixed intervals: one that waited for its predecessor
+   * would always just miss the token.
+   */
+  async latency(seconds: number): Promise<Reading> {
+    const client = this.#clients[1]!
+    for (let i = 0; i < PINGS; i++) {
+      client.child.stdin!.write('p')
+      await pause((seconds * 1000) / PINGS)
+    }
+    await lineOf(client, 'latency', PINGS - 1)
+    return this.#reading(median(linesOf(client, 'latency').flat()))
+  }
+
+  async #count(): Promise<{ atMs: number; bytes: number }> {
+    const receiver = this.#clients.at(-1)!
+    receiver.child.stdin!.write('c')
+    const [atMs = 0, bytes = 0] = await lineOf(receiver, 'count', linesOf(receiver, 'count').length)
+    return { atMs, bytes }
+  }
+
+  #reading(value: number): Reading {
+    const departures = this.#clients.flatMap(client => linesOf(client, 'left'))
+    return { value, note: departures.length > 0 ? 'members lost' : undefined }
+  }
+}

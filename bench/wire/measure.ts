@@ -1,0 +1,124 @@
+// Measures the loads of one ring on C daemons and on ours, and the limit on the same hosts.
+// In: the ring, the loads, and the time over which throughput is counted. Out: a result for each load, as it is known.
+
+import { Host, pause } from '../../test/support/testbed/testbed.js'
+import { type LoadedRing, measureLoad, PINGS, processorTime } from '../load-table.js'
+import { HOST_QUEUE_BYTES, tokenBucket } from '../network.js'
+import { median } from '../readings.js'
+import { type BenchEngine, withRings } from '../rings.js'
+import { bareRotationUs, bareThroughput } from './limit.js'
+import { LinkLoad } from './link-load.js'
+import type { Load, Reading, Result, WireRing } from './rows.js'
+
+const ROUNDS = 3
+const SMALL_BYTES = 64
+const LARGE_BYTES = 65_536
+
+export interface Plan {
+  readonly ring: WireRing
+  readonly loads: readonly Load[]
+  /** All other durations are proportional to this one. */
+  readonly seconds: number
+  /** May also be called for a load that was not requested, if its result comes at no cost. */
+  readonly report: (load: Load, result: Result) => void
+}
+
+type Ring = LoadedRing<BenchEngine>
+type Pair<T> = readonly [c: T, ours: T]
+
+export function method(seconds: number): string {
+  return (
+    `shaped links are counted at the last node over ${seconds} s, after a warm-up of ${seconds} s for one sender and ` +
+    `${seconds / 2} s for all (twice that with 16 nodes over knet); other floods are medians of ${ROUNDS} runs of ` +
+    `${seconds / 10} s after one to warm up; idle daemons are measured for ${seconds} s, after ${2 * seconds} s`
+  )
+}
+
+export function measureRing(plan: Plan): Promise<void> {
+  const { nodes, transport, megabits, offload = false } = plan.ring
+  const crypto = transport === 'knet' ? 'aes256/sha256' : 'none'
+  return withRings(['c', 'daemon'], { nodes, transport, offload, crypto }, async ([c, ours]) => {
+    const rings = [c!, ours!] as const
+    if (megabits === undefined) return measureUnshaped(rings, plan)
+    for (const host of rings.flatMap(hostsOf)) host.network('tc', tokenBucket('eth0', megabits, HOST_QUEUE_BYTES))
+    if (plan.loads.includes('idle')) await measureIdle(rings, plan)
+    if (plan.loads.some(load => load !== 'idle')) await measureShaped(rings, plan)
+  })
+}
+
+function hostsOf({ peers }: Ring): Host[] {
+  return peers.map(({ host }) => host).filter(host => host instanceof Host)
+}
+
+async function atOnce<T>(pair: Pair<T>, read: (one: T) => Promise<Reading>): Promise<Result> {
+  const [c, ours] = await Promise.all([read(pair[0]), read(pair[1])])
+  return { c, ours }
+}
+
+async function medianOf(measure: () => Promise<number>): Promise<number> {
+  const values: number[] = []
+  while (values.length < ROUNDS) values.push(await measure())
+  return median(values)
+}
+
+async function measureIdle(rings: Pair<Ring>, { seconds, report }: Plan): Promise<void> {
+  // Compilation and garbage collection after the start are not idle cost.
+  await pause(2 * seconds * 1000)
+  const result = await atOnce(rings, async ({ peers }) => {
+    const before = processorTime(peers)
+    await pause(seconds * 1000)
+    return { value: (100 * (processorTime(peers) - before)) / seconds / peers.length }
+  })
+  report('idle', result)
+}
+
+/** The links are the bottleneck, and each ring has its own, so both run at the same time. */
+async function measureShaped([c, ours]: Pair<Ring>, { ring, loads, seconds, report }: Plan): Promise<void> {
+  const rotationMs = (await bareRotationUs(hostsOf(ours))) / 1000
+  const limit = await bareThroughput(hostsOf(ours).slice(0, 2), seconds / 5)
+  const pair = [new LinkLoad(hostsOf(c)), new LinkLoad(hostsOf(ours))] as const
+  await Promise.all(pair.map(load => load.joined()))
+  const count = async (): Promise<Result> => ({ ...(await atOnce(pair, load => load.throughput(seconds))), limit })
+  // With direct sends, one rotation of that ring takes 7 s.
+  const warmUpSeconds = ring.nodes === 16 && ring.transport === 'knet' ? 2 * seconds : seconds
+
+  for (const load of pair) load.flood(1)
+  report('start', await count())
+  await pause((warmUpSeconds - seconds) * 1000)
+  if (loads.includes('one')) report('one', await count())
+  if (loads.includes('wait'))
+    report('wait', { ...(await atOnce(pair, load => load.latency(warmUpSeconds / 2))), limit: rotationMs })
+  if (!loads.includes('all')) return
+  for (const load of pair) load.flood(ring.nodes)
+  await pause((warmUpSeconds / 2) * 1000)
+  report('all', await count())
+}
+
+/** The processors are the bottleneck, so the rings and the probe take turns. */
+async function measureUnshaped(rings: Pair<Ring>, { loads, seconds, report }: Plan): Promise<void> {
+  const hosts = hostsOf(rings[1])
+  const turns = { rounds: ROUNDS, seconds: seconds / 10 }
+  const rotationUs = await medianOf(() => bareRotationUs(hosts))
+  const megabytes = await medianOf(() => bareThroughput(hosts, turns.seconds))
+  const result = (values: ReadonlyMap<BenchEngine, number>, limit: number, factor = 1): Result => ({
+    c: { value: values.get('c')! * factor },
+    ours: { value: values.get('daemon')! * factor },
+    limit,
+  })
+
+  if (loads.includes('cold')) {
+    const times = new Map<BenchEngine, number>()
+    for (const { engine, peers } of rings)
+      times.set(engine, await medianOf(async () => (await peers.at(-1)!.ping('cold', SMALL_BYTES, PINGS)).us_p50!))
+    report('cold', result(times, rotationUs))
+  }
+  if (loads.includes('small') || loads.includes('latency')) {
+    const [small] = await measureLoad(rings, { ...turns, sizes: [SMALL_BYTES] })
+    report('small', result(small!.flood, (megabytes * 1000) / SMALL_BYTES, 1 / 1000))
+    report('latency', result(small!.latency, rotationUs))
+  }
+  if (loads.includes('large')) {
+    const [large] = await measureLoad(rings, { ...turns, sizes: [LARGE_BYTES] })
+    report('large', result(large!.flood, megabytes, LARGE_BYTES / 1e6))
+  }
+}
