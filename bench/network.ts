@@ -5,6 +5,8 @@ import { type HostProcess, type Testbed, until } from '../test/support/testbed/t
 
 /** The transmit queue of an Ethernet interface: 1000 packets. */
 export const HOST_QUEUE_BYTES = 1_500_000
+/** A second at 100 Mbit/s, so that no frame is lost while a delay line waits for a processor. */
+const TAP_QUEUE_FRAMES = 10_000
 const OUTPUT_TIMEOUT_MS = 60_000
 
 let delayLine: string | undefined
@@ -22,8 +24,8 @@ export async function delayCable(testbed: Testbed, host: number, delayMs: number
   const commands = [
     `link add ${bridge} up type bridge mcast_snooping 0`,
     `link set v0-${host} master ${bridge}`,
-    `link set ${near} master ${bridge} up`,
-    `link set ${far} master br0 up`,
+    `link set ${near} master ${bridge} txqueuelen ${TAP_QUEUE_FRAMES} up`,
+    `link set ${far} master br0 txqueuelen ${TAP_QUEUE_FRAMES} up`,
   ]
   testbed.switchCommand('ip', ['-batch', '-'], `${commands.join('\n')}\n`)
 }
