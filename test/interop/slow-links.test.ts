@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { converged, createCluster, type Peer, type PeerKind } from '../support/testbed/peers.js'
-import { interopSkip, type RingConfig, type Testbed } from '../support/testbed/testbed.js'
+import { interopSkip, type RingConfig, type Testbed, until } from '../support/testbed/testbed.js'
 
 /** A token timeout long enough that no token is retransmitted, even on a busy machine. */
 const TIMERS = '  token: 10000\n'
@@ -38,10 +38,10 @@ function shaper(device: string, settings: string): string[] {
   return ['qdisc', 'add', 'dev', device, 'root', 'tbf', ...settings.split(' ')]
 }
 
-/** Packets that the first host's transmit queue had no room for. */
-async function refusedByQueue(testbed: Testbed): Promise<number> {
+/** The counters of the first host's transmit queue. */
+async function queueOfSender(testbed: Testbed): Promise<{ bytes: number; drops: number }> {
   const { stdout } = await testbed.host(1).run('tc', ['-s', '-j', 'qdisc', 'show', 'dev', 'eth0'])
-  return JSON.parse(stdout)[0].drops
+  return JSON.parse(stdout)[0]
 }
 
 describe('a flood', { skip: interopSkip() }, () => {
@@ -49,7 +49,7 @@ describe('a flood', { skip: interopSkip() }, () => {
     const { testbed, peers } = await form(t, 'knet', ['daemon', 'daemon', 'c'])
     testbed.host(1).network('tc', shaper('eth0', 'rate 20mbit burst 96k limit 200k'))
     assert.deepEqual(await flood(peers, 60), [])
-    assert.ok((await refusedByQueue(testbed)) > 0)
+    assert.ok((await queueOfSender(testbed)).drops > 0)
     const { stdout } = await testbed.host(1).run('corosync-cmapctl', ['-m', 'stats', 'stats.knet.'])
     assert.match(stdout, /tx_data_retries \(u32\) = [1-9]/)
   })
@@ -58,8 +58,22 @@ describe('a flood', { skip: interopSkip() }, () => {
     const { testbed, peers } = await form(t, 'udpu', ['daemon', 'daemon', 'daemon', 'c'])
     testbed.host(1).network('tc', shaper('eth0', 'rate 10mbit burst 32k limit 32k'))
     assert.deepEqual(await flood(peers, 12), [])
-    assert.ok((await refusedByQueue(testbed)) > 0)
+    assert.ok((await queueOfSender(testbed)).drops > 0)
   })
+
+  for (const transport of ['knet', 'udpu'] as const) {
+    it(`over ${transport} travels along the ring if the sender's link is the limit`, async t => {
+      const { testbed, peers } = await form(t, transport, ['daemon', 'daemon', 'daemon', 'daemon'])
+      testbed.host(1).network('tc', shaper('eth0', 'rate 20mbit burst 32k limit 4m'))
+      const count = 100
+      // The ring may first find direct sends faster, if the machine is busy.
+      await until('a flood that leaves the sender less than twice', 120_000, async () => {
+        const before = await queueOfSender(testbed)
+        assert.deepEqual(await flood(peers, count), [])
+        return (await queueOfSender(testbed)).bytes - before.bytes < 2 * count * MESSAGE_BYTES || undefined
+      })
+    })
+  }
 
   it('over udpu does not overrun a slow port of the switch with the larger window', async t => {
     const { testbed, peers } = await form(t, 'udpu', ['daemon', 'daemon', 'daemon'])
