@@ -1,6 +1,6 @@
 // Chooses between direct sends and forwarding (forwarding.ts), by measuring the ring's throughput with each. Forwarding
 // wins if the senders' links are the limit. It loses to a slow member, which direct sends bypass, and where processors
-// are the limit. It runs on the representative. In: rotations with bulk data. Out: the mode, and a limit for each visit.
+// are the limit. It runs on the representative. In: rotations with bulk data. Out: the mode, and the size of a visit.
 //
 //   direct --> trial --> forwarding <--> recheck
 //      ^---------+-----------+--------------+
@@ -36,7 +36,7 @@ const PAUSE_MAX_MS = 60_000
 /** A recheck takes at least this many base rotations, so that delay does not hide the rate of the links. */
 const RECHECK_BASE_ROTATIONS = 8
 
-/** The frame times for which the sender's link is idle in each rotation, while its last part reaches the last member. */
+/** The frame times for which the sender is idle in each rotation, while its last part travels to the last member. */
 function idleFrames(netMtu: number, members: number): number {
   return (members - 2) / partCount(netMtu, members)
 }

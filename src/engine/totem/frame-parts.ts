@@ -12,7 +12,7 @@ const PART_BYTES_MIN = 7000
 const PARTS_MAX = 8
 const COUNT_SHIFT = 8
 const INDEX_MASK = 0xff
-/** The frames that can be incomplete at once. If parts are reordered further than that, their frame is retransmitted. */
+/** The frames that can be incomplete at once. If parts are reordered further, their frame is retransmitted. */
 const SLOTS = 4
 
 /** The number of parts in which a frame of this length travels through a ring of this size. */
