@@ -16,6 +16,12 @@ await runNamed(
   [
     RING,
     {
+      name: 'forwarding',
+      what: 'rings that forward bulk data over slow links, under all faults; resumable',
+      file: SIMULATOR,
+      args: ['run', '--forwarding', '--resume'],
+    },
+    {
       name: 'votequorum',
       what: 'votequorum against its reference model; resumable',
       file: SIMULATOR,
@@ -77,7 +83,7 @@ await runNamed(
     },
     {
       name: 'mutations',
-      what: 'the rules of storage, fencing tokens, size limits and backups, each broken to see that a test fails',
+      what: 'the rules of storage, fencing tokens, size limits, backups and forwarding, each broken to see that a test fails',
       file: 'dist/test/support/mutants/test-campaign.js',
       usage: '[RULE...]',
     },

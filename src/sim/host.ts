@@ -35,6 +35,8 @@ export interface HostEvents {
   started(host: SimHost): void
   /** The node is about to shut down cleanly, so its clients must close first. */
   leaving(host: SimHost): void
+  /** The node has sent a frame along the ring. */
+  forwarded?(host: SimHost): void
   paused(host: SimHost): void
   /** The process has resumed, but has not yet received its buffered input. */
   resumed(host: SimHost): void
@@ -145,6 +147,7 @@ export class SimHost {
       random: this.#prng.float,
       observer: this.#events.observer(this),
       links: this.#links(),
+      forwarded: () => this.#events.forwarded?.(this),
     }
     this.node = this.#factory(this.#config, this.#services)
     this.#events.started(this)
@@ -411,12 +414,17 @@ export class SimHost {
   #output(): NodeOutput {
     const alive = this.#lives()
     const log: LogSink = (level, subsystem, message) => this.#events.log(this, level, subsystem, message)
+    const unicast: NodeOutput['network']['unicast'] = (nodeId, buf, off, len) => {
+      const to = this.#indexOf.get(nodeId)
+      if (to === undefined || !this.#listed[to] || !alive()) return
+      this.#network.unicast(this.now, this.index, to, buf, off, len)
+    }
     return {
       network: {
-        unicast: (nodeId, buf, off, len) => {
-          const to = this.#indexOf.get(nodeId)
-          if (to === undefined || !this.#listed[to] || !alive()) return
-          this.#network.unicast(this.now, this.index, to, buf, off, len)
+        unicast,
+        forward: (nodeId, buf, off, len) => {
+          this.#events.forwarded?.(this)
+          unicast(nodeId, buf, off, len)
         },
         multicast: (buf, off, len) => {
           if (alive()) this.#network.multicast(this.now, this.index, this.#listed, buf, off, len)

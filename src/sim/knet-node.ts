@@ -79,6 +79,11 @@ export class KnetNode implements SimNode {
             this.sentPackets++
             this.endpoint.unicast(links.now() - this.#began, nodeId, buf, off, len)
           },
+          forward: (nodeId, buf, off, len) => {
+            this.sentPackets++
+            services.forwarded?.()
+            this.endpoint.forward(links.now() - this.#began, nodeId, buf, off, len)
+          },
           multicast: (buf, off, len) => {
             this.sentPackets += others.length
             this.endpoint.multicast(links.now() - this.#began, buf, off, len)

@@ -7,7 +7,14 @@ import { Worst } from './worst.js'
 /** The result of `depart` when the queue is full. */
 export const DROPPED = -1
 
+/** A permanent limit of a host's link. */
+export interface Uplink {
+  readonly bytesPerMs: number
+  readonly queueBytes: number
+}
+
 export class Links {
+  #permanent: readonly Uplink[] = []
   readonly #bytesPerMs: Worst
   readonly #queueBytes: Worst
   /** For each host, the time at which its link becomes idle. */
@@ -34,9 +41,16 @@ export class Links {
     this.#queueBytes.end(host, queueBytes)
   }
 
+  /** Sets limits, by host, that outlast the faults. */
+  setPermanent(uplinks: readonly Uplink[]): void {
+    this.#permanent = uplinks
+    this.endAll()
+  }
+
   endAll(): void {
     this.#bytesPerMs.endAll()
     this.#queueBytes.endAll()
+    for (const [host, { bytesPerMs, queueBytes }] of this.#permanent.entries()) this.begin(host, bytesPerMs, queueBytes)
   }
 
   /** Time at which a datagram of `bytes` has left the host, or DROPPED. An idle link takes one of any length. */

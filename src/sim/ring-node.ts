@@ -15,6 +15,9 @@ export interface RingNodeOptions {
   readonly awaitsSafe?: boolean
 }
 
+/** A full node synchronises its services in light rotations, from which forwarding learns the delay of the ring. */
+const SYNC_VISITS = 3
+
 export class RingNode implements SimNode {
   readonly ring: SingleRing
   readonly #loopback = new Loopback()
@@ -28,6 +31,7 @@ export class RingNode implements SimNode {
    * synchronise.
    */
   #open = false
+  #syncVisitsLeft = 0
   /** The positions of the last delivered packet and of the last safe one. */
   #delivered = 0
   #safe = 0
@@ -50,7 +54,7 @@ export class RingNode implements SimNode {
       upper: {
         tokenReceived() {},
         tokenSent: () => {
-          if (this.#open) return
+          if (this.#open || this.#syncVisitsLeft-- > 0) return
           this.#open = true
           this.ring.transitionalAck()
         },
@@ -64,7 +68,9 @@ export class RingNode implements SimNode {
         flushPacking() {},
         useTransitionalContexts() {},
         configurationChanged: change => {
-          if (change.kind === 'regular') this.#open = false
+          if (change.kind !== 'regular') return
+          this.#open = false
+          this.#syncVisitsLeft = config.totem.forwardsBulk ? SYNC_VISITS : 0
         },
       },
     })

@@ -14,6 +14,7 @@ import type { DiskDamage } from './disk.js'
 import { FAULT_KINDS, type FieldKind, fieldKinds } from './fault-fields.js'
 import type { Fault, ScheduledFault } from './faults.js'
 import type { KnetPlan } from './knet-plan.js'
+import type { Uplink } from './links.js'
 import type { Misconfiguration } from './misconfiguration.js'
 import { type NetworkConditions, QUIET_NETWORK } from './network.js'
 import {
@@ -41,6 +42,7 @@ import {
   SMALLEST_CLUSTER,
   type WorkloadPlan,
 } from './scenario.js'
+import type { FloodPlan } from './workload/flood.js'
 import { MACHINE_NAMES } from './workload/machines.js'
 import { LONGEST_MESSAGE } from './workload/message.js'
 
@@ -133,6 +135,16 @@ const readSlow = object<SlowPlan>({
   maxQueuedBytes: whole(0, U32_MAX),
 })
 
+const readFlood = object<FloodPlan>({
+  senders: whole(1, LARGEST_CLUSTER),
+  length: whole(1, LARGEST_MTU),
+  backlog: whole(1, U32_MAX),
+  everyMs: number(0.1, LONGEST_MS),
+  untilMs: time,
+})
+
+const readUplink = object<Uplink>({ bytesPerMs: number(LEAST_AMOUNT, U32_MAX), queueBytes: whole(1, U32_MAX) })
+
 const readWorkload = object<WorkloadPlan>(
   {
     groups: whole(1, MOST),
@@ -146,8 +158,9 @@ const readWorkload = object<WorkloadPlan>(
     safe: flag,
     replicas: readReplicas,
     slow: readSlow,
+    flood: readFlood,
   },
-  { length: undefined, safe: undefined, replicas: undefined, slow: undefined },
+  { length: undefined, safe: undefined, replicas: undefined, slow: undefined, flood: undefined },
 )
 
 const readTrigger = object<NonNullable<ScheduledFault['after']>>({
@@ -229,6 +242,7 @@ export function readScenario(value: unknown): Scenario {
       firstSeq: whole(0, U32_MAX),
       startMs: list(time, nodes, nodes),
       conditions: readConditions,
+      uplinks: list(readUplink, nodes, nodes),
       wire: oneOf(LEGACY_NAMES),
       knet: readKnet,
       rings: readRings,
@@ -259,6 +273,7 @@ export function readScenario(value: unknown): Scenario {
     },
     {
       passive: undefined,
+      uplinks: undefined,
       clockRates: undefined,
       misconfigured: undefined,
       wire: undefined,

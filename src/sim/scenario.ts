@@ -7,12 +7,15 @@ import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../engine/totem/
 import type { TotemState } from '../engine/totem/types.js'
 import { chooseFault } from './choose-fault.js'
 import { type FaultName, KNOWN_FAULTS, type ScheduledFault } from './faults.js'
+import { cheapKnet, FORWARDING_SIZES, withForwarding } from './forwarding-plan.js'
 import { chooseKnet, chooseNetMtu, type KnetPlan, linksUpMs } from './knet-plan.js'
+import type { Uplink } from './links.js'
 import { chooseMisconfigurations, type Misconfiguration } from './misconfiguration.js'
 import { type NetworkConditions, QUIET_NETWORK } from './network.js'
 import { Prng } from './prng.js'
 import { chooseRings, faultsOfOneRing, RINGS, type RingsPlan, ringsUpMs } from './rings-plan.js'
 import type { SimNodeConfig } from './sim-node.js'
+import type { FloodPlan } from './workload/flood.js'
 import { MACHINE_NAMES, type MachineName } from './workload/machines.js'
 
 export const SMALLEST_CLUSTER = 1
@@ -47,6 +50,7 @@ export interface WorkloadPlan {
   readonly replicas?: ReplicaPlan
   /** Adds a slow consumer on each node. */
   readonly slow?: SlowPlan
+  readonly flood?: FloodPlan
 }
 
 export interface ReplicaPlan {
@@ -92,11 +96,13 @@ export interface Scenario {
   /** When each host starts. */
   readonly startMs: readonly number[]
   readonly conditions: NetworkConditions
+  /** For each host, the rate and queue of its link during the whole run. Defaults to no limit. */
+  readonly uplinks?: readonly Uplink[]
   /** For each host, its clock rate relative to virtual time. Defaults to 1. */
   readonly clockRates?: readonly number[]
   /** Hosts with a deviating configuration. If present, liveness (L1, L2) is not required. */
   readonly misconfigured?: readonly Misconfiguration[]
-  /** Hosts whose nodes send no probes and answer none, like C daemons. */
+  /** Hosts whose nodes send no probes, answer none and do not offer forwarding, like C daemons. */
   readonly passive?: readonly number[]
   /** The wire generation of all nodes. Defaults to 3.x. */
   readonly wire?: LegacyName
@@ -137,6 +143,8 @@ export interface ScenarioOptions {
   readonly engine?: Engine
   /** If true, runs full nodes with replicas that acknowledge on commit, and little other load. */
   readonly committed?: boolean
+  /** If true, adds link rates and a flood, so that the ring forwards. Requires the wire of 3.x. */
+  readonly forwarding?: boolean
   /** Allow hosts of the other byte order. */
   readonly mixedByteOrder?: boolean
   readonly firstSeq?: number
@@ -187,11 +195,12 @@ const CLUSTER_SIZES = [1, 2, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 5, 6, 7, 8, 9, 
 
 export function generateScenario(seed: number, options: ScenarioOptions = {}): Scenario {
   const prng = new Prng(seed, 'scenario')
-  const nodes = chooseSize(prng, options.nodes)
+  const nodes = chooseSize(prng, options)
   const engine: Engine = options.engine ?? (prng.chance(0.25) && !options.committed ? 'ring' : 'node')
   // knet and redundant rings use their own random streams.
   const links = new Prng(seed, 'knet')
-  const knet = options.transport === 'knet' ? chooseKnet(links, nodes) : undefined
+  let knet = options.transport === 'knet' ? chooseKnet(links, nodes) : undefined
+  if (knet !== undefined && options.forwarding) knet = cheapKnet(links, knet)
   const forRings = new Prng(seed, 'rings')
   const rings = options.transport === 'rings' ? chooseRings(forRings) : undefined
   const wire = options.wire ?? (rings === undefined ? undefined : forRings.pick(LEGACY_NAMES))
@@ -263,6 +272,7 @@ export function generateScenario(seed: number, options: ScenarioOptions = {}): S
     ),
     settleChanges: SETTLE_CHANGES + 2 * nodes,
   }
+  if (options.forwarding) return withForwarding(scenario)
   const sparing = rings !== undefined && faults.length === 1 && faults[0] === 'link' && nodes > 1
   return sparing ? withOneRingLeft(scenario, forRings) : scenario
 }
@@ -300,8 +310,8 @@ function chooseDetection(
   return { usesDeathNotices, removesDeadDaemons, removesSilentHosts, passive }
 }
 
-function chooseSize(prng: Prng, nodes: ScenarioOptions['nodes']): number {
-  if (nodes === undefined) return prng.pick(CLUSTER_SIZES)
+function chooseSize(prng: Prng, { nodes, forwarding }: ScenarioOptions): number {
+  if (nodes === undefined) return prng.pick(forwarding ? FORWARDING_SIZES : CLUSTER_SIZES)
   const [least, most] = typeof nodes === 'number' ? [nodes, nodes] : nodes
   return least + prng.int(most - least + 1)
 }
@@ -457,7 +467,7 @@ function chooseSlow(prng: Prng, scale: number): Pick<WorkloadPlan, 'slow'> {
   return { slow }
 }
 
-const PASSIVE = { usesDeathNotices: false, removesDeadDaemons: false, removesSilentHosts: false }
+const PASSIVE = { usesDeathNotices: false, removesDeadDaemons: false, removesSilentHosts: false, forwardsBulk: false }
 
 /** The configuration of a host's node, including its misconfiguration, if any. */
 export function configurationOf(scenario: Scenario, host: number): Omit<SimNodeConfig, 'wire'> {

@@ -59,6 +59,8 @@ export interface HostLinks {
 
 /** Everything a node needs from its host. */
 export interface HostServices {
+  /** Reports that the node has sent a frame along the ring. */
+  readonly forwarded?: () => void
   readonly output: NodeOutput
   readonly random: () => number
   readonly observer: TotemObserver

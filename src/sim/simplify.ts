@@ -96,6 +96,7 @@ export function* withoutHosts(scenario: Scenario, from: number, to: number): Ite
     stayDown: scenario.stayDown.map(indexOf).filter(host => host !== undefined),
     faults,
     ...(scenario.passive === undefined ? {} : { passive: scenario.passive.flatMap(host => indexOf(host) ?? []) }),
+    ...(scenario.uplinks === undefined ? {} : { uplinks: without(scenario.uplinks) }),
     ...(scenario.clockRates === undefined ? {} : { clockRates: without(scenario.clockRates) }),
     ...(scenario.misconfigured === undefined
       ? {}

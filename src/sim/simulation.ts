@@ -69,6 +69,10 @@ export interface RunResult {
   readonly settled: boolean
   /** The number of replicated registers and queues with too many concurrent calls to check for linearizability (R3). */
   readonly undecided: number
+  /** The frames that were sent along the ring, counted at each hop. */
+  readonly framesForwarded: number
+  /** The faults that began within a token retransmit timeout after such a frame. */
+  readonly faultsWhileForwarding: number
 }
 
 /** After convergence, clients keep running for this long, and the configuration must not change. */
@@ -109,6 +113,9 @@ export class Simulation implements FaultTarget, HostEvents {
   #waiting: ScheduledFault[] = []
   #events = 0
   #packetsDelivered = 0
+  #framesForwarded = 0
+  #forwardedAtMs = Number.NEGATIVE_INFINITY
+  #faultsWhileForwarding = 0
   #lastInstallMs = 0
   #settledAtMs = 0
   /** True if two active rings have shared an id since the faults ended. */
@@ -136,6 +143,7 @@ export class Simulation implements FaultTarget, HostEvents {
       scenario.conditions,
       linksOf(scenario),
     )
+    this.network.links.setPermanent(scenario.uplinks ?? [])
     this.network.limitsRefusals = scenario.totem.removesDeadDaemons || scenario.totem.usesDeathNotices
     this.network.refuses = scenario.knet !== undefined || this.network.limitsRefusals
     this.#notice = new NoticeBound(scenario, this.network)
@@ -221,6 +229,8 @@ export class Simulation implements FaultTarget, HostEvents {
       settleChanges: Math.max(0, ...this.#changes),
       settled: !this.#unsettled && this.checker.model.excused.length === 0,
       undecided: this.replicas.judge.undecided,
+      framesForwarded: this.#framesForwarded,
+      faultsWhileForwarding: this.#faultsWhileForwarding,
     }
   }
 
@@ -418,6 +428,7 @@ export class Simulation implements FaultTarget, HostEvents {
     this.hash.addTime(now)
     this.hash.addText(scheduled.fault.kind)
     this.#emit(now, 0, { kind: 'fault', fault: scheduled.fault })
+    if (now - this.#forwardedAtMs < this.scenario.totem.tokenRetransmitMs) this.#faultsWhileForwarding++
     this.#expectNotice(now, scheduled.fault)
     carryOut(this, now, scheduled.fault)
   }
@@ -493,6 +504,12 @@ export class Simulation implements FaultTarget, HostEvents {
     this.hash.add(host.index)
     this.hash.add(message.length)
     this.#emit(host.now, host.nodeId, { kind: 'log', level, subsystem, message })
+  }
+
+  forwarded(host: SimHost): void {
+    this.#framesForwarded++
+    this.#forwardedAtMs = this.now
+    this.tokens.forwarded(this.#process(host))
   }
 
   paused(host: SimHost): void {

@@ -21,24 +21,29 @@ export interface TaskResult {
   /** A histogram: element N counts the runs whose busiest node installed N configurations after the faults stopped. */
   readonly settleChanges: readonly number[]
   readonly undecided: number
+  readonly seedsForwarded: number
+  readonly faultsWhileForwarding: number
 }
 
 function run(task: Task): TaskResult {
   const failures: { seed: number; line: string }[] = []
   const settleChanges: number[] = []
   let [virtualMs, packetsDelivered, installations, undecided] = [0, 0, 0, 0]
+  const forwarding = { seedsForwarded: 0, faultsWhileForwarding: 0 }
   for (let seed = task.first; seed <= task.last; seed++) {
     const result = runSeed(seed, task.options)
     virtualMs += result.virtualMs
     packetsDelivered += result.packetsDelivered
     installations += result.installations
     undecided += result.undecided
+    if (result.framesForwarded > 0) forwarding.seedsForwarded++
+    forwarding.faultsWhileForwarding += result.faultsWhileForwarding
     while (settleChanges.length <= result.settleChanges) settleChanges.push(0)
     settleChanges[result.settleChanges]!++
     if (result.violations.length > 0) failures.push({ seed, line: formatFailure(result) })
   }
   const { first, last } = task
-  return { first, last, failures, virtualMs, packetsDelivered, installations, settleChanges, undecided }
+  return { first, last, failures, virtualMs, packetsDelivered, installations, settleChanges, undecided, ...forwarding }
 }
 
 process.on('message', (task: Task) => {

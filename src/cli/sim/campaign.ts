@@ -34,6 +34,9 @@ export interface CampaignRecord {
   settleChanges: number[]
   /** The number of replicated objects whose histories were too complex to check. Absent in older state files. */
   undecided?: number
+  /** Present in campaigns with forwarding. */
+  seedsForwarded?: number
+  faultsWhileForwarding?: number
   realSeconds: number
   lastRun: string
 }
@@ -58,10 +61,10 @@ export function readState(file: string): StateFile {
 
 /** The key in the state file. A campaign resumes an earlier one with the same options and first seed. */
 export function campaignKey(options: CampaignOptions): string {
-  const { nodes, faults, engine, committed, transport, wire } = options.scenario
+  const { nodes, faults, engine, committed, forwarding, transport, wire } = options.scenario
   const size = nodes === undefined ? 'any' : typeof nodes === 'number' ? `${nodes}` : nodes.join('..')
   const names = faults ?? KNOWN_FAULTS[transport ?? 'udpu']
-  const kind = committed ? 'committed' : (engine ?? 'any')
+  const kind = `${committed ? 'committed' : (engine ?? 'any')}${forwarding ? ' forwarding' : ''}`
   const key = `from ${options.firstSeed} nodes ${size} faults ${names.join(',')} engine ${kind}`
   // Default values are omitted, so that keys in older state files still match.
   const spoken = wire === undefined ? key : `${key} wire ${wire}`
@@ -130,6 +133,10 @@ export async function runCampaign(options: CampaignOptions, print: (line: string
       record.packetsDelivered += next.packetsDelivered
       record.installations += next.installations
       record.undecided = (record.undecided ?? 0) + next.undecided
+      if (options.scenario.forwarding) {
+        record.seedsForwarded = (record.seedsForwarded ?? 0) + next.seedsForwarded
+        record.faultsWhileForwarding = (record.faultsWhileForwarding ?? 0) + next.faultsWhileForwarding
+      }
       next.settleChanges.forEach((runs, changes) => {
         while (record.settleChanges.length <= changes) record.settleChanges.push(0)
         record.settleChanges[changes]! += runs
@@ -172,6 +179,12 @@ export async function runCampaign(options: CampaignOptions, print: (line: string
   if (record.settleChanges.length > 0) {
     const runs = record.settleChanges.map((count, changes) => `${count} with ${changes}`).join(', ')
     process.stderr.write(`configurations installed after the faults stopped (maximum over nodes): ${runs}\n`)
+  }
+  if (record.seedsForwarded !== undefined) {
+    const { seedsForwarded, seeds, faultsWhileForwarding } = record
+    process.stderr.write(
+      `${seedsForwarded} of ${seeds} seeds forwarded; ${faultsWhileForwarding} faults began during forwarding\n`,
+    )
   }
   if (record.undecided !== undefined && record.undecided > 0) {
     process.stderr.write(

@@ -65,6 +65,7 @@ options of run, replay and shrink:
                       or a set: ${Object.keys(FAULT_SETS).join(', ')} (all)
   --engine KIND       node: whole nodes; ring: the single-ring protocol alone (chosen by the seed)
   --committed         whole nodes, each with a replica that acknowledges commands on commit
+  --forwarding        slow links and a flood, so that the ring forwards bulk data
   --transport NAME    transport between the nodes: ${TRANSPORTS.join(', ')} (${TRANSPORTS[0]});
                       rings: two redundant rings, on the wire of 1.4 or 2.4
   --wire GENERATION   wire protocol of the nodes: 3, 2.4 or 1.4 (3)
@@ -205,6 +206,7 @@ function readArguments(argv: readonly string[]) {
         faults: { type: 'string' },
         engine: { type: 'string' },
         committed: { type: 'boolean' },
+        forwarding: { type: 'boolean' },
         transport: { type: 'string' },
         wire: { type: 'string' },
         minutes: { type: 'string' },
@@ -246,7 +248,7 @@ function oneScenario(
   }
   if (seeds.length > 0 || Object.keys(options).length > 0) {
     throw new UsageError(
-      '--scenario cannot be combined with a seed, --nodes, --faults, --engine, --committed, --transport or --wire',
+      '--scenario cannot be combined with a seed, --nodes, --faults, --engine, --committed, --forwarding, --transport or --wire',
     )
   }
   return loadScenario(file)
@@ -261,6 +263,7 @@ function scenarioOptions(values: {
   faults?: string
   engine?: string
   committed?: boolean
+  forwarding?: boolean
   transport?: string
   wire?: string
 }): ScenarioOptions {
@@ -269,6 +272,7 @@ function scenarioOptions(values: {
     faults?: FaultName[]
     engine?: 'node' | 'ring'
     committed?: boolean
+    forwarding?: boolean
     transport?: SimTransport
     wire?: LegacyName
   } = {}
@@ -304,6 +308,11 @@ function scenarioOptions(values: {
   if (values.committed) {
     if (options.engine === 'ring') throw new UsageError('--committed needs whole nodes')
     options.committed = true
+  }
+  if (values.forwarding) {
+    if (wire !== undefined || options.transport === 'rings')
+      throw new UsageError('--forwarding needs the wire of 3, over udpu or knet')
+    options.forwarding = true
   }
   return options
 }

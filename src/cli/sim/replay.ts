@@ -89,9 +89,12 @@ function describeKnet({ priorities, mode, mtu, key }: KnetPlan): string {
   return `knet: ${links}, ${mode}, MTU ${mtu}, packets ${key === 0 ? 'in the clear' : 'sealed'}`
 }
 
-/** Describes the replicas and slow clients that run in addition to the ordinary clients. */
-function describeWorkload({ replicas, slow }: WorkloadPlan): string[] {
+/** Describes the flood, replicas and slow clients that run in addition to the ordinary clients. */
+function describeWorkload({ replicas, slow, flood }: WorkloadPlan): string[] {
   const lines: string[] = []
+  if (flood !== undefined) {
+    lines.push(`flood: ${flood.senders} of the hosts keep ${flood.backlog} messages of ${flood.length} bytes queued`)
+  }
   if (replicas !== undefined) {
     const { machine, majority, committed, diskMs, agreed = 0, gapMs } = replicas
     const quorum = committed ? 'answers when committed' : majority ? 'majority' : 'no quorum'

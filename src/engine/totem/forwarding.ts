@@ -89,9 +89,11 @@ export class Forwarding {
       members > 2 && nodeIds[0] === nodeId
         ? new ForwardingControl(members, this.#pausedUntil - now, verdict => event({ kind: 'forwarding', verdict }))
         : undefined
+    // rule: recovery-is-direct
     this.isActive = false
     this.#rotation.baseMs = Number.POSITIVE_INFINITY
     this.#startedAt = undefined
+    // rule: parts-end-with-ring
     this.#parts.clear()
     this.#visits = 0
     this.#forwardedIn = Number.NEGATIVE_INFINITY
@@ -115,6 +117,7 @@ export class Forwarding {
     if (waiting < BACKLOG_FRAMES_MIN || waiting * parameters.netMtu < BULK_BYTES) return allowed
     const wanted = (token.retransFlag >>> LIMIT_SHIFT) & VISIT_FRAMES_MAX
     if (wanted === 0 || allowed === 0) return allowed
+    // rule: token-allows-forwarding
     this.isActive = (token.retransFlag & FORWARDS_FLAG) !== 0
     const { maxMessages } = parameters
     // rule: forwarded-visit-grows
@@ -144,6 +147,7 @@ export class Forwarding {
     const log = this.#log
     const { seq, nodeId: origin } = header
     const { nodeId, wire } = this.#environment
+    // rule: forward-only-new-frames
     if (log.queue.has(seq) || !log.queue.inRange(seq)) return
     const passesOn = isOperational && header.targetNodeId === nodeId
     if (isPart(header)) {
@@ -155,6 +159,7 @@ export class Forwarding {
     } else log.add(header, wire.header.foreign, buf, off, len)
     const frame = log.queue.get(seq)!
     // A retransmission of the stored frame goes to all members.
+    // rule: stored-frame-has-no-target
     writeTarget(frame.buf, frame.off, 0)
     if (passesOn && !isPart(header)) this.#pass(frame, origin)
   }
@@ -168,6 +173,7 @@ export class Forwarding {
       const { lower } = this.#environment
       if (lower.forward === undefined) lower.unicast(successor, buf, off, len)
       else lower.forward(successor, buf, off, len)
+      // rule: sent-frame-has-no-target
       writeTarget(buf, off, 0)
     }
   }

@@ -48,6 +48,8 @@ export class NoticeBound {
     )
     if (fault.kind !== 'crash' && fault.kind !== 'poweroff') return undefined
     if (!wasCalm || misconfigured !== undefined || !ring?.includes(fault.host)) return undefined
+    // On a flooded link, one rotation can take longer than the whole bound.
+    if (this.#scenario.uplinks !== undefined) return undefined
     const watchers = ring.filter(host => host !== fault.host && !passive.includes(host))
     const sendsNotice = totem.usesDeathNotices && !passive.includes(fault.host)
     const isNoticed =

@@ -4,6 +4,7 @@
 
 import { type OrfToken, RETRANSMIT_ENTRIES_MAX, sameRingId } from '../../base/wire/generation.js'
 import { visitShare } from '../../engine/totem/adaptive-window.js'
+import { FORWARDS_FLAG } from '../../engine/totem/forwarding.js'
 import type { TotemParameters } from '../../engine/totem/parameters.js'
 import { seqLess, seqLessOrEqual, seqNext } from '../../engine/totem/sequence.js'
 import type { RingIdentity } from '../../engine/totem/types.js'
@@ -56,6 +57,8 @@ class Visits {
   numbered = 0
   firstNumbered = 0
   lastNumbered = 0
+  /** Frames sent along the ring in this visit. */
+  forwarded = 0
   /** A circular buffer of the token's message number at recent visits. The current visit is at `count - 1`. */
   readonly carried: Uint32Array
   /** The retransmit requests that the token carried on arrival. */
@@ -120,6 +123,7 @@ export class TokenChecker {
     visits.carried[visits.count % visits.carried.length] = token.seq
     visits.count++
     visits.numbered = 0
+    visits.forwarded = 0
     visits.requestCount = Math.min(token.retransmitCount, RETRANSMIT_ENTRIES_MAX)
     for (let i = 0; i < visits.requestCount; i++) visits.requests[i] = token.retransmitSeqs[i]!
   }
@@ -129,6 +133,12 @@ export class TokenChecker {
     const visits = this.#visitsOf(process)
     if (visits.numbered++ === 0) visits.firstNumbered = seq
     visits.lastNumbered = seq
+  }
+
+  /** Records that the processor sent a frame, or a part of one, to its successor only. */
+  forwarded(process: Process): void {
+    const visits = this.#visitsOf(process)
+    visits.forwarded = Math.min(visits.forwarded + 1, visits.numbered)
   }
 
   /**
@@ -147,7 +157,8 @@ export class TokenChecker {
     }
     this.#checkMarks(process, trace, visits, aru, high)
     const { maxMessages, windowSize } = this.#limits
-    if (multicasts > maxMessages || visits.numbered > multicasts) {
+    if (visits.forwarded > 0) this.#checkForwarded(process, trace, visits, token)
+    if (multicasts - visits.forwarded > maxMessages || visits.numbered > multicasts) {
       this.#fail('T5', process, trace, `sent ${multicasts} messages in a visit, ${visits.numbered} of them new`)
     }
     if (token.fcc > windowSize)
@@ -194,6 +205,17 @@ export class TokenChecker {
     const trace = visits?.trace
     if (visits === undefined || !trace || trace.seq !== ring.seq || trace.nodeId !== ring.nodeId) return undefined
     return visits.hasAru ? visits.aru : undefined
+  }
+
+  /** T5 for a visit that forwards: the token allows it, and limits the frames. All new frames take that route. */
+  #checkForwarded(process: Process, trace: TokenTrace, { forwarded, numbered }: Visits, token: OrfToken): void {
+    const { maxMessages } = this.#limits
+    const pairs = Math.floor((process.view?.ring.members.length ?? 0) / 2)
+    const granted = Math.min((token.retransFlag >>> 8) & 0xff, pairs * maxMessages)
+    const limit = (token.retransFlag & FORWARDS_FLAG) === 0 ? 0 : Math.max(granted, maxMessages)
+    if (forwarded > limit || forwarded !== numbered) {
+      this.#fail('T5', process, trace, `forwarded ${forwarded} of ${numbered} new messages, with a limit of ${limit}`)
+    }
   }
 
   #checkMarks(process: Process, trace: TokenTrace, visits: Visits, aru: number, high: number): void {

@@ -5,6 +5,7 @@ import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { CPG_MAX_ATOMIC_LENGTH, type CpgConnection } from '../../engine/services/cpg/types.js'
 import type { Session } from '../checker/groups.js'
 import type { SimHost } from '../host.js'
+import { floodOf } from './flood.js'
 import { LONGEST_MESSAGE, MESSAGE_HEADER_LENGTH, randomPlace, writeMessage } from './message.js'
 import { sessionListener } from './session-listener.js'
 import type { Workload, WorkloadContext } from './types.js'
@@ -63,7 +64,7 @@ export class ProgramWorkload implements Workload {
     for (let i = 0; i < plan.programsPerNode; i++) {
       const program = new Program(host, this.#groupName(prng.int(plan.groups)))
       this.#programs.push(program)
-      this.#again(now, program, prng.exponential(plan.gapMs))
+      this.#again(now, program, this.#gapMs(now, host))
     }
   }
 
@@ -122,10 +123,15 @@ export class ProgramWorkload implements Workload {
     this.#programs = this.#programs.filter(program => program.host !== host)
   }
 
+  #gapMs(now: number, host: SimHost): number {
+    const { plan, prng } = this.#context
+    return floodOf(plan, host, now)?.everyMs ?? prng.exponential(plan.gapMs)
+  }
+
   #again(now: number, program: Program, afterMs: number): void {
     this.#context.queue.pushAction(now + afterMs, at => {
       if (!program.alive) return
-      let nextMs = this.#context.prng.exponential(this.#context.plan.gapMs)
+      let nextMs = this.#gapMs(at, program.host)
       if (program.host.state === 'running') {
         program.host.now = at
         program.refused = !this.#step(at, program)
@@ -149,6 +155,12 @@ export class ProgramWorkload implements Workload {
       return true
     }
     if (this.#stopped || !session.joined || session.ending !== 'no') return true
+    const flood = floodOf(plan, program.host, now)
+    if (flood !== undefined) {
+      const undelivered = session.places.length - (session.expected.get(session.pid) ?? 0)
+      for (let i = undelivered; i < flood.backlog; i++) if (!this.#send(program, session, flood.length)) break
+      return true
+    }
     if (this.#churn && prng.chance(plan.churn)) return prng.chance(0.5) ? this.#leave(program) : this.#close(program)
     const count = prng.chance(plan.burst) ? 1 + prng.int(plan.burstLength) : 1
     for (let i = 0; i < count; i++) if (!this.#send(program, session)) break
@@ -191,9 +203,8 @@ export class ProgramWorkload implements Workload {
     return true
   }
 
-  #send(program: Program, session: Session, atLeast = 0): boolean {
+  #send(program: Program, session: Session, length = this.#chooseLength()): boolean {
     const { groups, prng } = this.#context
-    const length = Math.max(atLeast, this.#chooseLength())
     const place = randomPlace(prng)
     writeMessage(this.#scratch, session.pid, session.places.length, place, length)
     const code = program.connection!.mcast(this.#scratch, 0, length)
@@ -229,7 +240,7 @@ export class ProgramWorkload implements Workload {
       if (!session.joined || session.ending !== 'no') continue
       const counter = session.places.length
       program.host.now = now
-      const sent = this.#send(program, session, MESSAGE_HEADER_LENGTH)
+      const sent = this.#send(program, session, Math.max(MESSAGE_HEADER_LENGTH, this.#chooseLength()))
       program.host.touched()
       if (sent) groups.beginReplica(session, counter)
       else queue.pushAction(now + RETRY_MS, at => this.#beginReplica(at, group))

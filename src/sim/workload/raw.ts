@@ -1,6 +1,7 @@
 // A workload for the single-ring machine alone: packets of random bytes and sizes, singly and in bursts.
 
 import type { SimHost } from '../host.js'
+import { floodOf } from './flood.js'
 import type { Workload, WorkloadContext } from './types.js'
 
 /** The maximum raw packet length, which still fits a frame with two headers. */
@@ -46,7 +47,8 @@ export class RawWorkload implements Workload {
 
   #again(now: number, host: SimHost): void {
     const incarnation = host.incarnation
-    this.#context.queue.pushAction(now + this.#context.prng.exponential(this.#context.plan.gapMs), at => {
+    const { plan, prng, queue } = this.#context
+    queue.pushAction(now + (floodOf(plan, host, now)?.everyMs ?? prng.exponential(plan.gapMs)), at => {
       if (this.#stopped || host.state === 'down' || host.incarnation !== incarnation) return
       if (host.state === 'running') this.#send(at, host)
       this.#again(at, host)
@@ -55,11 +57,14 @@ export class RawWorkload implements Workload {
 
   #send(now: number, host: SimHost): void {
     const { plan, prng } = this.#context
-    const count = prng.chance(plan.burst) ? 1 + prng.int(plan.burstLength) : 1
+    const flood = floodOf(plan, host, now)
+    let count = prng.chance(plan.burst) ? 1 + prng.int(plan.burstLength) : 1
+    if (flood !== undefined)
+      count = flood.backlog - this.#acceptedOf[host.index]! + this.#context.processOf(host).ownDeliveries
     host.now = now
     for (let i = 0; i < count; i++) {
-      const length = prng.chance(0.1) ? 0 : prng.int(LONGEST_PACKET)
-      const place = prng.int(BUFFER_LENGTH - LONGEST_PACKET)
+      const length = flood?.length ?? (prng.chance(0.1) ? 0 : prng.int(LONGEST_PACKET))
+      const place = prng.int(BUFFER_LENGTH - Math.max(length, LONGEST_PACKET))
       if (!host.node!.sendRaw!(this.#bytes, place, length)) break
       this.accepted++
       this.#acceptedOf[host.index]!++

@@ -227,6 +227,22 @@ function fragments(seed: number): Scenario {
   })
 }
 
+/** Four single rings that forward a flood over slow links, until one crashes. */
+function flooded(seed: number): Scenario {
+  const totem = { ...SHORT_TIMERS, forwardsBulk: true }
+  const faultEndMs = 3500
+  return scenario(seed, 4, {
+    engine: 'ring',
+    totem,
+    passive: [],
+    uplinks: Array(4).fill({ bytesPerMs: 600, queueBytes: 1 << 20 }),
+    faults: [{ atMs: 3000 + seed, fault: { kind: 'crash', host: 1, forMs: 2000 } }],
+    faultEndMs,
+    settleMs: SETTLE_ROUNDS * (totem.tokenTimeoutMs + totem.consensusMs),
+    workload: { ...SILENCE, flood: { senders: 1, length: 1300, backlog: 100, everyMs: 20, untilMs: faultEndMs } },
+  })
+}
+
 export const SCENARIOS = {
   torn,
   groups,
@@ -241,4 +257,5 @@ export const SCENARIOS = {
   deaf,
   deafPair: (seed: number) => deaf(seed, 2),
   fragments,
+  flooded,
 }

@@ -54,6 +54,27 @@ export const TOKEN: readonly Mutation[] = [
     change: skip('window-limit'),
   },
   {
+    property: 'T5',
+    words: 'a sender forwards although the token does not allow it',
+    on: 'flooded',
+    within: 3,
+    change: force('token-allows-forwarding', true),
+  },
+  {
+    property: 'T5',
+    words: 'a sender continues to forward in RECOVERY',
+    on: 'flooded',
+    within: 3,
+    change: skip('recovery-is-direct'),
+  },
+  {
+    property: 'T5',
+    words: 'a forwarded visit exceeds the limit in the token',
+    on: 'flooded',
+    within: 3,
+    change: set('forwarded-visit-grows', '2 * $it'),
+  },
+  {
     property: 'T6',
     words: 'the message after the last one is requested too',
     on: 'torn',

@@ -77,14 +77,19 @@ export class SlowPorts {
       }
       for (const { story, calls } of this.#members) story.length = calls.length = 0
       longestWaitMs = Math.max(longestWaitMs, network.now - sentAt)
-      for (const member of this.#members.slice(0, flooders))
-        sendFrames(member, member.ring.available(), this.#frameBytes)
+      this.fill(flooders)
       if (awaited > 0) continue
       awaited = clientFrames
       sentAt = network.now
       sendFrames(client, clientFrames, this.#frameBytes)
     }
     return { frames, dropped: this.#dropped - droppedBefore, longestWaitMs }
+  }
+
+  /** Fills the queues of the first `flooders` nodes, up to `backlog` frames. */
+  fill(flooders: number, backlog = Number.POSITIVE_INFINITY): void {
+    for (const member of this.#members.slice(0, flooders))
+      sendFrames(member, member.ring.available() - Math.max(0, member.ring.queueSize - backlog), this.#frameBytes)
   }
 
   #transitMs(from: number, to: number, length: number): number {

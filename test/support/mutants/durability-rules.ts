@@ -21,7 +21,7 @@ export interface TestedMutation {
 /** By the name of a test, the mutations that it catches. */
 type Table = Readonly<Record<string, readonly (readonly [words: string, change: Change])[]>>
 
-function caughtIn(path: string, table: Table): readonly TestedMutation[] {
+export function caughtIn(path: string, table: Table): readonly TestedMutation[] {
   const file = fileURLToPath(new URL(`../../unit/library/${path}.test.js`, import.meta.url))
   return Object.entries(table).flatMap(([name, rows]) => {
     const test = { file, name }

@@ -1,11 +1,13 @@
 // Runs ordinary tests on mutants: each test must pass on the unchanged code, and fail with its mutation. In: names of
-// switch points, or none for all of durability-rules.ts. Out: a line for each mutation, and an exit status.
+// switch points, or none for all. Out: a line for each mutation, and an exit status.
 
 import { spawnSync } from 'node:child_process'
 import { DURABILITY_MUTATIONS, type NamedTest, type TestedMutation } from './durability-rules.js'
+import { FORWARDING_MUTATIONS } from './forwarding-rules.js'
 import type { MutatedModule } from './mutant-hooks.js'
 import { mutate } from './mutate.js'
 
+const MUTATIONS = [...DURABILITY_MUTATIONS, ...FORWARDING_MUTATIONS]
 /** Longer than the timeouts of the tests themselves. */
 const TIMEOUT_MS = 300_000
 const HOOK = new URL('./mutated-import.js', import.meta.url).href
@@ -53,13 +55,13 @@ function isCaught({ words, change, test }: TestedMutation): boolean {
 }
 
 function mutationsOf(rule: string): readonly TestedMutation[] {
-  const found = DURABILITY_MUTATIONS.filter(({ change }) => change[0]!.rule === rule)
-  if (found.length === 0) throw new Error(`no mutation in durability-rules.ts starts with the rule '${rule}'`)
+  const found = MUTATIONS.filter(({ change }) => change[0]!.rule === rule)
+  if (found.length === 0) throw new Error(`no mutation starts with the rule '${rule}'`)
   return found
 }
 
 const rules = process.argv.slice(2)
-const chosen = rules.length === 0 ? DURABILITY_MUTATIONS : rules.flatMap(mutationsOf)
+const chosen = rules.length === 0 ? MUTATIONS : rules.flatMap(mutationsOf)
 const caught = chosen.filter(isCaught).length
 console.log(`${caught} of ${chosen.length} mutations were caught`)
 process.exitCode = caught === chosen.length ? 0 : 1

@@ -14,6 +14,7 @@ import { BROKEN_VIEW_RULES } from '../../sim/replica-rules/view-rules.js'
 import { TIMED_RULES } from '../../support/coordination/timed-rules.js'
 import { DURABILITY_MUTATIONS } from '../../support/mutants/durability-rules.js'
 import { type Change, force, moveAfter, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
+import { FORWARDING_MUTATIONS } from '../../support/mutants/forwarding-rules.js'
 import { applyChange, mutate } from '../../support/mutants/mutate.js'
 import { fileOfRule, findMarkers, parseModule } from '../../support/mutants/switch-points.js'
 import { BROKEN_RULES as MANAGER_RULES } from '../library/availability/manager/broken-rules.js'
@@ -25,7 +26,7 @@ describe('the switch points in src/', () => {
   const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, BROKEN_OPERATOR_RULES, MANAGER_RULES, COORDINATION_RULES]
   const changes = [
     RESET_ON_JOIN,
-    ...[...tables, BROKEN_MEMBERSHIP_RULES, TIMED_RULES, DURABILITY_MUTATIONS].flatMap(table =>
+    ...[...tables, BROKEN_MEMBERSHIP_RULES, TIMED_RULES, DURABILITY_MUTATIONS, FORWARDING_MUTATIONS].flatMap(table =>
       table.map(({ change }) => change),
     ),
   ]
@@ -44,7 +45,7 @@ describe('the switch points in src/', () => {
   })
 
   it('name tests that exist', () => {
-    for (const { test } of DURABILITY_MUTATIONS)
+    for (const { test } of [...DURABILITY_MUTATIONS, ...FORWARDING_MUTATIONS])
       assert.ok(readFileSync(test.file, 'utf8').includes(test.name), test.name)
   })
 })

@@ -1,0 +1,38 @@
+// The rules of forwarding along the ring, each broken, and the unit test that then fails.
+// `npm run campaign mutations` runs them (test-campaign.ts).
+
+import { caughtIn, type TestedMutation } from './durability-rules.js'
+import { force, set, skip } from './edits.js'
+
+export const FORWARDING_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('../engine/totem/forwarding', {
+    'sends a frame once to each other member': [
+      ['a frame returns to its sender', set('forward-until-origin', '$1')],
+      ['a duplicate is passed on', skip('forward-only-new-frames')],
+    ],
+    'has larger visits': [
+      ['visits stay at max_messages', set('forwarded-visit-grows', 'Math.min($1, maxMessages)')],
+      ['forwarded frames overdraw the window', force('forwarded-frames-share-window', false)],
+    ],
+    'sends light traffic directly': [['single frames are forwarded', skip('light-traffic-is-direct')]],
+    'recovers in small visits': [['recovery starts with full visits', force('small-recovery-after-forwarding', false)]],
+    'when a member has a slow uplink': [['any rate is fast enough', force('forwarding-must-be-faster', false)]],
+    'when a frame is lost before node': [
+      ['forwarding continues after a loss', skip('loss-ends-forwarding')],
+      ['a retransmission keeps its target', skip('sent-frame-has-no-target')],
+    ],
+    'does not join parts': [['parts outlast their ring', skip('parts-end-with-ring')]],
+    'retransmits them to all': [['a received frame keeps its target', skip('stored-frame-has-no-target')]],
+    'when the token is lost': [['the next ring forwards at once', skip('token-loss-pauses-forwarding')]],
+    'vetoes forwarding': [['a reload has no effect', skip('member-vetoes-forwarding')]],
+    'if delay limits': [['a trial starts on idle links', force('delay-prevents-forwarding', false)]],
+    'neither offers nor vetoes': [['one offer is enough', set('all-members-offer-forwarding', '$1 > 0')]],
+  }),
+  ...caughtIn('../engine/totem/forwarding-control', {
+    'starts a trial with 20 KiB': [
+      ['a trial starts with a full visit', set('trial-starts-small', '$1.maxMessages')],
+      ['a trial has longer bursts than direct sends', set('trial-keeps-burst-size', 'Infinity')],
+    ],
+    'shrinks the visits': [['visits ignore the timers', set('forwarded-visit-fits-timers', '$2')]],
+  }),
+]
