@@ -15,6 +15,7 @@ const OTHERS = [
   { name: 'pulls', what: 'replicated state under pulled cables, kills and freezes' },
   { name: 'failover', what: 'failover time of a service, beside Pacemaker' },
   { name: 'crypto', what: 'encryption and decryption of a packet', usage: '' },
+  { name: 'threads', what: 'the encrypted send path of one node, with and without totem.threads' },
   { name: 'loopback', what: 'the cost of one datagram, by driver', usage: '[DATAGRAMS]' },
 ]
 

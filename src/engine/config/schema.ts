@@ -195,7 +195,7 @@ export const SCHEMA: readonly KeySchema[] = [
   key('totem.cancel_token_hold_on_retransmit', 'str', '2 3', '-|no|no', 'live', 'honour', '`yes` releases a held token when a retransmission is requested.', { words: YES_NO }),
   key('totem.remove_dead_daemons', 'str', 'project', 'auto', 'live', 'honour', 'When a node whose daemon has died is removed before the timeouts. `auto`: on a death notice from its host. `yes`: on ICMP port unreachable too. A firewall can imitate that, and the removed node may keep its quorum until its own timeouts, so fencing by watchdog has to wait longer. `no`: never. Not with `totem.wire` 1.4 or 2.4.', { words: { ...YES_NO, words: ['auto', 'yes', 'no'] } }),
   key('totem.remove_silent_hosts', 'str', 'project', 'no', 'live', 'honour', 'Whether a node whose host does not respond is removed within 1.5 s. That node may keep its old membership and quorum until its own timeouts, so fencing by watchdog has to wait longer. Not with `totem.wire` 1.4 or 2.4.', { words: YES_NO }),
-  key('totem.threads', 'u32', '1 2 3', '0', 'refused', 'silent', 'Number of crypto threads in 1.x. Other nodes may set it; corosync-ts encrypts in the ring thread.', RO),
+  key('totem.threads', 'u32', '1 2 3', '0', 'refused', 'honour', 'Any value above 0 starts one thread that shares the encryption of bulk data with the ring thread. It needs encryption and at least two CPU cores. Nodes may use different values.', RO),
   key('totem.vsftype', 'str', '1', 'ykd', 'none', 'silent', 'Primary component filter of 1.x; unused since 1.0. Values other than ykd and none cause a warning.'),
   // --- totem: knet
   key('totem.knet_pmtud_interval', 'u32', '3', '30', 'live', 'honour', 'Seconds between measurements of the path MTU, up to 86400.', ZERO),

@@ -246,6 +246,8 @@ export interface Configuration {
   readonly netMtu: number
   readonly blockUnlistedIps: boolean
   readonly udpOffload: boolean
+  /** totem.threads: above 0, a second thread helps to encrypt. */
+  readonly threads: number
   /** Address of the status server; undefined if there is none. */
   readonly statusListen?: StatusListen
   /** The DSCP value of outgoing packets: the IP type-of-service byte divided by four. */

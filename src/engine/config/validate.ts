@@ -133,6 +133,7 @@ export function validate(
     broadcast: first.broadcast,
     netMtu,
     blockUnlistedIps: timers.blockUnlistedIps,
+    threads: settings.number('totem.threads'),
     udpOffload: settings.text('system.udp_offload') === 'yes',
     ...statusListen(settings, options),
     ipDscp: settings.number('totem.ip_dscp'),

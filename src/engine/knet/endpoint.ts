@@ -164,6 +164,7 @@ export class KnetEndpoint implements KnetEndpointApi {
 
   activateSecurity(now: number): void {
     if (!this.#slots.activate()) return
+    this.#options.upper.keyActivated?.()
     // The new cipher changes the packet overhead and the possible probe sizes, so measure the path MTUs again.
     for (const link of this.#links) {
       if (link?.heartbeat.connected && this.#settings.manualMtu === 0) link.nextMeasure = now

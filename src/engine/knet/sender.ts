@@ -6,7 +6,7 @@ import { addTime, isTimed } from './link-stats.js'
 import { sealedLength } from './mtu.js'
 import { DATA_HEADER, FRAGMENTS_MAX, writeDataHeader } from './packets.js'
 import type { SecuritySlots } from './security-slots.js'
-import type { KnetHandleStats, KnetOutput, PacketCompression, ProbeResult, SentKind } from './types.js'
+import type { KnetHandleStats, KnetOutput, KnetSealer, PacketCompression, ProbeResult, SentKind } from './types.js'
 
 const NUMBER_MAX = 0xffff
 
@@ -54,7 +54,7 @@ export class Sender {
     compressible: boolean,
     paths: readonly number[],
   ): void {
-    const { output, nodeId } = this.#options
+    const { output, nodeId, security } = this.#options
     const model = this.#compress(buf, off, len, compressible)
     const source = model === 0 ? buf : this.compression!.result
     const from = model === 0 ? off : 0
@@ -63,15 +63,18 @@ export class Sender {
     const fragments = Math.ceil(length / room)
     this.fragments = fragments
     this.sentBytes = 0
+    const sealer = fragments > 1 && security.current !== undefined ? output.sealer : undefined
+    const bytes = sealer === undefined ? output.bytes : sealer.bytes
     for (let i = 0; i < fragments; i++) {
       const begin = from + i * room
       const size = Math.min(room, from + length - begin)
-      const at = this.begin(DATA_HEADER + size)
-      writeDataHeader(output.bytes, at, nodeId, this.number, model, toAll, fragments, i + 1)
-      output.bytes.set(source.subarray(begin, begin + size), at + DATA_HEADER)
-      const sealed = this.#seal(DATA_HEADER + size)
+      const at = sealer === undefined ? this.begin(DATA_HEADER + size) : sealer.next
+      writeDataHeader(bytes, at, nodeId, this.number, model, toAll, fragments, i + 1)
+      bytes.set(source.subarray(begin, begin + size), at + DATA_HEADER)
+      const sealed =
+        sealer === undefined ? this.#seal(DATA_HEADER + size) : this.#queue(sealer, DATA_HEADER + size, paths)
       this.sentBytes += sealed
-      output.send(sealed, paths, 'data')
+      if (sealer === undefined) output.send(sealed, paths, 'data')
     }
   }
 
@@ -118,6 +121,14 @@ export class Sender {
     stats.tx_compressed_original_bytes += len
     stats.tx_compressed_size_bytes += this.#compressed
     return outgoing.id
+  }
+
+  #queue(sealer: KnetSealer, length: number, paths: readonly number[]): number {
+    const { stats } = this.#options
+    const sealed = sealer.add(length, paths)
+    stats.tx_crypt_packets++
+    stats.tx_crypt_byte_overhead += sealed - length
+    return sealed
   }
 
   #seal(length: number): number {

@@ -82,6 +82,17 @@ export interface KnetOutput {
   flush(): void
   /** Sends the datagram at the last reserved offset immediately on one path, without IP fragmentation. */
   probe(length: number, path: number): ProbeResult
+  /** Present if the driver encrypts on a second thread. */
+  readonly sealer?: KnetSealer | undefined
+}
+
+/** Takes data packets as plaintext, and sends them with the current key, in order with the other datagrams. */
+export interface KnetSealer {
+  /** The buffer and offset at which to write the next plaintext. */
+  readonly bytes: Uint8Array
+  readonly next: number
+  /** Queues the plaintext at `next`, and returns its length on the wire. */
+  add(length: number, paths: readonly number[]): number
 }
 
 /** The callbacks from the endpoint to the node above it. */
@@ -92,6 +103,8 @@ export interface KnetUpper {
   refused?(now: number, nodeId: number): void
   /** Called for a valid packet of a peer from an address that this node does not have for that peer. */
   unknownSender?(now: number, from: string, nodeId: number): void
+  /** Called when the loaded key becomes the current one: on request, or because a peer already uses it. */
+  keyActivated?(): void
 }
 
 /** The reason why a received packet could not be authenticated or decrypted. */

@@ -42,6 +42,7 @@ export function ringsTransportConfig(
       ...ringConfig(configuration, link),
     })),
     redundancy,
+    threads: configuration.threads,
   }
 }
 
@@ -105,6 +106,7 @@ export function createRingsGeneration(
 export function ringsParts(wire: WireGeneration, security: LegacySecurity | undefined): RingsParts {
   return {
     security: security === undefined ? undefined : datagramSecurity(security),
+    key: security && sealKey(security),
     addressOf: (nodeId, ring) => wire.addressOf(wire.processorOfNode(nodeId), ring === 0 ? 0 : 1),
   }
 }
@@ -114,6 +116,11 @@ export function datagramSecurity(security: LegacySecurity): DatagramSecurity {
   if (security.wire === '2.4') return createSecurity2x(security)
   const { accept, cipher, key } = security
   return createSecurity1x({ accept, type: cipher, key })
+}
+
+function sealKey(security: LegacySecurity): RingsParts['key'] {
+  if (security.wire === '1.4') return { ...security, type: security.cipher }
+  return security.hash === 'none' ? undefined : security
 }
 
 function bytesOf(address: string): Uint8Array {

@@ -88,6 +88,7 @@ function transportConfig(configuration: Configuration, isEmbedded: boolean): Tra
       transport,
       ports: byNumber.map(link => link?.mcastPort ?? 0),
       needsSocket: isEmbedded,
+      threads: configuration.threads,
       linkMode: knet.linkMode,
       settings: knetSettings(parameters, knet, configuration.blockUnlistedIps),
       ...(knet.compression === undefined ? {} : { compression: knet.compression }),

@@ -61,6 +61,8 @@ export interface KnetTransportConfig {
   readonly compression?: KnetConfiguration['compression']
   /** If omitted, packets are not encrypted. */
   readonly crypto?: CryptoConfiguration
+  /** totem.threads: above 0, a second thread helps to encrypt. */
+  readonly threads?: number
   /** The IP type-of-service byte; 0 selects low delay, as in the C engine. */
   readonly typeOfService: number
   readonly offload: boolean
@@ -79,6 +81,8 @@ export interface RingsTransportConfig {
    */
   readonly rings: readonly PlainTransportConfig[]
   readonly redundancy: LegacyRings
+  /** totem.threads: above 0, a second thread helps to encrypt. */
+  readonly threads?: number
 }
 
 export type TransportConfig = PlainTransportConfig | KnetTransportConfig | RingsTransportConfig

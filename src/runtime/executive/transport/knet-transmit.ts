@@ -8,7 +8,11 @@ import type { LogSink } from '../../../base/log-types.js'
 import { DATAGRAM_SIZE_MAX, DatagramSender } from '../../../base/sys/datagrams.js'
 import { Errno } from '../../../base/sys/errno.js'
 import { NativeMemory, sysError } from '../../../base/sys/native.js'
+import { copyBytes } from '../../../base/wire/copy.js'
 import type { KnetOutput, ProbeResult, SentKind } from '../../../engine/knet/types.js'
+import type { Sealing } from '../../crypto/seal-memory.js'
+import type { SealQueue } from '../../crypto/seal-queue.js'
+import { type SealKey, SealThread } from '../../crypto/seal-thread.js'
 import type { KnetPaths } from '../../net/knet-paths.js'
 import { SendRuns } from '../../net/send-runs.js'
 import type { TransportStats } from '../../net/stats.js'
@@ -61,6 +65,8 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
   readonly #kinds: SentKind[] = new Array(RUNS_MAX).fill('data')
   protected readonly sender: QueuedSender
   readonly #failures: RateLimitedLog
+  sealer: SealQueue<readonly number[]> | undefined
+  #thread: SealThread<readonly number[]> | undefined
 
   constructor(options: KnetTransmitterOptions) {
     super()
@@ -91,10 +97,32 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
     this.sender.forget()
   }
 
+  /** Shares the encryption of fragmented packets with a second thread. Call this again whenever the key changes. */
+  sealInParallel(key: SealKey, security: Sealing): void {
+    this.#thread?.use(key, security)
+    this.#thread ??= new SealThread(key, security, this.#sendSealed.bind(this), this.#options.log)
+    this.sealer = this.#thread.queue
+  }
+
+  override finish(): void {
+    this.#thread?.close()
+    super.finish()
+  }
+
+  #sendSealed(bytes: Uint8Array, off: number, length: number, paths: readonly number[]): void {
+    copyBytes(bytes, off, this.bytes, this.#makeRoom(length), length)
+    this.send(length, paths, 'data')
+  }
+
   reserve(length: number): number {
+    this.sealer?.drain()
+    return this.#makeRoom(length)
+  }
+
+  #makeRoom(length: number): number {
     if (length > DATAGRAM_SIZE_MAX) throw new RangeError(`a datagram of ${length} bytes`)
     const runs = this.#runs
-    if (!runs.fits(length) || (runs.end >= WAITING_BYTES && !runs.extendsLast(length))) this.flush()
+    if (!runs.fits(length) || (runs.end >= WAITING_BYTES && !runs.extendsLast(length))) this.#sendRuns()
     return runs.end
   }
 
@@ -107,6 +135,11 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
   }
 
   flush(): void {
+    this.sealer?.drain()
+    this.#sendRuns()
+  }
+
+  #sendRuns(): void {
     const runs = this.#runs
     const { sender } = this
     sender.beginBatch()

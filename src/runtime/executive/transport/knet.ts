@@ -14,6 +14,7 @@ import type { LifeSigns } from '../../../engine/totem/types.js'
 import { createCompression } from '../../crypto/compression.js'
 import { createPacketSecurity } from '../../crypto/packet-security.js'
 import { UnavailableAlgorithmError } from '../../crypto/primitives.js'
+import { usesSealThread } from '../../crypto/seal-thread.js'
 import { TransportError } from '../../net/driver.js'
 import { scopeOf } from '../../net/host-addresses.js'
 import { KNET_PATHS_MAX, KnetPaths, type LocalLink } from '../../net/knet-paths.js'
@@ -85,6 +86,8 @@ export class KnetTransport implements RingTransport {
   #local: readonly (LocalLink | undefined)[] = []
   #keys: KnetStats | undefined
   #sideSender: SideSender | undefined
+  /** The most recently loaded key, until it is activated. */
+  #loaded: { readonly crypto: CryptoConfiguration; readonly security: PacketSecurity } | undefined
 
   constructor(config: KnetTransportConfig, host: TransportEnvironment) {
     const { nodeId, linkMode, settings, members, ports, crypto, compression, typeOfService, offload } = config
@@ -133,6 +136,7 @@ export class KnetTransport implements RingTransport {
       upper: {
         receive: (now, buf, off, len, from) => this.#receive(now, buf, off, len, from),
         refused: (now, other) => this.#node!.refused?.(now, other),
+        keyActivated: () => this.#shareKey(),
         unknownSender: (now, from, other) => this.#receiver.peers?.unknownSender(now, from, other),
       },
       log,
@@ -149,6 +153,7 @@ export class KnetTransport implements RingTransport {
       deathNotice: (now, buf, off) => deliverDeathNotice(this.#node!, now, buf, off),
       holding: () => this.#holding,
     })
+    this.#shareKey()
     log('info', 'TOTEM', 'totemknet initialized')
   }
 
@@ -255,7 +260,7 @@ export class KnetTransport implements RingTransport {
   }
 
   loadSecurity(crypto: CryptoConfiguration | undefined): void {
-    this.endpoint.loadSecurity(securityOf(crypto))
+    this.endpoint.loadSecurity(this.#load(crypto))
   }
 
   activateSecurity(): void {
@@ -350,9 +355,24 @@ export class KnetTransport implements RingTransport {
     })
   }
 
+  #load(crypto: CryptoConfiguration | undefined): PacketSecurity | undefined {
+    const security = crypto && createPacketSecurity(crypto)
+    this.#loaded = crypto && security && { crypto, security }
+    return security
+  }
+
+  /** Passes the key that has just been activated to the encryption thread, if one is configured. */
+  #shareKey(): void {
+    const loaded = this.#loaded
+    this.#loaded = undefined
+    if (loaded === undefined) return
+    if (this.#transmitter.sealer === undefined && !usesSealThread(this.#config.threads, this.#host.log)) return
+    this.#transmitter.sealInParallel({ ...loaded.crypto, wire: '3' }, loaded.security)
+  }
+
   #firstSecurity(crypto: CryptoConfiguration | undefined): PacketSecurity | undefined {
     try {
-      return securityOf(crypto)
+      return this.#load(crypto)
     } catch (error) {
       if (!(error instanceof UnavailableAlgorithmError)) throw error
       throw new TransportError(`cannot encrypt packets as configured: ${error.message}`)
@@ -386,8 +406,4 @@ export class KnetTransport implements RingTransport {
     for (const fd of this.#open.keys()) this.#receiver.read(fd, DISCARD_ROUNDS_MAX)
     this.#discarding = false
   }
-}
-
-function securityOf(crypto: CryptoConfiguration | undefined): PacketSecurity | undefined {
-  return crypto === undefined ? undefined : createPacketSecurity(crypto)
 }

@@ -3,6 +3,7 @@
 // chooses, decrypted packets for the node. The node starts once each ring is up or known to be down.
 
 import type { NativeMemory } from '../../../base/sys/native.js'
+import { copyBytes } from '../../../base/wire/copy.js'
 import { ipFromBytes } from '../../../engine/config/ip.js'
 import { Refusals } from '../../../engine/knet/refusals.js'
 import type { DrivenNode } from '../../../engine/node/types.js'
@@ -13,7 +14,9 @@ import type { LinkStatusSource } from '../../../engine/services/cfg/types.js'
 import type { LiveMap } from '../../../engine/services/cmap/live-map.js'
 import type { StatsMap } from '../../../engine/services/cmap/stats-map.js'
 import type { DatagramSecurity } from '../../crypto/datagram-security.js'
+import { type SealKey, SealThread, usesSealThread } from '../../crypto/seal-thread.js'
 import type { LinkStateName } from '../../net/link-state.js'
+import { RUN_BYTES_MAX } from '../../net/send-runs.js'
 import { TransportStats } from '../../net/stats.js'
 import type { RingsTransportConfig, TransportMember } from '../../net/transport.js'
 import type { RingReading } from '../../observe/snapshot.js'
@@ -29,6 +32,8 @@ import type { ListedRefusal, RingTransport, TransportEnvironment, TransportTunin
 export interface RingsParts {
   /** The generation's packet security; undefined if packets are sent in clear text. */
   readonly security: DatagramSecurity | undefined
+  /** The key of `security`, for the encryption thread; undefined if packets are not even signed. */
+  readonly key?: SealKey | undefined
   /**
    * The address of a node on a ring, in network order, as learned from its messages; undefined while it is unknown. The
    * returned bytes never change.
@@ -45,6 +50,8 @@ export class RingsTransport implements RingTransport, RingsOutput {
   readonly #links: readonly PlainLink[]
   readonly #rings: RedundantRingsApi
   readonly #envelope: RingEnvelope
+  /** Encrypts multicasts if totem.threads is set. Its destinations are bit masks of rings. */
+  readonly #thread: SealThread<number> | undefined
   readonly #report: RingsReport
   readonly #refusals = new Refusals()
   #node: DrivenNode | undefined
@@ -52,6 +59,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
   /** True while the rings' pending messages are being read, before a token is processed. */
   #draining = false
   #discardings = 0
+  #unflushedBytes = 0
 
   constructor(config: RingsTransportConfig, parts: RingsParts, host: TransportEnvironment) {
     const { wire, rings, nodeId, redundancy } = config
@@ -84,6 +92,9 @@ export class RingsTransport implements RingTransport, RingsOutput {
       return link
     })
     this.#interfaces = new InterfaceWatch(host)
+    if (parts.key !== undefined && parts.security !== undefined && usesSealThread(config.threads, host.log)) {
+      this.#thread = new SealThread(parts.key, parts.security, this.#multicastQueued.bind(this), host.log)
+    }
   }
 
   attach(node: DrivenNode, ringSequence: number): void {
@@ -105,16 +116,42 @@ export class RingsTransport implements RingTransport, RingsOutput {
 
   multicast(buf: Uint8Array, off: number, len: number): void {
     const rings = this.#usable(this.#rings.multicastRings())
+    const queue = this.#thread?.queue
+    if (queue !== undefined) {
+      copyBytes(buf, off, queue.bytes, queue.next, len)
+      queue.add(len, rings)
+      return
+    }
     const envelope = this.#envelope
     envelope.seal(buf, off, len)
+    this.#multicastSealed(envelope.bytes, envelope.off, envelope.length, rings)
+  }
+
+  #multicastQueued(buf: Uint8Array, off: number, len: number, rings: number): void {
+    if (this.#unflushedBytes + len > RUN_BYTES_MAX) {
+      // Send each full run at once, while the encryption thread works on the next.
+      for (const link of this.#links) link.transmitter.flush()
+      this.#unflushedBytes = 0
+    }
+    this.#unflushedBytes += len
+    this.#multicastSealed(buf, off, len, rings)
+  }
+
+  #drainQueue(): void {
+    this.#thread?.queue.drain()
+    this.#unflushedBytes = 0
+  }
+
+  #multicastSealed(buf: Uint8Array, off: number, len: number, rings: number): void {
     for (let ring = 0; ring < this.#links.length; ring++) {
       if ((rings & (1 << ring)) === 0) continue
-      this.#links[ring]!.transmitter.multicast(envelope.bytes, envelope.off, envelope.length)
+      this.#links[ring]!.transmitter.multicast(buf, off, len)
     }
   }
 
   /** Sends a unicast after flushing all earlier multicasts, on every ring. */
   unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    this.#drainQueue()
     const rings = this.#usable(this.#rings.tokenRings(nodeId))
     for (let ring = 0; ring < this.#links.length; ring++) {
       if ((rings & (1 << ring)) === 0) this.#links[ring]!.transmitter.flush()
@@ -126,11 +163,13 @@ export class RingsTransport implements RingTransport, RingsOutput {
   }
 
   sendTest(ring: number, nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    this.#drainQueue()
     this.#envelope.seal(buf, off, len)
     this.#sendTo(ring, nodeId)
   }
 
   flush(): void {
+    this.#drainQueue()
     for (let ring = 0; ring < this.#links.length; ring++) this.#links[ring]!.transmitter.flush()
   }
 
@@ -323,6 +362,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
   }
 
   close(): void {
+    this.#thread?.close()
     for (const link of this.#links) link.close()
     this.#interfaces.close()
   }

@@ -1,0 +1,46 @@
+// The encryption thread: encrypts the batches that it claims, and sleeps when there are none. In: keys as messages,
+// plaintext in shared memory. Out: ciphertext in shared memory. It has no sockets, and knows no destinations.
+
+import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
+import { setThreadName } from '../../base/sys/thread.js'
+import { createPacketSecurity } from './packet-security.js'
+import { type Sealing, SealMemory, SealWord } from './seal-memory.js'
+import type { SealKey } from './seal-thread.js'
+import { createSecurity1x } from './security-1x.js'
+import { createSecurity2x } from './security-2x.js'
+
+const memory = new SealMemory(workerData as SharedArrayBuffer)
+const { words } = memory
+let security: Sealing | undefined
+let keys = 0
+
+function securityOf(key: SealKey): Sealing | undefined {
+  if (key.wire === '3') return createPacketSecurity(key)
+  return key.wire === '2.4' ? createSecurity2x(key) : createSecurity1x(key)
+}
+
+function takeKeys(): void {
+  for (; keys !== Atomics.load(words, SealWord.KEYS); keys++) {
+    security = securityOf(receiveMessageOnPort(parentPort!)!.message as SealKey)
+  }
+}
+
+function sleep(): void {
+  Atomics.store(words, SealWord.ASLEEP, 1)
+  const idle = Atomics.load(words, SealWord.CLAIMED) === Atomics.load(words, SealWord.PUBLISHED)
+  if (idle && Atomics.load(words, SealWord.STOP) === 0) Atomics.wait(words, SealWord.ASLEEP, 1)
+}
+
+setThreadName('corosync-crypto')
+try {
+  while (Atomics.load(words, SealWord.STOP) === 0) {
+    const batch = memory.claim()
+    // Keys change only while the queue is empty, so a claimed batch that is still needed uses the newest key.
+    takeKeys()
+    if (batch === undefined) sleep()
+    else memory.sealCopy(batch, security!)
+  }
+} finally {
+  Atomics.store(words, SealWord.STOPPED, 1)
+  Atomics.notify(words, SealWord.STOPPED)
+}
