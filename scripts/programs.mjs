@@ -63,6 +63,8 @@ await Promise.all(
       charset: 'ascii',
       // Constants of other modules become plain numbers.
       minifySyntax: true,
+      // Until V8 has optimised a function, this constant costs two property lookups.
+      define: { 'Number.POSITIVE_INFINITY': 'Infinity' },
       minifyWhitespace: true,
       lineLimit: 200,
       sourcemap: 'external',

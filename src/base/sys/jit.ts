@@ -1,6 +1,11 @@
-// Whether Node.js runs with --jitless, as it must where memory cannot become executable (MemoryDenyWriteExecute).
+// V8's compilers: whether Node.js runs with --jitless, as it must where memory cannot become executable
+// (MemoryDenyWriteExecute), and how soon functions are optimised.
+
+import { createRequire } from 'node:module'
 
 const FLAG = '--jitless'
+/** The bytes of bytecode that a function runs between two checks for optimisation. V8's default is 67 584. */
+const INTERRUPT_BUDGET = 8000
 
 export function isJitless(): boolean {
   return [...process.execArgv, ...(process.env.NODE_OPTIONS ?? '').split(/\s+/)].includes(FLAG)
@@ -9,4 +14,16 @@ export function isJitless(): boolean {
 /** Options for a Node.js child process. It inherits the restrictions of this one, and would abort without them. */
 export function inheritedNodeFlags(): string[] {
   return isJitless() ? [FLAG] : []
+}
+
+/**
+ * Makes Node.js 20 optimise a function after hundreds of calls instead of thousands. Later versions do not have the
+ * flag. It applies to the whole process, so a library must not call this. Call it once all bundles are loaded, because
+ * V8 rejects code caches that were made with other flags.
+ */
+export function optimiseSooner(): void {
+  if (!process.versions.node.startsWith('20.') || isJitless()) return
+  // Loaded here, so that the other users of this module start without it.
+  const v8 = createRequire(import.meta.url)('node:v8') as typeof import('node:v8')
+  v8.setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`)
 }

@@ -173,7 +173,12 @@ export function bindFunctions<Functions>(
   for (const [name, [result, parameters]] of Object.entries<readonly [string, readonly string[]]>(signatures)) {
     bound[name] = loaded.func(name, result, parameters)
   }
-  return bound as Functions
+  return withFastProperties(bound) as Functions
+}
+
+/** Copies an object that was filled key by key. V8 keeps the original as a hash table, which slows every call. */
+function withFastProperties(bound: Record<string, unknown>): Record<string, unknown> {
+  return Object.fromEntries(Object.entries(bound))
 }
 
 const addresses = new WeakMap<ArrayBufferLike, number>()
@@ -207,7 +212,7 @@ export function native(): Native {
       bound[name] = undefined
     }
   }
-  functions = bound as unknown as Native
+  functions = withFastProperties(bound) as unknown as Native
   // Warm up errno(): V8 compiles a function at its first call, and the allocation for that could change errno.
   errno()
   return functions

@@ -11,6 +11,6 @@ export function copyBytes(from: Uint8Array, fromOff: number, to: Uint8Array, toO
   if (len <= LOOP_BYTES) {
     for (let i = 0; i < len; i++) to[toOff + i] = from[fromOff + i]!
   } else {
-    to.set(from.subarray(fromOff, fromOff + len), toOff)
+    to.set(fromOff === 0 && len === from.length ? from : from.subarray(fromOff, fromOff + len), toOff)
   }
 }

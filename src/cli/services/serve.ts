@@ -3,6 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { escapeControls } from '../../base/printable.js'
+import { optimiseSooner } from '../../base/sys/jit.js'
 import { ServiceManager } from '../../daemon/service-manager.js'
 import type { Cluster } from '../../library/cluster.js'
 import { AdministratorCheck } from '../../library/coordination/backend/server-access.js'
@@ -28,6 +29,7 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
   if (path === undefined) throw new Failure(`${PROGRAM}: --socket is missing`)
   // This process is the server, so it holds the replicas itself.
   cluster.context.serverSocket = undefined
+  optimiseSooner()
   const stopped = new AbortController()
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => stopped.abort())
   let lost: Error | undefined

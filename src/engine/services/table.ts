@@ -29,6 +29,8 @@ export class ServiceTable {
   readonly stats: TableStats = { malformed: 0, unknownService: 0, unknownFunction: 0, short: 0 }
   /** The services that have timers. */
   readonly #timed: Service[] = []
+  /** Their `nextDeadline` methods, looked up once because every turn of the loop calls them. */
+  readonly #deadlines: (() => number)[] = []
   /** The services that are notified of the ring's safe position. */
   readonly #cautious: Service[] = []
   readonly #byId: (ServiceCounters | null)[] = new Array<ServiceCounters | null>(SERVICE_COUNT_MAX).fill(null)
@@ -42,6 +44,7 @@ export class ServiceTable {
 
   register(service: Service): void {
     if (service.expire !== undefined) this.#timed.push(service)
+    if (service.nextDeadline !== undefined) this.#deadlines.push(service.nextDeadline.bind(service))
     if (service.safeReached !== undefined) this.#cautious.push(service)
     const functions = service.handlers.length
     this.#byId[service.id] = {
@@ -97,11 +100,12 @@ export class ServiceTable {
   }
 
   safeReached(position: number): void {
-    for (const service of this.#cautious) service.safeReached?.(position)
+    for (let i = 0; i < this.#cautious.length; i++) this.#cautious[i]!.safeReached?.(position)
   }
 
   awaitsSafe(): boolean {
-    return this.#cautious.some(service => service.awaitsSafe?.())
+    for (let i = 0; i < this.#cautious.length; i++) if (this.#cautious[i]!.awaitsSafe?.()) return true
+    return false
   }
 
   start(): void {
@@ -110,7 +114,11 @@ export class ServiceTable {
 
   nextDeadline(): number {
     let next = Number.POSITIVE_INFINITY
-    for (const service of this.#timed) next = Math.min(next, service.nextDeadline?.() ?? next)
+    const deadlines = this.#deadlines
+    for (let i = 0; i < deadlines.length; i++) {
+      const deadline = deadlines[i]!()
+      if (deadline < next) next = deadline
+    }
     return next
   }
 

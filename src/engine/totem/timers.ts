@@ -23,61 +23,61 @@ export const TIMER_NAMES = [
 ] as const
 export type TimerName = (typeof TIMER_NAMES)[number]
 
-export class TimerTable {
-  readonly #deadlines: Record<TimerName, number>
+const INDEX: ReadonlyMap<TimerName, number> = new Map(TIMER_NAMES.map((name, index) => [name, index]))
+const NEVER = Number.POSITIVE_INFINITY
 
-  constructor() {
-    this.#deadlines = Object.fromEntries(TIMER_NAMES.map(name => [name, Number.POSITIVE_INFINITY])) as Record<
-      TimerName,
-      number
-    >
-  }
+export class TimerTable {
+  /** In the order of TIMER_NAMES. Computed keys would cost a hash lookup and a boxed number per access. */
+  readonly #deadlines = new Float64Array(TIMER_NAMES.length).fill(NEVER)
+  /** The index of the timer that is due first, or -1 if a deadline has changed since the last search. */
+  #first = 0
 
   /** (Re)starts a timer: it is due at `deadline` (ms). */
   start(name: TimerName, deadline: number): void {
-    this.#deadlines[name] = deadline
+    this.#deadlines[INDEX.get(name)!] = deadline
+    this.#first = -1
   }
 
   cancel(name: TimerName): void {
-    this.#deadlines[name] = Number.POSITIVE_INFINITY
+    this.start(name, NEVER)
   }
 
   isRunning(name: TimerName): boolean {
-    return this.#deadlines[name] !== Number.POSITIVE_INFINITY
+    return this.#deadlines[INDEX.get(name)!] !== NEVER
   }
 
   /** Time until the timer is due, ms; Infinity if it does not run. */
   remaining(name: TimerName, now: number): number {
-    return this.#deadlines[name] - now
+    return this.#deadlines[INDEX.get(name)!]! - now
   }
 
   cancelAll(): void {
-    for (const name of TIMER_NAMES) this.cancel(name)
+    this.#deadlines.fill(NEVER)
   }
 
   /** The earliest deadline, Infinity when no timer runs. */
   next(): number {
-    let earliest = Number.POSITIVE_INFINITY
-    for (let i = 0; i < TIMER_NAMES.length; i++) {
-      const deadline = this.#deadlines[TIMER_NAMES[i] as TimerName]
-      if (deadline < earliest) earliest = deadline
+    const deadlines = this.#deadlines
+    if (this.#first < 0) {
+      let earliest = NEVER
+      this.#first = 0
+      for (let i = 0, count = deadlines.length; i < count; i++) {
+        const deadline = deadlines[i]!
+        if (deadline < earliest) {
+          earliest = deadline
+          this.#first = i
+        }
+      }
     }
-    return earliest
+    return deadlines[this.#first]!
   }
 
   /** Takes the timer that is due first, or null when none is due at `now`. A timer taken is no longer running. */
   takeDue(now: number): TimerName | null {
-    let due: TimerName | null = null
-    let earliest = Number.POSITIVE_INFINITY
-    for (let i = 0; i < TIMER_NAMES.length; i++) {
-      const name = TIMER_NAMES[i] as TimerName
-      const deadline = this.#deadlines[name]
-      if (deadline <= now && deadline < earliest) {
-        earliest = deadline
-        due = name
-      }
-    }
-    if (due !== null) this.#deadlines[due] = Number.POSITIVE_INFINITY
+    const deadline = this.next()
+    if (deadline > now || deadline === NEVER) return null
+    const due = TIMER_NAMES[this.#first]!
+    this.cancel(due)
     return due
   }
 }

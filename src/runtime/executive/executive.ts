@@ -2,6 +2,7 @@
 // from the main thread. Out: ring traffic, and reports to the main thread of new rings, explanations and its exit. It
 // blocks only on the loop's descriptors. The ways it can exit are in docs/internals/architecture.md.
 
+import { optimiseSooner } from '../../base/sys/jit.js'
 import { Epoll } from '../../base/sys/layout.js'
 import type { WireGeneration } from '../../base/wire/generation.js'
 import { ClusterNode } from '../../engine/node/node.js'
@@ -21,7 +22,7 @@ import { type LibraryServer, servePrograms } from './library-server.js'
 import { Lingering } from './lingering.js'
 import { LocalMembers } from './local-members.js'
 import { LocalPrograms } from './local-programs.js'
-import { RingLoop } from './loop.js'
+import { type LoopWorker, RingLoop } from './loop.js'
 import { mailboxBells } from './mailbox-bell.js'
 import type { MainThreadPort } from './main-thread-port.js'
 import { MtuEcho } from './mtu-echo.js'
@@ -40,6 +41,8 @@ import { sleepMaxMs } from './stall-watch.js'
 const DRAIN_MS = 1000
 /** Used instead of a membership record number when probing the hosts of nodes that have not joined. */
 const NO_RECORD = 0
+/** A ring is in use once it has delivered this many packets. Optimising an idle daemon would only cost CPU time. */
+const IN_USE_PACKETS = 50
 
 export class Executive {
   readonly #main: MainThreadPort
@@ -63,6 +66,9 @@ export class Executive {
   readonly #local: LocalPrograms
   /** The deadline of a graceful shutdown; undefined until one is requested. */
   #drainUntil: number | undefined
+  /** The position from which the ring counts as in use; undefined while it is not synchronised. */
+  #inUseFrom: number | undefined
+  #isTuned = false
 
   constructor({ setup, bells, recording }: WorkerData, main: MainThreadPort, log: RemoteLog) {
     this.#main = main
@@ -89,8 +95,6 @@ export class Executive {
       part.defineStats(this.#node.cmap.stats)
     }
     this.#loop.transport.publish(map)
-    this.#loop.addWorker(this.#reconfiguration)
-    this.#loop.addWorker(this.#peers)
     this.#absences = new Absences({
       nodeId: setup.nodeId,
       transport: this.#loop.transport,
@@ -100,8 +104,7 @@ export class Executive {
       log: log.log,
       hostsWanted: hosts => main.tell({ type: 'hostsWanted', record: NO_RECORD, hosts }),
     })
-    this.#loop.addWorker(this.#absences)
-    this.#loop.addWorker(this.#mtu)
+    this.#loop.addWorker(this.#housekeeping())
     this.#members = new LocalMembers({
       cpg: this.#node.cpg,
       nodeId: this.#node.nodeId,
@@ -159,6 +162,25 @@ export class Executive {
       sleepMaxMs: sleepMaxMs(setup.totem.tokenTimeoutMs),
       ...(setup.legacyWire === undefined ? {} : { rings: ringsParts(wire, setup.legacyWire.security) }),
     })
+  }
+
+  /** Combines the components that rarely have work. V8 inlines these calls, unlike those in a loop. */
+  #housekeeping(): LoopWorker {
+    return {
+      nextDeadline: () =>
+        Math.min(
+          this.#reconfiguration.nextDeadline(),
+          this.#peers.nextDeadline(),
+          this.#absences.nextDeadline(),
+          this.#mtu.nextDeadline(),
+        ),
+      work: now => {
+        let worked = this.#reconfiguration.work(now)
+        if (this.#peers.work(now)) worked = true
+        if (this.#absences.work(now)) worked = true
+        return this.#mtu.work(now) || worked
+      },
+    }
   }
 
   #createPeers(setup: ExecutiveSetup, map: ReturnType<typeof liveMap>): Peers {
@@ -224,6 +246,9 @@ export class Executive {
       },
       tokenReceived: now => {
         this.#intervals.mark(now)
+        if (!this.#isTuned) this.#tuneOnceInUse()
+        // Events that this token has made safe need not wait until it is forwarded.
+        if (this.#node.ring.isAllSafe) this.#programs?.announce()
         this.#lingering.tokenCame()
       },
       deliveredEarly: () => {
@@ -239,6 +264,13 @@ export class Executive {
       sendFailures: () => transport.stats.continuousSendFailures,
       dumpFlightData: () => this.#main.tell({ type: 'flightDataWanted' }),
     })
+  }
+
+  #tuneOnceInUse(): void {
+    if (this.#inUseFrom === undefined || this.#node.ring.position < this.#inUseFrom) return
+    this.#isTuned = true
+    // An embedded node shares V8's flags with its application.
+    if (this.#programs !== undefined) optimiseSooner()
   }
 
   #lockMemory(): void {
@@ -259,6 +291,7 @@ export class Executive {
   #membershipChanged({ ring, members, synchronised }: NodeMembership): void {
     this.#loop.transport.ringFormed(members.length)
     this.#peers.ringChanged(members)
+    this.#inUseFrom = synchronised ? this.#node.ring.position + IN_USE_PACKETS : undefined
     if (synchronised) {
       this.#programs?.synchronised()
       this.#local.synchronised()

@@ -47,7 +47,7 @@ export function servePrograms(setup: IpcSetup, node: ClusterNode, loop: RingLoop
     stats: node.cmap.stats,
     log,
     clock: loop.clock,
-    tellTime: () => node.advance(loop.clock()),
+    tellTime: () => node.advance(loop.now),
     createServer: owner => {
       const server = new IpcServer({
         loop,

@@ -394,6 +394,7 @@ export class LocalMembers {
 
   /** Call after each turn of the node: retries deferred requests, and wakes the user's thread if mailboxes changed. */
   worked(): void {
+    if (this.#due.length === 0 && this.#changed.length === 0) return
     if (this.#due.length > 0 || this.#changed.some(hasEnded)) this.service()
     else this.notify()
   }

@@ -2,6 +2,7 @@
 // all synchronously. It drives one node, whose network is the transport. Other event sources (wake-ups from other
 // threads, IPC) are added as descriptors with handlers. It does not interpret messages.
 
+import { performance } from 'node:perf_hooks'
 import type { LogSink } from '../../base/log-types.js'
 import { EPOLL_WAIT_MAX_MS, EventPoll } from '../../base/sys/epoll.js'
 import type { SysError } from '../../base/sys/errno.js'
@@ -18,7 +19,8 @@ import { type RingsParts, RingsTransport } from './transport/rings.js'
 import type { FdHandler, RingTransport, TransportEnvironment } from './transport/transport.js'
 
 /**
- * The loop yields to Node.js at least this often, so that promises, weak references and thread messages are processed.
+ * The loop yields to Node.js after the first turn that ends this long after the last yield, so that promises and weak
+ * references are processed.
  */
 const YIELD_INTERVAL_MS = 100
 const SLEEP_MAX_MS = 250
@@ -55,6 +57,8 @@ export class RingLoop implements TransportEnvironment {
   readonly log: LogSink
   /** The clock that is passed to the node. */
   readonly clock: () => number
+  /** The latest reading of `clock`, which is never older than the current turn's wait. */
+  now = Number.NEGATIVE_INFINITY
   readonly #options: RingLoopOptions
   readonly #poll = new EventPoll()
   readonly #handlers = new Map<number, FdHandler>()
@@ -70,7 +74,12 @@ export class RingLoop implements TransportEnvironment {
     const { transport, log } = options
     this.#options = options
     this.log = log
-    this.clock = options.clock ?? (() => performance.now())
+    const read = options.clock ?? performance.now.bind(performance)
+    this.clock = () => {
+      const now = read()
+      this.now = now
+      return now
+    }
     this.#heartbeat = options.heartbeat ?? new Int32Array(1)
     this.transport = this.#createTransport(transport)
     this.output = {
@@ -138,13 +147,16 @@ export class RingLoop implements TransportEnvironment {
     if (node === undefined) throw new Error('no node attached')
     Atomics.add(this.#heartbeat, 0, 1)
     let began = this.clock()
-    if (this.transport.nextDeadline() <= began) {
+    let transportDue = this.transport.nextDeadline()
+    if (transportDue <= began) {
       this.transport.expire(began)
       // Send pings before the loop sleeps. They carry a timestamp, so any delay here would count as network latency.
       this.transport.flush()
       began = this.clock()
+      transportDue = this.transport.nextDeadline()
     }
-    let waitMs = this.#waitMs(node, began, maxWaitMs)
+    const nodeDue = node.nextDeadline()
+    let waitMs = this.#waitMs(Math.min(nodeDue, transportDue), began, maxWaitMs)
     if (waitMs > 0 && this.#linger()) waitMs = 0
     const ready = this.#poll.wait(waitMs)
     const now = this.clock()
@@ -153,8 +165,10 @@ export class RingLoop implements TransportEnvironment {
       // An earlier handler of this turn may have taken this descriptor away.
       if (handler !== undefined) handler(now, this.#poll.eventsAt(i))
     }
-    let worked = this.#expire(node) || ready > 0
-    for (const worker of this.#workers) if (worker.work(now)) worked = true
+    // A deadline that the handlers have made earlier is found by the next turn, which does not wait then.
+    let worked = (nodeDue <= now && this.#expire(node)) || ready > 0
+    const workers = this.#workers
+    for (let i = 0; i < workers.length; i++) if (workers[i]!.work(now)) worked = true
     this.transport.flush()
     return worked
   }
@@ -169,7 +183,7 @@ export class RingLoop implements TransportEnvironment {
           for (;;) {
             if (shouldStop() || this.#closed) return resolve()
             const worked = this.turn(sleepMaxMs)
-            if (!worked || this.clock() >= until) break
+            if (!worked || this.now >= until) break
           }
           setImmediate(slice)
         } catch (error) {
@@ -212,16 +226,18 @@ export class RingLoop implements TransportEnvironment {
     return new RingsTransport(config, rings, this)
   }
 
-  #waitMs(node: DrivenNode, now: number, maxWaitMs: number): number {
-    let until = Math.min(node.nextDeadline(), this.transport.nextDeadline())
-    for (const worker of this.#workers) until = Math.min(until, worker.nextDeadline())
+  #waitMs(deadline: number, now: number, maxWaitMs: number): number {
+    let until = deadline
+    const workers = this.#workers
+    for (let i = 0; i < workers.length; i++) until = Math.min(until, workers[i]!.nextDeadline())
     // Whole milliseconds, rounded up: waking early would only mean to wait again.
     return Math.min(Math.ceil(until - now), maxWaitMs, EPOLL_WAIT_MAX_MS)
   }
 
   #linger(): boolean {
     let worked = false
-    for (const worker of this.#workers) if (worker.linger?.(this.clock) === true) worked = true
+    const workers = this.#workers
+    for (let i = 0; i < workers.length; i++) if (workers[i]!.linger?.(this.clock) === true) worked = true
     return worked
   }
 

@@ -64,11 +64,12 @@ export class Handshakes {
 
   /** The earliest handshake deadline; Infinity if none is pending. */
   nextDeadline(): number {
-    for (const { deadline } of this.#pending.values()) return deadline
+    if (this.#pending.size > 0) for (const { deadline } of this.#pending.values()) return deadline
     return Number.POSITIVE_INFINITY
   }
 
   expire(now: number): void {
+    if (this.#pending.size === 0) return
     for (const [fd, { deadline }] of this.#pending) {
       if (deadline > now) return
       this.#close(fd)

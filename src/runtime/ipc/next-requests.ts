@@ -4,6 +4,7 @@
 // that were just served, the time. Out: clients with a request.
 
 import { SpareCore } from '../../base/sys/spare-core.js'
+import { truncate } from './truncate.js'
 
 /** Longest wait for one request. */
 export const AWAIT_MS = 0.03
@@ -78,7 +79,7 @@ export class NextRequests<Program extends ExpectedProgram> {
         ready(program)
       } else this.#programs.push(program)
     }
-    programs.length = 0
+    truncate(programs)
   }
 
   /**
@@ -117,7 +118,6 @@ export class NextRequests<Program extends ExpectedProgram> {
   /** Stops polling all clients; the loop reports their requests from now on. */
   #forget(): void {
     this.#isAwaited = false
-    for (const program of this.#programs) program.isExpected = false
-    this.#programs.length = 0
+    while (this.#programs.length > 0) this.#programs.pop()!.isExpected = false
   }
 }

@@ -23,6 +23,7 @@ import { ShmEndpoint } from './shm-endpoint.js'
 import { SocketEndpoint } from './socket-endpoint.js'
 import { removeStaleDirectories } from './stale.js'
 import { clearStatistics, processName } from './statistics.js'
+import { truncate } from './truncate.js'
 import type { Credentials, IpcConnection, IpcLoop, IpcOwner, IpcRate, IpcTransport } from './types.js'
 
 /**
@@ -54,8 +55,6 @@ const ACCEPT_PAUSE_MS = 100
 const SOCKET_MODE = 0o777
 /** The errors of `accept` when the system is short of resources. The client stays in the listen backlog. */
 const RESOURCE_ERRORS: ReadonlySet<number> = new Set([Errno.EMFILE, Errno.ENFILE, Errno.ENOMEM, Errno.ENOBUFS])
-/** A pid that matches no client. */
-const NO_PROGRAM = -1
 const DEFAULT_DIRECTORY = '/dev/shm'
 
 export interface IpcServerOptions {
@@ -191,10 +190,11 @@ export class IpcServer implements ConnectionOwner {
     if (now >= this.#acceptAt) this.#resumeAccepting()
     this.#next.collect(this.#seen)
     const worked = this.#ready.length > 0 || this.#owing.length > 0 || this.#ended.length > 0
-    this.#takeRequests()
-    this.#sendOutput(now)
+    if (this.#ready.length > 0) this.#takeRequests()
+    if (this.#waiting.size > 0) this.#retryWaiting(now)
+    if (this.#owing.length > 0) this.announceEvents()
     // Once all services are closed, release every ended connection now, because the loop may not run again.
-    this.#reap(this.#services.size === 0 ? this.#ended.length : RELEASES_PER_TURN)
+    if (this.#ended.length > 0) this.#reap(this.#services.size === 0 ? this.#ended.length : RELEASES_PER_TURN)
     this.#working = false
     this.#mayWriteBytes = this.#writtenBytesPerTurn
     return worked
@@ -208,11 +208,6 @@ export class IpcServer implements ConnectionOwner {
     return this.#next.await(clock, this.#serve)
   }
 
-  /** Notifies clients of their pending events, as the end of `work` would. */
-  announceEvents(): void {
-    this.announce(NO_PROGRAM)
-  }
-
   /**
    * True if clients are waiting: for events to be announced, or with a request that the loop may not have reported yet.
    */
@@ -224,6 +219,7 @@ export class IpcServer implements ConnectionOwner {
   nextDeadline(): number {
     if (this.#ready.length > 0 || this.#owing.length > 0 || this.#ended.length > 0) return Number.NEGATIVE_INFINITY
     let deadline = Math.min(this.#handshakes.nextDeadline(), this.#acceptAt)
+    if (this.#waiting.size === 0) return deadline
     for (const connection of this.#waiting) if (connection.retryAt < deadline) deadline = connection.retryAt
     return deadline
   }
@@ -307,6 +303,11 @@ export class IpcServer implements ConnectionOwner {
    */
   announce(pid: number): void {
     for (const connection of this.#waiting) if (connection.pid === pid) connection.sendWaiting(this.#now)
+    this.announceEvents()
+  }
+
+  /** Notifies clients of their pending events, as the end of `work` would. */
+  announceEvents(): void {
     const turn = this.#owing
     if (turn.length === 0) return
     this.#owing = this.#spareOwing
@@ -316,7 +317,7 @@ export class IpcServer implements ConnectionOwner {
       connection.isOwing = false
       connection.announce()
     }
-    turn.length = 0
+    truncate(turn)
   }
 
   refusedFile({ pid, service }: Connection, reason: string): void {
@@ -347,15 +348,14 @@ export class IpcServer implements ConnectionOwner {
       if (connection.takeRequests()) this.ready(connection)
       else if (connection.held) this.#held.add(connection)
     }
-    turn.length = 0
+    truncate(turn)
   }
 
-  #sendOutput(now: number): void {
+  #retryWaiting(now: number): void {
     for (const connection of this.#waiting) {
       if (now >= connection.retryAt) connection.sendWaiting(now)
       if (connection.retryAt === Number.POSITIVE_INFINITY) this.#waiting.delete(connection)
     }
-    this.announce(NO_PROGRAM)
   }
 
   #reap(limit: number): void {

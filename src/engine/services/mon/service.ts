@@ -57,7 +57,7 @@ export class MonService implements Service {
 
   nextDeadline(): number {
     let next = Number.POSITIVE_INFINITY
-    for (const resource of this.#resources) next = Math.min(next, resource.sampleAt)
+    for (let i = 0; i < this.#resources.length; i++) next = Math.min(next, this.#resources[i]!.sampleAt)
     return next
   }
 

@@ -76,6 +76,7 @@ export class WdService implements Service {
 
   nextDeadline(): number {
     let next = Number.POSITIVE_INFINITY
+    if (this.#resources.size === 0) return next
     for (const resource of this.#resources.values()) next = Math.min(next, resource.checkAt)
     return next
   }
