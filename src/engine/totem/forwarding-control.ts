@@ -153,8 +153,8 @@ export class ForwardingControl {
   #judgeForwarded(sample: Sample, isGrowing: boolean, baseMs: number, parameters: TotemParameters): void {
     const { ms, bytes, frames, rotations } = sample
     // Small visits leave the links idle, so judge them by what large ones could reach.
-    const rate =
-      (bytes / ms) * (isGrowing ? 1 + (rotations * idleFrames(parameters.netMtu, this.#members)) / frames : 1)
+    const busyShare = frames / (frames + rotations * idleFrames(parameters.netMtu, this.#members))
+    const rate = bytes / (isGrowing ? Math.max(0, ms - rotations * baseMs) * busyShare : ms)
     // rule: forwarding-must-be-faster
     const isSlow = rate < GAIN_MIN * this.#directRate
     // One slow sample is usually a process that waited for a CPU.

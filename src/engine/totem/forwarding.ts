@@ -100,18 +100,22 @@ export class Forwarding {
   }
 
   /**
-   * Starts the sending of new frames in a visit of the installed ring. `allowed` is the allowance for direct sends, and
+   * Starts the sending of new frames in a visit. `allowed` is the allowance for direct sends, and
    * `waiting` the backlog. Returns the allowance in the current mode.
    */
   visit(token: OrfToken, allowed: number, waiting: number): number {
     if (this.#successor === 0) return allowed
     const { now, parameters } = this.#environment.timers
-    if (this.#control !== undefined) this.#steer(this.#control, token)
+    const rotationMs = now - (this.#startedAt ?? Number.NEGATIVE_INFINITY)
+    this.#startedAt = now
+    // The last rotations of RECOVERY are empty, even if a flood follows at once.
+    this.#rotation.baseMs = Math.min(this.#rotation.baseMs, rotationMs)
+    if (this.#log.isRecovering) return allowed
+    if (this.#control !== undefined) this.#steer(this.#control, token, rotationMs)
     // rule: member-vetoes-forwarding
     if (!parameters.forwardsBulk && this.#visits >= 2) token.retransFlag = VETO_FLAG
     this.#visits++
     this.#visitedAt = now
-    this.#startedAt = now
     this.isActive = false
     // rule: light-traffic-is-direct
     if (waiting < BACKLOG_FRAMES_MIN || waiting * parameters.netMtu < BULK_BYTES) return allowed
@@ -132,7 +136,7 @@ export class Forwarding {
   }
 
   tokenReleased(): void {
-    this.#startedAt ??= this.#environment.timers.now
+    if (this.#visits > 0) this.#startedAt ??= this.#environment.timers.now
   }
 
   /** Sends a frame of this node. */
@@ -179,17 +183,14 @@ export class Forwarding {
   }
 
   /** Measures the rotation that ends with this token, and writes the mode of the next one. */
-  #steer(control: ForwardingControl, token: OrfToken): void {
+  #steer(control: ForwardingControl, token: OrfToken, rotationMs: number): void {
     const { now, parameters } = this.#environment.timers
-    if (this.#visits > 0 && this.#startedAt !== undefined) {
-      this.#rotation.baseMs = Math.min(this.#rotation.baseMs, now - this.#startedAt)
-    }
     // Members that have not installed the ring yet still use the token's field.
     if (this.#visits >= 2) {
       const isVetoed = (token.retransFlag & VETO_FLAG) !== 0
       if (isVetoed) control.stop()
       else if (seqLess(token.aru, this.#earlierSeq)) control.lost(this.wasBusy)
-      else if (this.#startedAt !== undefined && this.#measure(token, now - this.#startedAt, control.forwards)) {
+      else if (Number.isFinite(rotationMs) && this.#measure(token, rotationMs, control.forwards)) {
         this.#bulkAt = now
         control.add(this.#rotation, parameters)
       }
@@ -209,7 +210,7 @@ export class Forwarding {
     if (rotation.frames === 0 || (forwards && this.#forwardedIn !== this.#visits)) return false
     for (let i = 1; i <= rotation.frames; i++)
       rotation.bytes += this.#log.queue.get((this.#lastSeq + i) >>> 0)?.len ?? 0
-    // A rotation of one frame is bulk data, too, if it takes long enough for a backlog to build up.
-    return forwards || (rotation.bytes >= BULK_BYTES && (token.backlog >= BACKLOG_FRAMES_MIN || ms >= SAMPLE_MS))
+    // Frames may be half empty. A single one is bulk data, too, if it takes long enough for a backlog to build up.
+    return forwards || (rotation.bytes >= BULK_BYTES / 2 && (token.backlog >= BACKLOG_FRAMES_MIN || ms >= SAMPLE_MS))
   }
 }

@@ -107,7 +107,7 @@ export class Ordering {
     // Do not hold the token while a member is catching up: it would receive only one visit's packets per hold time.
     if (!hold.forwards && token.aruAddr !== 0 && token.aru !== this.history.previousAru) hold.end()
 
-    const frames = log.isRecovering ? allowed : forwarding.visit(token, allowed, outbox.waiting)
+    const frames = forwarding.visit(token, allowed, outbox.waiting)
     const sent = outbox.send(token, ring, this.#flow.limitToWindow(frames, log.lastReleased, token))
     stats.mcast_tx += sent
     if (sent > 0 && hold.isHeld) hold.end()
