@@ -106,6 +106,7 @@ export class MessageForge {
         const mcast = this.mcast
         mcast.nodeId = values.memberId()
         mcast.systemFrom = values.processorOf(mcast.nodeId)
+        mcast.targetNodeId = 0
         mcast.seq = values.seq()
         mcast.encapsulated = kind === 'mcast' ? ORDINARY : WRAPPER
         values.ring(mcast.ring)
@@ -115,6 +116,7 @@ export class MessageForge {
           at += header
         }
         this.#datagram.len = at + this.#payloads.write(buf, at, this.#frameSize - 2 * header, this.wire.littleEndian)
+        if (prng.chance(0.3)) this.#addTarget()
         break
       }
       case 'memb_merge_detect':
@@ -157,16 +159,17 @@ export class MessageForge {
     const prng = this.#prng
     switch (kind) {
       case 'orf_token':
-        this.#changeToken(prng.int(8))
+        this.#changeToken(prng.int(9))
         break
       case 'mcast':
       case 'mcast (wrapper)': {
         const mcast = this.mcast
-        const field = prng.int(5)
+        const field = prng.int(6)
         if (field === 0) mcast.seq = values.seq()
         else if (field === 1) values.ring(mcast.ring)
         else if (field === 2) mcast.nodeId = values.nodeId()
         else if (field === 3) mcast.systemFrom = values.processor()
+        else if (field === 4) this.#addTarget()
         else mcast.encapsulated = prng.pick([0, WRAPPER, ORDINARY, 3, 255])
         break
       }
@@ -192,7 +195,8 @@ export class MessageForge {
         else if (field === 1) commit.memberIndex = prng.int(commit.members.length + 1)
         else if (field === 2) commit.tokenSeq = values.tokenSeq()
         else if (field === 3 && commit.entries.length > 0) this.#changeEntry(prng.pick(commit.entries))
-        else if (field === 4) commit.retransFlag = values.u32()
+        else if (field === 4)
+          commit.retransFlag = prng.chance(0.5) ? values.u32() : commit.retransFlag ^ (1 << prng.int(32))
         else {
           commit.members = values.processors()
           commit.entries = commit.members.map((_, i) => commit.entries[i] ?? createCommitEntry())
@@ -206,6 +210,16 @@ export class MessageForge {
     }
   }
 
+  /** Turns the multicast into a forwarded frame, or into a part of one whose fields often match its length. */
+  #addTarget(): void {
+    const prng = this.#prng
+    const count = prng.pick([0, 0, 1, 2, 8, 9])
+    const payload = this.#datagram.len - this.wire.mcastHeaderLength
+    this.mcast.targetNodeId = this.#values.memberId()
+    this.mcast.guarantee = (count << 8) | prng.int(count + 1)
+    this.mcast.nodeIdField = prng.chance(0.8) ? count * payload : this.#values.u32()
+  }
+
   /** Mutates one token field, or all fields if `field` is -1. */
   #changeToken(field: number): void {
     const values = this.#values
@@ -217,6 +231,8 @@ export class MessageForge {
     if (field === 4 || field < 0) values.ring(token.ring)
     if (field === 5 || field < 0) token.backlog = values.u32()
     if (field === 6 || field < 0) token.fcc = values.u32()
+    // The flags and the visit limit of forwarding, in an otherwise valid token.
+    if (field === 8) token.retransFlag = this.#prng.int(8) | (this.#prng.pick([0, 1, 17, 255]) << 8)
     if (field === 7 || field < 0) {
       token.retransFlag = this.#prng.pick([0, 1, values.u32()])
       token.retransmitCount = this.#prng.pick([0, 1, 30])

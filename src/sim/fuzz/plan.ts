@@ -17,7 +17,7 @@ export const LARGEST_RING = 16
 const FAIL_RECV_VISITS = 100
 
 export function fuzzTimers(): TotemParameters {
-  return { ...SHORT_TIMERS, failRecvConst: FAIL_RECV_VISITS }
+  return { ...SHORT_TIMERS, failRecvConst: FAIL_RECV_VISITS, forwardsBulk: true }
 }
 
 export function choosePlan(
