@@ -30,7 +30,7 @@ export function method(seconds: number): string {
   return (
     `shaped links are counted at the last node over ${seconds} s, after a warm-up of ${seconds} s for one sender and ` +
     `${seconds / 2} s for all (twice that with 16 nodes over knet); other floods are medians of ${ROUNDS} runs of ` +
-    `${seconds / 10} s after one to warm up; idle daemons are measured for ${seconds} s, after ${1.5 * seconds} s`
+    `${seconds / 10} s after one to warm up; idle daemons are measured for ${seconds} s, after ${4.5 * seconds} s`
   )
 }
 
@@ -63,7 +63,7 @@ async function medianOf(measure: () => Promise<number>): Promise<number> {
 
 async function measureIdle(rings: Pair<Ring>, { seconds, report }: Plan): Promise<void> {
   // Compilation and garbage collection after the start are not idle cost.
-  await pause(1.5 * seconds * 1000)
+  await pause(4.5 * seconds * 1000)
   const result = await atOnce(rings, async ({ peers }) => {
     const before = processorTime(peers)
     await pause(seconds * 1000)

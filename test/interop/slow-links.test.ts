@@ -72,6 +72,10 @@ describe('a flood', { skip: interopSkip() }, () => {
         assert.deepEqual(await flood(peers, count), [])
         return (await queueOfSender(testbed)).bytes - before.bytes < 2 * count * MESSAGE_BYTES || undefined
       })
+      const { stdout } = await testbed
+        .host(2)
+        .run('corosync-cmapctl', ['-m', 'stats', '-g', 'stats.srp.forwarded_bytes'])
+      assert.match(stdout, /\(u64\) = [1-9]/)
     })
   }
 

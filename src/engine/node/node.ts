@@ -158,6 +158,7 @@ export class ClusterNode {
     defineRingStats(stats, { ring: this.ring, now, sendFailures: options.sendFailures ?? (() => 0) })
     stats.defineUnlisted(CPG_SLOTS_KEY, () => ({ type: 'u8', value: 1 }))
     stats.defineUnlisted(CPG_SAFETY_KEY, () => ({ type: 'u8', value: 1 }))
+    stats.defineUnlisted('stats.srp.forwarded_bytes', () => ({ type: 'u64', value: BigInt(this.ring.forwardedBytes) }))
     stats.defineUnlisted(EXITED_NODES_KEY, () => ({ type: 'str', value: exited.nodeIds.join(' ') }))
     if (readings !== undefined) {
       this.#scheduleMisses = new ScheduleMisses({

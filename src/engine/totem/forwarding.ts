@@ -36,6 +36,8 @@ const PAUSE_AFTER_TOKEN_LOSS = 30
 export class Forwarding {
   /** True if this visit's new frames go to the successor only. */
   isActive = false
+  /** The bytes that this node has sent to its successor only, its own included. */
+  sentBytes = 0
   readonly #environment: RingEnvironment
   readonly #log: ReceiveLog
   readonly #parts = new FrameParts()
@@ -174,6 +176,7 @@ export class Forwarding {
     // rule: forward-until-origin
     if (successor !== 0 && successor !== originNodeId) {
       writeTarget(buf, off, successor)
+      this.sentBytes += len
       const { lower } = this.#environment
       if (lower.forward === undefined) lower.unicast(successor, buf, off, len)
       else lower.forward(successor, buf, off, len)

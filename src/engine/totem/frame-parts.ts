@@ -6,14 +6,18 @@
 import { FRAME_SIZE_MAX, type McastHeader } from '../../base/wire/generation.js'
 import { MCAST_LENGTH, writePartFields } from '../../base/wire/generation3.js'
 import { Frame } from './frame.js'
+import { SORT_QUEUE_SIZE } from './sort-queue.js'
 
 /** Each part costs a header, a short datagram and a system call. */
 const PART_BYTES_MIN = 7000
 const PARTS_MAX = 8
 const COUNT_SHIFT = 8
 const INDEX_MASK = 0xff
-/** The frames that can be incomplete at once. If parts are reordered further, their frame is retransmitted. */
-const SLOTS = 4
+/**
+ * The frames that can be incomplete at once; beyond that, the oldest is left to retransmission. With `link_mode: rr`,
+ * the parts on one link can be a whole rotation ahead of those on another.
+ */
+export const INCOMPLETE_FRAMES_MAX = 128
 
 /** The number of parts in which a frame of this length travels through a ring of this size. */
 export function partCount(length: number, members: number): number {
@@ -26,8 +30,7 @@ export function isPart({ targetNodeId, guarantee }: McastHeader): boolean {
 
 interface Slot {
   readonly frame: Frame
-  seq: number
-  count: number
+  readonly count: number
   /** One bit for each part that has arrived. */
   received: number
 }
@@ -35,7 +38,9 @@ interface Slot {
 export class FrameParts {
   /** The frame that the last `add` has completed, if any. It is valid until the next call. */
   completed: Frame | undefined
-  readonly #slots: (Slot | undefined)[] = []
+  /** By sequence number, oldest first. */
+  readonly #slots = new Map<number, Slot>()
+  #spare: Frame | undefined
   #scratch: Frame | undefined
 
   /** Returns one part of a frame. It is valid until the next call. */
@@ -72,22 +77,30 @@ export class FrameParts {
       frame.buf.set(buf.subarray(off, off + MCAST_LENGTH))
       writePartFields(frame.buf, 0, 0, 0)
       this.completed = frame
+      this.#spare = frame
+      this.#slots.delete(seq)
     }
     return this.#copy(buf, off, len)
   }
 
   /** Discards incomplete frames, because a new ring uses the same sequence numbers. */
   clear(): void {
-    this.#slots.length = 0
+    this.#slots.clear()
   }
 
   #slotOf(seq: number, count: number, length: number): Slot {
-    const slot = this.#slots[seq % SLOTS] ?? { frame: largestFrame(), seq, count, received: 0 }
-    this.#slots[seq % SLOTS] = slot
-    if (slot.seq !== seq || slot.count !== count || slot.frame.len !== length) slot.received = 0
-    slot.seq = seq
-    slot.count = count
+    const slots = this.#slots
+    const known = slots.get(seq)
+    if (known?.count === count && known.frame.len === length) return known
+    // Also drop what has long been retransmitted, before its sequence number is used again.
+    for (const oldest of slots.keys()) {
+      if (slots.size < INCOMPLETE_FRAMES_MAX && Math.abs((seq - oldest) | 0) < SORT_QUEUE_SIZE) break
+      slots.delete(oldest)
+    }
+    const slot = { frame: this.#spare ?? largestFrame(), count, received: 0 }
+    this.#spare = undefined
     slot.frame.len = length
+    slots.set(seq, slot)
     return slot
   }
 

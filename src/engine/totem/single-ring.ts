@@ -418,6 +418,11 @@ export class SingleRing {
     return this.#samples.meanBacklog
   }
 
+  /** The bytes of bulk data that this node has sent along the ring. */
+  get forwardedBytes(): number {
+    return this.#ordering.forwarding.sentBytes
+  }
+
   /** The ring installed last, or the one being formed. */
   get ring(): RingIdentity {
     return ringIdentity(this.#wire, this.#membership.ring)

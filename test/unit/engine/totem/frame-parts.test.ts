@@ -4,7 +4,7 @@ import { describe, it } from 'node:test'
 import { createMcastHeader } from '../../../../src/base/wire/generation.js'
 import { createGeneration3 } from '../../../../src/base/wire/generation3.js'
 import { Frame } from '../../../../src/engine/totem/frame.js'
-import { FrameParts } from '../../../../src/engine/totem/frame-parts.js'
+import { FrameParts, INCOMPLETE_FRAMES_MAX } from '../../../../src/engine/totem/frame-parts.js'
 
 function split(seq: number, littleEndian = true) {
   const bytes = new Uint8Array(randomBytes(30_001))
@@ -46,6 +46,14 @@ describe('the parts of a forwarded frame', () => {
         [true, true, bytes],
       )
     }
+  })
+
+  it('wait for those on a slower link, up to a limit', () => {
+    const receiver = new FrameParts()
+    const frames = Array.from({ length: INCOMPLETE_FRAMES_MAX + 1 }, (_, seq) => split(seq))
+    for (const { parts } of frames) for (const part of parts.slice(1)) add(receiver, part)
+    assert.deepEqual(add(receiver, frames[1]!.parts[0]), frames[1]!.bytes)
+    assert.equal(add(receiver, frames[0]!.parts[0]), true)
   })
 
   it('are dropped if their fields do not fit', () => {
