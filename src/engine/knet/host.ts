@@ -2,13 +2,15 @@
 // state changes. Out: the paths for the next packet. It does not know the packet format or contents.
 
 import type { LogSink } from '../../base/log-types.js'
-import { Defragmenter, PACKETS_AT_ONCE } from './defragmenter.js'
+import { Defragmenter } from './defragmenter.js'
 import type { KnetLink } from './link.js'
 import { isBehind, SequenceWindow } from './sequence-window.js'
 import type { LinkMode } from './types.js'
 
 /** Packets sent more than this far apart are assumed not to be reordered, even on different links. */
 const OVERTAKING_US = 50_000
+/** An incomplete packet is dropped this many numbers later. A fast link can be a rotation ahead of a slow one. */
+const REASSEMBLY_NUMBERS = 1024
 
 export class KnetHost {
   readonly nodeId: number
@@ -23,7 +25,7 @@ export class KnetHost {
   turns: readonly (readonly number[])[] = []
   readonly window = new SequenceWindow()
   readonly defragmenter = new Defragmenter()
-  readonly #isRecent = (number: number): boolean => this.window.isWithin(number, PACKETS_AT_ONCE + 1)
+  readonly #isRecent = (number: number): boolean => this.window.isWithin(number, REASSEMBLY_NUMBERS)
   readonly #mode: LinkMode
   readonly #log: LogSink
   #turn = 0
