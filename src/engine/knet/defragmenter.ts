@@ -36,6 +36,11 @@ export class Defragmenter {
     return this.#find(number) !== undefined
   }
 
+  /** True if another packet would displace one that is in reassembly. */
+  get isFull(): boolean {
+    return this.#assemblies.length === PACKETS_AT_ONCE && !this.has(0)
+  }
+
   clear(): void {
     for (const assembly of this.#assemblies) assembly.number = 0
   }

@@ -2,7 +2,7 @@
 // state changes. Out: the paths for the next packet. It does not know the packet format or contents.
 
 import type { LogSink } from '../../base/log-types.js'
-import { Defragmenter } from './defragmenter.js'
+import { Defragmenter, PACKETS_AT_ONCE } from './defragmenter.js'
 import type { KnetLink } from './link.js'
 import { isBehind, SequenceWindow } from './sequence-window.js'
 import type { LinkMode } from './types.js'
@@ -25,6 +25,7 @@ export class KnetHost {
   turns: readonly (readonly number[])[] = []
   readonly window = new SequenceWindow()
   readonly defragmenter = new Defragmenter()
+  readonly #isNewest = (number: number): boolean => this.window.isWithin(number, PACKETS_AT_ONCE + 1)
   readonly #isRecent = (number: number): boolean => this.window.isWithin(number, REASSEMBLY_NUMBERS)
   readonly #mode: LinkMode
   readonly #log: LogSink
@@ -132,7 +133,7 @@ export class KnetHost {
       // This packet was already evicted from reassembly to make room for newer ones.
       if (!this.window.isUnbegun(number)) return false
       this.window.begun(number)
-      this.defragmenter.expire(this.#isRecent)
+      this.defragmenter.expire(this.defragmenter.isFull ? this.#isNewest : this.#isRecent)
     }
     return this.defragmenter.add(number, fragments, fragment, buf, off, len)
   }

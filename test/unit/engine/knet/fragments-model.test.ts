@@ -114,3 +114,14 @@ describe('the packets of one peer', () => {
     )
   })
 })
+
+describe('a packet on a slow link', () => {
+  it('is reassembled although hundreds have overtaken it on another', () => {
+    const host = new KnetHost(1, 'rr', () => {})
+    const add = (number: number, fragment: number) =>
+      host.isNew(number) && host.addFragment(number, 2, fragment, new Uint8Array(8), 0, 8)
+    add(1, 1)
+    for (let number = 2; number < 500; number++) assert.deepEqual([add(number, 1), add(number, 2)], [false, true])
+    assert.equal(add(1, 2), true)
+  })
+})
