@@ -29,7 +29,7 @@ const GROWTH_MAX = 8
 /** A visit must fit into a transport's backlog for one path, 4 MiB with headers. */
 const VISIT_BYTES_MAX = 3.5 * (1 << 20)
 export const VISIT_FRAMES_MAX = 255
-/** The slower mode is measured again after this multiple of the time that it took. It grows while the result holds. */
+/** The slower mode is measured again after this multiple of the time that it cost. It grows while the result holds. */
 const PAUSE_FACTOR_MIN = 16
 const PAUSE_FACTOR_MAX = 256
 const PAUSE_MAX_MS = 60_000
@@ -65,6 +65,7 @@ export class ForwardingControl {
   /** The time with bulk data in this phase, and the time after which the other mode is measured. */
   #phaseMs = 0
   #pauseMs: number
+  #phaseBytes = 0
   #pauseFactor = PAUSE_FACTOR_MIN
   #sample = emptySample()
 
@@ -102,7 +103,10 @@ export class ForwardingControl {
   }
 
   add(rotation: Readonly<Rotation>, parameters: TotemParameters): void {
-    if (this.phase === 'forwarding' && rotation.ms >= parameters.tokenRetransmitMs) {
+    // A rotation is also long if more members start to send, but then it carries more.
+    const hasStalled =
+      rotation.ms >= parameters.tokenRetransmitMs && rotation.bytes / rotation.ms < this.#forwardedRate / 4
+    if (this.phase === 'forwarding' && hasStalled) {
       this.lost(true)
       return
     }
@@ -112,6 +116,7 @@ export class ForwardingControl {
     sample.bytes += rotation.bytes
     sample.rotations++
     this.#phaseMs += rotation.ms
+    this.#phaseBytes += rotation.bytes
     const isGrowing = this.forwards && this.#resize(rotation, parameters)
     if (sample.ms < SAMPLE_MS) return
     this.#sample = emptySample()
@@ -160,7 +165,8 @@ export class ForwardingControl {
     // One slow sample is usually a process that waited for a CPU.
     const hasLost = isSlow && (this.#wasSlow || this.phase === 'trial')
     this.#wasSlow = isSlow
-    if (hasLost) this.#fallBack('notFaster', this.phase === 'trial' ? this.#phaseMs : ms)
+    // A trial that was about as fast, perhaps because its code was not compiled yet, has cost little.
+    if (hasLost) this.#fallBack('notFaster', Math.max(SAMPLE_MS, this.#phaseMs - this.#phaseBytes / this.#directRate))
     if (isSlow || isGrowing) return
     this.#forwardedRate = rate
     if (this.phase === 'trial') {
@@ -193,6 +199,7 @@ export class ForwardingControl {
   #enter(phase: ForwardingPhase, costMs: number): void {
     this.phase = phase
     this.#phaseMs = 0
+    this.#phaseBytes = 0
     this.#sample = emptySample()
     this.#pauseMs = Math.min(this.#pauseFactor * costMs, PAUSE_MAX_MS)
     if (costMs > 0) this.#pauseFactor = Math.min(4 * this.#pauseFactor, PAUSE_FACTOR_MAX)
