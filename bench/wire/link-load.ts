@@ -1,5 +1,5 @@
 // The load on a ring with shaped links: one client of link-load.c on each node. Floods are only ever added, because
-// the backlog of a daemon can take minutes to drain. The clients exit with their hosts.
+// the backlog of a daemon can take minutes to drain.
 
 import { compileClient } from '../../test/support/testbed/clients.js'
 import { type Host, type HostProcess, pause } from '../../test/support/testbed/testbed.js'
@@ -22,6 +22,10 @@ export class LinkLoad {
 
   async joined(): Promise<void> {
     await Promise.all(this.#clients.map(ready))
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#clients.map(client => client.stop('SIGKILL')))
   }
 
   /** Starts a flood on the first `senders` nodes. */

@@ -23,13 +23,16 @@ export interface Plan {
   readonly report: (load: Load, result: Result) => void
 }
 
+/** Above this sum of link rates, forwarding takes most of two cores. */
+const SHARED_MEGABITS_MAX = 500
+
 type Ring = LoadedRing<BenchEngine>
 type Pair<T> = readonly [c: T, ours: T]
 
 export function method(seconds: number): string {
   return (
     `shaped links are counted at the last node over ${seconds} s, after a warm-up of ${seconds} s for one sender and ` +
-    `${seconds / 2} s for all (twice that with 16 nodes over knet); other floods are medians of ${ROUNDS} runs of ` +
+    `${seconds / 2} s for all (twice that with more than 3 nodes over knet); other floods are medians of ${ROUNDS} runs of ` +
     `${seconds / 10} s after one to warm up; idle daemons are measured for ${seconds} s, after ${4.5 * seconds} s`
   )
 }
@@ -72,26 +75,40 @@ async function measureIdle(rings: Pair<Ring>, { seconds, report }: Plan): Promis
   report('idle', result)
 }
 
-/** The links are the bottleneck, and each ring has its own, so both run at the same time. */
-async function measureShaped([c, ours]: Pair<Ring>, { ring, loads, seconds, report }: Plan): Promise<void> {
+/** Each ring has its own links, so both run at the same time, unless they would saturate the processors. */
+async function measureShaped([c, ours]: Pair<Ring>, plan: Plan): Promise<void> {
+  const { ring, seconds, report } = plan
   const rotationMs = (await bareRotationUs(hostsOf(ours))) / 1000
   const limit = await bareThroughput(hostsOf(ours).slice(0, 2), seconds / 5)
-  const pair = [new LinkLoad(hostsOf(c)), new LinkLoad(hostsOf(ours))] as const
-  await Promise.all(pair.map(load => load.joined()))
-  const count = async (): Promise<Result> => ({ ...(await atOnce(pair, load => load.throughput(seconds))), limit })
-  // With direct sends, one rotation of that ring takes 7 s.
-  const warmUpSeconds = ring.nodes === 16 && ring.transport === 'knet' ? 2 * seconds : seconds
+  const first = readShaped(ours, plan)
+  if (ring.nodes * ring.megabits! > SHARED_MEGABITS_MAX) await first
+  const [ofOurs, ofC] = await Promise.all([first, readShaped(c, plan)])
+  for (const [load, reading] of ofOurs) {
+    report(load, { c: ofC.get(load)!, ours: reading, limit: load === 'wait' ? rotationMs : limit })
+  }
+}
 
-  for (const load of pair) load.flood(1)
-  report('start', await count())
+async function readShaped(
+  measured: Ring,
+  { ring, loads, seconds }: Plan,
+): Promise<Map<Plan['loads'][number], Reading>> {
+  const readings = new Map<Plan['loads'][number], Reading>()
+  const load = new LinkLoad(hostsOf(measured))
+  await load.joined()
+  // With direct sends, one rotation of 16 nodes takes 7 s.
+  const warmUpSeconds = ring.nodes > 3 && ring.transport === 'knet' ? 2 * seconds : seconds
+  load.flood(1)
+  readings.set('start', await load.throughput(seconds))
   await pause((warmUpSeconds - seconds) * 1000)
-  if (loads.includes('one')) report('one', await count())
-  if (loads.includes('wait'))
-    report('wait', { ...(await atOnce(pair, load => load.latency(warmUpSeconds / 2))), limit: rotationMs })
-  if (!loads.includes('all')) return
-  for (const load of pair) load.flood(ring.nodes)
-  await pause((warmUpSeconds / 2) * 1000)
-  report('all', await count())
+  if (loads.includes('one')) readings.set('one', await load.throughput(seconds))
+  if (loads.includes('wait')) readings.set('wait', await load.latency(warmUpSeconds / 2))
+  if (loads.includes('all')) {
+    load.flood(ring.nodes)
+    await pause((warmUpSeconds / 2) * 1000)
+    readings.set('all', await load.throughput(seconds))
+  }
+  await load.stop()
+  return readings
 }
 
 /** The processors are the bottleneck, so the rings and the probe take turns. */
