@@ -66,10 +66,15 @@ export class ReadBarriers {
   /** Runs after every event of the group. */
   review(): void {
     if (this.isEmpty) return
-    if (this.#core.committingTerm !== this.#term) for (const read of this.clear()) this.#owner.syncInstead(read)
+    if (this.#core.committingTerm !== this.#term) this.moveToLog()
     while (!this.isEmpty && this.#barriers[0]!.length <= this.#core.memory.log.committed) {
       for (const read of this.#barriers.shift()!.reads) this.#owner.completed(read)
     }
+  }
+
+  /** Call this before the replica submits an entry, so that its calls take effect in order. */
+  moveToLog(): void {
+    if (!this.isEmpty) for (const read of this.clear()) this.#owner.syncInstead(read)
   }
 
   /** Removes and returns the pending reads. */

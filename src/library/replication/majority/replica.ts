@@ -316,6 +316,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     placed?: () => void,
   ): void {
     if (this.#refuses(reject)) return
+    this.#barriers.moveToLog()
     const { partBytes, machine, service } = this.#options
     const storesNoData = service !== undefined && machine.isBookkeeping?.(data)
     const numbers = splitCommand(data, partBytes, storesNoData).map(part => this.#core.submit(part))
@@ -327,6 +328,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   /** Calls back when this replica has applied all commands that were acknowledged before. */
   sync(resolve: () => void, reject: (error: unknown) => void): void {
     if (this.#refuses(reject)) return
+    this.#barriers.moveToLog()
     const number = this.#core.sync()
     const waiting = this.#syncs.get(number)
     if (waiting === undefined) this.#syncs.set(number, [{ resolve, reject }])

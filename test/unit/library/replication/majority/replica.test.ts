@@ -140,6 +140,15 @@ describe('a linearizable read', () => {
     assert.deepEqual(seen, [0])
   })
 
+  it('does not see a later command of the reader, even across a ring change', () => {
+    const { ring, write, reader, seen, read } = durableRing()
+    read()
+    reader.submit(new Uint8Array(1), () => {}, assert.ifError)
+    ring.reform()
+    write()
+    assert.deepEqual([seen, reader.index], [[0], 1])
+  })
+
   it('fails when the replica closes', () => {
     const { reader, seen, read } = durableRing()
     const error = new Error('closed')
