@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { Socket } from 'node:net'
-import { it, type TestContext } from 'node:test'
+import { it, mock, type TestContext } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { SYSTEM_TIMERS } from '../../../../../src/library/core/timers.js'
 import * as sa from '../../../../../src/sa.js'
@@ -51,7 +51,10 @@ function scenario(service: string, steps: (stall: Stall) => Promise<void>) {
 
 async function leaveReplyUnread(socket: Socket) {
   socket.pause()
-  while (socket.readableLength === 0) await nextTurn()
+  // A paused client reads nothing, so watch the server write the reply.
+  const write = mock.method(Socket.prototype, 'write')
+  while (!write.mock.calls.some(call => String(call.arguments[0]).includes('"result"'))) await nextTurn()
+  write.mock.restore()
 }
 
 async function openQueue() {
