@@ -54,6 +54,11 @@ class Sharing {
     await this.#says(program, 'ready')
   }
 
+  /** Without the state, a restarted node cannot help to form a majority after the next fault. */
+  async synced(): Promise<void> {
+    for (const program of this.programs.values()) await this.#says(program, 'synced')
+  }
+
   async #says(program: HostProcess, words: string): Promise<void> {
     const seen = () => `${program.stdout}\n${program.stderr}`
     await until(`'${words}'`, CHANGE_MS, () => (program.stdout.includes(words) ? true : undefined), seen)
@@ -130,6 +135,7 @@ for (const isHosted of [true, false]) {
         sharing.programs.get(holder.node)!.signal('SIGKILL')
         const next = await sharing.next(holder)
         await sharing.startProgram(holder.node)
+        await sharing.synced()
         holder = next
       })
 

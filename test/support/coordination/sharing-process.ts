@@ -17,6 +17,8 @@ const counts = cluster.map<Count>('counts')
 console.log('ready')
 // The first start of a service needs all nodes.
 await counts.entries()
+await cluster.locks()
+console.log('synced')
 for (;;) {
   const lock = await cluster.lock('printer', { ttlMs: TTL_MS }).catch(error => {
     // The node is partitioned.
