@@ -63,7 +63,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a read does not wait for what was answered before',
-    change: rewrite('sync-before-read', 'await this.#open()'),
+    change: rewrite('sync-before-read', 'await this.open()'),
     focus: MAPS,
     fault: /no order explains|ms (early|late)|ephemeral entry/,
   },
