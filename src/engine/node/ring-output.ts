@@ -6,6 +6,7 @@ import type { Loopback } from './loopback.js'
 import type { NodeNetwork, NodeOutput } from './types.js'
 
 export class RingOutput implements TotemLower {
+  readonly forward: TotemLower['forward']
   readonly #nodeId: number
   readonly #network: NodeNetwork
   readonly #loopback: Loopback
@@ -14,6 +15,7 @@ export class RingOutput implements TotemLower {
   constructor(nodeId: number, output: NodeOutput, loopback: Loopback) {
     this.#nodeId = nodeId
     this.#network = output.network
+    this.forward = output.network.forward?.bind(output.network)
     this.#loopback = loopback
     this.#output = output
   }
@@ -26,11 +28,6 @@ export class RingOutput implements TotemLower {
   multicast(buf: Uint8Array, off: number, len: number, loopback: boolean): void {
     if (loopback) this.#loopback.push(buf, off, len)
     this.#network.multicast(buf, off, len)
-  }
-
-  forward(nodeId: number, buf: Uint8Array, off: number, len: number): void {
-    if (this.#network.forward === undefined) this.#network.unicast(nodeId, buf, off, len)
-    else this.#network.forward(nodeId, buf, off, len)
   }
 
   discardInput(): number {

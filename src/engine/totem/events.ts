@@ -95,7 +95,7 @@ export type TotemEvent =
   | { readonly kind: 'yields'; readonly nodeIds: readonly number[] }
   /** Precedes 'membershipFormed' if a running node was excluded because of these broken paths between node ids. */
   | { readonly kind: 'waysBroken'; readonly ways: readonly { readonly from: number; readonly to: number }[] }
-  /** The representative has compared forwarding with direct sends. The ring forwards bulk data only after `faster`. */
+  /** The representative has compared forwarding with direct sends. Only `faster` lets forwarding continue. */
   | { readonly kind: 'forwarding'; readonly verdict: ForwardingVerdict }
   /** The ring is idle: this node, its representative, holds the token for a while. */
   | { readonly kind: 'tokenHeld' }

@@ -82,7 +82,7 @@ export interface TotemLower {
    */
   multicast(buf: Uint8Array, off: number, len: number, loopback: boolean): void
   /** Like `unicast`, but the datagram may be queued like a multicast. If omitted, `unicast` is used. */
-  forward?(nodeId: number, buf: Uint8Array, off: number, len: number): void
+  readonly forward?: TotemLower['unicast'] | undefined
   /** Discards every datagram that was received but not handed to the ring yet. Returns their number. */
   discardInput(): number
   /** Stores the ring sequence number before the ring is used. Synchronous. A failure is fatal, and throws. */

@@ -27,7 +27,7 @@ export class SafeDelivery implements CpgListener {
   /** True once the listener has been notified that earlier messages may be missing. */
   #isTorn = false
 
-  constructor(listener: CpgListener, position: () => number, hasEarlyReceipts = false, nodeId = 0) {
+  constructor(listener: CpgListener, position: () => number, hasEarlyReceipts: boolean, nodeId: number) {
     this.#nodeId = nodeId
     this.#listener = listener
     this.#position = position
