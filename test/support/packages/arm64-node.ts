@@ -3,7 +3,7 @@
 
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { run } from '../power-cuts/guest-image.js'
+import { run } from '../qemu/guest-image.js'
 
 const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg'
 

@@ -6,7 +6,7 @@ import { generateKeyPairSync, randomUUID } from 'node:crypto'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { run } from '../power-cuts/guest-image.js'
+import { run } from '../qemu/guest-image.js'
 import { type CommandResult, type Host, Testbed, until } from '../testbed/testbed.js'
 import { RECIPES } from './container.js'
 

@@ -12,7 +12,7 @@ import { createInterface } from 'node:readline'
 import { wholeNumber } from '../../../bench/command-line.js'
 import { readOptions } from '../../../bench/options.js'
 import { DAMAGED_PREFIX } from '../../../src/library/replication/storage/file-names.js'
-import { buildGuest, type GuestImage } from './guest-image.js'
+import { buildGuest, type GuestImage } from '../qemu/guest-image.js'
 
 const NODE_IDS = [1, 2, 3]
 const BOOT_TIMEOUT_MS = 600_000

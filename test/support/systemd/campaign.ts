@@ -5,9 +5,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { readOptions } from '../../../bench/options.js'
-import { SystemdGuest } from './guest.js'
+import { QemuGuest } from '../qemu/guest.js'
 import { GuestNode } from './node.js'
-import { buildSystemdGuest, type SystemdImage } from './root-disk.js'
+import { buildQemuGuest, type SystemdImage } from './root-disk.js'
 import { SCENARIOS } from './scenarios.js'
 
 const LOG_LINES = 60
@@ -17,7 +17,7 @@ const options = readOptions({
   accel: { type: 'string', default: 'tcg' },
 })
 
-async function printLogs(guest: SystemdGuest): Promise<void> {
+async function printLogs(guest: QemuGuest): Promise<void> {
   console.log(guest.console.slice(-LOG_LINES).join('\n'))
   const journal = guest.run(`journalctl -o short-monotonic -n ${LOG_LINES}`)
   console.log(await journal.catch(({ message }) => `no journal: ${message}`))
@@ -26,12 +26,12 @@ async function printLogs(guest: SystemdGuest): Promise<void> {
 /** Returns the scenarios that have failed. They share a guest until one fails or takes it down. */
 async function runScenarios(image: SystemdImage, names: readonly string[]): Promise<string[]> {
   const failed: string[] = []
-  let guest: SystemdGuest | undefined
+  let guest: QemuGuest | undefined
   for (const name of names) {
     console.log(name)
     try {
       if (!guest?.isRunning) {
-        guest = new SystemdGuest(image, options.accel)
+        guest = new QemuGuest(image, options.accel)
         await guest.reply('the boot')
       }
       await SCENARIOS[name]!(new GuestNode(guest), result => console.log(`  ok: ${result}`))
@@ -54,7 +54,7 @@ try {
   const names = options.only.split(',')
   const unknown = names.find(name => !Object.hasOwn(SCENARIOS, name))
   if (unknown !== undefined) throw new Error(`there is no scenario '${unknown}'; --help lists them`)
-  const failed = await runScenarios(buildSystemdGuest(resolve('.campaign'), work), names)
+  const failed = await runScenarios(buildQemuGuest(resolve('.campaign'), work), names)
   if (failed.length > 0) throw new Error(`failed: ${failed.join(', ')}`)
   console.log('passed')
 } catch (error) {

@@ -1,7 +1,7 @@
 // The cluster of one node in the guest of the systemd campaign: its files, and stand-ins for components. These report
 // their starts and stops on the console, which outlives a shutdown or a reset.
 
-import type { SystemdGuest } from './guest.js'
+import type { QemuGuest } from '../qemu/guest.js'
 
 const CURRENT_RING = `totem {
   version: 2
@@ -86,11 +86,11 @@ export interface NodeSettings {
 }
 
 export class GuestNode {
-  readonly guest: SystemdGuest
+  readonly guest: QemuGuest
   /** The console lines before this one have been taken. */
   #taken = 0
 
-  constructor(guest: SystemdGuest) {
+  constructor(guest: QemuGuest) {
     this.guest = guest
   }
 

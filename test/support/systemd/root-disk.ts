@@ -3,7 +3,8 @@
 
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { buildInitramfs, type GuestImage, PROJECT, run } from '../power-cuts/guest-image.js'
+import { GUEST_SHELL } from '../qemu/guest.js'
+import { buildInitramfs, type GuestImage, PROJECT, run } from '../qemu/guest-image.js'
 
 const PACKAGES = [
   ...['base-files', 'bash', 'coreutils', 'dash', 'debianutils', 'findutils', 'grep', 'hostname', 'libc-bin', 'sed'],
@@ -14,18 +15,6 @@ const PACKAGES = [
 const SKIPPED = /^(python3|libpython3|libsnmp|usrmerge)[\w.+-]*$/
 const MERGED = ['bin', 'sbin', 'lib', 'lib64']
 
-/** Runs each line, which is a script in base64, and reports its exit code. */
-const SHELL = `#!/bin/sh
-stty raw -echo
-echo '@@ 0'
-while read -r line; do
-  sh -c "$(echo "$line" | base64 -d)" </dev/null >/run/campaign-output 2>&1
-  code=$?
-  cat /run/campaign-output
-  echo "@@ $code"
-done
-`
-
 const FILES = {
   'etc/hostname': 'n1\n',
   'etc/hosts': '127.0.0.1 localhost n1\n',
@@ -35,7 +24,7 @@ const FILES = {
   'etc/systemd/system/campaign.target': '[Unit]\nRequires=basic.target\nWants=dbus.service campaign.service\n',
   'etc/systemd/system/campaign.service':
     '[Service]\nExecStart=/bin/sh /campaign-shell\nStandardInput=tty\nTTYPath=/dev/ttyS1\nOOMPolicy=continue\n',
-  'campaign-shell': SHELL,
+  'campaign-shell': GUEST_SHELL,
 }
 
 export interface SystemdImage extends GuestImage {
@@ -75,7 +64,7 @@ function makeDisk(path: string, size: string, ...options: string[]): string {
   return path
 }
 
-export function buildSystemdGuest(caches: string, work: string): SystemdImage {
+export function buildQemuGuest(caches: string, work: string): SystemdImage {
   const root = join(work, 'debian')
   run('cp', ['-a', unpackDebian(join(caches, 'systemd')), root])
   unpack(run(join(PROJECT, 'scripts/package-deb.sh'), [work]).trim(), root)

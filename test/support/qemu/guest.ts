@@ -1,25 +1,41 @@
-// A running guest of the systemd campaign, without a network. In: shell scripts, on its second serial port. Out: their
-// output, and the lines of its console. Its disks are the same at each boot.
+// A running qemu guest. In: shell scripts, for GUEST_SHELL on its second serial port. Out: their output, and the lines
+// of its console. Its disks are the same at each boot.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { SystemdImage } from './root-disk.js'
+import type { GuestImage } from './guest-image.js'
 
 /** Software emulation is slow. */
 const WAIT_MS = 300_000
 const POLL_MS = 20
 const KERNEL_OPTIONS = 'console=ttyS0 quiet no_timer_check panic=-1 printk.devkmsg=on systemd.unit=campaign.target'
 
-export class SystemdGuest {
+/** Runs each line, which is a script in base64, and reports its exit code. */
+export const GUEST_SHELL = `#!/bin/sh
+stty raw -echo
+echo '@@ 0'
+while read -r line; do
+  sh -c "$(echo "$line" | base64 -d)" </dev/null >/run/campaign-output 2>&1
+  code=$?
+  cat /run/campaign-output
+  echo "@@ $code"
+done
+`
+
+export class QemuGuest {
   readonly console: string[] = []
   readonly #qemu: ChildProcess
   readonly #shell: Socket
   #output = ''
   isRunning = true
 
-  constructor(image: SystemdImage, accel: string) {
+  constructor(
+    image: GuestImage & { readonly disks: readonly string[] },
+    accel: string,
+    devices: readonly string[] = [],
+  ) {
     this.#qemu = spawn(
       'qemu-system-x86_64',
       [
@@ -27,6 +43,7 @@ export class SystemdGuest {
         ...['-serial', 'stdio', '-chardev', 'socket,id=shell,fd=3', '-serial', 'chardev:shell'],
         ...['-kernel', image.kernel, '-initrd', image.initramfs, '-append', KERNEL_OPTIONS],
         ...image.disks.flatMap(disk => ['-drive', `file=${disk},format=raw,if=virtio,snapshot=on`]),
+        ...devices,
       ],
       { stdio: ['pipe', 'pipe', 'inherit', 'pipe'] },
     )
@@ -61,7 +78,7 @@ export class SystemdGuest {
     return { code: Number(code), output: output!.trim() }
   }
 
-  attempt(script: string): ReturnType<SystemdGuest['reply']> {
+  attempt(script: string): ReturnType<QemuGuest['reply']> {
     this.#shell.write(`${Buffer.from(script).toString('base64')}\n`)
     return this.reply(script)
   }

@@ -1,6 +1,6 @@
 // Builds the guest of the power-cut campaign: Debian's kernel, and an initramfs with busybox, this Node.js and this
-// build. The packages are downloaded and unpacked, not installed, so no privileges are needed. The systemd campaign
-// boots the same kernel.
+// build. The packages are downloaded and unpacked, not installed, so no privileges are needed. The other campaigns
+// build their own initramfs with it.
 
 import { execFileSync } from 'node:child_process'
 import {
@@ -37,11 +37,11 @@ function filesBelow(path: string): string[] {
 }
 
 /** Returns the directory with the unpacked packages, which later runs reuse. */
-function unpackPackages(cache: string): string {
+function unpackPackages(cache: string, image: string): string {
   const unpacked = join(cache, 'packages')
   if (existsSync(unpacked)) return unpacked
-  const [, kernel] = /Depends: (linux-image-\S+)/.exec(run('apt-cache', ['depends', 'linux-image-cloud-amd64'])) ?? []
-  if (kernel === undefined) throw new Error("Debian's package linux-image-cloud-amd64 is unknown; run apt-get update")
+  const [, kernel] = /Depends: (linux-image-\S+)/.exec(run('apt-cache', ['depends', image])) ?? []
+  if (kernel === undefined) throw new Error(`Debian's package ${image} is unknown; run apt-get update`)
   const downloads = join(cache, 'downloads')
   rmSync(downloads, { recursive: true, force: true })
   mkdirSync(downloads, { recursive: true })
@@ -53,6 +53,8 @@ function unpackPackages(cache: string): string {
 }
 
 export interface InitramfsContents {
+  /** Debian's metapackage of the kernel, if the small one for clouds lacks a module. */
+  readonly kernel?: string
   /** Kernel modules besides those for virtio disks, in the order in which they are loaded. */
   readonly modules: readonly string[]
   /** Pairs of a path on this host and one in the guest. */
@@ -96,7 +98,7 @@ exec /bin/node /project/${GUEST}`,
 }
 
 export function buildInitramfs(cache: string, work: string, contents: InitramfsContents): GuestImage {
-  const packages = unpackPackages(cache)
+  const packages = unpackPackages(cache, contents.kernel ?? 'linux-image-cloud-amd64')
   const packaged = filesBelow(packages).map(file => join(packages, file))
   const find = (pattern: RegExp): string | undefined => packaged.find(file => pattern.test(file))
   const root = join(work, 'root')
