@@ -247,5 +247,5 @@ export function exitWithStatus(code: number, logger: Logger): never {
 /** `daemon.js:123`: the position from which the calling function was called. */
 function callerOfCaller(): string {
   const frame = new Error().stack?.split('\n')[3] ?? ''
-  return /([^/]+:\d+):\d+\)?$/.exec(frame)?.[1] ?? 'daemon'
+  return /([^/(\s]+:\d+):\d+\)?$/.exec(frame)?.[1] ?? 'daemon'
 }
