@@ -25,8 +25,14 @@ export class GenerationLog {
     this.#lines = new SenderLog(log, 'warning', 'TOTEM')
   }
 
-  unreadable(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
-    const guess = guessGeneration(buf, off, len)
+  unreadable(
+    now: number,
+    buf: Uint8Array,
+    off: number,
+    len: number,
+    from: string,
+    guess: string | undefined = guessGeneration(buf, off, len),
+  ): void {
     const isSealed = this.#countSealed(guess?.startsWith('1.4 ') === true && endsWithType(buf, off, len), from)
     const wire = isSealed ? '1.4' : guess
     if ((wire !== '1.4' && wire !== '2.4') || wire === this.#ownWire) return

@@ -22,6 +22,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'engine/pg':            'engine/totem',
   'engine/sync':          'engine/totem',
   'engine/rrp':           'engine/totem',
+  'engine/iba':           'engine/rrp',
   'engine/knet':          '',
   'engine/config':        'engine/totem',
   'engine/services':      'engine/totem engine/pg engine/sync engine/config',
@@ -32,7 +33,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'runtime/ipc':          '',
   'runtime/recorder':     'engine/totem runtime/ipc',
   'runtime/observe':      'engine/totem',
-  'runtime/executive':    `engine/totem engine/rrp engine/knet engine/config engine/services engine/node
+  'runtime/executive':    `engine/totem engine/rrp engine/iba engine/knet engine/config engine/services engine/node
                            runtime/log runtime/crypto runtime/net runtime/ipc runtime/recorder runtime/observe`,
   'library/codecs':       '',
   'library/core':         'engine/totem engine/config engine/services runtime/log runtime/ipc runtime/observe library/codecs',

@@ -123,6 +123,7 @@ export interface CallbackBinding {
   struct(name: string, fields: Readonly<Record<string, string>>): unknown
   /** Declares a function type from a C prototype. */
   proto(declaration: string): unknown
+  proto(result: string, parameters: readonly string[]): object
   /**
    * Returns a C function pointer for the callback. It may be called on this thread only, during calls into the library.
    */
@@ -131,6 +132,8 @@ export interface CallbackBinding {
   /** Copies an array of numbers from native memory. */
   decode(pointer: bigint, type: 'uint8_t', count: number): Uint8Array
   decode(pointer: bigint, type: 'uint32_t', count: number): Uint32Array
+  /** Makes a C function pointer callable. */
+  decode(pointer: bigint, prototype: object): unknown
   /** Reads a NUL-terminated string. */
   decode(pointer: bigint, type: 'char', count: -1): string
 }

@@ -488,3 +488,22 @@ class LegacyGeneration implements WireGeneration {
     return at
   }
 }
+
+/** Copies a token that is longer than `maxBytes`, without its last retransmit requests. They are made again later. */
+export function shortenLegacyToken(buf: Uint8Array, off: number, maxBytes: number): Uint8Array {
+  const count = Math.floor((maxBytes - TOKEN_RTR_LIST) / RTR_LENGTH)
+  const token = Uint8Array.from(buf.subarray(off, off + TOKEN_RTR_LIST + count * RTR_LENGTH))
+  writeU32(token, TOKEN_RTR_ENTRIES, count, isLittleEndian(buf, off))
+  return token
+}
+
+/** The size of the ring that a join of this node proposes. */
+export function legacyJoinCandidates(wire: WireGeneration, buf: Uint8Array, off: number): number {
+  const rest = off + wire.joinLength(0, 0) - JOIN_REST
+  const little = isLittleEndian(buf, off)
+  return readU32(buf, rest, little) - readU32(buf, rest + JOIN_FAILED_ENTRIES, little)
+}
+
+function isLittleEndian(buf: Uint8Array, off: number): boolean {
+  return buf[off + HDR_DETECTOR] === 0x22
+}

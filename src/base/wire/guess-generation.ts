@@ -38,3 +38,16 @@ function isKnet(buf: Uint8Array, off: number, len: number): boolean {
   if (len < KNET_HEADER || buf[off] !== 1 || !KNET_TYPES.includes(buf[off + 1]!)) return false
   return buf[off + 4]! <= KNET_HIGHEST_VERSION_MAX && buf[off + 5] === 0
 }
+
+/** The offset of the sender's address family in a multicast, merge detect or join of 1.4. In 2.4, it is one more. */
+const FAMILY_AT = 12
+const AF_INET = 2
+
+/** The same for transport iba, where 2.4 has no prefix. A message that does not name its sender counts as `own`. */
+export function guessBareGeneration(buf: Uint8Array, off: number, len: number, own: string): string | undefined {
+  if (guessGeneration(buf, off, len) !== '1.4') return undefined
+  if (buf[off]! < 1 || buf[off]! > 3 || len < FAMILY_AT + 3) return own
+  const low = buf[off + 2] === 0x22 ? 0 : 1
+  const isFamilyAt = (at: number): boolean => buf[off + at + low] === AF_INET && buf[off + at + 1 - low] === 0
+  return isFamilyAt(FAMILY_AT) ? '1.4' : isFamilyAt(FAMILY_AT + 1) ? '2.4' : own
+}

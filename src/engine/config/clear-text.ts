@@ -8,6 +8,9 @@ const OFF = /^(off|no|none|false|disabled?|0|)$/i
 /** Keys that only matter with encryption. */
 const USELESS_ALONE = ['keyfile', 'key', 'crypto_model']
 
+export const IBA_CLEAR_TEXT =
+  'Packets travel in the clear, and any host on the fabric can join: transport iba ignores totem.secauth and crypto_*. To encrypt, use transport udp or udpu on every node.'
+
 export function asksForEncryption(secauth: string): boolean {
   return !OFF.test(secauth)
 }
@@ -17,6 +20,7 @@ export function asksForEncryption(secauth: string): boolean {
  * instead.
  */
 export function whyClearText(given: (name: string) => string | undefined): string | undefined {
+  if (given('transport') === 'iba') return IBA_CLEAR_TEXT
   const secauth = given('secauth')
   const cipher = given('crypto_cipher') ?? (secauth === 'on' ? 'aes256' : 'none')
   const hash = given('crypto_hash') ?? (secauth === 'on' ? 'sha256' : 'none')

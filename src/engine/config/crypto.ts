@@ -88,6 +88,7 @@ export function unusedKeyWarnings(configuration: Configuration, files: KeyFiles)
 export function stepsToEncrypt(map: ConfigMap, { wire, transport }: Pick<Configuration, 'wire' | 'transport'>): string {
   const disabled = ['crypto_cipher', 'crypto_hash'].filter(name => map.has(`totem.${name}`))
   const steps = [
+    ...(transport === 'iba' ? ['set "transport: udp"'] : []),
     wire === '3' && transport !== 'knet' ? 'set "transport: knet" and "secauth: on"' : 'set "secauth: on"',
     ...(disabled.length === 0 ? [] : [`remove ${disabled.join(' and ')}`]),
   ]

@@ -39,6 +39,7 @@ export function readSecurityOf(
       `use udp or udpu, or remove "wire: ${wire}"`,
     )
   }
+  if (transport === 'iba') return undefined
   return wire === '1.4' ? readSecauth(settings, transport, files) : readCrypto24(settings, files)
 }
 

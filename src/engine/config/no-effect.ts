@@ -51,16 +51,19 @@ export function noteKeysWithoutEffect(
 }
 
 function transportRules(settings: Settings, { wire, transport, usesKey }: Choices): Rule[] {
+  const isMulticast = transport === 'udp' || transport === 'iba'
   const rrpMode = settings.text('totem.rrp_mode')
   return [
     [/^totem\.(link_mode|crypto_model|knet_|interface\.\d+\.knet_)/, transport !== 'knet', 'needs transport knet'],
-    [/^totem\.interface\.\d+\.(mcastaddr|broadcast|ttl)$/, transport !== 'udp', 'needs transport udp'],
+    [/^totem\.interface\.\d+\.(mcastaddr|broadcast|ttl)$/, !isMulticast, 'needs transport udp'],
+    [/^totem\.(secauth|crypto_|key|threads)/, transport === 'iba', 'transport iba has no security'],
+    [/^(totem\.ip_dscp|system\.udp_offload)$/, transport === 'iba', 'transport iba uses no sockets'],
     [
       /^totem\.(name_lookup|ring_forwarding)$/,
       transport === 'udp' || wire !== '3',
       'needs totem.wire 3, and transport knet or udpu',
     ],
-    [/^totem\.block_unlisted_ips$/, transport === 'udp', 'needs transport knet or udpu'],
+    [/^totem\.block_unlisted_ips$/, isMulticast, 'needs transport knet or udpu'],
     [/^totem\.(rrp_|crypto_type$)/, wire === '3', 'needs totem.wire 1.4 or 2.4'],
     [/^(compatibility|totem\.crypto_accept)$/, wire !== '1.4', 'needs totem.wire 1.4'],
     [/^totem\.remove_(dead_daemons|silent_hosts)$/, wire !== '3', 'needs totem.wire 3'],

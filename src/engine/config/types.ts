@@ -46,7 +46,7 @@ export interface ConfigWarning {
 export type DefaultsGeneration = '1.4' | '2.4' | '3'
 /** The wire protocol version, `totem.wire`. */
 export type WireName = '3' | '2.4' | '1.4'
-export type Transport = 'udpu' | 'udp' | 'knet'
+export type Transport = 'udpu' | 'udp' | 'knet' | 'iba'
 export type IpVersion = 'ipv4' | 'ipv6' | 'ipv4-6' | 'ipv6-4'
 export type AddressFamily = 4 | 6
 

@@ -15,6 +15,7 @@ import {
 import { noteKnet, noteLegacyWire, noteNetwork, noteOthers, noteSystem } from './effective.js'
 import { errorText } from './errors.js'
 import { ExitCode } from './exit-codes.js'
+import { checkIba } from './iba.js'
 import { isLoopback, parseIp } from './ip.js'
 import { schemaOf } from './keys.js'
 import { membersOn, readKnet, runnableLinks } from './knet.js'
@@ -57,11 +58,12 @@ export function validate(
   const security = wire === '3' ? undefined : readSecurityOf(settings, wire, transport, options)
   checkLinkModeLength(settings)
   const hasLiveNames = readLiveNames(settings, transport, wire, options.prefersLiveNames === true)
+  const addressing = transport === 'iba' ? 'udp' : transport
   let network: ConfiguredNetwork
   let finishNodes = (): void => {}
-  if (settings.legacy) network = readLegacy(settings, transport, host, wire)
+  if (settings.legacy) network = readLegacy(settings, addressing, host, wire)
   else {
-    const draft = readNodelist(settings, transport, ipVersionOf(settings, transport), host, hasLiveNames)
+    const draft = readNodelist(settings, addressing, ipVersionOf(settings, addressing), host, hasLiveNames)
     network = draft.network
     finishNodes = draft.finish
   }
@@ -76,6 +78,7 @@ export function validate(
   checkTimers(settings, timers)
   finishNodes()
   checkTransport(settings, network, crypto)
+  if (transport === 'iba') checkIba(settings, network)
   warnAboutHeartbeat(settings, timers)
   warnAboutOldKeys(settings, state.services, environment, wire)
   const memberCount = network.memberAddresses[0]?.length ?? 0
@@ -85,7 +88,7 @@ export function validate(
     wire === '3' ? undefined : readLegacyWire(settings, wire, network, security, timers.tokenRetransmitMs)
 
   const netMtu = netMtuOf(settings, transport, wire === '3' && isWithinHost(network))
-  noteNetwork(settings, network, wire, netMtu)
+  noteNetwork(settings, { ...network, transport }, wire, netMtu)
   const ipcType = ipcTypeOf(settings)
   noteSystem(settings, stateDir, environment)
   publishTimers(settings, timers, network.nodesOnLinkZero)
@@ -101,7 +104,9 @@ export function validate(
   const first = links[0] ?? drafts[0]!
   const families = links.map(({ family }) => family)
   const frames =
-    wire === '3' ? frameMtu(netMtu, transport, first.family) : legacyFrameMtu(netMtu, wire, families, security)
+    wire === '3' || transport === 'iba'
+      ? frameMtu(netMtu, transport, first.family)
+      : legacyFrameMtu(netMtu, wire, families, security)
   const clusterName = settings.given('totem.cluster_name')
   const quorumProvider = settings.given('quorum.provider')
   const availability = readAvailability(settings, options, memberCount, { wire, transport, usesKey })
@@ -202,14 +207,9 @@ function readIpcPrefix(settings: Settings, environment: LoadOptions['environment
 function readTransport(settings: Settings): Transport {
   const text = settings.text('totem.transport')
   const rule = schemaOf('totem.transport').words!
-  if (text === 'iba' && settings.generation !== '3') {
-    settings.fail(
-      'totem.transport',
-      `${PARSE_ERROR}transport type iba is unsupported`,
-      'use udpu or udp: they work on InfiniBand too, where its interfaces have IP addresses',
-    )
-  }
-  if (!rule.words.includes(text)) settings.fail('totem.transport', rule.reason, `use one of: ${rule.words.join(', ')}`)
+  const hasIba = settings.generation !== '3' && settings.given('totem.wire') !== '3'
+  const words = hasIba ? [...rule.words, 'iba'] : rule.words
+  if (!words.includes(text)) settings.fail('totem.transport', rule.reason, `use one of: ${words.join(', ')}`)
   return text as Transport
 }
 

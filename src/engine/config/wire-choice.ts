@@ -49,5 +49,5 @@ export function chooseWire(
 function couldRunOnWire3(settings: Settings): boolean {
   const crypto = settings.text('totem.secauth') === 'off' ? 'none' : 'on'
   const isClear = ['crypto_cipher', 'crypto_hash'].every(key => (settings.given(`totem.${key}`) ?? crypto) === 'none')
-  return isClear && settings.map.keys('totem.interface.1.').length === 0
+  return isClear && settings.text('totem.transport') !== 'iba' && settings.map.keys('totem.interface.1.').length === 0
 }

@@ -136,7 +136,7 @@ export class ConfiguredNodes {
     }
     // A unicast cluster always has a member list, but older daemons do not publish the list of an old-format file.
     const transport = (await this.#cluster.cmap.get('totem.transport'))?.value ?? 'udp'
-    if (transport === 'udp') this.#source = 'none'
+    if (transport === 'udp' || transport === 'iba') this.#source = 'none'
     return undefined
   }
 }

@@ -139,7 +139,12 @@ export class Executive {
 
   /** Runs until the node leaves the ring or is killed, and returns which happened. Rejects on a fatal error. */
   async run(): Promise<FromExecutive> {
-    await this.#loop.run(() => this.#shouldStop())
+    try {
+      await this.#loop.run(() => this.#shouldStop())
+    } catch (error) {
+      this.#loop.transport.abort?.()
+      throw error
+    }
     const { killedReason, leaveReason } = this.#main
     this.#programs?.close()
     if (killedReason === undefined) this.#loop.leave()
@@ -235,14 +240,16 @@ export class Executive {
     const deathNotice =
       links &&
       createDeathNotice(config.nodeId, links, notice => this.#main.tell({ type: 'deathNotice', notice }), this.#log.log)
+    const netMtu = transport.fitFrames?.(config.totem.netMtu) ?? config.totem.netMtu
     return new ClusterNode({
-      config,
+      config: { ...config, totem: { ...config.totem, netMtu } },
       output: { ...this.#loop.output, deathNotice },
       random: Math.random,
       observer: recording === undefined ? undefined : new EngineRecorder(recording, steadyTimeOfDay),
       totemEvent: (now, event) => {
         this.#explanations.take(now, event)
         this.#mtu.take(now, event)
+        transport.totemEvent?.(now, event)
       },
       tokenReceived: now => {
         this.#intervals.mark(now)

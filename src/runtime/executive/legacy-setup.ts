@@ -41,6 +41,7 @@ export function ringsTransportConfig(
       members: configuration.legacy ? othersOf(memberAddresses[ring] ?? [], link) : listedOn(members, link),
       ...ringConfig(configuration, link),
     })),
+    ...(configuration.transport === 'iba' && { usesRdma: true }),
     redundancy,
     threads: configuration.threads,
   }
@@ -65,7 +66,7 @@ function ringConfig(
     bindAddress: localAddress,
     bindExact: true,
     port: mcastPort,
-    ...(transport === 'udp' && group !== undefined ? { group } : {}),
+    ...(transport !== 'udpu' && group !== undefined ? { group } : {}),
     ttl,
     // Corosync 1.4 accepts packets from any address.
     blockUnlistedIps: blockUnlistedIps && wire !== '1.4',
@@ -108,6 +109,7 @@ export function ringsParts(wire: WireGeneration, security: LegacySecurity | unde
     security: security === undefined ? undefined : datagramSecurity(security),
     key: security && sealKey(security),
     addressOf: (nodeId, ring) => wire.addressOf(wire.processorOfNode(nodeId), ring === 0 ? 0 : 1),
+    iba: { wire },
   }
 }
 

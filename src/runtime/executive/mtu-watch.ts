@@ -152,6 +152,7 @@ export class MtuWatch implements LoopWorker {
     return {
       key: isKnet ? 'totem.knet_mtu' : 'totem.netmtu',
       adapts: this.#adapts,
+      ...(this.#options.setup.tuning.transport === 'iba' && { isRdma: true }),
       paths,
       ...(paths.length === 0 ? {} : { fits: Math.min(...paths.map(({ mtu }) => mtu)) - this.#recoveryExcessBytes }),
       ...(this.#stall === undefined ? {} : { stall: this.#stall }),
@@ -245,8 +246,9 @@ export class MtuWatch implements LoopWorker {
   }
 
   #newSearches(): Search[] {
-    if (this.#adapts) return []
     const { setup, transport, map } = this.#options
+    // ICMP does not show the MTU of an RDMA port.
+    if (this.#adapts || setup.tuning.transport === 'iba') return []
     const own = transport.addressesOf(setup.nodeId)
     const others = new Set([...listedNames(map).keys(), ...this.#members])
     others.delete(setup.nodeId)

@@ -53,7 +53,14 @@ export interface MainThread {
 /** The part of the transport that reconfiguration uses. */
 export type ReconfiguredTransport = Pick<
   RingTransport,
-  'holdInput' | 'setMembers' | 'tune' | 'linkStatus' | 'loadSecurity' | 'activateSecurity' | 'cleanUpSecurity'
+  | 'holdInput'
+  | 'sizeProblem'
+  | 'setMembers'
+  | 'tune'
+  | 'linkStatus'
+  | 'loadSecurity'
+  | 'activateSecurity'
+  | 'cleanUpSecurity'
 >
 
 /** The part of the node that reconfiguration uses. */
@@ -157,6 +164,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
     const { crypto } = configuration
     return (
       this.#changedLink(configuration) ??
+      this.#options.transport.sizeProblem?.(configuration.nodes.length) ??
       knetObstacle(map, configuration, facts) ??
       (crypto === undefined || sameKeys(crypto, this.#keys) ? undefined : cryptoObstacle(crypto))
     )

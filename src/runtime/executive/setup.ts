@@ -95,6 +95,7 @@ function transportConfig(configuration: Configuration, isEmbedded: boolean): Tra
       ...(crypto === undefined ? {} : { crypto }),
     }
   }
+  if (transport === 'iba') throw new TypeError('the configuration selects iba, but not the wire of 1.4 or 2.4')
   const group = configuration.broadcast ? BROADCAST_ADDRESS : configuration.mcastAddress
   return {
     ...common,

@@ -80,6 +80,8 @@ export interface RingsTransportConfig {
    * is down; `members` are the other nodes, whose ids here only distinguish them.
    */
   readonly rings: readonly PlainTransportConfig[]
+  /** True with transport iba, whose rings have the addresses of udp. */
+  readonly usesRdma?: true
   readonly redundancy: LegacyRings
   /** totem.threads: above 0, a second thread helps to encrypt. */
   readonly threads?: number

@@ -82,7 +82,12 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
   if (facts.lostAddresses !== undefined) {
     return `is unreachable, because no active interface of this host has ${facts.lostAddresses.join(' or ')}: restore the address, or restart this node with its new one`
   }
-  const port = transport === 'knet' ? 'the UDP port of the link (5405 and up)' : 'UDP port 5405'
+  const port =
+    transport === 'knet'
+      ? 'the UDP port of the link (5405 and up)'
+      : transport === 'iba'
+        ? 'RoCE (UDP port 4791) or its multicasts'
+        : 'UDP port 5405'
   if (hostAnswers && mtu?.stall !== undefined) {
     return 'cannot join, because the ring keeps retransmitting messages that do not arrive'
   }

@@ -26,6 +26,7 @@ export interface MtuReport {
   readonly stall?: 'recent' | 'lasting'
   /** Echo requests of the size of the ring's packets got replies during the stall. */
   readonly echoPasses?: true
+  readonly isRdma?: true
 }
 
 /** The smallest value that totem.netmtu takes. knet carries no data on a smaller path either. */
@@ -48,7 +49,9 @@ export function explainMtu(report: MtuReport): Explanation | undefined {
   if (stall !== 'lasting' || report.adapts) return undefined
   const cause = echoPasses
     ? `Large ICMP packets pass, so look for a firewall rule, a multicast route or an MTU below ${key} that affects only UDP.`
-    : `The network probably drops large packets: compare its MTU with ${key}. ICMP echo is unavailable, so the MTU was not measured.`
+    : report.isRdma
+      ? `Check that multicasts pass, and that ${key} does not exceed the RDMA MTU of any node.`
+      : `The network probably drops large packets: compare its MTU with ${key}. ICMP echo is unavailable, so the MTU was not measured.`
   return {
     summary: `The token arrives, but some messages never do, however often they are sent. ${cause}`,
     details: [],

@@ -7,11 +7,12 @@ import type { RingReading } from './snapshot.js'
 export function explainRings(rings: readonly RingReading[]): Explanation | undefined {
   const faulty = rings.filter(ring => ring.faulty)
   if (faulty.length === 0) return undefined
-  const details = faulty.map(
-    ({ number, address }) =>
-      `ring ${number} (${address}) is FAULTY, because packets of other nodes did not arrive on it: ` +
-      'check its interface, cable and switch on every node',
-  )
+  const details = faulty.map(({ number, address, status }) => {
+    const reason =
+      /FAULTY(: .+)/.exec(status)?.[1] ??
+      ', because packets of other nodes did not arrive on it: check its interface, cable and switch on every node'
+    return `ring ${number} (${address}) is FAULTY${reason}`
+  })
   if (faulty.length === rings.length) {
     return { summary: 'All rings are FAULTY. Ring 0 is used nevertheless.', details }
   }

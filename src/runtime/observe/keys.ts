@@ -12,6 +12,8 @@ export const EXPLAIN_ROTATION = 'stats.explain.token_rotation'
  * The numbers of the totem section in the configuration file when it was last loaded, by name.
  */
 export const EXPLAIN_FILE_TOTEM = 'stats.explain.file_totem'
+/** With transport iba: the RingReadings, which unlike the cfg service are available while no ring forms. */
+export const EXPLAIN_RINGS = 'stats.explain.rings'
 /** The key for MTU findings. Its value is an MtuReport. */
 export const EXPLAIN_MTU = 'stats.explain.mtu'
 /** A FormingRing, or null if no ring is forming. */

@@ -46,7 +46,7 @@ export function translateTotem(totem: SectionKeys, { oldStyle, links, members = 
     'knet',
     `It was ${transport}. Only knet encrypts and has several links. It needs no multicast.`,
   )
-  translateSecurity(totem, oldStyle)
+  translateSecurity(totem, oldStyle, transport === 'iba')
   const mode = totem.value('rrp_mode')
   if (links > 1) {
     const rings = mode === 'active' ? 'active' : 'passive'
@@ -63,12 +63,15 @@ export function translateTotem(totem: SectionKeys, { oldStyle, links, members = 
 /**
  * Translates the encryption settings. 1.x and 2.x encrypt unless secauth is off, and 2.x also has cipher and hash keys.
  */
-function translateSecurity(totem: SectionKeys, oldStyle: boolean): void {
+function translateSecurity(totem: SectionKeys, oldStyle: boolean, isIba: boolean): void {
   const type = totem.value('crypto_type')
   const chosen = totem.value('crypto_cipher') ?? (type !== undefined && CIPHERS.includes(type) ? type : undefined)
   const hash = totem.value('crypto_hash')
   const isOff = totem.value('secauth') === 'off'
   const cipher = chosen ?? (isOff ? 'none' : 'aes256')
+  if (isIba && (cipher !== 'none' || (hash ?? 'none') !== 'none')) {
+    totem.remark('keyfile', 'Transport iba used no key. Create one with corosync-keygen, and copy it to every node.')
+  }
   if ((chosen === undefined && hash === undefined) || (cipher === 'none' && (hash ?? 'none') === 'none')) {
     for (const key of CRYPTO_KEYS) totem.drop(key, keyReason(key))
     const isGiven = totem.value('secauth') !== undefined
@@ -77,7 +80,7 @@ function translateSecurity(totem: SectionKeys, oldStyle: boolean): void {
         ? ''
         : `${oldStyle ? 'Corosync 1.x' : 'Corosync 2.x'} encrypted by default, corosync 3 does not. `
     if (cipher === 'none') totem.set('secauth', 'off')
-    else totem.set('secauth', 'on', `${why}The key file can stay as it is.`)
+    else totem.set('secauth', 'on', isIba ? undefined : `${why}The key file can stay as it is.`)
     return
   }
   const strong = cipher === '3des' ? 'aes256' : cipher

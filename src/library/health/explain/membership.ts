@@ -11,8 +11,9 @@ import {
 } from '../../../runtime/observe/explain-membership.js'
 import { explainMtu, type MtuReport } from '../../../runtime/observe/explain-mtu.js'
 import { explainRings } from '../../../runtime/observe/explain-rings.js'
-import { EXPLAIN_FORMING, EXPLAIN_MTU } from '../../../runtime/observe/keys.js'
+import { EXPLAIN_FORMING, EXPLAIN_MTU, EXPLAIN_RINGS } from '../../../runtime/observe/keys.js'
 import type { FormingRing, MembershipRecord } from '../../../runtime/observe/membership-record.js'
+import type { RingReading } from '../../../runtime/observe/snapshot.js'
 import { sentence } from '../../../runtime/observe/words.js'
 import { explainAbsences } from './absences.js'
 import {
@@ -42,7 +43,7 @@ export async function explainMembership(session: ExplainSession, count: number):
   const { members } = after
   const others = members.filter(nodeId => nodeId !== localNodeId)
   // The cfg service, which reports ring status, does not respond during a stall.
-  const rings = stalls.length === 0 ? await explainFaultyRings(session) : []
+  const rings = stalls.length === 0 ? await explainFaultyRings(session) : await explainRdmaRings(session)
   const links = [...rings, ...(await explainTroubledLinks(session, others))]
   const absences = await explainAbsences(session, undefined, members)
   const { absent, strangers = [] } = absences.json
@@ -54,6 +55,11 @@ export async function explainLargePackets({ stats }: ExplainSession): Promise<Ex
   const report = await readJsonStat<MtuReport>(stats, EXPLAIN_MTU)
   const explanation = report && explainMtu(report)
   return explanation === undefined ? [] : [explainedPart('mtu', explanation, report)]
+}
+
+export async function explainRdmaRings({ stats }: ExplainSession): Promise<Explained[]> {
+  const explanation = explainRings((await readJsonStat<RingReading[]>(stats, EXPLAIN_RINGS)) ?? [])
+  return explanation === undefined ? [] : [explainedPart('rings', explanation)]
 }
 
 /** Reports faulty redundant rings, which only 1.4 and 2.4 have. */

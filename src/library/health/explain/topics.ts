@@ -2,7 +2,7 @@
 
 import { whyClearText } from '../../../engine/config/clear-text.js'
 import { explainAbsences } from './absences.js'
-import { explainLargePackets, explainMembership } from './membership.js'
+import { explainLargePackets, explainMembership, explainRdmaRings } from './membership.js'
 import { EXPLAINED_CHANGES, type ExplainOptions, type ExplainTopic } from './options.js'
 import { explainVotes, lastMembers, presentNodes } from './quorum.js'
 import { ExplainError, type Explained, type ExplainSession, explainedPart, joinParts } from './session.js'
@@ -31,7 +31,8 @@ export async function explainTopic(
       const mtu = await explainLargePackets(session)
       // The quorum service does not answer while large packets stall the ring.
       const present = mtu.length === 0 ? await presentNodes(session) : await lastMembers(session)
-      return joinParts(...mtu, await explainAbsences(session, options.nodeId ?? undefined, present))
+      const rings = await explainRdmaRings(session)
+      return joinParts(...mtu, ...rings, await explainAbsences(session, options.nodeId ?? undefined, present))
     }
   }
 }

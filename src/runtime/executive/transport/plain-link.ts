@@ -135,6 +135,10 @@ export class PlainLink {
     this.transmitter.use(this.#sockets.sender.fd, this.#multicastPlaces())
   }
 
+  sendTo(address: Uint8Array, buf: Uint8Array, off: number, len: number): void {
+    this.transmitter.unicast(this.book.placeOf(address), buf, off, len)
+  }
+
   sendSide(address: string, port: number, bytes: Uint8Array): void {
     if (this.#sockets === undefined) return
     this.#sideSender ??= new SideSender()

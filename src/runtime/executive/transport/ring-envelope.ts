@@ -6,7 +6,7 @@ import { GenerationLog } from '../../../base/generation-log.js'
 import type { LogSink } from '../../../base/log-types.js'
 import { copyBytes } from '../../../base/wire/copy.js'
 import { FRAME_SIZE_MAX } from '../../../base/wire/generation.js'
-import { guessGeneration } from '../../../base/wire/guess-generation.js'
+import { guessBareGeneration, guessGeneration } from '../../../base/wire/guess-generation.js'
 import type { Refusals } from '../../../engine/knet/refusals.js'
 import type { StatsMap } from '../../../engine/services/cmap/stats-map.js'
 import type { DatagramSecurity } from '../../crypto/datagram-security.js'
@@ -22,6 +22,8 @@ export interface RingEnvelopeOptions {
   readonly wire: '1.4' | '2.4'
   /** The packet security; undefined for 1.4 without secauth, where messages have no envelope. */
   readonly security: DatagramSecurity | undefined
+  /** True with transport iba, where no generation has an envelope. */
+  readonly isBare?: boolean
   readonly refusals: Refusals
   readonly log: LogSink
 }
@@ -71,7 +73,7 @@ export class RingEnvelope {
     const { security, wire } = this.#options
     const { opened } = this
     if (security === undefined) {
-      if (guessGeneration(buf, off, len) !== wire) {
+      if (this.#guess(buf, off, len) !== wire) {
         this.#refuse(now, buf, off, len, from)
         return false
       }
@@ -94,6 +96,11 @@ export class RingEnvelope {
     for (const guess of this.#refused.keys()) this.#define(guess)
   }
 
+  #guess(buf: Uint8Array, off: number, len: number): string | undefined {
+    const { isBare, wire } = this.#options
+    return isBare ? guessBareGeneration(buf, off, len, wire) : guessGeneration(buf, off, len)
+  }
+
   #define(guess: string): void {
     const name = guess.replaceAll(/[^a-z0-9.]+/gi, '_').replace(/_$/, '')
     this.#stats?.define(`stats.refused.${name}`, () => ({ type: 'u64', value: BigInt(this.#refused.get(guess) ?? 0) }))
@@ -101,7 +108,7 @@ export class RingEnvelope {
 
   #refuse(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
     const { wire, security, refusals, log } = this.#options
-    const guess = guessGeneration(buf, off, len) ?? 'unknown'
+    const guess = this.#guess(buf, off, len) ?? 'unknown'
     const count = this.#refused.get(guess) ?? 0
     this.#refused.set(guess, count + 1)
     if (count === 0) this.#define(guess)
@@ -109,7 +116,7 @@ export class RingEnvelope {
     const keyed = security !== undefined && (wire === '2.4' ? guess === wire : guess.startsWith('1.4 '))
     const cause = keyed ? 'key' : security !== undefined && guess === wire ? 'unsealed' : 'version'
     refusals.note(now, cause, from, 0)
-    this.#generations.unreadable(now, buf, off, len, from)
+    this.#generations.unreadable(now, buf, off, len, from, guess)
     if (!this.#mayName(now, from)) return
     if (keyed) log('warning', 'TOTEM', `Received message has invalid digest... ignoring. from=${from}`)
     else log('warning', 'TOTEM', `message from ${from} is of generation ${guess}, this ring speaks ${wire}; ignoring`)

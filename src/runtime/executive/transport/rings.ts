@@ -1,4 +1,4 @@
-// The transport of wires 1.4 and 2.4 on real sockets: one ring, or two redundant ones (spec: legacy 13 and 14). In: the
+// The transport of wires 1.4 and 2.4 on UDP or RDMA: one ring, or two redundant ones (spec: legacy 13 and 14). In: the
 // node's packets, datagrams, interface changes. Out: encrypted datagrams on the rings that the redundant ring protocol
 // chooses, decrypted packets for the node. The node starts once each ring is up or known to be down.
 
@@ -13,17 +13,21 @@ import type { RedundantRingsApi, RingsOutput, RrpEvent } from '../../../engine/r
 import type { LinkStatusSource } from '../../../engine/services/cfg/types.js'
 import type { LiveMap } from '../../../engine/services/cmap/live-map.js'
 import type { StatsMap } from '../../../engine/services/cmap/stats-map.js'
+import type { TotemEvent } from '../../../engine/totem/events.js'
 import type { DatagramSecurity } from '../../crypto/datagram-security.js'
 import { type SealKey, SealThread, usesSealThread } from '../../crypto/seal-thread.js'
 import type { LinkStateName } from '../../net/link-state.js'
 import { RUN_BYTES_MAX } from '../../net/send-runs.js'
 import { TransportStats } from '../../net/stats.js'
 import type { RingsTransportConfig, TransportMember } from '../../net/transport.js'
+import { EXPLAIN_RINGS } from '../../observe/keys.js'
 import type { RingReading } from '../../observe/snapshot.js'
+import { IbaRings, type IbaRingsOptions } from './iba-rings.js'
 import { InterfaceWatch } from './interface-watch.js'
 import { PlainLink } from './plain-link.js'
 import type { RingView } from './plain-status.js'
 import { RingEnvelope } from './ring-envelope.js'
+import type { RingLink } from './ring-link.js'
 import { RingsReport } from './rings-report.js'
 import { RingsStatus } from './rings-status.js'
 import type { ListedRefusal, RingTransport, TransportEnvironment, TransportTuning } from './transport.js'
@@ -39,6 +43,8 @@ export interface RingsParts {
    * returned bytes never change.
    */
   readonly addressOf: (nodeId: number, ring: number) => Uint8Array | undefined
+  /** Required by transport iba. `openPort` replaces the RDMA libraries. */
+  readonly iba?: Pick<IbaRingsOptions, 'wire' | 'openPort'>
 }
 
 export class RingsTransport implements RingTransport, RingsOutput {
@@ -47,7 +53,8 @@ export class RingsTransport implements RingTransport, RingsOutput {
   readonly #parts: RingsParts
   readonly #host: TransportEnvironment
   readonly #interfaces: InterfaceWatch
-  readonly #links: readonly PlainLink[]
+  readonly #links: readonly RingLink[]
+  readonly #iba: IbaRings | undefined
   readonly #rings: RedundantRingsApi
   readonly #envelope: RingEnvelope
   /** Encrypts multicasts if totem.threads is set. Its destinations are bit masks of rings. */
@@ -56,6 +63,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
   readonly #refusals = new Refusals()
   #node: DrivenNode | undefined
   #ringSequence = 0
+  #isStarted = false
   /** True while the rings' pending messages are being read, before a token is processed. */
   #draining = false
   #discardings = 0
@@ -66,7 +74,13 @@ export class RingsTransport implements RingTransport, RingsOutput {
     this.#config = config
     this.#parts = parts
     this.#host = host
-    this.#envelope = new RingEnvelope({ wire, security: parts.security, refusals: this.#refusals, log: host.log })
+    this.#envelope = new RingEnvelope({
+      wire,
+      isBare: config.usesRdma === true,
+      security: parts.security,
+      refusals: this.#refusals,
+      log: host.log,
+    })
     this.#rings = new RedundantRings({
       mode: redundancy.mode,
       rings: rings.length,
@@ -76,18 +90,23 @@ export class RingsTransport implements RingTransport, RingsOutput {
       output: this,
     })
     this.#report = new RingsReport({ config, statusOf: ring => this.#rings.status(ring), log: host.log })
+    if (config.usesRdma) {
+      this.#iba = new IbaRings({ ...parts.iba!, config, host, stats: this.stats, report: this.#ibaChanged.bind(this) })
+    }
     this.#links = rings.map((ring, number) => {
-      const link = new PlainLink({
-        config: ring,
-        host,
-        stats: this.stats,
-        refusals: this.#refusals,
-        mayStartDown: true,
-        learn: false,
-        keepsErrors: false,
-        started: now => this.#ringStarted(now),
-        changed: now => this.#ringChanged(now, number),
-      })
+      const link =
+        this.#iba?.links[number] ??
+        new PlainLink({
+          config: ring,
+          host,
+          stats: this.stats,
+          refusals: this.#refusals,
+          mayStartDown: true,
+          learn: false,
+          keepsErrors: false,
+          started: now => this.#ringStarted(now),
+          changed: now => this.#ringChanged(now, number),
+        })
       link.attach({ receive: (now, buf, off, len, from) => this.#receive(now, number, buf, off, len, from) })
       return link
     })
@@ -95,6 +114,18 @@ export class RingsTransport implements RingTransport, RingsOutput {
     if (parts.key !== undefined && parts.security !== undefined && usesSealThread(config.threads, host.log)) {
       this.#thread = new SealThread(parts.key, parts.security, this.#multicastQueued.bind(this), host.log)
     }
+  }
+
+  fitFrames(netMtu: number): number {
+    return this.#iba?.open(this.#interfaces.list(), netMtu) ?? netMtu
+  }
+
+  sizeProblem(nodes: number): string | undefined {
+    return this.#iba?.sizeProblem(nodes)
+  }
+
+  totemEvent(now: number, event: TotemEvent): void {
+    this.#iba?.totemEvent(now, event)
   }
 
   attach(node: DrivenNode, ringSequence: number): void {
@@ -115,6 +146,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
   // ---- sending ---------------------------------------------------------------------------------------------------
 
   multicast(buf: Uint8Array, off: number, len: number): void {
+    this.#iba?.beforeMulticast(buf, off)
     const rings = this.#usable(this.#rings.multicastRings())
     const queue = this.#thread?.queue
     if (queue !== undefined) {
@@ -152,6 +184,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
   /** Sends a unicast after flushing all earlier multicasts, on every ring. */
   unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
     this.#drainQueue()
+    this.#iba?.beforeUnicast(nodeId)
     const rings = this.#usable(this.#rings.tokenRings(nodeId))
     for (let ring = 0; ring < this.#links.length; ring++) {
       if ((rings & (1 << ring)) === 0) this.#links[ring]!.transmitter.flush()
@@ -180,8 +213,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
       this.#host.log('debug', 'TOTEM', `No address known of node ${nodeId} on ring ${ring}, token not sent`)
       return
     }
-    const { book, transmitter } = this.#links[ring]!
-    transmitter.unicast(book.placeOf(address), this.#envelope.bytes, this.#envelope.off, this.#envelope.length)
+    this.#links[ring]!.sendTo(address, this.#envelope.bytes, this.#envelope.off, this.#envelope.length)
   }
 
   /**
@@ -200,7 +232,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
 
   #receive(now: number, ring: number, buf: Uint8Array, off: number, len: number, from: string): void {
     const { opened } = this.#envelope
-    if (!this.#envelope.open(now, buf, off, len, from)) return
+    if (!this.#isStarted || !this.#envelope.open(now, buf, off, len, from)) return
     const at = opened.off
     const length = opened.length
     if (this.#links.length > 1 && !this.#draining && ringPacketKind(buf, at, length) === 'token') {
@@ -253,6 +285,8 @@ export class RingsTransport implements RingTransport, RingsOutput {
       const interfaces = this.#interfaces.list()
       for (const link of this.#links) link.update(now, interfaces)
     }
+    if (!this.#isStarted) this.#ringStarted(now)
+    if (this.#iba?.expire(now) && this.#isStarted) this.#node!.interfaceChanged(now)
     if (this.#rings.nextDeadline() > now) return
     // An expiring timer may release a held token, so read earlier messages first.
     this.#drain()
@@ -260,7 +294,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
   }
 
   nextDeadline(): number {
-    if (this.#interfaces.changed) return Number.NEGATIVE_INFINITY
+    if (this.#interfaces.changed || this.#iba?.isDue) return Number.NEGATIVE_INFINITY
     let next = Math.min(this.#nextCheck(), this.#rings.nextDeadline())
     for (const link of this.#links) next = Math.min(next, link.transmitter.retryAt)
     return next
@@ -273,7 +307,15 @@ export class RingsTransport implements RingTransport, RingsOutput {
   }
 
   #ringStarted(now: number): void {
-    if (this.#links.every(link => link.state.state !== 'starting')) this.#node!.start(now, this.#ringSequence)
+    if (this.#node === undefined || this.#links.some(link => link.state.state === 'starting')) return
+    this.#isStarted = true
+    this.#node.start(now, this.#ringSequence)
+  }
+
+  #ibaChanged(ring: number, now: number, change: 'started' | 'down' | 'reopened'): void {
+    if (!this.#isStarted) this.#ringStarted(now)
+    else if (change === 'down') this.#ringChanged(now, ring)
+    else this.#iba!.needsMembership = true
   }
 
   /** An interface change makes the node form a new ring only if no other redundant ring is up. */
@@ -283,7 +325,9 @@ export class RingsTransport implements RingTransport, RingsOutput {
   }
 
   ringFormed(members: number): void {
-    if (members === 1) this.#rings.alone()
+    if (members !== 1) return
+    this.#rings.alone()
+    for (const link of this.#iba?.links ?? []) link.state.alone()
   }
 
   event(_now: number, event: RrpEvent): void {
@@ -329,12 +373,20 @@ export class RingsTransport implements RingTransport, RingsOutput {
 
   linkStatus(ring: () => RingView): LinkStatusSource {
     const addressesOf = (nodeId: number) => this.addressesOf(nodeId)
-    const reenable = () => this.#rings.enableAll(this.#host.clock())
+    const reenable = (): void => {
+      // A C daemon does not repeat a lookup that failed while the ring was broken.
+      if (this.#iba !== undefined && this.rings().some(({ faulty }) => faulty)) this.#iba.needsMembership = true
+      this.#rings.enableAll(this.#host.clock())
+    }
     return new RingsStatus({ rings: () => this.rings(), addressesOf, ring, reenable })
   }
 
   rings(): RingReading[] {
-    return this.#report.readings()
+    return this.#report.readings().map(ring => {
+      const fault = this.#iba?.links[ring.number]?.state.fault
+      const status = `Marking ringid ${ring.number} interface ${ring.address} FAULTY: ${fault}`
+      return fault === undefined ? ring : { ...ring, faulty: true, status }
+    })
   }
 
   readings(): [] {
@@ -355,10 +407,16 @@ export class RingsTransport implements RingTransport, RingsOutput {
 
   defineStats(stats: StatsMap): void {
     this.#envelope.defineStats(stats)
+    if (this.#iba !== undefined)
+      stats.define(EXPLAIN_RINGS, () => ({ type: 'str', value: JSON.stringify(this.rings()) }))
   }
 
   publish(map: LiveMap): void {
     this.#report.publish(map)
+  }
+
+  abort(): void {
+    this.#iba?.close()
   }
 
   close(): void {

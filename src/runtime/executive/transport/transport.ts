@@ -11,6 +11,7 @@ import type { DrivenNode, NodeNetwork } from '../../../engine/node/types.js'
 import type { LinkStatusSource } from '../../../engine/services/cfg/types.js'
 import type { LiveMap } from '../../../engine/services/cmap/live-map.js'
 import type { StatsMap } from '../../../engine/services/cmap/stats-map.js'
+import type { TotemEvent } from '../../../engine/totem/events.js'
 import type { LinkStateName } from '../../net/link-state.js'
 import type { PeerTransport } from '../../net/peer-transport.js'
 import type { TransportStats } from '../../net/stats.js'
@@ -65,6 +66,11 @@ export interface RingTransport extends NodeNetwork {
   readonly noticeLinks?: NoticeLinks
   /** Absent on wires 1.4 and 2.4, whose peers cannot change at run time. */
   readonly peers?: PeerTransport
+  /** Called once, before the node exists. Limits Totem's `netMtu` to the network's. Throws TransportError. */
+  fitFrames?(netMtu: number): number
+  /** The reason why the network cannot carry a ring of this size. */
+  sizeProblem?(nodes: number): string | undefined
+  totemEvent?(now: number, event: TotemEvent): void
   /** The node to drive. The transport starts it, at the next `expire` or when its interface is there. */
   attach(node: DrivenNode, ringSequence: number): void
 
@@ -109,6 +115,8 @@ export interface RingTransport extends NodeNetwork {
   defineStats(stats: StatsMap): void
   /** Keeps the transport's keys in the configuration map up to date. Only redundant rings have any. */
   publish(map: LiveMap): void
+  /** Called after a fatal error. Releases the resources that, unlike sockets, would outlive this thread. */
+  abort?(): void
   /** Closes all descriptors. */
   close(): void
 }

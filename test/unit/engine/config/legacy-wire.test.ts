@@ -346,8 +346,27 @@ describe('an old file', () => {
     assert.equal(good(old('secauth: off\n', provider)).quorumProvider, 'corosync_quorum_ykd')
   })
 
-  it('is refused with transports that its generation or this program does not have', () => {
-    assert.match(problem(old('secauth: off\ntransport: iba\n')).message, /transport type iba is unsupported/)
+  it('needs no key with transport iba, and is warned that there is no security', () => {
+    for (const more of ['', 'secauth: off\nnodeid: 1\n', 'wire: 2.4\ncrypto_cipher: none\ncrypto_hash: sha1\n']) {
+      const { transport, legacyWire, warnings } = good(old(`transport: iba\n${more}`), {
+        key: new Uint8Array(),
+        files: ['ringid_1'],
+      })
+      assert.deepEqual([transport, legacyWire!.security], ['iba', undefined])
+      assert.ok(warnings.some(({ message }) => /in the clear.*transport iba ignores/.test(message)))
+    }
+  })
+
+  it('is refused with settings that transport iba does not support', () => {
+    const refusal = (lines: string) =>
+      problem(`totem {\nversion: 2\nnodeid: 1\ntransport: iba\ninterface {\nmcastport: 5405\n${lines}\n}\n}\n`).message
+    assert.match(refusal('bindnetaddr: fd78::1\nmcastaddr: ff05::1'), /does not support IPv6/)
+    assert.match(refusal('bindnetaddr: 10.78.0.0\nbroadcast: yes'), /does not support broadcast/)
+    assert.match(refusal('bindnetaddr: 10.78.0.0\nmcastaddr: 239.1.1.1\nttl: 2'), /Can only set ttl/)
+  })
+
+  it('is refused with transports that its generation does not have', () => {
+    assert.match(problem(old('wire: 3\ntransport: iba\n')).message, /Invalid transport type/)
     for (const wire of ['1.4', '2.4']) {
       assert.match(problem(old(`wire: ${wire}\ntransport: knet\n`)).message, /does not have the transport knet/)
     }
