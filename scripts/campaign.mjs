@@ -98,6 +98,11 @@ await runNamed(
       file: 'dist/test/support/systemd/campaign.js',
     },
     {
+      name: 'iba',
+      what: 'transport iba on software RoCE in qemu guests, with corosync 1.4 and 2.4 if they are installed',
+      file: 'dist/test/support/rdma/campaign.js',
+    },
+    {
       name: 'arm64',
       what: 'the arm64 packages under qemu-user, in a ring with a C daemon; needs root',
       file: 'dist/test/support/packages/arm64-campaign.js',
