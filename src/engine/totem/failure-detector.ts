@@ -11,6 +11,7 @@ import type { RingEnvironment } from './environment.js'
 import type { Membership } from './membership.js'
 import { neighboursOf } from './neighbours.js'
 import { Relays } from './relays.js'
+import type { TokenSamples } from './token-samples.js'
 import type { LifeSigns } from './types.js'
 
 /** The routine probe interval. An idle ring sends nothing for seconds, so probes are needed to trigger refusals. */
@@ -72,7 +73,7 @@ interface Peer {
 export class FailureDetector {
   readonly #environment: RingEnvironment
   readonly #membership: Membership
-  readonly #rotationMs: () => number
+  readonly #samples: TokenSamples
   /** The peers of the current ring, and of the membership change that follows it. */
   readonly #peers = new Map<Processor, Peer>()
   readonly #relays = new Relays()
@@ -83,11 +84,10 @@ export class FailureDetector {
    */
   #allAliveAt = Number.NEGATIVE_INFINITY
 
-  /** `rotationMs` returns the token rotation time, or 0 if it is unknown. */
-  constructor(environment: RingEnvironment, membership: Membership, rotationMs: () => number) {
+  constructor(environment: RingEnvironment, membership: Membership, samples: TokenSamples) {
     this.#environment = environment
     this.#membership = membership
-    this.#rotationMs = rotationMs
+    this.#samples = samples
   }
 
   /** Restarts the silence measurement, because hosts may not have been pinged under the old parameters. */
@@ -251,7 +251,7 @@ export class FailureDetector {
     const waitedMs = Math.min(now - peer.askedSince, doubt.attentiveMs(now))
     return (
       peer.refusals >= REFUSALS_NEEDED &&
-      waitedMs >= Math.max(ANSWER_MS, ANSWER_ROTATIONS * this.#rotationMs()) &&
+      waitedMs >= Math.max(ANSWER_MS, ANSWER_ROTATIONS * this.#samples.rotationMs) &&
       now - signs.heardAt(this.#nodeId(processor)) >= UNHEARD_MS
     )
   }
@@ -266,6 +266,8 @@ export class FailureDetector {
     for (const [processor, peer] of this.#peers) {
       if (!watched.includes(processor)) peer.watchedSince = Number.POSITIVE_INFINITY
     }
+    // On saturated links, the query and the reply each wait behind their sender's messages: up to one rotation in all.
+    const queuedMs = this.#membership.state === 'operational' ? this.#samples.currentRotationMs : 0
     const silent: Processor[] = []
     let longestMs = 0
     let hearsOthers = watched.length === 1
@@ -289,7 +291,7 @@ export class FailureDetector {
       if (!answers || silentMs < ASK_HOST_MS) continue
       this.#ask(signs, processor)
       longestMs = Math.max(longestMs, silentMs)
-      if (silentMs >= SILENT_MS) silent.push(processor)
+      if (silentMs >= Math.max(SILENT_MS, ASK_HOST_MS + queuedMs)) silent.push(processor)
     }
     if (longestMs > 0) doubt.checkSocket(now)
     // If all hosts are silent, the fault is probably local. A node that cannot receive must not evict healthy nodes.

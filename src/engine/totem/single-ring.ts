@@ -163,7 +163,7 @@ export class SingleRing {
       completeNotes: notes => this.#notices.completeNotes(notes),
     })
     this.#notices = new DeathNotices(environment, this.#membership)
-    this.#detector = new FailureDetector(environment, this.#membership, () => this.#samples.rotationMs)
+    this.#detector = new FailureDetector(environment, this.#membership, this.#samples)
   }
 
   // ---- driver interface ---------------------------------------------------------------------------------------------

@@ -39,12 +39,23 @@ export class TokenSamples {
   get rotationMs(): number {
     const rounds: number[] = []
     for (let i = 1; i < this.#count; i++) {
-      const place = (this.#next + SAMPLES - i) % SAMPLES
-      const before = (place + SAMPLES - 1) % SAMPLES
-      if (this.#held[before] === 0) rounds.push(this.#times[place]! - this.#times[before]!)
+      const ms = this.#unheldMs(i)
+      if (ms !== undefined) rounds.push(ms)
     }
     rounds.sort((a, b) => a - b)
     return rounds[rounds.length >> 1] ?? 0
+  }
+
+  /** The shorter of the last two rotations, so that one lost token does not count. 0 if the token was held. */
+  get currentRotationMs(): number {
+    return this.#count < 3 ? 0 : Math.min(this.#unheldMs(1) ?? 0, this.#unheldMs(2) ?? 0)
+  }
+
+  /** The duration of the `age`th last rotation, unless the token was held in it. */
+  #unheldMs(age: number): number | undefined {
+    const place = (this.#next + SAMPLES - age) % SAMPLES
+    const before = (place + SAMPLES - 1) % SAMPLES
+    return this.#held[before] === 0 ? this.#times[place]! - this.#times[before]! : undefined
   }
 
   get meanBacklog(): number {

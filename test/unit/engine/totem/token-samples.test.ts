@@ -37,6 +37,13 @@ describe('the rotation time of the token', () => {
     assert.equal(samplesOf(Array(5).fill([700, false])).rotationMs, 700)
   })
 
+  it('follows a flood after two rotations, but not a lost or held token', () => {
+    const after = (...rounds: Round[]) => samplesOf([...Array(50).fill([2, false]), ...rounds]).currentRotationMs
+    assert.equal(after([900, false]), 2)
+    assert.equal(after([900, false], [800, false]), 800)
+    assert.equal(after([900, true], [800, true]), 0)
+  })
+
   it('counts the last hundred tokens', () => {
     assert.equal(samplesOf([...Array(300).fill([9, false]), ...Array(100).fill([4, false])]).rotationMs, 4)
   })
