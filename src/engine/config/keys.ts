@@ -101,12 +101,13 @@ function nearest(name: string, known: readonly string[]): string | undefined {
   return within(0) ?? within(1) ?? within(2)
 }
 
-/** Whether the edit distance between two words is at most `letters`. */
+/** Whether the edit distance between two words is at most `letters`. Swapping adjacent letters is one edit. */
 function isNear(a: string, b: string, letters: number): boolean {
   if (a === b || letters === 0) return a === b
   let i = 0
   while (a[i] === b[i]) i++
   const [restA, restB] = [a.slice(i + 1), b.slice(i + 1)]
+  if (a[i] === restB[0] && b[i] === restA[0] && isNear(restA.slice(1), restB.slice(1), letters - 1)) return true
   return [
     [restA, restB],
     [a.slice(i), restB],

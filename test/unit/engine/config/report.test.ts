@@ -86,6 +86,8 @@ describe('what is said of a good file', () => {
     ]
     assert.deepEqual(warned('tokn'), line('tokn', 'token'))
     assert.deepEqual(warned('tokne'), line('tokne', 'token'))
+    assert.deepEqual(warned('wrie'), line('wrie', 'wire'))
+    assert.deepEqual(warned('jion'), line('jion', 'join'))
     assert.deepEqual(warned('token_retransmits_before_loss'), [])
     assert.deepEqual(warned('consenus'), line('consenus', 'consensus'))
     // Keys of other sections, and whatever other programs keep in the file.
