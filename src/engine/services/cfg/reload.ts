@@ -7,7 +7,7 @@
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import type { LogSink } from '../../../base/log-types.js'
-import { isSecret, unchangeableKeys } from '../../config/keys.js'
+import { findStoredKey, isSecret, unchangeableKeys } from '../../config/keys.js'
 import { type MapValue, sameValue } from '../../config/map.js'
 import type { LiveMap } from '../cmap/live-map.js'
 import type { CfgEnvironment, ConfigurationRead, ValidConfiguration } from './types.js'
@@ -129,15 +129,30 @@ function tellChanges(
   const [before, after] = [byNodeId(mapBefore), byNodeId(mapAfter)]
   const all = [...new Set([...before.keys(), ...after.keys()])]
     .filter(key => differs(before.get(key), after.get(key)) && (after.has(key) || !OF_THE_START.test(key)))
+    .filter(key => !isOverriddenByNodelist(key, mapBefore))
     .sort()
   const changed = [...all.filter(key => !key.startsWith(OF_NODE)), ...all.filter(key => key.startsWith(OF_NODE))]
   for (const key of changed.slice(0, CHANGES_TOLD_MAX)) {
     const [old, now] = [before, after].map(values => (isSecret(key) ? '(not shown)' : values.get(key)?.value))
-    if (!after.has(key)) tell(`${key} was removed, was ${old}`)
-    else if (!before.has(key)) tell(`${key} was added, ${now}`)
-    else tell(`${key} changed from ${old} to ${now}`)
+    if (!after.has(key)) tell(`${key} was removed, was ${old}${restartNote(key)}`)
+    else if (!before.has(key)) tell(`${key} was added, ${now}${restartNote(key)}`)
+    else tell(`${key} changed from ${old} to ${now}${restartNote(key)}`)
   }
   if (changed.length > CHANGES_TOLD_MAX) tell(`further changes: ${changed.length - CHANGES_TOLD_MAX}`)
+}
+
+/** At startup, the nodelist replaces `bindnetaddr`. A reload restores the file's value, which has no effect. */
+function isOverriddenByNodelist(key: string, values: ReadonlyMap<string, MapValue>): boolean {
+  const link = /^totem\.interface\.(\d+)\.bindnetaddr$/.exec(key)?.[1]
+  const position = values.get('nodelist.local_node_pos')?.value
+  return link !== undefined && values.has(`nodelist.node.${position}.ring${link}_addr`)
+}
+
+/** Votequorum reports its own keys. */
+function restartNote(key: string): string {
+  const rule = key.startsWith('totem.') && findStoredKey(key)?.reload
+  if (rule === 'start') return ' (takes effect after a restart)'
+  return rule === 'links' ? ' (existing links need a restart)' : ''
 }
 
 function differs(a: MapValue | undefined, b: MapValue | undefined): boolean {

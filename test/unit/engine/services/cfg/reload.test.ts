@@ -224,6 +224,23 @@ describe('what a reload does to the map', () => {
     assert.deepEqual(told(reload(valid(FILE, DERIVED), { ...same, ...DERIVED }).node), [])
   })
 
+  it('is logged as pending where it needs a restart', () => {
+    const link = (address: string, group: string, port: number) => ({
+      'totem.interface.0.bindnetaddr': str(address),
+      'totem.interface.0.mcastaddr': str(group),
+      'totem.interface.0.mcastport': u32(port),
+    })
+    const [before, after] = [link('10.0.0.1', '239.1.1.1', 5405), link('10.0.0.0', '239.1.1.2', 5407)]
+    const lines = [
+      'totem.interface.0.bindnetaddr changed from 10.0.0.1 to 10.0.0.0 (takes effect after a restart)',
+      'totem.interface.0.mcastaddr changed from 239.1.1.1 to 239.1.1.2 (takes effect after a restart)',
+      'totem.interface.0.mcastport changed from 5405 to 5407 (existing links need a restart)',
+    ]
+    assert.deepEqual(told(reload(valid(after), before).node), lines)
+    const nodelist = { 'nodelist.local_node_pos': u32(0), 'nodelist.node.0.ring0_addr': str('10.0.0.1') }
+    assert.deepEqual(told(reload(valid({ ...after, ...nodelist }), { ...before, ...nodelist }).node), lines.slice(1))
+  })
+
   it('is in the log by the ids of nodes, whatever their places', () => {
     const list = (...nodeIds: number[]) =>
       Object.fromEntries(
