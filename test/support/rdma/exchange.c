@@ -4,6 +4,7 @@
  * usage: exchange GROUP MEMBERS SIZE...
  */
 #include <poll.h>
+#include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +13,7 @@
 
 #include <corosync/cpg.h>
 
-static size_t members, delivered;
+static size_t members, sent, delivered;
 static uint32_t order;
 
 static void deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid, void *data, size_t length) {
@@ -44,12 +45,18 @@ static void dispatch(cpg_handle_t handle) {
 	succeeded(cpg_dispatch(handle, CS_DISPATCH_ALL));
 }
 
+static void terminated(int number) {
+	dprintf(1, "stalled with %zu members, %zu sent, %zu delivered\n", members, sent, delivered);
+	_exit(1);
+}
+
 int main(int argc, char **argv) {
 	cpg_callbacks_t callbacks = { deliver, changed };
 	cpg_handle_t handle;
 	struct cpg_name group = { 0 };
 	size_t wanted = atoi(argv[2]);
 	group.length = snprintf(group.value, sizeof group.value, "%s", argv[1]);
+	signal(SIGTERM, terminated);
 	while (cpg_initialize(&handle, &callbacks) != CS_OK) usleep(300000);
 	while (!succeeded(cpg_join(handle, &group))) usleep(100000);
 	while (members < wanted) dispatch(handle);
@@ -59,6 +66,7 @@ int main(int argc, char **argv) {
 		struct iovec message = { data, length };
 		for (size_t k = 0; k < length; k++) data[k] = (k + length) % 251;
 		while (!succeeded(cpg_mcast_joined(handle, CPG_TYPE_AGREED, &message, 1))) dispatch(handle);
+		sent++;
 		free(data);
 	}
 	while (delivered < wanted * (argc - 3)) dispatch(handle);

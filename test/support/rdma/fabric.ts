@@ -58,7 +58,9 @@ mount -t tmpfs none /dev/shm
 ln -s /bin/env /usr/bin/env
 echo root:x:0:0::/:/bin/sh >/etc/passwd
 export PATH=/usr/bin:/bin:/project/bin
-exec sh /bin/campaign-shell <>/dev/ttyS1 >&0`,
+# Not as process 1: when an orphan exits, busybox discards the part of a line that it has read.
+sh /bin/campaign-shell <>/dev/ttyS1 >&0 &
+wait`,
   })
 }
 

@@ -79,7 +79,7 @@ export class RdmaRing {
     const results = await Promise.all(
       nodes.map(node => this.guest(node).attempt(`timeout 90 ${this.#client(node)} ${args(node)}`)),
     )
-    assert.match(results[0]!.output, new RegExp(`^${nodes.length * sizes.length} messages`))
+    assert.match(results[0]!.output, new RegExp(`^${nodes.length * sizes.length} messages`), JSON.stringify(results))
     for (const result of results) assert.deepEqual(result, { code: 0, output: results[0]!.output })
   }
 
