@@ -34,7 +34,7 @@ interface Boot {
   readonly found: ReadonlyMap<string, number>
   /** By series: the writes that were acknowledged. */
   readonly acknowledged: ReadonlyMap<string, number>
-  /** The first report of damage. A power cut alone must never cause one. */
+  /** The first report of damage or diverged replicas. A power cut alone must never cause one. */
   readonly damage: string | undefined
 }
 
@@ -74,7 +74,7 @@ async function bootAndCut(
     else if (line === 'loaded') remaining = writes + 1
     else {
       output.push(line)
-      if (line.includes(`/${DAMAGED_PREFIX}`)) {
+      if (line.includes(`/${DAMAGED_PREFIX}`) || line.includes('committed history differs')) {
         damage ??= line
         cut()
       }
