@@ -273,6 +273,11 @@ export class GatherSets {
     return this.proc.size + this.failed.size > before ? 'merged' : 'nothing'
   }
 
+  /** False if the sender has since used a higher ring sequence number, for example after a restart. */
+  isNewest({ systemFrom, ringSeq }: Join): boolean {
+    return ringSeq >= (this.#heard.get(systemFrom)?.ringSeq ?? 0)
+  }
+
   /** Whether the join's sender is yielding to a set that includes this node. */
   #stays({ notes }: Join): boolean {
     return notes?.yieldsTo.includes(this.#self) ?? false

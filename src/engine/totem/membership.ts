@@ -289,13 +289,21 @@ export class Membership {
         break
       case 'commit':
       case 'recovery':
-        if (!this.#newMembers.includes(join.systemFrom) || join.ringSeq < this.ring.seq) return
+        if (!this.#newMembers.includes(join.systemFrom)) return
+        if (join.ringSeq < this.ring.seq && !this.#leftBeforeCommit(join)) return
         if (this.#awaitsLastToken(join)) return
         this.#noteLeave(join)
         if (this.#sets.hasRoomFor(join)) this.#verdicts.absorb(join)
         this.enterGather(this.#state === 'recovery' ? 'joinInRecovery' : 'joinInCommit')
         break
     }
+  }
+
+  /** Whether a member has left after it agreed to the new ring, but before it received the commit token. */
+  #leftBeforeCommit(join: Join): boolean {
+    return (
+      join.leave && this.#state === 'commit' && this.#members.includes(join.systemFrom) && this.#sets.isNewest(join)
+    )
   }
 
   /**

@@ -338,6 +338,51 @@ describe('a C daemon that installs a ring first, and at once asks for another', 
   })
 })
 
+describe('a leave message during COMMIT', () => {
+  /** Node 2 leaves, and node 1 proposes the next ring. */
+  function committing(ids: number[]) {
+    const { network, members } = form(ids)
+    const first = members[0]!
+    const ringSeq = first.ring.ring.seq
+    members[1]!.ring.leave(network.now)
+    network.kill(2)
+    for (let steps = 0; first.ring.state !== 'commit' && steps < 100_000; steps++) network.run(0.01)
+    return { network, members, first, ringSeq }
+  }
+
+  it('is followed without a timeout, wherever the commit token is', () => {
+    for (const [size, leaver] of [
+      [3, 3],
+      [5, 3],
+      [5, 4],
+      [5, 5],
+    ] as const) {
+      for (let delayMs = 0; delayMs < 3; delayMs += 0.05) {
+        const ids = [1, 2, 3, 4, 5].slice(0, size)
+        const { network, members, first } = committing(ids)
+        network.run(delayMs)
+        members[leaver - 1]!.ring.leave(network.now)
+        network.kill(leaver)
+        network.run(FAST.tokenTimeoutMs / 2)
+        const others = ids.filter(id => id !== 2 && id !== leaver)
+        assert.deepEqual(first.ring.members, others, `node ${leaver} of ${size} after ${delayMs} ms`)
+      }
+    }
+  })
+
+  it('is ignored if it is from an earlier run of the member', () => {
+    const { network, first, ringSeq } = committing([1, 2, 3])
+    network.kill(3)
+    const leave = { leave: true, systemFrom: 3, procList: [1, 2], failedList: [3] }
+    network.inject(joinBytes({ ...leave, ringSeq: ringSeq - 4 }), 1)
+    network.run(1)
+    assert.equal(first.ring.state, 'commit')
+    network.inject(joinBytes({ ...leave, ringSeq }), 1)
+    network.run(1)
+    assert.notEqual(first.ring.state, 'commit')
+  })
+})
+
 describe('a way that stays cut', () => {
   const ROUND_MS = 880
 
