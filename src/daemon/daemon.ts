@@ -5,6 +5,7 @@
 //   main thread   an exception, or process.exit: the `exit` handler stops the executive, with a time limit
 // Must not know: what runs inside the executive.
 
+import { PACKAGE_VERSION } from '../base/version.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
 import { StallWatch, stallThresholdMs } from '../runtime/executive/stall-watch.js'
 import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from '../runtime/executive/types.js'
@@ -18,7 +19,6 @@ import type { PidFile } from './pid-file.js'
 import type { ServiceManager } from './service-manager.js'
 import type { DaemonPrograms } from './service-programs.js'
 import type { MonitoredDaemon } from './status.js'
-import { packageVersion } from './version.js'
 
 /** After this time, the daemon stops waiting for the executive to leave the ring. */
 export const LEAVE_TIMEOUT_MS = 5000
@@ -225,7 +225,7 @@ export class Daemon {
       reason,
       error,
       exitCode,
-      version: packageVersion(),
+      version: PACKAGE_VERSION,
       configFile,
       heartbeat: this.#heartbeat === undefined ? undefined : Atomics.load(this.#heartbeat, 0),
       stalls: this.#watch?.stalls ?? [],

@@ -10,6 +10,7 @@ import { isJitless } from '../base/sys/jit.js'
 import { native } from '../base/sys/native.js'
 import { lockFile, setThreadName } from '../base/sys/thread.js'
 import { openUnixDatagrams } from '../base/sys/unix-datagram.js'
+import { PACKAGE_VERSION } from '../base/version.js'
 import { ExitCode } from '../engine/config/exit-codes.js'
 import {
   amfProblemLines,
@@ -43,7 +44,7 @@ import { PidFile } from './pid-file.js'
 import { ServerProcess } from './server-process.js'
 import { ServiceManager } from './service-manager.js'
 import { programPath, ServicePrograms, together } from './service-programs.js'
-import { BUILT_IN_FEATURES, COROSYNC_VERSION, packageVersion } from './version.js'
+import { BUILT_IN_FEATURES, COROSYNC_VERSION } from './version.js'
 
 const DEFAULT_LOCK_FILE = '/var/run/corosync.pid'
 /** The process name that ps, pgrep and top show. */
@@ -276,7 +277,7 @@ function record(path: string, nodeId: number, logger: Logger): EngineRecording {
 }
 
 function banner(logger: Logger): void {
-  const implementation = `implementation=corosync-ts version=${packageVersion()} node=${process.versions.node}`
+  const implementation = `implementation=corosync-ts version=${PACKAGE_VERSION} node=${process.versions.node}`
   logger.log('notice', 'MAIN', `Corosync Cluster Engine ${COROSYNC_VERSION} starting up ${implementation}`)
   logger.log('info', 'MAIN', `Corosync built-in features: ${BUILT_IN_FEATURES}`)
 }

@@ -12,9 +12,15 @@ export const BASE_LEVEL = 1
  * Level 4 adds fencing and the stop order to the availability manager. A release that changes the effect of any command
  * must raise this number.
  */
-export const FEATURE_LEVEL = 4
+export const FEATURE_LEVEL = 5
+/** The first level at which a coordination service can be durable. */
+export const DURABLE_LEVEL = 2
 /** The first level with the service time and with absent owners. */
 export const TIMED_LEVEL = 3
+/** The highest level of version 0.1.0. */
+export const V0_1_LEVEL = 4
+/** The level of all changes in version 0.2.0. Below it, nothing is stored or sent that version 0.1.0 cannot read. */
+export const V0_2_LEVEL = 5
 
 export class LogFeatures {
   /** The feature level at the end of the log. */
