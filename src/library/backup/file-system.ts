@@ -1,6 +1,5 @@
 // Code shared by backup and restore: their error class, path validation, and file system helpers.
 
-import { open } from 'node:fs/promises'
 import { csErrorOfErrno } from '../../base/cs-errors.js'
 import { checkText, wrongArgument } from '../core/arguments.js'
 import { ClusterError } from '../core/errors.js'
@@ -21,15 +20,5 @@ export async function withFileErrors<Value>(what: string, work: () => Promise<Va
     const { errno, syscall, message } = error as NodeJS.ErrnoException
     if (errno === undefined || syscall === undefined) throw error
     throw new BackupError(csErrorOfErrno(-errno), `${what}: ${message}`, { cause: error })
-  }
-}
-
-/** Makes a rename in this folder durable. */
-export async function syncFolder(path: string): Promise<void> {
-  const folder = await open(path, 'r')
-  try {
-    await folder.sync()
-  } finally {
-    await folder.close()
   }
 }

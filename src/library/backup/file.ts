@@ -6,13 +6,14 @@
 // Every version keeps the first three fields and the last, which distinguishes a damaged file from a newer one.
 
 import { createHash, randomBytes } from 'node:crypto'
-import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'
+import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
+import { renameFile, syncDirectory } from '../../base/sys/durable-files.js'
 import { encodeWith, listOf, recordOf, TEXT, tryDecodeWith, U32, U53 } from '../codecs/codecs.js'
 import { FieldReader, FieldWriter } from '../codecs/fields.js'
 import type { ServiceSnapshot } from '../coordination/backend/backup-snapshots.js'
-import { BackupError, syncFolder, withFileErrors } from './file-system.js'
+import { BackupError, withFileErrors } from './file-system.js'
 
 const MAGIC = Buffer.from('CSBACKUP')
 const VERSION = 1
@@ -51,8 +52,8 @@ export function writeBackupFile(
       const content = await take()
       const bytes = await writeContent(file, content)
       await file.sync()
-      await rename(unfinished, target)
-      await syncFolder(dirname(target))
+      await renameFile(unfinished, target)
+      await syncDirectory(dirname(target))
       return { ...content, bytes }
     } finally {
       await rm(unfinished, { force: true })

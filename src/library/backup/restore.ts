@@ -2,17 +2,19 @@
 // node's folder. Out: one directory for each service. They are written beside the folder, which one rename replaces,
 // so a restore that fails or is interrupted leaves no partial state.
 
-import { mkdir, mkdtemp, readdir, realpath, rename, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, realpath, rename, rm, rmdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
+import { commitRename, syncDirectory } from '../../base/sys/durable-files.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { clock, dateOf } from '../coordination/backend/clock.js'
 import { serviceFolderName } from '../coordination/backend/service-directories.js'
 import { FEATURE_LEVEL } from '../replication/consensus/features.js'
 import { restoredImage } from '../replication/majority/restored.js'
+import { IDENTITY_FILE } from '../replication/storage/file-names.js'
 import { writeRestoredDirectory } from '../replication/storage/open.js'
 import { type BackupContent, newerBackup, readBackupFile } from './file.js'
-import { BackupError, syncFolder, withFileErrors } from './file-system.js'
+import { BackupError, withFileErrors } from './file-system.js'
 import { RESTORED_SERVICES, restoredState } from './machines.js'
 
 export interface RestoreInfo {
@@ -43,6 +45,7 @@ export async function restoreNode(path: string, directory: string, nodeId: numbe
         )
       }
     })
+    for (const service of states.keys()) await commitRename(join(directory, serviceFolderName(service), IDENTITY_FILE))
   })
   return { takenAt: dateOf(content.takenAt), directory }
 }
@@ -83,10 +86,12 @@ async function replaceEmptyFolder(directory: string, fill: (folder: string) => P
   const unfinished = await mkdtemp(`${target}.restoring-`)
   try {
     await fill(unfinished)
-    await syncFolder(unfinished)
+    await syncDirectory(unfinished)
+    // Windows does not rename onto an empty folder. If the folder remains, the rename reports that.
+    if (process.platform === 'win32') await rmdir(target).catch(() => {})
     await rename(unfinished, target)
   } finally {
     await rm(unfinished, { recursive: true, force: true })
   }
-  for (let at = target; at.length >= (created ?? target).length; at = dirname(at)) await syncFolder(dirname(at))
+  for (let at = target; at.length >= (created ?? target).length; at = dirname(at)) await syncDirectory(dirname(at))
 }

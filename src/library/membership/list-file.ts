@@ -1,19 +1,11 @@
 // The file nodes.json in a node's folder: the node list, and all else that `joinCluster` needs to restart the node
 // while no member is running. It is replaced atomically, and has no key.
 
-import {
-  closeSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  writeFileSync,
-} from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../base/cs-errors.js'
+import { replaceFileSync, syncDirectorySync } from '../../base/sys/durable-files.js'
 import { decodeWith, encodeWith, optional, recordOf, U32 } from '../codecs/codecs.js'
 import { ClusterError } from '../core/errors.js'
 import type { KnownList } from './gossip.js'
@@ -33,20 +25,8 @@ export interface StoredNode extends KnownList {
 export function writeListFile(folder: string, stored: StoredNode): void {
   const path = join(folder, FILE_NAME)
   mkdirSync(folder, { recursive: true, mode: 0o700 })
-  writeFileSync(`${path}.new`, `${JSON.stringify({ format: FORMAT, ...stored }, undefined, 2)}\n`)
-  sync(`${path}.new`)
-  renameSync(`${path}.new`, path)
-  sync(folder)
-  sync(dirname(folder))
-}
-
-function sync(path: string): void {
-  const fd = openSync(path, 'r')
-  try {
-    fsyncSync(fd)
-  } finally {
-    closeSync(fd)
-  }
+  replaceFileSync(path, `${JSON.stringify({ format: FORMAT, ...stored }, undefined, 2)}\n`)
+  syncDirectorySync(dirname(folder))
 }
 
 /** Undefined if there is no file. Throws a ClusterError that names the file if it cannot be used. */

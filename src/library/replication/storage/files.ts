@@ -1,10 +1,11 @@
 // The minimal file system interface that replicas need, so that tests can inject faults. All names refer to files in
 // one directory.
 
-import { constants, type FSWatcher, type Stats, watch } from 'node:fs'
-import { type FileHandle, mkdir, open, readdir, realpath, rename, rm, stat } from 'node:fs/promises'
+import { constants, type FSWatcher, watch } from 'node:fs'
+import { mkdir, open, readdir, realpath, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { lockOpenFile } from '../../../base/sys/thread.js'
+import { hasSyncedWrites, renameFile, syncDirectory } from '../../../base/sys/durable-files.js'
+import { DirectoryLock, isLockName, LOCK_FILE } from './lock.js'
 
 export interface StorageFile {
   /** Writes all the bytes at that offset. */
@@ -35,20 +36,14 @@ export interface StorageFiles {
   reclaim?(): Promise<boolean>
 }
 
-const LOCK = 'lock'
 /** The largest size of a single read. */
 const READ_BYTES = 1 << 30
-/** Linux writes and flushes in one call. On macOS, only libuv's `fdatasync` flushes the cache of the disk. */
-const HAS_SYNCED_WRITES = process.platform === 'linux'
-/** The directories locked by replicas in this thread, for systems without per-descriptor locks. */
-const taken = new Set<string>()
 
 export class DirectoryFiles implements StorageFiles {
   path: string
-  #lock: FileHandle | undefined
-  /** The lock file that was locked last. Its file system never changes. */
-  #locked: Stats | undefined
-  #isTaken = false
+  #lock: DirectoryLock | undefined
+  /** The file system on which the directory was first locked. */
+  #device: number | undefined
   #watcher: FSWatcher | undefined
   #onRemoved: (() => void) | undefined
 
@@ -67,34 +62,21 @@ export class DirectoryFiles implements StorageFiles {
       for (let at = this.path; at.length >= created.length; at = dirname(at)) await syncDirectory(dirname(at))
     }
     this.path = await realpath(this.path)
-    if (taken.has(this.path)) return false
-    taken.add(this.path)
-    this.#isTaken = true
-    try {
-      this.#lock = await open(this.#at(LOCK), 'a', 0o600)
-      const file = await this.#lock.stat()
-      // The original directory may return with its disk, and would then be an outdated copy.
-      if (file.dev !== (this.#locked ?? file).dev) throw new Error(`${this.path} is on another file system now`)
-      // rule: directory-lock
-      if (!isLocked(this.#lock.fd)) {
-        await this.unlock()
-        return false
-      }
-      this.#locked = file
-      return true
-    } catch (error) {
-      await this.unlock()
-      throw error
-    }
+    const { dev } = await stat(this.path)
+    // The original directory may return with its disk, and would then be an outdated copy.
+    if (dev !== (this.#device ?? dev)) throw new Error(`${this.path} is on another file system now`)
+    const lock = await DirectoryLock.acquire(this.path)
+    if (lock === undefined) return false
+    this.#lock = lock
+    this.#device = dev
+    return true
   }
 
   async unlock(): Promise<void> {
     const lock = this.#lock
     this.#lock = undefined
     this.#watcher?.close()
-    if (this.#isTaken) taken.delete(this.path)
-    this.#isTaken = false
-    await lock?.close()
+    await lock?.release()
   }
 
   /** Watches the lock file, which is never written, so this costs nothing until the file is removed. */
@@ -104,7 +86,7 @@ export class DirectoryFiles implements StorageFiles {
       if (!(await this.#isInPlace()) && this.#lock !== undefined) callback()
     }
     try {
-      this.#watcher = watch(this.#at(LOCK), { persistent: false }, check).on('error', check)
+      this.#watcher = watch(this.#at(LOCK_FILE), { persistent: false }, check).on('error', check)
     } catch {
       // Without inotify, a removal is detected only when the next promise or new file fails to be written.
     }
@@ -130,15 +112,14 @@ export class DirectoryFiles implements StorageFiles {
    * move the path may lead to other files, such as a restored backup.
    */
   async #checkInPlace(): Promise<void> {
-    const { dev, ino } = await stat(this.#at(LOCK))
     // rule: write-only-locked-directory
-    if (this.#lock === undefined || this.#locked?.ino !== ino || this.#locked.dev !== dev) {
+    if (!(await this.#lock?.isInPlace())) {
       throw new Error(`${this.path} is no longer the directory that this replica has locked`)
     }
   }
 
   async list(): Promise<readonly string[]> {
-    return (await readdir(this.path)).filter(name => name !== LOCK)
+    return (await readdir(this.path)).filter(name => !isLockName(name))
   }
 
   async read(name: string): Promise<Uint8Array> {
@@ -158,7 +139,7 @@ export class DirectoryFiles implements StorageFiles {
 
   async open(name: string, isSynced = false): Promise<StorageFile> {
     await this.#checkInPlace()
-    const flags = constants.O_RDWR | constants.O_CREAT | (isSynced && HAS_SYNCED_WRITES ? constants.O_DSYNC : 0)
+    const flags = constants.O_RDWR | constants.O_CREAT | (isSynced && hasSyncedWrites() ? constants.O_DSYNC : 0)
     const handle = await open(this.#at(name), flags, 0o600)
     return {
       write: async (bytes, at) => {
@@ -166,7 +147,7 @@ export class DirectoryFiles implements StorageFiles {
           const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, at + done)
           done += bytesWritten
         }
-        if (isSynced && !HAS_SYNCED_WRITES) await handle.datasync()
+        if (isSynced && !hasSyncedWrites()) await handle.datasync()
       },
       sync: () => handle.datasync(),
       truncate: length => handle.truncate(length),
@@ -176,7 +157,7 @@ export class DirectoryFiles implements StorageFiles {
 
   async rename(from: string, to: string): Promise<void> {
     await this.#checkInPlace()
-    return rename(this.#at(from), this.#at(to))
+    return renameFile(this.#at(from), this.#at(to))
   }
 
   async remove(name: string): Promise<void> {
@@ -205,18 +186,4 @@ export async function writeFile(files: StorageFiles, name: string, parts: Iterab
   } finally {
     await file.close()
   }
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const handle = await open(path, 'r')
-  try {
-    await handle.sync()
-  } finally {
-    await handle.close()
-  }
-}
-
-/** Tries to lock the file. Always succeeds on systems without native bindings, which have no lock. */
-function isLocked(fd: number): boolean {
-  return process.platform !== 'linux' || lockOpenFile(fd)
 }

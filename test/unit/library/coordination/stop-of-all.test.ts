@@ -2,7 +2,7 @@
 // that was taken while they ran. The time of day is mocked, so that hours pass or the clock is set back.
 
 import assert from 'node:assert/strict'
-import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
@@ -13,6 +13,7 @@ import { ckptStateOf } from '../../../../src/library/saforum/ckpt/replica.js'
 import { evtStateOf } from '../../../../src/library/saforum/evt/replica.js'
 import { msgStateOf } from '../../../../src/library/saforum/msg/replica.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { copyStateFiles } from '../../../support/replication/copy-files.js'
 
 const WAIT_MS = 20_000
 const HOUR_MS = 3_600_000
@@ -47,7 +48,7 @@ async function threeNodes(t: TestContext) {
     },
     /** Starts these nodes again, with the clock off by that time, and returns the first. */
     async cutPower(ids: readonly number[], ms: number): Promise<Cluster> {
-      cpSync(join(folder, `${boots}`), join(folder, `${++boots}`), { recursive: true })
+      copyStateFiles(join(folder, `${boots}`), join(folder, `${++boots}`))
       await stop()
       offsetMs = ms
       return start(ids)

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
@@ -14,6 +14,7 @@ import { DirectoryFiles, type StorageFiles } from '../../../../../src/library/re
 import { openServiceDirectory, writeRestoredDirectory } from '../../../../../src/library/replication/storage/open.js'
 import { fakeCluster, quiesce, settled } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
+import { copyStateFiles } from '../../../../support/replication/copy-files.js'
 import { Diary } from '../../../../support/replication/diary.js'
 import { MemoryFiles } from '../../../../support/replication/memory-files.js'
 import { open, SELF, STATE_BYTES, settle, TERM, Writer } from '../../../../support/replication/stored-writer.js'
@@ -362,7 +363,7 @@ describe('replicas with a directory', () => {
       // Copy the directories as they are now, which is what a power cut leaves.
       const copy = join(path, 'copy')
       if (!fsync) await closeAll(cpg, all)
-      for (const node of [1, 2, 3]) cpSync(join(path, `${node}`), join(copy, `${node}`), { recursive: true })
+      for (const node of [1, 2, 3]) copyStateFiles(join(path, `${node}`), join(copy, `${node}`))
       if (fsync) await closeAll(cpg, all)
       const next = await replicas(copy, fsync ? [1, 2] : [1, 2, 3], fsync)
       await settled(next.cpg, next.all[1]!.replica.submit('d'))
