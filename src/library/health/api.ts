@@ -11,18 +11,17 @@ import {
 } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import { checkWord } from '../core/arguments.js'
-import { ClusterError, WaitTimeoutError } from '../core/errors.js'
+import { ClusterError } from '../core/errors.js'
 import type { Strictness } from '../core/ignored-input.js'
 import { checkOptions } from '../core/options.js'
 import { checkExplain, EXPLAIN_SCHEMA, type ExplainOptions, type ExplainTopic } from './explain/options.js'
 import { type Explained, explainSession, joinParts, type NodeClients } from './explain/session.js'
-import { answerHealthRequest } from './routes.js'
+import { nodeReply } from './request-limits.js'
+import { createHealthHandler } from './routes.js'
 import { explainMajority, hasMajority, whyUnready } from './standing.js'
 
 /** A node is no longer live when its ring thread has been stalled for this long. A shorter stall is often just load. */
 export const DEAD_STALL_MS = 10_000
-/** How long readiness and metrics wait for the node. */
-const NODE_REPLY_MS = 5000
 /** The maximum number of explanations in progress. Each one may probe the hosts of all absent nodes. */
 export const EXPLANATIONS_MAX = 8
 
@@ -56,7 +55,7 @@ export interface HealthSource {
 
 export class Health {
   /** Serves /livez, /readyz, /metrics, /explain and /explain/TOPIC. It checks no credentials. */
-  readonly handler: HealthHandler = (request, response, next) => answerHealthRequest(this, request, response, next)
+  readonly handler: HealthHandler = createHealthHandler(this)
   readonly #source: HealthSource
   #explanations = 0
 
@@ -77,7 +76,7 @@ export class Health {
   async readiness(): Promise<HealthCheck> {
     const early = this.#localProblem()
     if (early !== undefined) return checkOf(early)
-    const reasons = await inTime(Promise.all([this.#source.ring(), this.#source.replicas()])).then(
+    const reasons = await nodeReply(Promise.all([this.#source.ring(), this.#source.replicas()])).then(
       facts => whyUnready(...facts),
       ({ message }: Error) => [message],
     )
@@ -93,7 +92,7 @@ export class Health {
     checkOptions(options, checks, 'health.metrics', source.strictness)
     this.#checkRunning()
     const { monitor } = source
-    const [ring, replicas, node] = await inTime(Promise.all([source.ring(), source.replicas(), monitor?.snapshot()]))
+    const [ring, replicas, node] = await nodeReply(Promise.all([source.ring(), source.replicas(), monitor?.snapshot()]))
     const isReady = this.#localProblem() === undefined && whyUnready(ring, replicas).length === 0
     const engine = monitor && node && { node, main: monitor.facts() }
     return metricsText({ ring, replicas, isReady, hasMajority: hasMajority(ring) }, engine, options.format ?? 'text')
@@ -111,7 +110,7 @@ export class Health {
       const { explainTopic } = await import('./explain/topics.js')
       const explained = await this.#source.withClients(clients => explainTopic(explainSession(clients), topic, options))
       const majority =
-        topic === undefined || topic === 'quorum' ? explainMajority(await inTime(this.#source.ring())) : []
+        topic === undefined || topic === 'quorum' ? explainMajority(await nodeReply(this.#source.ring())) : []
       const { text, json } = joinParts(explained, ...majority)
       return { text, json: { schema: EXPLAIN_SCHEMA, ...json } }
     } finally {
@@ -137,17 +136,4 @@ export class Health {
 
 function checkOf(reason: string | undefined): HealthCheck {
   return reason === undefined ? { isOk: true, reasons: [] } : { isOk: false, reasons: [reason] }
-}
-
-async function inTime<Value>(work: Promise<Value>): Promise<Value> {
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<never>((_, reject) => {
-    const message = `the node did not respond within ${NODE_REPLY_MS} ms`
-    timer = setTimeout(() => reject(new WaitTimeoutError(message)), NODE_REPLY_MS)
-  })
-  try {
-    return await Promise.race([work, late])
-  } finally {
-    clearTimeout(timer)
-  }
 }

@@ -22,24 +22,21 @@ export class EventFollowers {
   }
 
   follow(response: ServerResponse): void {
+    this.#removeDisconnected()
     if (this.#followers.size >= FOLLOWERS_MAX) {
       response.writeHead(503, { 'content-type': 'text/plain' }).end('Too many clients are following /events.\n')
       return
     }
     response.writeHead(200, EVENTS_HEADERS)
     this.#followers.set(response, performance.now())
-    response.on('close', () => {
-      this.#followers.delete(response)
-      if (this.#followers.size > 0) return
-      clearInterval(this.#timer)
-      this.#timer = undefined
-    })
+    response.on('close', () => this.#remove(response))
     this.#timer ??= setInterval(() => this.tell(), TELL_MS).unref()
     this.tell()
   }
 
   /** Sends the current state to all clients. */
   tell(): void {
+    this.#removeDisconnected()
     if (this.#followers.size === 0) return
     this.#state().then(
       state => {
@@ -59,5 +56,17 @@ export class EventFollowers {
   close(): void {
     clearInterval(this.#timer)
     for (const follower of this.#followers.keys()) follower.end()
+  }
+
+  /** A response that is queued behind another one gets no 'close' event. */
+  #removeDisconnected(): void {
+    for (const follower of this.#followers.keys()) if (follower.req.socket.destroyed) this.#remove(follower)
+  }
+
+  #remove(follower: ServerResponse): void {
+    this.#followers.delete(follower)
+    if (this.#followers.size > 0) return
+    clearInterval(this.#timer)
+    this.#timer = undefined
   }
 }

@@ -3,10 +3,11 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { CsError } from '../../base/cs-errors.js'
-import { METRICS_TYPES } from '../../runtime/observe/metrics.js'
+import { METRICS_TYPES, type MetricsFormat } from '../../runtime/observe/metrics.js'
 import { ClusterError } from '../core/errors.js'
-import type { Health, HealthCheck } from './api.js'
+import type { Health, HealthCheck, HealthHandler } from './api.js'
 import { checkExplain, EXPLAIN_TOPICS, type ExplainOptions, type ExplainTopic } from './explain/options.js'
+import { admitRequest, singleFlight } from './request-limits.js'
 
 export const HEALTH_PATHS: readonly string[] = ['/livez', '/readyz', '/metrics', '/explain']
 
@@ -20,22 +21,30 @@ export interface HttpReply {
   readonly headers?: Readonly<Record<string, string>>
 }
 
-export function answerHealthRequest(
-  health: Health,
-  request: IncomingMessage,
-  response: ServerResponse,
-  next: (() => void) | undefined,
-): void {
-  const [path, query] = splitTarget(request)
-  if (!HEALTH_PATHS.includes(path) && !TOPIC_PATHS.has(path)) {
-    const paths = [...HEALTH_PATHS, ...TOPIC_PATHS.keys()].join(', ')
-    if (typeof next === 'function') next()
-    else sendReply(response, { status: 404, body: `Not found. Available paths: ${paths}.\n` })
-    return
+/** The results that concurrent requests share. */
+interface SharedReadings extends Record<MetricsFormat, () => Promise<string>> {
+  readonly readiness: () => Promise<HealthCheck>
+}
+
+export function createHealthHandler(health: Health): HealthHandler {
+  const shared: SharedReadings = {
+    readiness: singleFlight(() => health.readiness()),
+    text: singleFlight(() => health.metrics({ format: 'text' })),
+    openmetrics: singleFlight(() => health.metrics({ format: 'openmetrics' })),
   }
-  replyTo(health, request, path, query)
-    .catch(failureReply)
-    .then(reply => sendReply(response, reply))
+  return (request, response, next) => {
+    const [path, query] = splitTarget(request)
+    const isKnown = HEALTH_PATHS.includes(path) || TOPIC_PATHS.has(path)
+    if (!isKnown && typeof next === 'function') return void next()
+    if (!admitRequest(request, response)) return
+    if (!isKnown) {
+      const paths = [...HEALTH_PATHS, ...TOPIC_PATHS.keys()].join(', ')
+      return sendReply(response, { status: 404, body: `Not found. Available paths: ${paths}.\n` })
+    }
+    replyTo(health, shared, request, path, query)
+      .catch(failureReply)
+      .then(reply => sendReply(response, reply))
+  }
 }
 
 /** The path and the query of a request. `new URL` would throw for some targets that node:http accepts. */
@@ -58,6 +67,7 @@ export function checkReply({ isOk, reasons }: HealthCheck): HttpReply {
 
 async function replyTo(
   health: Health,
+  shared: SharedReadings,
   { method, headers }: IncomingMessage,
   path: string,
   query: string,
@@ -67,10 +77,10 @@ async function replyTo(
     case '/livez':
       return checkReply(health.liveness())
     case '/readyz':
-      return checkReply(await health.readiness())
+      return checkReply(await shared.readiness())
     case '/metrics': {
       const format = headers.accept?.includes('application/openmetrics-text') ? 'openmetrics' : 'text'
-      return { status: 200, body: await health.metrics({ format }), headers: { 'content-type': METRICS_TYPES[format] } }
+      return { status: 200, body: await shared[format](), headers: { 'content-type': METRICS_TYPES[format] } }
     }
     default: {
       const topic = TOPIC_PATHS.get(path)

@@ -22,6 +22,7 @@ import {
   type StatusCredentials,
 } from './credentials.js'
 import { EVENTS_HEADERS, EventFollowers } from './event-followers.js'
+import { admitRequest, nodeReply, singleFlight } from './request-limits.js'
 import { checkReply, HEALTH_PATHS, type HttpReply, sendReply, splitTarget } from './routes.js'
 
 /** Maximum number of connections, /events included; fewer where the process may open few files. */
@@ -31,6 +32,8 @@ export const STATUS_CONNECTIONS_MAX = 256
  * connections.
  */
 export const REQUEST_TIMEOUT_MS = 5000
+/** A connection without progress for this time is closed, such as that of a client that never reads its replies. */
+const INACTIVE_MS = 30_000
 /** Refused connections are logged again only after this much time without any refusal. */
 const REFUSALS_APART_MS = 60_000
 /** How often the files with credentials are read again, so that renewing them needs no restart of the node. */
@@ -49,6 +52,9 @@ export interface StatusServerOptions {
 
 export class StatusServer {
   readonly #options: StatusServerOptions
+  readonly #status = singleFlight(() => nodeReply(this.#readStatus()))
+  readonly #availability = singleFlight(() => this.#readAvailability())
+  readonly #readiness = singleFlight(() => this.#options.health.readiness())
   readonly #followers = new EventFollowers(() => this.#status())
   readonly #report: Fresh<object>
   readonly #reportFollowers = new EventFollowers(() => this.#availability())
@@ -130,7 +136,9 @@ export class StatusServer {
 
   #createServer(): Server | HttpsServer {
     const { tls } = this.#credentials
-    const timeouts = {
+    const http = {
+      // The replies of node:http itself, to a missing Host or an unknown Expect, would bypass `admitRequest`.
+      requireHostHeader: false,
       headersTimeout: REQUEST_TIMEOUT_MS,
       requestTimeout: REQUEST_TIMEOUT_MS,
       connectionsCheckingInterval: REQUEST_TIMEOUT_MS / 5,
@@ -141,13 +149,18 @@ export class StatusServer {
       requestCert: tls?.ca !== undefined,
       rejectUnauthorized: false,
     }
-    const server = tls === undefined ? createServer(timeouts) : createHttpsServer({ ...timeouts, ...handshake, ...tls })
+    const server = tls === undefined ? createServer(http) : createHttpsServer({ ...http, ...handshake, ...tls })
     server.on('request', (request: IncomingMessage, response: ServerResponse) => {
+      if (!admitRequest(request, response)) return
       this.#answer(request, response).catch(error => {
         if (!response.headersSent) response.writeHead(503, { 'content-type': 'text/plain' })
         response.end(`${(error as Error).message}\n`)
       })
     })
+    server.on('checkExpectation', (request: IncomingMessage, response: ServerResponse) => {
+      if (admitRequest(request, response)) response.writeHead(417).end()
+    })
+    server.timeout = INACTIVE_MS
     server.maxConnections = this.#maxConnections
     server.on('drop', () => this.#refused())
     return server
@@ -164,6 +177,12 @@ export class StatusServer {
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    if (request.httpVersion === '1.1' && request.headers.host === undefined)
+      return sendReply(response, {
+        status: 400,
+        body: 'The Host header is missing.\n',
+        headers: { connection: 'close' },
+      })
     const [pathname] = splitTarget(request)
     const refusal = credentialsRefusal(this.#credentials, request)
     if (refusal !== undefined) return sendReply(response, (await this.#anonymousProbe(pathname)) ?? refusal)
@@ -210,7 +229,7 @@ export class StatusServer {
   async #anonymousProbe(path: string): Promise<HttpReply | undefined> {
     if (path !== '/livez' && path !== '/readyz') return undefined
     const { health } = this.#options
-    const { isOk } = path === '/livez' ? health.liveness() : await health.readiness()
+    const { isOk } = path === '/livez' ? health.liveness() : await this.#readiness()
     return checkReply({ isOk, reasons: ['failed; the reasons require credentials'] })
   }
 
@@ -220,7 +239,7 @@ export class StatusServer {
     return `Not found. Available pages: ${pages.slice(0, -1).join(', ')} and ${pages.at(-1)}.\n`
   }
 
-  async #status(): Promise<object> {
+  async #readStatus(): Promise<object> {
     const changes = this.#options.monitor.records.map(record => ({
       time: record.time,
       summary: membershipSentence(record),
@@ -234,9 +253,9 @@ export class StatusServer {
    * In the result, `problem` says why the report is missing. `forming` is included because the manager learns of a
    * partition only after a new ring has formed.
    */
-  async #availability(): Promise<object> {
+  async #readAvailability(): Promise<object> {
     const report = await this.#report.get().catch(error => ({ problem: (error as Error).message }))
-    const { forming } = await this.#options.monitor.snapshot()
+    const { forming } = await nodeReply(this.#options.monitor.snapshot())
     return { schema: AVAILABILITY_SCHEMA, time: Date.now(), forming, ...report }
   }
 }
