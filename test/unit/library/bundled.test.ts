@@ -1,0 +1,24 @@
+// Programs that are bundled with the package, and deployed without node_modules. See also `npm run campaign bundlers`.
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { build } from 'esbuild'
+import { COUNTER_SOURCE, checkCounter } from '../../support/packages/bundled-counter.js'
+
+const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
+
+describe('a bundle of esbuild', () => {
+  for (const format of ['esm', 'cjs'] as const) {
+    it(`keeps its stateDir across a crash, in format ${format}`, async t => {
+      const folder = mkdtempSync(join(tmpdir(), 'bundled-'))
+      t.after(() => rmSync(folder, { recursive: true }))
+      const outfile = join(folder, format === 'esm' ? 'app.mjs' : 'app.cjs')
+      const stdin = { contents: `${COUNTER_SOURCE}countStart()`, resolveDir: ROOT }
+      await build({ stdin, bundle: true, minify: true, platform: 'node', format, outfile, logLevel: 'error' })
+      assert.equal(await checkCounter(outfile), 'dgram')
+    })
+  }
+})
