@@ -25,6 +25,7 @@ export interface AlgorithmOptions<Result> {
     ServiceOptions,
     | 'commitsInMemory'
     | 'followsQuorum'
+    | 'pauses'
     | 'majorityUpToLevel'
     | 'keepsAbsentOwners'
     | 'stallSeconds'

@@ -215,6 +215,62 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     'a node learns of its lost quorum before the ring',
     skip('lost-quorum-ends-sync'),
   ],
+  ['a paused replica stays in sync', 'one of two voters is paused', skip('pause-ends-sync')],
+  [
+    'a ring is used before the check for pauses',
+    'one of two voters is paused',
+    set('quorum-waits-for-pause-check', 'undefined'),
+  ],
+  [
+    'a replica reports that it is in sync before the check for pauses',
+    'voters of three are paused',
+    force('report-sync-after-check', true),
+  ],
+  [
+    'entries from before a pause bring a replica back in sync',
+    'a pause is detected before the ring ends',
+    set('sync-needs-entry-after-pause', 'true'),
+  ],
+  [
+    'locks are granted before the takeover is on disk',
+    'the power fails before a takeover of locks is on disk',
+    skip('takeover-of-locks-waits-for-disk'),
+  ],
+  [
+    'a replica is sure although the other voter may have taken over',
+    'a node continues alone, and loses its disk',
+    set('takeover-ends-certainty', 'false'),
+  ],
+  [
+    'half of the directories suffice without a sure replica',
+    'a node continues alone, and loses its disk',
+    force('sure-half-suffices', true),
+  ],
+  [
+    'half of the directories do not suffice with a sure replica',
+    'two voters that follow the quorum roll onto new disks',
+    force('sure-half-suffices', false),
+  ],
+  [
+    'a voter stops before new directories are recorded',
+    'three voters roll onto new disks',
+    skip('hand-over-to-new-directories'),
+  ],
+  [
+    'a voter stops before the change of directories is committed',
+    'two servers roll onto new disks',
+    set('new-directory-is-committed', 'false'),
+  ],
+  [
+    'the last needed directory does not wait for absent voters',
+    'three voters roll onto new disks',
+    skip('last-directory-waits'),
+  ],
+  [
+    'new directories of half of the voters start no election',
+    'two servers roll onto new disks',
+    set('new-directories-restart-election', 'false'),
+  ],
   [
     'a replica stays in sync through an undecided ring',
     'a ring ends before its quorum is decided',

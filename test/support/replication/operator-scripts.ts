@@ -9,6 +9,7 @@ import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js
 import { type DiskFactory, modelDisk } from '../../../src/sim/replicas/operator/node-disk.js'
 import * as operations from '../../../src/sim/replicas/operator/operations.js'
 import type { Operator, Turns } from '../../../src/sim/replicas/operator/operator.js'
+import { busySurvivor, pausedVoters } from '../../../src/sim/replicas/operator/pauses.js'
 import type { ClusterPlan } from '../../../src/sim/replicas/operator/plan.js'
 import { snapshotOf, TURNS_PER_SECOND } from '../../../src/sim/replicas/operator/process.js'
 import { runOperatorHistory } from '../../../src/sim/replicas/operator/run.js'
@@ -26,6 +27,7 @@ interface Script {
 }
 
 const THREE = [1, 2, 3]
+const FIVE = [1, 2, 3, 4, 5]
 const DURABLE: Partial<ClusterPlan> = {
   setup: 'durable',
   nodes: THREE,
@@ -219,6 +221,29 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
   'the only reachable copy of a write is damaged': { plan: DURABLE, play: operations.damageAfterWrites },
 
   'one of two voters gets a new disk': { plan: { ...DURABLE, voters: [1, 2] }, play: operations.lossOfHalfTheDisks },
+
+  'three voters roll onto new disks': { plan: DURABLE, play: operations.rollOntoNewDisks },
+
+  'five voters roll onto new disks': {
+    plan: { ...DURABLE, nodes: FIVE, voters: FIVE, onDisk: FIVE },
+    play: operations.rollOntoNewDisks,
+  },
+
+  'two servers roll onto new disks': {
+    plan: { ...DURABLE, ...DAEMONS, voters: [1, 2] },
+    play: operations.rollOntoNewDisks,
+  },
+
+  'two voters that follow the quorum roll onto new disks': { plan: DEVICE, play: operations.rollOntoNewDisks },
+
+  'all voters stop at once, and none waits': {
+    plan: DURABLE,
+    *play(operator, nodes) {
+      const { turns } = operator.cluster
+      yield* operator.stop(nodes)
+      if (operator.cluster.turns - turns >= TURNS_PER_SECOND) throw new CommitViolation('a voter waits')
+    },
+  },
 
   'all directories are damaged': {
     plan: DURABLE,
@@ -497,6 +522,65 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
   },
 
   'a node fails, and later starts alone': { plan: DEVICE, play: operations.failover },
+
+  'one of two voters is paused': { plan: DEVICE, play: pausedVoters },
+
+  'voters of three are paused': { plan: { ...DURABLE, ...DAEMONS, setup: 'device' }, play: pausedVoters },
+
+  'a node fails while the other one is busy': { plan: DEVICE, play: busySurvivor },
+
+  'a pause is detected before the ring ends': {
+    plan: DEVICE,
+    *play(operator, [one, two]) {
+      operator.cluster.pauseRing(two, true)
+      yield* operator.expectWrites([one])
+      operator.cluster.cutPower(one)
+      operator.cluster.resumeRing(two)
+      const { pauses, replica } = two.process!
+      pauses.refresh(() => replica.confirmationsTimedOut())
+      pauses.answer()
+      yield* expectNoWrite(operator, two)
+    },
+  },
+
+  'the ring survives a pause, and a node fails later': {
+    plan: DEVICE,
+    *play(operator, [one, two]) {
+      operator.cluster.pauseRing(two, true)
+      operator.cluster.resumeRing(two)
+      yield* operator.wait(2 * TURNS_PER_SECOND)
+      operator.cluster.cutPower(one)
+      yield* operator.expectWrites([two])
+    },
+  },
+
+  'a node continues alone, and loses its disk': {
+    plan: DEVICE,
+    *play(operator, [one, two]) {
+      const { cluster } = operator
+      giveQuorumToOne(operator, one)
+      yield* operator.expectWrites([one])
+      cluster.cutPower(one)
+      cluster.replaceDisk(one)
+      cluster.partition()
+      yield* operator.start([one])
+      yield* expectNoWrite(operator, two)
+      operator.mayForce = true
+      operator.hasLostDisk = true
+    },
+  },
+
+  'the power fails before a takeover of locks is on disk': {
+    plan: { ...DEVICE, commitsInMemory: true },
+    *play(operator, [one]) {
+      operator.cluster.judge.excuse('locks')
+      one.diskStalledUntil = FOREVER
+      giveQuorumToOne(operator, one)
+      yield* operator.tryWrites([one], TURNS_PER_SECOND)
+      operator.cluster.cutPower(one)
+      one.diskStalledUntil = 0
+    },
+  },
 
   'the vote moves from a minority to the majority': {
     plan: { ...DURABLE, setup: 'device' },

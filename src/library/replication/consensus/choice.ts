@@ -2,7 +2,7 @@
 // chosen log, or the reason for blocking. The function is pure and runs on every replica; the first OPEN in delivery
 // order wins.
 
-import { BASE_LEVEL } from './features.js'
+import { BASE_LEVEL, V0_2_LEVEL } from './features.js'
 import type { StatusReport } from './messages.js'
 import { isBackup, isVoter, type PrecedenceRules, restoredAtOf, withoutSuperseded } from './precedence.js'
 import {
@@ -267,11 +267,17 @@ function forgetfulMajority(best: ReplicaStatus, answers: readonly ReplicaStatus[
 /**
  * True if the log may continue although half of the voters have new directories. With an even number of voters, every
  * majority overlaps any half, so if all voters are present, the other half has every committed entry. This does not
- * hold after a takeover, when one lost directory may have had the only copy.
+ * hold after a takeover, when one lost directory may have had the only copy. A state that follows the quorum therefore
+ * needs a replica that is sure, and so does the state of an application.
  */
 function mayReplaceHomes({ report }: ReplicaStatus, answers: readonly ReplicaStatus[], input: ChoiceInput): boolean {
   const { voters, homes } = report
-  if (!input.isService || input.followsQuorum || !report.isDurable || report.votersMayChange) return false
+  if (!report.isDurable || report.votersMayChange) return false
+  const isSure = ({ report: { sure, stateId, supportedLevel } }: ReplicaStatus): boolean =>
+    // Older releases report that they are sure even if another voter may have taken over.
+    sure && sameFingerprint(stateId, report.stateId) && (!input.followsQuorum || supportedLevel >= V0_2_LEVEL)
+  const needsSure = !input.isService || input.followsQuorum
+  if (needsSure && !(/* rule: sure-half-suffices */ answers.some(isSure))) return false
   const onDisk = answers.filter(status => hasHome(status.report))
   const counting = onDisk.filter(status => homes.some(home => sameReplica(home, status.report.home)))
   const count = voters.length - votersWithout(voters, counting).length

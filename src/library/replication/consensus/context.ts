@@ -60,6 +60,14 @@ export type WriteLoss =
  */
 export type HaltReason = 'diverged' | 'outdated' | 'old cluster' | 'restored' | 'other cluster'
 
+/** Detects that this node's ring has stood still for so long that the other nodes may have continued without it. */
+export interface PauseSource {
+  /** Increases whenever a pause is detected. */
+  readonly count: number
+  /** Calls back, never synchronously, once `count` includes all pauses before this call. */
+  refresh(done: () => void): void
+}
+
 /** A coordination service has feature levels, and becomes durable when all voters have a directory. */
 export interface ServiceOptions {
   /** The highest feature level that this replica supports. */
@@ -68,6 +76,8 @@ export interface ServiceOptions {
   readonly commitsInMemory?: boolean | undefined
   /** Commits need the cluster's quorum, and a minority of the voters may take over. */
   readonly followsQuorum?: boolean | undefined
+  /** Relevant only with `followsQuorum`. */
+  readonly pauses?: PauseSource | undefined
   /** Releases up to this feature level need a majority for this service, so all replicas do. The default is 1. */
   readonly majorityUpToLevel?: number | undefined
   /**

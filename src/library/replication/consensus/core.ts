@@ -34,6 +34,7 @@ import {
   type StatusReport,
   type TransferMarker,
 } from './messages.js'
+import { awaitsNewDirectories, hasLastNeededDirectory, needsElectionForDirectories } from './new-directories.js'
 import { OpenTerm } from './open-term.js'
 import { PendingCommands } from './pending-commands.js'
 import { isBackup, isOfLaterEra, outlasts, winsMerge } from './precedence.js'
@@ -69,7 +70,8 @@ export type VoterChangeAnswer = 'proposed' | 'not now' | 'not one step' | 'no re
 
 /**
  * Whether this replica can close without loss. `done`: staying longer would not help the group. `busy`: other members
- * are about to receive the state. `last`: this replica has the only copy of commands that were committed in memory.
+ * are about to receive the state. `last`: this replica has the only copy of commands that were committed in memory,
+ * or absent voters need its directory if they return with new ones.
  */
 export type HandoverState = 'done' | 'busy' | 'last'
 
@@ -228,6 +230,8 @@ export class ConsensusCore implements ReplicaContext {
       waitsFor === 'answers' || (waitsFor === 'disk' && (!isOnDisks || this.followsQuorum)) || memory.isInSync
     const isElecting = this.#election !== undefined && isBrief
     if (others.length > 0 && (!this.isCertain || isElecting)) return 'busy'
+    // rule: hand-over-to-new-directories
+    if ((waitsFor === 'answers' || waitsFor === 'disk') && awaitsNewDirectories(this)) return 'busy'
     // A term that opens while the ring ends may have no holder at all.
     const isBehind = !this.follows && (this.isReceiving || others.some(member => group.isHolder(member)))
     // rule: term-needs-another-holder
@@ -237,6 +241,8 @@ export class ConsensusCore implements ReplicaContext {
     // Stay until members that hold the state have also become voters again.
     // rule: hand-over-the-vote
     if (this.follows && this.obstacle === undefined && others.some(member => this.awaitsVote(member))) return 'busy'
+    // rule: last-directory-waits
+    if (hasLastNeededDirectory(this)) return 'last'
     const hasCopy = (member: ReplicaAddress): boolean => {
       if (this.follows)
         return group.holders.some(holder => keepsState(holder) && compareAddresses(holder, member) === 0)
@@ -505,7 +511,9 @@ export class ConsensusCore implements ReplicaContext {
     const next = report.orders && report.inTerm ? round + 1 : round
     this.group.reported({ replica: sender, report })
     if (report.remembers && !report.isUnused && report.supportedLevel > 0) this.memory.usedState = report.stateId
-    if (this.follows && this.isCertain && this.#outranksLog(sender, report)) {
+    // rule: new-directories-restart-election
+    const bringsDirectory = this.group.cameLate(sender) && needsElectionForDirectories(this)
+    if (this.follows && this.isCertain && (bringsDirectory || this.#outranksLog(sender, report))) {
       this.#beginRound({ ...this.#ring!, round: this.#ring!.round + 1 })
     }
     if (next > this.#ring!.round && this.isCertain) this.#beginRound({ ...this.#ring!, round: next })

@@ -206,6 +206,8 @@ export class OpenTerm {
     if (!group.isQuorate(log.voters)) return
     // rule: commit-needs-cluster-quorum
     if (!mayCommit) return
+    // rule: takeover-of-locks-waits-for-disk
+    if (this.#isTakeoverUnstored) return
     // rule: commit-waits-for-disks
     const length = this.#waitsForDisks ? group.storedLength(log.voters, log.homes) : log.point.length
     this.#apply(log.commit(length))
@@ -215,6 +217,15 @@ export class OpenTerm {
     }
     for (const number of pending.takeVoid()) options.output.refused(number)
     if (log.announced !== undefined) this.#replaceVoters()
+  }
+
+  /** Even a state that commits in memory must record a takeover, or a power cut would leave no trace of its commits. */
+  get #isTakeoverUnstored(): boolean {
+    const { group, memory, options } = this.#context
+    const { isDurable, voters, votersAt, homes, homesAt, committed } = memory.log
+    // Only a change of the state id sets the voters and the directories in one entry.
+    if (votersAt <= committed || votersAt !== homesAt || !isDurable || !options.service?.followsQuorum) return false
+    return group.storedLength(voters, homes) < votersAt
   }
 
   get #waitsForDisks(): boolean {

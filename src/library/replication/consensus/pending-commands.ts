@@ -38,6 +38,10 @@ export class PendingCommands {
     return this.#sent
   }
 
+  has(number: number): boolean {
+    return this.#commands.has(number)
+  }
+
   add(data: Uint8Array): number {
     this.#commands.add(++this.#last, { data, isSent: false, departures: undefined })
     return this.#last

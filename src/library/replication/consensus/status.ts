@@ -65,22 +65,26 @@ export function hasDurableWrites({ log, remembers, unreadable }: ReplicaContext[
  * so that replicas that predate feature levels can read it and send the state.
  */
 export function statusReports(
-  { memory, options, journal }: ReplicaContext,
+  { memory, options, journal, isQuorate }: ReplicaContext,
   ring: Term,
   extra: Parameters<ReplicaContext['reportStatus']>[0] & Pick<StatusReport, 'inTerm'>,
 ): readonly StatusReport[] {
   const { log, remembers, sawBeginning, isSure, seen, hasRestarted, isDamaged, unreadable } = memory
+  // Any voter may take over, so it is not enough that fewer than a majority have been away.
+  // rule: takeover-ends-certainty
+  const mayBeOvertaken = options.service?.followsQuorum && log.isDurable && !memory.copies.areAccountedFor
   const report: StatusReport = {
     type: GroupMessage.STATUS,
     incarnation: options.self.incarnation,
     term: ring,
     remembers,
     sawBeginning,
-    sure: isSure,
+    sure: isSure && !mayBeOvertaken,
     seen,
     hasRestarted,
     isDamaged,
-    isInSync: memory.isInSync,
+    // Other replicas rely on this, so it waits until the ring has been checked for quorum and for pauses.
+    isInSync: memory.isInSync && /* rule: report-sync-after-check */ isQuorate,
     home: options.home ?? NO_REPLICA,
     promised: journal.promised,
     supportedLevel: options.service?.level ?? BASE_LEVEL,

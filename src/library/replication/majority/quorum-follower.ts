@@ -3,7 +3,8 @@
 //
 // A replica is in sync while nothing can have been committed without it. It stays so from ring to ring only if each
 // ring is decided to be quorate. Example: node 2 stops, node 1 takes over, writes and dies, and node 2 boots and gets
-// the quorum device's vote. Node 2 has restarted, so it is not in sync and waits for node 1.
+// the quorum device's vote. Node 2 has restarted, so it is not in sync and waits for node 1. If node 2 was
+// only paused meanwhile, it sees nothing but quorate rings, so each ring is also checked for a pause before it is used.
 
 import type { ConsensusCore } from '../consensus/core.js'
 import type { Term } from '../consensus/term.js'
@@ -30,10 +31,23 @@ export class QuorumFollower {
   #isLate = false
   /** The round in which this replica has requested a takeover. */
   #requested: Term | undefined
+  readonly #onChecked: () => void
+  /** Identifies the check for pauses that the current ring waits for. */
+  #check: symbol | undefined
+  #pauseCount: number
+  /** The number of the sync that was submitted after the last pause, or 0. */
+  #syncAfterPause = 0
 
-  constructor(core: ConsensusCore) {
+  /** `onChecked` is called when the result of a check for pauses has been passed to the core. */
+  constructor(core: ConsensusCore, onChecked: () => void) {
     this.#core = core
+    this.#onChecked = onChecked
+    this.#pauseCount = core.options.service?.pauses?.count ?? 0
     core.setQuorate(false)
+  }
+
+  close(): void {
+    this.#check = undefined
   }
 
   get #decision(): Decision | undefined {
@@ -42,6 +56,7 @@ export class QuorumFollower {
 
   /** Commits are blocked for now, but this replica expects to continue. */
   get isDeciding(): boolean {
+    if (this.#check !== undefined) return true
     if (!this.#core.memory.isInSync) return false
     // A minority may turn out to be inquorate, so it waits only one timeout for the decision before lock holders are
     // affected.
@@ -65,6 +80,9 @@ export class QuorumFollower {
     // rule: undecided-ring-ends-sync
     if (this.#decision === undefined) this.#core.memory.isInSync = false
     this.#ringSeq = seq
+    // rule: lost-quorum-ends-sync
+    if (this.#decision?.wasInquorate) this.#core.memory.isInSync = false
+    this.#block()
     this.#applyDecision()
   }
 
@@ -73,23 +91,67 @@ export class QuorumFollower {
     this.#decisions.set(ringSeq, { isQuorate, wasInquorate })
     const [oldest] = this.#decisions.keys()
     if (this.#decisions.size > DECISIONS_MAX) this.#decisions.delete(oldest!)
-    const { memory, round, hasOpenTerm } = this.#core
-    if (!isQuorate && memory.isInSync && (ringSeq === this.#ringSeq || ringSeq === ANY_RING)) {
-      memory.isInSync = false
-      // Send a new status report, because the other replicas still have one that says this replica is in sync.
-      if (round !== undefined && !hasOpenTerm) this.#core.reportStatus()
-    }
-    this.#core.setQuorate(this.#decision?.isQuorate ?? false)
+    if (!isQuorate && (ringSeq === this.#ringSeq || ringSeq === ANY_RING)) this.#endSync()
+    this.#applyDecision()
   }
 
   #applyDecision(): void {
-    // rule: lost-quorum-ends-sync
-    if (this.#decision?.wasInquorate) this.#core.memory.isInSync = false
-    this.#core.setQuorate(this.#decision?.isQuorate ?? false)
+    if (!this.#decision?.isQuorate) this.#block()
+    else if (!this.#core.isQuorate && this.#check === undefined) this.#checkForPauses()
+  }
+
+  #block(): void {
+    this.#check = undefined
+    this.#core.setQuorate(false)
+  }
+
+  #checkForPauses(): void {
+    // rule: quorum-waits-for-pause-check
+    const pauses = this.#core.options.service?.pauses
+    if (pauses === undefined) {
+      this.#unblock()
+      return
+    }
+    const check = Symbol()
+    this.#check = check
+    pauses.refresh(() => {
+      if (this.#check !== check) return
+      this.#check = undefined
+      this.#notePauses()
+      this.#unblock()
+      this.#onChecked()
+    })
+  }
+
+  #unblock(): void {
+    this.#core.setQuorate(true)
+    if (this.#core.memory.isInSync) this.#reportAgain()
+  }
+
+  #notePauses(): void {
+    const count = this.#core.options.service?.pauses?.count ?? 0
+    if (count === this.#pauseCount) return
+    this.#pauseCount = count
+    this.#syncAfterPause = this.#core.sync()
+    // rule: pause-ends-sync
+    this.#endSync()
+  }
+
+  #endSync(): void {
+    if (!this.#core.memory.isInSync) return
+    this.#core.memory.isInSync = false
+    this.#reportAgain()
+  }
+
+  /** Replaces this replica's report in the current election, which says whether it is in sync. */
+  #reportAgain(): void {
+    const { round, hasOpenTerm } = this.#core
+    if (round !== undefined && !hasOpenTerm) this.#core.reportStatus()
   }
 
   /** To be called after each event of the core. `isExcluded`: the others have formed a view without this replica. */
   review(isExcluded: boolean): void {
+    this.#notePauses()
     const core = this.#core
     const { log } = core.memory
     const { self } = core.options
@@ -99,10 +161,15 @@ export class QuorumFollower {
     const isBehind = core.hasOpenTerm && !core.follows && !isVoid
     if (isExcluded || isBehind || !log.voters.includes(self.nodeId)) this.#core.memory.isInSync = false
     else if (core.isCertain && core.follows && core.followsQuorum && core.obstacle === undefined) {
+      // Events from before a pause may still be queued, so only a later entry shows that this replica is up to date.
+      // rule: sync-needs-entry-after-pause
+      const isCurrent = !core.pending.has(this.#syncAfterPause)
       // Until its vote is committed, the other voters may continue without a new voter.
-      core.memory.isInSync ||= log.isOpenCommitted && !log.votersMayChange && core.group.isHolder(self)
+      core.memory.isInSync ||= isCurrent && log.isOpenCommitted && !log.votersMayChange && core.group.isHolder(self)
     }
     if (!this.#core.memory.isInSync || !this.#needsTakeover || this.#requested === core.round) return
+    // The election may need no takeover once it has the report that this replica is in sync.
+    if (!core.follows && !core.group.statusOf(self)?.report.isInSync) return
     if (core.begin(true)) this.#requested = core.round
   }
 
@@ -118,7 +185,7 @@ export class QuorumFollower {
   get #needsTakeover(): boolean {
     const core = this.#core
     const kind = core.obstacle?.kind
-    if (!this.#decision?.isQuorate || (kind !== 'voters' && kind !== 'memory' && kind !== 'damaged')) return false
+    if (!core.isQuorate || (kind !== 'voters' && kind !== 'memory' && kind !== 'damaged')) return false
     // No takeover is needed if the voters that are still receiving the state will complete the majority.
     return !core.follows || !this.#hasMajority
   }

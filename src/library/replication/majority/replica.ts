@@ -162,7 +162,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       () => options.configuration?.(),
       options.changing?.confirmsVoters,
     )
-    this.#quorumFollower = service?.followsQuorum ? new QuorumFollower(this.#core) : undefined
+    this.#quorumFollower = service?.followsQuorum ? new QuorumFollower(this.#core, () => this.#review()) : undefined
     this.#machine = new MachineQueue(
       options.machine,
       this.#self,
@@ -269,7 +269,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     // The core learns of a new member only when it is in a view.
     const isJoining = (member: Member): boolean =>
       !includesMember(group.members, member) && !includesMember(this.#nonReplicas, member)
-    return handover === 'last' && this.#everyone.some(isJoining) ? 'busy' : handover
+    if (handover !== 'last') return handover
+    return this.#everyone.some(isJoining) || this.#group.holdsBackMembers ? 'busy' : handover
   }
 
   get isPartitioned(): boolean {
@@ -428,6 +429,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   close(error: Error): void {
     if (this.#isClosed) return
     this.#closedBy = error
+    this.#quorumFollower?.close()
     this.#machine.close()
     for (const [, { reject }] of this.#submissions.entries()) reject(error)
     this.#submissions.clear()

@@ -45,6 +45,8 @@ export class OperatedNode {
   /** The turn until which a newly started node cannot reach the others. */
   aloneUntil = 0
   diskStalledUntil = 0
+  /** True while the node's ring is paused. It then stays on its old ring. */
+  isPaused = false
 
   constructor(host: BusHost) {
     this.id = host.nodeId
@@ -195,6 +197,24 @@ export class OperatedCluster {
     this.tell(`${process.name} stalls for ${process.stalledUntil - this.turns} turns`)
   }
 
+  /** Pauses the node's ring past the token timeout, and with `isWholeHost` its process too. */
+  pauseRing(node: OperatedNode, isWholeHost: boolean): void {
+    this.tell(`the ${isWholeHost ? 'host' : 'daemon'} of node ${node.id} is paused`)
+    this.judge.sights.add('ring paused')
+    node.isPaused = true
+    if (isWholeHost && node.process !== undefined) node.process.stalledUntil = Number.POSITIVE_INFINITY
+    this.#mustReform = true
+  }
+
+  resumeRing(node: OperatedNode): void {
+    this.tell(`node ${node.id} resumes`)
+    node.isPaused = false
+    this.#mustReform = true
+    if (node.process === undefined) return
+    node.process.stalledUntil = 0
+    node.process.pauses.recorded++
+  }
+
   write({ process }: OperatedNode, done?: (isAcknowledged: boolean) => void): void {
     process?.write(`write ${++this.#writes}`, done)
   }
@@ -206,7 +226,7 @@ export class OperatedCluster {
     if (this.#mustReform && this.#prng.chance(0.3)) this.followNetwork()
     for (const node of this.nodes) {
       if (node.aloneUntil === this.turns) this.#mustReform = true
-      if (node.host.isUp) this.#runDaemon(node.host)
+      if (node.host.isUp && !node.isPaused) this.#runDaemon(node.host)
       if (node.diskStalledUntil <= this.turns) node.disk?.work()
       if (node.starting !== undefined) this.#launch(node, node.starting)
       else if (node.process !== undefined) this.#runProcess(node, node.process)
@@ -231,9 +251,9 @@ export class OperatedCluster {
   followNetwork(): void {
     this.#mustReform = false
     const groups = new Map<number, BusHost[]>()
-    for (const { id, host, side, aloneUntil } of this.nodes) {
+    for (const { id, host, side, aloneUntil, isPaused } of this.nodes) {
       const key = aloneUntil > this.turns ? -id : side
-      if (host.isUp) groups.set(key, [...(groups.get(key) ?? []), host])
+      if (host.isUp && !isPaused) groups.set(key, [...(groups.get(key) ?? []), host])
     }
     const isFormed = (hosts: readonly BusHost[]) =>
       hosts.every(({ ring }) => ring === hosts[0]!.ring && ring?.hosts.length === hosts.length)
@@ -287,6 +307,7 @@ export class OperatedCluster {
     const prng = this.#prng
     if (prng.chance(STALL_RATE) || process.stalledUntil > this.turns) return
     if (process.decisions.length > 0 && prng.chance(0.3)) process.handleDecision()
+    if (this.#quorum !== undefined && !node.isPaused && prng.chance(0.3)) process.pauses.answer()
     if (process.inbox.length > 0) for (let i = prng.int(3 * MESSAGES_PER_TURN); i > 0; i--) process.handleEvent()
     process.runTimers()
     for (let bytes = process.replica.take(); bytes !== undefined; bytes = process.replica.take()) {

@@ -21,6 +21,8 @@ export const OPERATOR_SIGHTS = [
   'flushed',
   'locks recovered',
   'continued alone',
+  'ring paused',
+  'roll onto new disks',
   'loss reported',
   'forced recovery',
 ] as const

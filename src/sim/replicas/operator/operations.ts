@@ -49,6 +49,30 @@ export function* cleanRollingRestart(operator: Operator): Turns {
   if (cluster.timeouts > timeouts) throw new CommitViolation('a hand-over times out on a working network')
 }
 
+/** Replaces the nodes one by one, each with an empty directory. The next one stops without waiting for readiness. */
+export function* rollOntoNewDisks(operator: Operator): Turns {
+  const { cluster, prng } = operator
+  if (!operator.isDurable) return
+  cluster.tell('a clean roll onto new disks')
+  cluster.judge.sights.add('roll onto new disks')
+  const { timeouts } = cluster
+  // New directories of half of the voters give the log a new id. If a ring change interrupts that, locks are recovered.
+  const mayChangeId = cluster.voters.length % 2 === 0 || cluster.plan.quorum !== undefined
+  if (cluster.plan.commitsInMemory && mayChangeId) cluster.judge.excuse('locks')
+  const isAtOnce = prng.chance(0.6)
+  const keepsDaemons = !cluster.plan.isEmbedded && prng.chance(0.7)
+  for (const node of prng.shuffled(cluster.nodes)) {
+    yield* operator.stop([node], keepsDaemons)
+    cluster.replaceDisk(node)
+    if (prng.chance(0.5)) yield* operator.pause()
+    yield* operator.start([node])
+    if (prng.chance(0.2)) node.diskStalledUntil = cluster.turns + prng.int(3 * TURNS_PER_SECOND)
+    if (!isAtOnce) yield* operator.pause()
+    if (prng.chance(0.1)) cluster.renewRing(prng.pick(cluster.nodes))
+  }
+  if (cluster.timeouts > timeouts) throw new CommitViolation('a hand-over times out on a working network')
+}
+
 export function* killedRollingRestart(operator: Operator): Turns {
   const { cluster, prng } = operator
   const waitsForReady = prng.chance(0.5)

@@ -12,6 +12,7 @@ import { MajorityReplica, type StateDirectory } from '../../../library/replicati
 import type { BusEvent, BusProgram } from '../bus.js'
 import { type JudgedProcess, type OperatorJudge, RECOVERED } from './judge.js'
 import type { ClusterPlan } from './plan.js'
+import { SimPauses } from './quorum.js'
 import type { StateNode } from './state-tree.js'
 
 export const TURNS_PER_SECOND = 100
@@ -49,6 +50,8 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   readonly inbox: BusEvent[] = []
   /** Decisions of the quorum service, which come over another connection. */
   readonly decisions: { readonly ringSeq: number; readonly isQuorate: boolean }[] = []
+  /** The pauses of this node's ring, and the replica's view of them. */
+  readonly pauses = new SimPauses()
   readonly replica: MajorityReplica<StateNode>
   state: StateNode
   readonly replaced: StateNode[] = []
@@ -87,7 +90,13 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
       chunkBytes: plan.chunkBytes,
       service: isOld
         ? undefined
-        : { level: FEATURE_LEVEL, commitsInMemory, followsQuorum: plan.quorum !== undefined, refusal: REFUSAL },
+        : {
+            level: FEATURE_LEVEL,
+            commitsInMemory,
+            followsQuorum: plan.quorum !== undefined,
+            pauses: this.pauses,
+            refusal: REFUSAL,
+          },
     })
     if (!plan.hasSafeDelivery) this.replica.confirmByMessage()
   }
@@ -248,7 +257,10 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     const { replica } = this
     const now = ++this.#turns
     this.#watchFlush()
-    if (now % TURNS_PER_SECOND === 0) replica.confirmationsTimedOut()
+    if (now % TURNS_PER_SECOND === 0) {
+      this.pauses.refresh(() => {})
+      replica.confirmationsTimedOut()
+    }
     if (!replica.awaitsReplies) this.#repliesDueAt = undefined
     else if (this.#repliesDueAt === undefined) this.#repliesDueAt = now + FIRST_ANSWER_TURNS
     else if (now >= this.#repliesDueAt) {

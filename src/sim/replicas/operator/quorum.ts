@@ -2,6 +2,7 @@
 // most one ring is quorate at a time, and it may be a minority. With `both sides`, every ring is quorate, as with
 // `two_node` or without a provider.
 
+import type { PauseSource } from '../../../library/replication/consensus/context.js'
 import type { Prng } from '../../prng.js'
 import type { BusHost } from '../bus.js'
 
@@ -10,6 +11,23 @@ export type QuorumKind = 'device' | 'both sides'
 /** Whether all members of the node's ring are still on it. False if one has left and the node has not noticed yet. */
 export function isInWholeRing({ ring }: BusHost): boolean {
   return ring?.hosts.every(other => other.ring === ring) ?? false
+}
+
+/** The daemon's record of its pauses, which a process reads over another connection. */
+export class SimPauses implements PauseSource {
+  recorded = 0
+  count = 0
+  readonly #requests: (() => void)[] = []
+
+  refresh(done: () => void): void {
+    this.#requests.push(done)
+  }
+
+  answer(): void {
+    if (this.#requests.length === 0) return
+    this.count = this.recorded
+    for (const done of this.#requests.splice(0)) done()
+  }
 }
 
 export class SimQuorum {

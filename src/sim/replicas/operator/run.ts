@@ -20,10 +20,12 @@ import {
   restartOfAll,
   restartOfVoters,
   rollBack,
+  rollOntoNewDisks,
   storm,
   upgrade,
 } from './operations.js'
 import { Operator, type Turns } from './operator.js'
+import { busySurvivor, pausedVoters } from './pauses.js'
 import { type ClusterPlan, planCluster, SETUPS, type Setup } from './plan.js'
 
 const OPERATIONS_PER_HISTORY = 2
@@ -38,8 +40,20 @@ const ON_DISK = [
   backupAndRestore,
   restartOfVoters,
   clientsFirst,
+  rollOntoNewDisks,
 ]
-const FOLLOWING = [...RESTARTS, storm, flappingNetwork, failover, failover, backupAndRestore]
+const FOLLOWING = [
+  ...RESTARTS,
+  storm,
+  flappingNetwork,
+  failover,
+  failover,
+  backupAndRestore,
+  rollOntoNewDisks,
+  pausedVoters,
+  pausedVoters,
+  busySurvivor,
+]
 const OPERATIONS: Readonly<Record<Setup, readonly Procedure[]>> = {
   memory: [...RESTARTS, cleanRollingRestart, changeOfVoters, restartOfVoters],
   durable: ON_DISK,

@@ -98,6 +98,11 @@ export class ConfirmedDelivery {
     return this.#isLost || this.#view?.isOwn === false
   }
 
+  /** True if the core has not been notified of the latest change of the view's members. */
+  get holdsBackMembers(): boolean {
+    return this.#waiting.some(item => 'members' in item)
+  }
+
   // Events from the process group.
 
   /** Takes the full member list after each change. `isOfRing` is true if a ring change caused it. */
