@@ -86,6 +86,15 @@ class SimulatedSocket extends EventEmitter {
 
 type Accept = (socket: SimulatedSocket) => void
 
+interface ReadingOptions {
+  readonly path: string
+  readonly onread: { readonly buffer: Buffer; readonly callback: (count: number) => boolean }
+}
+
+function readInto({ buffer, callback }: ReadingOptions['onread'], chunk: Buffer): void {
+  for (let at = 0; at < chunk.length; at += buffer.length) callback(chunk.copy(buffer, 0, at))
+}
+
 export class SimulatedSockets {
   readonly #scheduler: Scheduler
   readonly #clients: SimulatedSocket[] = []
@@ -107,9 +116,10 @@ export class SimulatedSockets {
     return { close: (done: () => void) => done() }
   }
 
-  readonly connect = (path: string): SimulatedSocket => {
+  readonly connect = (target: string | ReadingOptions): SimulatedSocket => {
     const socket = new SimulatedSocket(this.#scheduler, this.#scheduler.current!)
-    const server = this.#servers.get(path)
+    if (typeof target !== 'string') socket.on('data', chunk => readInto(target.onread, chunk))
+    const server = this.#servers.get(typeof target === 'string' ? target : target.path)
     if (!server?.owner.isAlive) {
       socket.destroy()
       return socket
