@@ -12,6 +12,7 @@ import { RESET_ON_JOIN } from '../../sim/replica-rules/optimistic-rules.js'
 import { BROKEN_RULES as REPLICA_RULES } from '../../sim/replica-rules/rules.js'
 import { BROKEN_VIEW_RULES } from '../../sim/replica-rules/view-rules.js'
 import { TIMED_RULES } from '../../support/coordination/timed-rules.js'
+import { CLOCK_MUTATIONS } from '../../support/mutants/clock-rules.js'
 import { DURABILITY_MUTATIONS } from '../../support/mutants/durability-rules.js'
 import { type Change, force, moveAfter, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 import { FORWARDING_MUTATIONS } from '../../support/mutants/forwarding-rules.js'
@@ -26,9 +27,14 @@ describe('the switch points in src/', () => {
   const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, BROKEN_OPERATOR_RULES, MANAGER_RULES, COORDINATION_RULES]
   const changes = [
     RESET_ON_JOIN,
-    ...[...tables, BROKEN_MEMBERSHIP_RULES, TIMED_RULES, DURABILITY_MUTATIONS, FORWARDING_MUTATIONS].flatMap(table =>
-      table.map(({ change }) => change),
-    ),
+    ...[
+      ...tables,
+      BROKEN_MEMBERSHIP_RULES,
+      TIMED_RULES,
+      DURABILITY_MUTATIONS,
+      FORWARDING_MUTATIONS,
+      CLOCK_MUTATIONS,
+    ].flatMap(table => table.map(({ change }) => change)),
   ]
 
   it('are those that the mutations use, once each', () => {
@@ -45,7 +51,7 @@ describe('the switch points in src/', () => {
   })
 
   it('name tests that exist', () => {
-    for (const { test } of [...DURABILITY_MUTATIONS, ...FORWARDING_MUTATIONS])
+    for (const { test } of [...DURABILITY_MUTATIONS, ...FORWARDING_MUTATIONS, ...CLOCK_MUTATIONS])
       assert.ok(readFileSync(test.file, 'utf8').includes(test.name), test.name)
   })
 })

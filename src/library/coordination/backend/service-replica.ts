@@ -332,8 +332,14 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   async open(): Promise<Machine> {
     const backend = await this.#use()
     // Without a state, this waits for a majority until the quorum timeout.
-    if (backend.state !== 'active' && backend.state !== 'readonly') await this.#read(backend)
+    if ((backend.state !== 'active' && backend.state !== 'readonly') || this.#mayLackLevel) await this.#read(backend)
     return this.machine
+  }
+
+  /** True if the replica in this process may have a new state, and has not applied the entry that sets its level. */
+  get #mayLackLevel(): boolean {
+    // rule: open-waits-for-level
+    return this.#level === BASE_LEVEL && this.driver?.algorithm.index === 0
   }
 
   /** Forced recovery: continues without the missing nodes. Returns false if that was not needed. */

@@ -70,7 +70,9 @@ export class TimeKeeper implements MachineObserver {
 
   /** True if `stamp` may be called now. Otherwise the caller must await `settle` first. */
   get isReady(): boolean {
-    if (this.#machine.level < TIMED_LEVEL) return this.#driver.algorithm.state === 'active'
+    // A replica is active before it has applied the entry that sets the level.
+    // rule: first-call-waits-for-level
+    if (this.#machine.level < TIMED_LEVEL) return this.#driver.algorithm.state === 'active' && this.#isLive
     // rule: ask-before-stamping
     return this.clock.isKnown || (this.#isLive && this.#isUnused)
   }

@@ -2,65 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import type { Cluster } from '../../../../../src/library/cluster.js'
 import { TimeKeeper } from '../../../../../src/library/coordination/backend/time-keeper.js'
-import type { Lock, LockOptions } from '../../../../../src/library/coordination/locks/api.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
-import type { Focus } from '../../../../support/coordination/history/setup.js'
-import { Stage } from '../../../../support/coordination/history/stage.js'
+import { Scene } from '../../../../support/coordination/history/scene.js'
 
-const FOCUS: Focus = { nodes: [1, 2, 3], tokenMs: 3000, isAgreedOnly: false, isDurable: false, reusesPids: false }
 const TTL_MS = 5000
-
-/** Three clients of daemons. */
-class Scene {
-  readonly stage: Stage
-  readonly hosts: readonly [Host, Host, Host]
-
-  constructor(service: 'locks' | 'maps', focus: Focus = {}) {
-    this.stage = new Stage(1, () => {}, undefined, { ...FOCUS, kind: 'daemon', services: [service], ...focus })
-    this.hosts = this.stage.deployment.hosts as [Host, Host, Host]
-  }
-
-  play(script: () => Promise<void>): Promise<void> {
-    const { stage } = this
-    return stage.run(async () => {
-      for (const host of this.hosts) await stage.deployment.start(host)
-      await stage.until(() => stage.deployment.isSettled, 'the services do not start')
-      await this.sleep(1000)
-      await script()
-    })
-  }
-
-  async on<Result>({ client }: Host, act: (cluster: Cluster) => Promise<Result>): Promise<Result> {
-    let result: Result | undefined
-    await this.stage.deployment.runIn(client!.process, async () => {
-      result = await act(client!.cluster)
-    })
-    return result!
-  }
-
-  async lock(host: Host, options?: LockOptions): Promise<{ lock: Lock; grantedAt: number; lostAt: () => number }> {
-    return this.on(host, async cluster => {
-      const lock = await cluster.lock('a', options)
-      let lostAt = Number.POSITIVE_INFINITY
-      lock.signal.addEventListener('abort', () => {
-        lostAt = this.stage.now
-      })
-      return { lock, grantedAt: this.stage.now, lostAt: () => lostAt }
-    })
-  }
-
-  sleep(ms: number): Promise<void> {
-    return this.stage.scheduler.sleep(ms)
-  }
-
-  async block({ client }: Host, ms: number): Promise<void> {
-    this.stage.scheduler.block(client!.process)
-    await this.sleep(ms)
-    this.stage.scheduler.unblock(client!.process, true)
-  }
-}
 
 describe('a grant that waits for a blocked client', () => {
   it('has its whole time to live when it arrives', () => {

@@ -1,0 +1,59 @@
+// Simulated hosts for a test that scripts its own faults, in virtual time.
+
+import type { Cluster } from '../../../../src/library/cluster.js'
+import type { Lock, LockOptions } from '../../../../src/library/coordination/locks/api.js'
+import type { Host } from './deployment.js'
+import type { Focus, Setup } from './setup.js'
+import { Stage } from './stage.js'
+
+const FOCUS: Focus = { nodes: [1, 2, 3], tokenMs: 3000, isAgreedOnly: false, isDurable: false, reusesPids: false }
+
+/** By default, three clients of daemons. */
+export class Scene {
+  readonly stage: Stage
+  readonly hosts: readonly [Host, Host, Host]
+
+  constructor(service: Setup['services'][number], focus: Focus = {}) {
+    this.stage = new Stage(1, () => {}, undefined, { ...FOCUS, kind: 'daemon', services: [service], ...focus })
+    this.hosts = this.stage.deployment.hosts as [Host, Host, Host]
+  }
+
+  play(script: () => Promise<void>): Promise<void> {
+    const { stage } = this
+    return stage.run(async () => {
+      for (const host of this.hosts) await stage.deployment.start(host)
+      await stage.until(() => stage.deployment.isSettled, 'the services do not start')
+      await this.sleep(1000)
+      await script()
+    })
+  }
+
+  async on<Result>({ client }: Host, act: (cluster: Cluster) => Promise<Result>): Promise<Result> {
+    let result: Result | undefined
+    await this.stage.deployment.runIn(client!.process, async () => {
+      result = await act(client!.cluster)
+    })
+    return result!
+  }
+
+  async lock(host: Host, options?: LockOptions): Promise<{ lock: Lock; grantedAt: number; lostAt: () => number }> {
+    return this.on(host, async cluster => {
+      const lock = await cluster.lock('a', options)
+      let lostAt = Number.POSITIVE_INFINITY
+      lock.signal.addEventListener('abort', () => {
+        lostAt = this.stage.now
+      })
+      return { lock, grantedAt: this.stage.now, lostAt: () => lostAt }
+    })
+  }
+
+  sleep(ms: number): Promise<void> {
+    return this.stage.scheduler.sleep(ms)
+  }
+
+  async block({ client }: Host, ms: number): Promise<void> {
+    this.stage.scheduler.block(client!.process)
+    await this.sleep(ms)
+    this.stage.scheduler.unblock(client!.process, true)
+  }
+}

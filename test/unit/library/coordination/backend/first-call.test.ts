@@ -1,0 +1,40 @@
+// Calls that need a feature level, at every step in which a new node writes its first state to disk.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { Scene } from '../../../../support/coordination/history/scene.js'
+import { SimulatedFiles } from '../../../../support/replication/simulated-files.js'
+
+const DISK_STEP_MS = 200
+
+describe('the first call of a new cluster', () => {
+  // The client of a server on node 3 has a copy of the state.
+  for (const [kind, nodeId] of [
+    ['embedded', 1],
+    ['server', 1],
+    ['server', 3],
+  ] as const) {
+    it(`waits for the feature level (${kind}, node ${nodeId})`, async t => {
+      const { mount } = SimulatedFiles.prototype
+      t.mock.method(SimulatedFiles.prototype, 'mount', function (this: SimulatedFiles) {
+        return mount.call(this, false)
+      })
+      for (let steps = 0, isSettled = false; !isSettled; steps++) {
+        const scene = new Scene('maps', { kind, nodes: [nodeId], isDurable: true })
+        const { deployment, scheduler } = scene.stage
+        const [host] = scene.hosts
+        const work = (): void => {
+          host.disks.get('maps')?.work(1)
+          scheduler.after(DISK_STEP_MS, host.keeper!.process, work)
+        }
+        await scene.stage.run(async () => {
+          await deployment.start(host)
+          await deployment.runIn(host.keeper!.process, work)
+          await scene.sleep((steps + 0.5) * DISK_STEP_MS)
+          isSettled = deployment.isSettled
+          assert.equal(await scene.on(host, cluster => cluster.map<number>('m').increment('n')), 1)
+        })
+      }
+    })
+  }
+})
