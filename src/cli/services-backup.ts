@@ -57,7 +57,7 @@ async function restore(
   const stateDir = values.get('state-dir') ?? process.env[STATE_DIR_VARIABLE]
   if (stateDir === '') throw wrong(`${STATE_DIR_VARIABLE} is empty, so this node keeps no state on disk`)
   const [file, clusterName, id] = [values.get('config'), values.get('cluster-name'), values.get('node-id')]
-  const { restoreBackup } = await import('../library/restore.js')
+  const { restoreOnHost } = await import('../library/restore.js')
   let config: StartOptions['config'] = mainFilePath(file, process.env, HOST_FILES.read)
   if (clusterName !== undefined || id !== undefined) {
     if (clusterName === undefined || id === undefined || stateDir === undefined || file !== undefined) {
@@ -67,6 +67,7 @@ async function restore(
     if (nodeId === undefined) throw wrong(`--node-id must be a number from 1 to ${U32_MAX}, not '${id}'`)
     config = { nodeId, clusterName, nodes: [{ nodeId, address: '127.0.0.1' }] }
   }
-  const { takenAt, directory } = await restoreBackup(path, { config, ...(stateDir === undefined ? {} : { stateDir }) })
+  const node = { config, ...(stateDir === undefined ? {} : { stateDir }) }
+  const { takenAt, directory } = await restoreOnHost(path, node, true)
   return `restored the backup of ${takenAt.toISOString()} into ${directory}; now start all voters`
 }

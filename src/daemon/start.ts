@@ -25,6 +25,8 @@ import {
 } from '../engine/config/index.js'
 import { readPriority } from '../engine/config/refusals.js'
 import type { LoggingConfiguration, SchedulingConfiguration } from '../engine/config/types.js'
+import { hostReportOf, readMarker } from '../library/coordination/backend/host-marker.js'
+import { configuredFolderIn } from '../library/coordination/backend/service-directories.js'
 import { startExecutive } from '../runtime/executive/handle.js'
 import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
 import { withHostCrypto } from '../runtime/executive/host-crypto.js'
@@ -39,6 +41,7 @@ import { AvailabilityAgent } from './availability-agent.js'
 import { startInBackground } from './background.js'
 import { Daemon, type DaemonParts, exitWithStatus } from './daemon.js'
 import { absoluteLogFiles, LiveConfiguration, mapRules } from './live-configuration.js'
+import { watchMarker } from './marker-watch.js'
 import type { DaemonOptions } from './options.js'
 import { PidFile } from './pid-file.js'
 import { ServerProcess } from './server-process.js'
@@ -114,6 +117,8 @@ export async function start({
   if (leavesTerminal) return goOnInBackground(foregroundArguments, directory, logger)
 
   setThreadName(PROCESS_NAME)
+  const servicesFolder = configuredFolderIn(configuration.stateDir, configuration)
+  const hostReport = hostReportOf(await readMarker(servicesFolder))
   const pidFile = takePidFile(options.lockFile && resolve(directory, options.lockFile), configuration.stateDir, logger)
   const recording = recordFile === undefined ? undefined : record(recordFile, configuration.nodeId, logger)
   const configFile = resolve(directory, path)
@@ -131,7 +136,11 @@ export async function start({
     pidFile,
     programs: withServer ? new ServerProcess({ logger, ipcPrefix, environment, clients }) : clients,
     serveStatus: await statusServer(configuration, logger, agent),
-    startExecutive: listener => startThread(setupOf(configuration, logger.filter.state), listener, recording),
+    startExecutive: listener => {
+      const executive = startThread({ ...setupOf(configuration, logger.filter.state), hostReport }, listener, recording)
+      watchMarker(servicesFolder, text => executive.reportHost?.(text))
+      return executive
+    },
     serviceManager: new ServiceManager(environment, process.pid),
   }).run()
 }

@@ -1,25 +1,40 @@
 // `restoreBackup()`: prepares a node to start a new cluster from a backup. In: the file, and the options with which the
-// node will start. Out: its state directory (backup/restore.ts).
+// node will start. Out: its state directory (backup/restore.ts), and the marker of its host.
 
+import { access } from 'node:fs/promises'
 import { CsError } from '../base/cs-errors.js'
 import type { Configuration } from '../engine/config/index.js'
 import { BackupError, checkBackupPath } from './backup/file-system.js'
 import type { RestoreInfo } from './backup/restore.js'
-import { nodeDirectoryPath } from './coordination/backend/service-directories.js'
-import { checkStart, type StartOptions, servicesPlace, startConfiguration } from './start.js'
+import { isAbsence, writeMarker } from './coordination/backend/host-marker.js'
+import { configuredFolderIn } from './coordination/backend/service-directories.js'
+import { checkStart, type StartOptions, servicesFolder, startConfiguration } from './start.js'
 
 /** Documented in lazy-start.ts. */
-export async function restoreBackup(path: string, options: StartOptions): Promise<RestoreInfo> {
+export function restoreBackup(path: string, options: StartOptions): Promise<RestoreInfo> {
+  // A description belongs to an embedded node, which looks into its own folder before it joins the ring.
+  return restoreOnHost(path, options, typeof options?.config === 'string')
+}
+
+/** With `mayHaveDaemon`, it also marks the host, unless the daemon's state directory does not exist. */
+export async function restoreOnHost(path: string, options: StartOptions, mayHaveDaemon: boolean): Promise<RestoreInfo> {
   checkBackupPath(path)
   checkStart(options)
   const configuration = await startConfiguration(options, () => {})
-  const { stateDir, clusterName, nodeId } = servicesPlace(configuration, options)
+  const { nodeId } = configuration
+  const folder = options.memoryOnly === true ? undefined : servicesFolder(configuration, options)
   const refused = (reason: string): BackupError => new BackupError(CsError.INVALID_PARAM, `cannot restore: ${reason}`)
-  if (stateDir === undefined) throw refused(`node ${nodeId} has no state directory; set stateDir, without memoryOnly`)
+  if (folder === undefined) throw refused(`node ${nodeId} has no state directory; set stateDir, without memoryOnly`)
   if (!isVoter(configuration)) throw refused(`node ${nodeId} is not a voter (shared_state: no); restore on a voter`)
   // Imported lazily: it loads the state machines of all services, which few applications need.
   const { restoreNode } = await import('./backup/restore.js')
-  return restoreNode(path, nodeDirectoryPath(stateDir, clusterName, nodeId), nodeId)
+  const restored = await restoreNode(path, folder, nodeId)
+  if (mayHaveDaemon && !(await access(configuration.stateDir).catch(isAbsence))) {
+    const defaultFolder = configuredFolderIn(configuration.stateDir, configuration)
+    const warning = writeMarker(defaultFolder, { folders: [folder], wasDurable: false })
+    if (warning !== undefined) process.emitWarning(warning)
+  }
+  return restored
 }
 
 function isVoter({ map }: Configuration): boolean {

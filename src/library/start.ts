@@ -2,7 +2,6 @@
 // handle once the node is on a ring. Chooses the engine: a worker thread with the native loop if available, otherwise
 // node:dgram.
 
-import { resolve as resolvePath } from 'node:path'
 import { CsError } from '../base/cs-errors.js'
 import { LOG_LEVELS, type LogLevel } from '../base/log-types.js'
 import { native } from '../base/sys/native.js'
@@ -22,7 +21,10 @@ import { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { Cluster } from './cluster.js'
 import { startHealth } from './cluster-health.js'
 import { engineControlOf } from './cluster-membership.js'
-import { nodeDirectoryPath, storageNameOf } from './coordination/backend/service-directories.js'
+import { folderProblem } from './coordination/backend/folder-check.js'
+import { type HostMarker, hostReportOf, readMarker } from './coordination/backend/host-marker.js'
+import { HostStorage } from './coordination/backend/host-storage.js'
+import { configuredFolderIn } from './coordination/backend/service-directories.js'
 import { unusedGroups } from './coordination/backend/service-replica.js'
 import { storageOf } from './coordination/backend/service-storage.js'
 import { checkAmount, checkBoolean, checkFunction, checkText, checkWord, wrongArgument } from './core/arguments.js'
@@ -112,7 +114,10 @@ export async function launchNode(options: StartOptions, joined: KnownList | unde
   }
   const configuration = await startConfiguration(options, log)
   warnOfClearText(configuration, options, log)
-  const start: Start = { setup: setupOf(configuration, options), log, record: options.record }
+  const folder = servicesFolder(configuration, options)
+  const marker = folder === undefined ? undefined : await readMarker(folder)
+  const setup = { ...setupOf(configuration, options), hostReport: hostReportOf(marker) }
+  const start: Start = { setup, log, record: options.record }
   const starting = startEngine(start, options)
   preloadServices()
   const cluster = await starting.catch(error => {
@@ -128,20 +133,15 @@ export async function launchNode(options: StartOptions, joined: KnownList | unde
     'end',
     handOverAtSignal(() => context.departure.handOverAtSignal(context.timers)),
   )
-  const { stateDir, clusterName, nodeId } = servicesPlace(configuration, options)
   const storage = storageOf(cluster)
-  if (options.memoryOnly === true) storage.useMemory()
-  else if (options.stateDir === '') {
-    storage.useMemory()
-    context.alert('warning', 'stateDir is empty, so this node keeps shared state in memory only.')
-  } else if (stateDir === undefined) storage.useMemory('startNode has no stateDir; pass one, or memoryOnly: true')
-  else storage.useFolder(nodeDirectoryPath(stateDir, clusterName, nodeId))
   const startServices = async (): Promise<void> => {
     await holdServicesOnVoter(cluster)
+    if (storage.openError !== undefined) throw storage.openError
     await startHealth(cluster, configuration)
   }
   const { config } = options
   try {
+    await chooseStorage(cluster, options, folder, marker)
     if (typeof config === 'string') await startServices()
     else
       await withMembership(cluster, { description: config, configuration, folder: storage.path, joined }, startServices)
@@ -153,23 +153,36 @@ export async function launchNode(options: StartOptions, joined: KnownList | unde
   return cluster
 }
 
-/** The values from which the paths of a node's service directories are built. */
-export interface ServicesPlace {
-  /** The state directory, or undefined if state is kept in memory only. */
-  readonly stateDir: string | undefined
-  readonly clusterName: string
-  readonly nodeId: number
+/** Rejects if the folder cannot be used, unless it is a default in which this node has stored nothing. */
+async function chooseStorage(
+  cluster: Cluster,
+  { memoryOnly, stateDir }: StartOptions,
+  folder: string | undefined,
+  marker: HostMarker | undefined,
+): Promise<void> {
+  const { context } = cluster
+  const storage = storageOf(cluster)
+  if (folder !== undefined) storage.host = new HostStorage(cluster, folder, marker)
+  if (memoryOnly === true) {
+    storage.useMemory()
+    const advice = 'No empty state starts beside it. To discard it, move that folder away and restart.'
+    if (marker !== undefined) context.alert('warning', `memoryOnly ignores the stored state in ${folder}. ${advice}`)
+  } else if (stateDir === '') {
+    storage.useMemory()
+    context.alert('warning', 'stateDir is empty, so this node keeps shared state in memory only.')
+  } else if (folder === undefined) storage.useMemory('startNode has no stateDir; pass one, or memoryOnly: true')
+  else {
+    const isOptional = typeof stateDir !== 'string' && marker === undefined
+    const problem = isOptional ? undefined : await folderProblem(folder)
+    if (problem !== undefined) throw problem
+    storage.useFolder(folder, { isOptional })
+  }
 }
 
-export function servicesPlace(configuration: Configuration, options: StartOptions): ServicesPlace {
-  const { map, nodeId } = configuration
-  const stateDir = options.memoryOnly === true ? undefined : stateDirOf(configuration, options) || undefined
-  const clusterName = storageNameOf(
-    map.getString('totem.cluster_name'),
-    map.getNumber('totem.interface.0.mcastport', 'u16'),
-  )
-  // Make the path absolute, because the process may change its working directory later.
-  return { stateDir: stateDir === undefined ? undefined : resolvePath(stateDir), clusterName, nodeId }
+/** The folder of the node's services, even with `memoryOnly`. Undefined if the node has no state directory. */
+export function servicesFolder(configuration: Configuration, options: StartOptions): string | undefined {
+  const stateDir = stateDirOf(configuration, options)
+  return stateDir ? configuredFolderIn(stateDir, configuration) : undefined
 }
 
 function stateDirOf(configuration: Configuration, { config, stateDir }: StartOptions): string | undefined {

@@ -3,10 +3,9 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { askServerStatus } from '../../library/coordination/backend/server-requests.js'
-import { storageOf } from '../../library/coordination/backend/service-storage.js'
 import type { ClusterHandle } from '../../library/core/handle.js'
 import { holdServicesOnVoter, SERVICE_NAMES, serviceReplica } from '../../library/services.js'
-import { hasDaemonAgent, nodeFolderOf } from './state-directory.js'
+import { hasDaemonAgent, nodeFolderOf, useNodeFolder } from './state-directory.js'
 
 const MANAGER = 'amf'
 const POLL_MS = 500
@@ -17,7 +16,8 @@ export async function holdAgentReplicas(cluster: ClusterHandle): Promise<void> {
   const socket = context.serverSocket
   const folder = await nodeFolderOf(cluster)
   const askServer = async (): Promise<'absent' | 'successor' | 'other'> => {
-    const status = socket && (await askServerStatus(socket, AbortSignal.timeout(POLL_MS)).catch(() => undefined))
+    // A server that replies late is still running.
+    const status = socket && (await askServerStatus(socket, AbortSignal.timeout(POLL_MS)).catch(() => 'older' as const))
     if (!status) return 'absent'
     if (status === 'older' || status.folder !== folder) return 'other'
     // With memory-only storage, the server must first receive the state from the agent.
@@ -28,8 +28,8 @@ export async function holdAgentReplicas(cluster: ClusterHandle): Promise<void> {
   // server.
   if (server !== 'absent' && !(await hasDaemonAgent(cluster))) return
   context.serverSocket = undefined
-  if (folder === undefined) storageOf(cluster).useMemory()
-  else storageOf(cluster).useFolder(folder)
+  // If the folder cannot be used, each replica logs that and tries again.
+  await useNodeFolder(cluster, folder)
   if (server === 'successor') return
 
   const others = SERVICE_NAMES.filter(name => name !== MANAGER)

@@ -17,7 +17,7 @@ import { holdServices, keepReplica } from '../../library/services.js'
 import { Failure, type Terminal } from '../tool.js'
 import type { ServeOptions } from './serve-options.js'
 import { deleteSharedCounts, publishSharedCounts } from './shared-counts.js'
-import { hasDaemonAgent, nodeFolderOf } from './state-directory.js'
+import { hasDaemonAgent, nodeFolderOf, useNodeFolder } from './state-directory.js'
 
 const PROGRAM = 'corosync-services'
 /** How often the metrics are updated. */
@@ -39,8 +39,9 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
   })
   const folder = await nodeFolderOf(cluster, options.stateDir)
   cluster.context.isMemoryOnly = folder === undefined
-  if (folder === undefined) storageOf(cluster).useMemory()
-  else storageOf(cluster).useFolder(folder, (await hasDaemonAgent(cluster)) ? ['amf'] : [])
+  const except = (await hasDaemonAgent(cluster)) ? ['amf'] : []
+  const problem = await useNodeFolder(cluster, folder, { chosen: options.stateDir, except })
+  if (problem !== undefined) throw new Failure(`${PROGRAM}: ${problem.message}`)
   const log = (line: string): void => terminal.err(`${PROGRAM}: ${escapeControls(line)}`)
   const access = new AdministratorCheck({ cmap: cluster.cmap, log })
   const server = new CoordinationServer({
@@ -61,6 +62,7 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
     terminal.out(`serves programs at ${path}`)
     new ServiceManager(process.env, process.pid).ready()
     while (!stopped.signal.aborted) {
+      for (const { driver } of loadedReplicas(cluster).values()) storageOf(cluster).noteDurability(driver)
       // A failure to publish metrics must not stop the server.
       await publishSharedCounts(cluster, loadedReplicas(cluster)).catch(() => {})
       await pause(PUBLISH_MS, undefined, { signal: stopped.signal }).catch(() => {})

@@ -1,28 +1,60 @@
 // Where the coordination server and the availability agent keep the state of their node. In: the daemon's
-// configuration map, the environment, the command line. Out: the folder of this node.
+// configuration map, the environment, the command line. Out: the folder of this node, and the host's marker.
 
-import { resolve } from 'node:path'
-import { nodeDirectoryPath, storageNameOf } from '../../library/coordination/backend/service-directories.js'
+import { dirname } from 'node:path'
+import { folderProblem } from '../../library/coordination/backend/folder-check.js'
+import { mayHoldState } from '../../library/coordination/backend/host-marker.js'
+import { readHostReports } from '../../library/coordination/backend/host-reports.js'
+import { daemonFolderIn, isForbidden } from '../../library/coordination/backend/host-storage.js'
+import { DEFAULT_STATE_DIR } from '../../library/coordination/backend/service-directories.js'
+import { storageOf } from '../../library/coordination/backend/service-storage.js'
 import type { ClusterHandle } from '../../library/core/handle.js'
 
 /** Overrides the daemon's state directory. If it is empty, state is kept in memory only. */
 export const STATE_DIR_VARIABLE = 'COROSYNC_SERVICES_STATE_DIR'
-const DEFAULT_DIRECTORY = '/var/lib/corosync'
 
 /**
  * Returns this node's storage directory, or undefined for memory-only storage. `chosen` is the state directory from the
  * command line.
  */
 export async function nodeFolderOf(cluster: ClusterHandle, chosen?: string): Promise<string | undefined> {
-  const read = async (key: string): Promise<string | undefined> => (await cluster.cmap.get(key))?.value.toString()
+  const configured = (await cluster.cmap.get('system.state_dir'))?.value.toString()
   const { env } = process
   // The daemon determines its own state directory by the same rule.
-  const usual = (await read('system.state_dir')) ?? (env.STATE_DIRECTORY || env.COROSYNC_RUN_DIR || DEFAULT_DIRECTORY)
+  const usual = configured ?? (env.STATE_DIRECTORY || env.COROSYNC_RUN_DIR || DEFAULT_STATE_DIR)
   const stateDir = chosen ?? env[STATE_DIR_VARIABLE] ?? usual
-  if (stateDir === '') return undefined
-  const port = await read('totem.interface.0.mcastport')
-  const name = storageNameOf(await read('totem.cluster_name'), port === undefined ? undefined : Number(port))
-  return nodeDirectoryPath(resolve(stateDir), name, cluster.nodeId)
+  return stateDir === '' ? undefined : daemonFolderIn(cluster, stateDir)
+}
+
+/**
+ * Marks the host, and makes the services of this process use the result of `nodeFolderOf`. Returns why they cannot,
+ * unless the folder is a default in which this node has stored nothing: they then run in memory.
+ */
+export async function useNodeFolder(
+  cluster: ClusterHandle,
+  folder: string | undefined,
+  { chosen, except = [] }: { readonly chosen?: string | undefined; readonly except?: readonly string[] } = {},
+): Promise<Error | undefined> {
+  const storage = storageOf(cluster)
+  await storage.findHost()
+  if (folder === undefined) {
+    storage.useMemory()
+    await storage.host?.mark(undefined)
+    return undefined
+  }
+  const mayHaveState = storage.host?.folders.includes(folder) || (await mayHoldOwnState(cluster, folder))
+  const problem = await folderProblem(folder)
+  const isNamed = (chosen ?? process.env[STATE_DIR_VARIABLE]) !== undefined
+  const isOptional = !isNamed && !mayHaveState
+  if (problem === undefined || mayHaveState) await storage.host?.mark(folder)
+  storage.useFolder(folder, { except, isOptional })
+  return isOptional ? undefined : problem
+}
+
+/** A user who may not look into the state directory relies on the daemon's report. */
+async function mayHoldOwnState(cluster: ClusterHandle, folder: string): Promise<boolean> {
+  if (!(await isForbidden(dirname(folder)))) return mayHoldState(folder)
+  return (await readHostReports(cluster)).get(cluster.nodeId)?.hasStoredState ?? true
 }
 
 /** True if the daemon starts the availability agent. That agent holds the manager's directory, not the server. */

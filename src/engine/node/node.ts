@@ -120,6 +120,7 @@ export class ClusterNode {
       log,
       shutdown: reason => output.shutdownRequested(reason),
       addressesOf: options.addressesOf,
+      hostReport: options.hostReport,
     })
     this.cfg = new CfgService({ port, map, log, host: options.host })
     this.cpg = new CpgService({ port, log })

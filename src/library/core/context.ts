@@ -22,6 +22,8 @@ export class ClusterContext {
    * if this process is the server, and after the cluster has closed.
    */
   serverSocket: string | undefined
+  /** True for the result of `connect`, which can find the marker in the daemon's state directory. */
+  sharesHostWithDaemon = false
   /** Set with the `reconnect` option of `connect`. */
   reconnector: Reconnector | undefined
   /** True once a reconnecting client has used the coordination server. It then waits for a server that has exited. */

@@ -83,6 +83,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     config: nodeConfig(setup),
     output: driver.output,
     random: Math.random,
+    hostReport: setup.hostReport,
     observer: driver.observer,
     totemEvent: driver.totemEvent,
     tokenReceived: driver.tokenReceived,

@@ -85,6 +85,7 @@ export async function connectHandle<Handle extends ClusterHandle>(
   context.isStrict = options.strict === true
   context.logger = options.log ?? undefined
   context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
+  context.sharesHostWithDaemon = true
   context.loopHold = daemon.hold
   context.serverSocket = serverSocket(daemon.prefix ?? '')
   connection?.start()

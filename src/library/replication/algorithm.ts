@@ -30,6 +30,7 @@ export interface AlgorithmOptions<Result> {
     | 'keepsAbsentOwners'
     | 'stallSeconds'
     | 'running'
+    | 'hosts'
     | 'mayBeOfOtherCluster'
   >
   readonly directory?: ReplicaDirectory | undefined

@@ -5,6 +5,7 @@
 import { optimiseSooner } from '../../base/sys/jit.js'
 import { Epoll } from '../../base/sys/layout.js'
 import type { WireGeneration } from '../../base/wire/generation.js'
+import { STATE_DIR_KEY } from '../../base/wire/host-report.js'
 import { ClusterNode } from '../../engine/node/node.js'
 import type { NodeConfig, NodeMembership } from '../../engine/node/types.js'
 import type { ConfigurationRead } from '../../engine/services/cfg/types.js'
@@ -89,7 +90,9 @@ export class Executive {
       prober: new MtuEcho(this.#loop),
       log: log.log,
     })
-    this.#node = this.#createNode(config, map, recording)
+    this.#node = this.#createNode(config, map, recording, setup.hostReport)
+    const { stateDir } = setup
+    if (stateDir) this.#node.cmap.stats.defineUnlisted(STATE_DIR_KEY, () => ({ type: 'str', value: stateDir }))
     this.#reconfiguration.attach(this.#node)
     for (const part of [this.#loop.transport, this.#explanations, this.#mtu, this.#reconfiguration]) {
       part.defineStats(this.#node.cmap.stats)
@@ -234,6 +237,7 @@ export class Executive {
     config: NodeConfig,
     map: ReturnType<typeof liveMap>,
     recording: SharedArrayBuffer | undefined,
+    hostReport: string | undefined,
   ): ClusterNode {
     const { transport } = this.#loop
     const links = transport.noticeLinks
@@ -245,6 +249,7 @@ export class Executive {
       config: { ...config, totem: { ...config.totem, netMtu } },
       output: { ...this.#loop.output, deathNotice },
       random: Math.random,
+      hostReport,
       observer: recording === undefined ? undefined : new EngineRecorder(recording, steadyTimeOfDay),
       totemEvent: (now, event) => {
         this.#explanations.take(now, event)
@@ -343,6 +348,9 @@ export class Executive {
         break
       case 'snapshotWanted':
         this.#sendSnapshot()
+        break
+      case 'hostReport':
+        this.#node.cmap.reportHost(message.text)
         break
       case 'logFilter':
         this.#log.setFilter(new LogFilter(message.filter))

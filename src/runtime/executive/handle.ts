@@ -139,6 +139,10 @@ export class ExecutiveThread implements ExecutiveHandle {
     this.#post({ type: 'peers', message })
   }
 
+  reportHost(text: string): void {
+    this.#post({ type: 'hostReport', text })
+  }
+
   snapshot(): Promise<NodeSnapshot> {
     if (this.#ended) return Promise.reject(new Error('the ring thread has exited'))
     this.#snapshot ??= new Promise(resolve => {

@@ -68,6 +68,7 @@ export type ToExecutive =
   | { readonly type: 'logFilter'; readonly filter: LogFilterState }
   /** The nodes whose hosts responded to the probe for this membership record. */
   | { readonly type: 'hostsAnswered'; readonly record: number; readonly nodeIds: readonly number[] }
+  | { readonly type: 'hostReport'; readonly text: string }
   /** Requests a `snapshot` message. */
   | { readonly type: 'snapshotWanted' }
 

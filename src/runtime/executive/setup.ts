@@ -33,6 +33,8 @@ export interface ExecutiveSetup {
   readonly legacyWire?: LegacyWireConfiguration | undefined
   /** The directory that stores the ring id; undefined if it is not persisted. */
   readonly stateDir: string | undefined
+  /** The text of base/wire/host-report.ts at the start. */
+  readonly hostReport?: string
   readonly logFilter: LogFilterState
   /** Daemon only: realtime scheduling and locked memory. The embedded library leaves the thread unchanged. */
   readonly scheduling?: SchedulingConfiguration
@@ -51,7 +53,9 @@ export interface IpcSetup {
 export function executiveSetup(
   configuration: Configuration,
   logFilter: LogFilterState,
-  more: Pick<ExecutiveSetup, 'scheduling' | 'maxQueuedBytes' | 'ipc'> & { readonly stateDir: string | undefined },
+  more: Pick<ExecutiveSetup, 'scheduling' | 'maxQueuedBytes' | 'ipc' | 'hostReport'> & {
+    readonly stateDir: string | undefined
+  },
 ): ExecutiveSetup {
   const { nodeId, members, legacy, transport } = configuration
   return {

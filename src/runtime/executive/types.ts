@@ -57,6 +57,8 @@ export interface ExecutiveHandle {
   readonly heartbeat: Int32Array
   /** Takes a snapshot of the node's state. Does not resolve while the executive is stalled. */
   snapshot(): Promise<NodeSnapshot>
+  /** Replaces this node's host report. */
+  reportHost?(text: string): void
   /** Asks the executive to leave the ring gracefully; `ended` follows. Idempotent. */
   leave(): void
   /**

@@ -2,7 +2,7 @@
 // IPC. A frozen daemon takes no request and passes on no event. In: requests of processes, events of the ring.
 
 import { CsError, type CsErrorCode } from '../../../src/base/cs-errors.js'
-import { JOIN_SAFELY } from '../../../src/base/wire/cpg-safety-ipc.js'
+import { EXITED_NODES_KEY, JOIN_SAFELY } from '../../../src/base/wire/cpg-safety-ipc.js'
 import type { CpgListener, CpgMembershipChange } from '../../../src/engine/services/cpg/types.js'
 import type { RingIdentity } from '../../../src/engine/totem/types.js'
 import { Cluster } from '../../../src/library/cluster.js'
@@ -230,8 +230,11 @@ export class SimulatedDaemon {
         },
       }
     })
-    const stats = { get: async () => ({ type: 'str', value: [...this.exited].join(' ') }), close: () => {} }
-    return this.options.isAgreedOnly ? cluster : Object.defineProperty(cluster, 'stats', { value: stats })
+    const get = async (key: string) =>
+      key === EXITED_NODES_KEY && !this.options.isAgreedOnly
+        ? { type: 'str', value: [...this.exited].join(' ') }
+        : undefined
+    return Object.defineProperty(cluster, 'stats', { value: { get, close: () => {} } })
   }
 
   takeRequests(): void {

@@ -1,10 +1,11 @@
 // The cluster side of the cmap service (service 0). Nodes announce their totem.config_version in every synchronisation
 // and after every change. A node shuts down if it joins nodes that have a newer version (spec: services 7.4). In: the
 // map and the members' versions. Out: this node's version, runtime.members.*, and at most one shutdown request. Client
-// requests are handled in library.ts.
+// requests are handled in library.ts. The same message carries each node's host report, which this service only relays.
 
 import type { LogSink } from '../../../base/log-types.js'
 import { CMAP_MCAST_LENGTH_MAX, CmapReason, readCmapMcast, writeCmapMcast } from '../../../base/wire/cmap.js'
+import { HOST_REPORTS_KEY } from '../../../base/wire/host-report.js'
 import { SERVICE_DISPLAY_NAMES, ServiceId } from '../../../base/wire/service.js'
 import type { SyncSteps } from '../../sync/types.js'
 import type { ConfigurationChange } from '../../totem/types.js'
@@ -29,6 +30,7 @@ export interface CmapServiceOptions {
   readonly shutdown: (reason: string) => void
   /** Provides the addresses for runtime.members.ID.ip. If omitted, no addresses are published. */
   readonly addressesOf?: AddressesOf | undefined
+  readonly hostReport?: string | undefined
 }
 
 export class CmapService implements Service {
@@ -49,7 +51,10 @@ export class CmapService implements Service {
   #highest = 0n
   #metOthers = false
   #alone = true
-  /** True if the version has changed and the ring has not yet accepted the announcement. */
+  #hostReport: string | undefined
+  /** The host reports of the ring's members, by node id. */
+  readonly #hostReports = new Map<number, string>()
+  /** True if the version or the host report has changed and the ring has not yet accepted the announcement. */
   #news = false
   #countersAt = Number.NEGATIVE_INFINITY
 
@@ -57,6 +62,11 @@ export class CmapService implements Service {
     const { port, map } = options
     this.#port = port
     this.#map = map
+    this.#hostReport = options.hostReport
+    this.stats.defineUnlisted(HOST_REPORTS_KEY, () => ({
+      type: 'str',
+      value: Array.from(this.#hostReports, entry => entry.join(' ')).join('\n'),
+    }))
     this.#members = new MemberKeys(map, options.log, options.addressesOf)
     this.library = new CmapLibrary({ live: new ProgramLiveMap(map, options.log), stats: this.stats })
     this.handlers = [
@@ -87,6 +97,15 @@ export class CmapService implements Service {
 
   configurationChanged(change: ConfigurationChange): void {
     this.#members.configurationChanged(change)
+    for (const nodeId of change.left) this.#hostReports.delete(nodeId)
+  }
+
+  /** Announces a change of this node's host report. */
+  reportHost(text: string): void {
+    if (text === this.#hostReport) return
+    this.#hostReport = text
+    this.#news = true
+    this.retry()
   }
 
   /** Retries a pending version announcement, when the ring may have room again. */
@@ -112,7 +131,7 @@ export class CmapService implements Service {
   }
 
   #write(reason: number): number {
-    const message = { reason, configVersion: this.#version() }
+    const message = { reason, configVersion: this.#version(), hostReport: this.#hostReport }
     return writeCmapMcast(message, this.#bytes, 0, this.#port.littleEndian)
   }
 
@@ -124,6 +143,8 @@ export class CmapService implements Service {
   #receive(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const message = readCmapMcast(buf, off, len, little)
     if (message === undefined) return
+    if (message.hostReport === undefined) this.#hostReports.delete(origin)
+    else this.#hostReports.set(origin, message.hostReport)
     const version = message.configVersion ?? 0n
     if (version > this.#highest && origin !== this.#port.nodeId) this.#highest = version
     this.#members.version(origin, version)

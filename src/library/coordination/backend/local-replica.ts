@@ -15,6 +15,7 @@ import {
   syncReplica,
   WAITING_COMMANDS_MAX,
 } from '../../replication/commands.js'
+import type { StoredStateFacts } from '../../replication/consensus/context.js'
 import { majorityOf } from '../../replication/consensus/voters.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
@@ -23,6 +24,7 @@ import { withBackupPause } from './backup-pause.js'
 import { BATCHED_BYTES_MAX, CommandBatches } from './command-batches.js'
 import { Evictor } from './evictor.js'
 import { keepGrants } from './grant-keeper.js'
+import { HostReports } from './host-reports.js'
 import { LeaseLength } from './lease.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from './service-backend.js'
 import { storageOf } from './service-storage.js'
@@ -91,8 +93,15 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     awaitsDaemon(true)
     const voters = await serviceVoters(cluster, service)
     const commitsInMemory = isLockService(service)
+    const storage = storageOf(cluster)
+    await storage.findHost()
     awaitsDaemon(false)
-    const directory = await storageOf(cluster).open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0)
+    const directory = await storage.open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0)
+    const readFacts = (): Promise<StoredStateFacts> => storage.factsOf(service, directory !== undefined)
+    const hosts = new HostReports(cluster, await readFacts(), async () => {
+      await storage.host?.reread()
+      return readFacts()
+    })
     awaitsDaemon(true)
     const { isBookkeeping, ...paused } = withBackupPause(machine, isActive)
     const { keepsAbsentOwners } = machine
@@ -114,6 +123,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         keepsAbsentOwners,
         stallSeconds,
         running,
+        hosts,
         mayBeOfOtherCluster,
       },
       recoveryHint: RECOVERY_HINT,
@@ -126,11 +136,14 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         commitsInMemory,
         survivesOverflow: true,
         onChange: (state, members) => {
+          hosts.refresh(driver)
+          storage.noteDurability(driver)
           onChange(state, members)
           if (replica !== undefined) replica.#review()
         },
         // A replica that was already blocked may now be partitioned, too.
         onRing: () => {
+          hosts.refresh(driver)
           const { state, members } = driver.algorithm
           if (state === 'readonly' || state === 'waiting') onChange(state, members)
         },

@@ -2,9 +2,11 @@
 // and clusters may share a state directory. In: names. Out: paths.
 
 import { createHash } from 'node:crypto'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { textBytes } from '../../../base/wire/text.js'
+import type { Configuration } from '../../../engine/config/types.js'
 
+export const DEFAULT_STATE_DIR = '/var/lib/corosync'
 const DEFAULT_PORT = 5405
 /** The longest cluster name in a path. It leaves room for the rest of a 255-byte file name. */
 const NAME_MAX = 200
@@ -21,6 +23,12 @@ export function nodeDirectoryPath(stateDir: string, clusterName: string, nodeId:
   )
   const name = escaped.length <= NAME_MAX ? escaped : createHash('sha256').update(escaped).digest('hex')
   return join(stateDir, `services-${name}-${nodeId}`)
+}
+
+/** The folder of the configured node. The path is absolute, because the process may change its working directory. */
+export function configuredFolderIn(stateDir: string, { map, nodeId }: Configuration): string {
+  const name = storageNameOf(map.getString('totem.cluster_name'), map.getNumber('totem.interface.0.mcastport', 'u16'))
+  return nodeDirectoryPath(resolve(stateDir), name, nodeId)
 }
 
 export function serviceDirectoryPath(stateDir: string, clusterName: string, nodeId: number, service: string): string {

@@ -1,15 +1,20 @@
 // Opens the directories of a node's coordination services. In: the node's folder, or why it has none. Out: directories,
-// and one warning if a voter has to run without them.
+// or an error. Only a default folder that has never had a state gives way to memory, with one warning.
 
 import { existsSync, readdirSync } from 'node:fs'
+import { access } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
 import { ConfiguredNodes } from '../../core/configured-nodes.js'
-import { ClusterError } from '../../core/errors.js'
+import { ClusterError, ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import type { StoredStateFacts } from '../../replication/consensus/context.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaDirectory } from '../../replication/storage/directory.js'
 import { openServiceDirectory } from '../../replication/storage/open.js'
+import { isAbsence } from './host-marker.js'
+import { HostStorage } from './host-storage.js'
 import { serviceFolderName } from './service-directories.js'
 
 /** How long to wait for a locked directory, which another process on this host may hold during a handover. */
@@ -20,11 +25,22 @@ export function storageOf(cluster: ClusterHandle): ServiceStorage {
   return cluster.context.feature('service storage', () => new ServiceStorage(cluster))
 }
 
+export interface FolderOptions {
+  /** Services whose directory belongs to another process of this node. */
+  readonly except?: readonly string[]
+  /** True for a default folder without a state. If it cannot be created, the services run in memory. */
+  readonly isOptional?: boolean
+}
+
 export class ServiceStorage {
+  /** Undefined for a node without a state directory. A client of a daemon sets it in `findHost`. */
+  host: HostStorage | undefined
+  /** The last error with which `open` has rejected. */
+  openError: Error | undefined
   readonly #cluster: ClusterHandle
   #path: string | undefined
-  /** Services whose directory belongs to another process of this node. */
   #except: readonly string[] = []
+  #isOptional = false
   /** Why there is no directory, unless the user has chosen that. */
   #lack: string | undefined = 'no coordination server (corosync-services serve) runs on it'
   /** Why the directory of a service could not be opened. */
@@ -41,9 +57,10 @@ export class ServiceStorage {
   }
 
   /** Call this or `useMemory` before any service starts. */
-  useFolder(path: string, except: readonly string[] = []): void {
+  useFolder(path: string, { except = [], isOptional = false }: FolderOptions = {}): void {
     this.#path = path
     this.#except = except
+    this.#isOptional = isOptional
     this.#lack = undefined
     const others = foldersOfSameNode(path, this.#cluster.nodeId)
     if (others.length === 0 || existsSync(path)) return
@@ -66,7 +83,22 @@ export class ServiceStorage {
     return this.#failures.get(service)
   }
 
-  /** Opens a service's directory. Resolves with undefined if the service has to run without one. Never rejects. */
+  /** Reads the marker of a daemon's host, unless that has been done. */
+  async findHost(): Promise<void> {
+    if (this.#cluster.context.sharesHostWithDaemon) this.host ??= await HostStorage.besideDaemon(this.#cluster)
+  }
+
+  async factsOf(service: string, hasDirectory: boolean): Promise<StoredStateFacts> {
+    const facts = this.host?.factsOf(service, hasDirectory ? this.#path : undefined)
+    return facts ?? { hasUnreadState: false, wasDurable: false }
+  }
+
+  /** Records in the host's marker that a state has become durable. */
+  noteDurability(driver: ReplicaDriver<unknown> | undefined): void {
+    if (this.host?.awaitsDurable && driver?.status.isDurable) this.host.noteDurable()
+  }
+
+  /** Opens a service's directory, or rejects. Resolves with undefined if the service is meant to run without one. */
   async open(service: string, group: string, batchMs: number): Promise<ReplicaDirectory | undefined> {
     if (this.#path === undefined || !this.isResponsibleFor(service)) return undefined
     const path = join(this.#path, serviceFolderName(service))
@@ -75,15 +107,25 @@ export class ServiceStorage {
     if (this.#cluster.context.departure.isClosed) return undefined
     // Skip the directory on a non-voter, except in a daemon, which a reload can make a voter, or if it already exists:
     // a former voter counts until its removal is committed.
-    if (!isVoter && this.#cluster.engine !== 'daemon' && !existsSync(path)) return undefined
+    if (!isVoter && this.#cluster.engine !== 'daemon' && (await access(path).catch(isAbsence))) return undefined
     try {
       const directory = await this.#openWhenFree(group, path, batchMs)
       this.#failures.delete(service)
+      this.#isOptional = false
       return directory
     } catch (error) {
       if (this.#cluster.context.departure.isClosed) return undefined
       const { message } = error as Error
+      const isRepeated = this.#failures.get(service) === message
       this.#failures.set(service, message)
+      // rule: unusable-directory-is-an-error
+      if (!this.#isOptional) {
+        const text = `node ${this.#cluster.nodeId} cannot open the directory of the service '${service}': ${message}`
+        const code = error instanceof ClusterError ? error.number : CsError.LIBRARY
+        if (!isRepeated) this.#cluster.context.alert('error', `The service is unavailable on this node: ${text}`)
+        this.openError = Object.assign(new ReplicaFilesError(code, text, { cause: error }), { applied: 'no' as const })
+        throw this.openError
+      }
       this.#warn(message, true)
       return undefined
     }

@@ -2,7 +2,9 @@
 // chosen log, or the reason for blocking. The function is pure and runs on every replica; the first OPEN in delivery
 // order wins.
 
+import type { RingHosts } from './context.js'
 import { BASE_LEVEL, V0_2_LEVEL } from './features.js'
+import { unreadStorage } from './founding.js'
 import type { StatusReport } from './messages.js'
 import { isBackup, isVoter, type PrecedenceRules, restoredAtOf, withoutSuperseded } from './precedence.js'
 import {
@@ -37,10 +39,11 @@ export interface ChoiceInput extends PrecedenceRules {
   readonly isOverdue: boolean
   /** True while a new or recovered state should still wait for the replicas of all voters. */
   readonly waitsForVoters?: boolean
-  /** This option and the next two are copied from the `ServiceOptions` of a coordination service. */
+  /** This option and the next three are copied from the `ServiceOptions` of a coordination service. */
   readonly commitsInMemory?: boolean | undefined
   readonly majorityUpToLevel?: number | undefined
   readonly running?: readonly ReplicaAddress[] | undefined
+  readonly hosts?: RingHosts | undefined
   /** The ring is known to have the cluster's quorum. Relevant only with `followsQuorum`. */
   readonly isQuorate?: boolean
   /** True for a forced recovery or a takeover, which continues with the replicas that are present. */
@@ -56,6 +59,7 @@ export interface ChoiceInput extends PrecedenceRules {
  * - `memory`: a majority is present, but too many have restarted and may have lost committed entries.
  * - `disk`: too few voters have completed a required disk write.
  * - `nodes`: no replica here holds a state, and one of these nodes may.
+ * - `unread`: no replica here holds a state, and these nodes have stored one that no replica has read.
  * - `states`: two states were created independently.
  * - `witness`: only witnesses know of the last commands, which these nodes may have.
  * - `damaged`: a directory is damaged, and these nodes may have the entries that it lost.
@@ -70,6 +74,7 @@ export interface Obstacle {
     | 'memory'
     | 'disk'
     | 'nodes'
+    | 'unread'
     | 'states'
     | 'witness'
     | 'damaged'
@@ -185,11 +190,8 @@ function withoutVoidTerms(remembering: readonly ReplicaStatus[]): readonly Repli
 }
 
 /** Chooses a leftover log or a new state, for the case that no replica has held a state continuously. */
-function chooseWithoutMemory(
-  { nodes, configured, voters, isOverdue, isOrdered, waitsForVoters }: ChoiceInput,
-  answers: readonly ReplicaStatus[],
-  silent: readonly number[],
-): Choice {
+function chooseWithoutMemory(input: ChoiceInput, answers: readonly ReplicaStatus[], silent: readonly number[]): Choice {
+  const { nodes, configured, voters, isOverdue, isOrdered, waitsForVoters } = input
   if (silent.length > 0) return none('answers', silent)
   // Wait for all nodes, not only the initial voters: the state may have moved to other nodes since.
   const missing = configured.filter(node => !nodes.includes(node))
@@ -204,6 +206,8 @@ function chooseWithoutMemory(
   const restoredAt = Math.max(0, ...full.map(({ report }) => restoredAtOf(report)))
   const left = full.filter(({ report }) => report.point.length > 0 && restoredAtOf(report) === restoredAt)
   const longest = bestOf(left)
+  const unread = isOrdered ? undefined : unreadStorage(input, answers, longest === undefined)
+  if (unread !== undefined) return isOverdue ? { kind: 'none', obstacle: unread } : none('answers', unread.nodes)
   // Wait for the voters: a replica that misses the creation of a state cannot prove later that it never held it.
   const isRestored = longest !== undefined && isBackup(longest.report)
   const needed = longest === undefined || isRestored ? voters : longest.report.voters

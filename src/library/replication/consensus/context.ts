@@ -1,5 +1,6 @@
 // The interfaces that the parts of a replica share: its options and components, the current ring, and its outputs.
 
+import type { HostReport } from '../../../base/wire/host-report.js'
 import type { ReplicaGroup } from './group.js'
 import type { Journal, ReplicaStorage } from './journal.js'
 import type { CommittedEntry } from './log.js'
@@ -68,6 +69,23 @@ export interface PauseSource {
   refresh(done: () => void): void
 }
 
+/** What a replica knows from the marker of its own host. */
+export interface StoredStateFacts {
+  /** True if the host may have a stored state that this replica has not read. */
+  readonly hasUnreadState: boolean
+  /** True if the host has taken part in a durable state. */
+  readonly wasDurable: boolean
+}
+
+/** The hosts of the ring, including those on which no replica runs. */
+export interface RingHosts {
+  /** False from a change of the ring or its replicas until the reports have been read again. */
+  readonly areKnown: boolean
+  /** Undefined if the node is not in the ring, or reports nothing: C corosync, an older release, the wire of 1.4. */
+  of(nodeId: number): HostReport | undefined
+  readonly local: StoredStateFacts
+}
+
 /** A coordination service has feature levels, and becomes durable when all voters have a directory. */
 export interface ServiceOptions {
   /** The highest feature level that this replica supports. */
@@ -91,6 +109,7 @@ export interface ServiceOptions {
   readonly running?: (() => readonly ReplicaAddress[] | undefined) | undefined
   /** Returns true while another service of this process may still turn out to have the data of another cluster. */
   readonly mayBeOfOtherCluster?: (() => boolean) | undefined
+  readonly hosts?: RingHosts | undefined
   /** A snapshot that replicas without feature levels reject with a clear error. */
   readonly refusal?: Uint8Array | undefined
 }

@@ -213,7 +213,12 @@ export class ConsensusCore implements ReplicaContext {
   setQuorate(isQuorate: boolean): void {
     this.isQuorate = isQuorate
     this.#term?.commit()
-    this.#election?.quorumChanged()
+    this.#election?.review()
+  }
+
+  hostsChanged(): void {
+    this.#election?.review()
+    if (this.isCertain) this.#term?.review()
   }
 
   get handover(): HandoverState {

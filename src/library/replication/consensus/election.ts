@@ -79,7 +79,8 @@ export class Election {
     this.#choose()
   }
 
-  quorumChanged(): void {
+  /** Chooses again, because the cluster's quorum or the host reports have changed. */
+  review(): void {
     this.#choose()
   }
 
@@ -125,6 +126,7 @@ export class Election {
       isService: service !== undefined,
       commitsInMemory: service?.commitsInMemory,
       running: service?.running?.(),
+      hosts: service?.hosts,
       followsQuorum: service?.followsQuorum,
       majorityUpToLevel: service?.majorityUpToLevel,
       isOrdered: this.#isOrdered,

@@ -8,6 +8,7 @@
 //                More flags: 256 unused, 512 restarted, 1024 takeover, 2048 becoming durable, 4096 damaged, 8192 in
 //                sync, and the supported feature level in the highest byte. Optional: level u32, restored at f64,
 //                root 8, written 20, unreadable u32, its term 20, its length f64
+//                Flags from the host's marker: 32768 unread state, 65536 was durable
 //                Without the optional fields, the root is the last of the homes, as a directory of node 0
 //   OPEN     34  new state u32, state id 8, point 36, voters, homes, holders, members. Optional: level u32, loss u32
 //   COMMAND  35  number f64, bytes
@@ -85,6 +86,8 @@ const StatusFlag = {
   DAMAGED: 4096,
   IN_SYNC: 8192,
   RECOVERING: 16384,
+  UNREAD_STATE: 32768,
+  WAS_DURABLE: 65536,
 } as const
 const LEVEL_SHIFT = 24
 
@@ -142,6 +145,9 @@ export interface StatusReport extends Header {
   readonly isDamaged: boolean
   /** True if no minority can have taken over without the sender. Used only with `followsQuorum`. */
   readonly isInSync: boolean
+  /** These two come from the marker of the sender's host; see `StoredStateFacts`. */
+  readonly hasUnreadState?: boolean
+  readonly wasDurable?: boolean
   /** Optional fields, sent only above the base feature level or if the sender's last batch on disk is unreadable. */
   readonly details?: StatusDetails | undefined
   /** The state's original id, in a report without `details`. Older releases do not send it. */
@@ -348,6 +354,8 @@ function writeStatus(fields: FieldWriter, status: StatusReport): void {
       (status.isRecovering ? StatusFlag.RECOVERING : 0) |
       (status.isBecomingDurable ? StatusFlag.BECOMING_DURABLE : 0) |
       (status.isDamaged ? StatusFlag.DAMAGED : 0) |
+      (status.hasUnreadState ? StatusFlag.UNREAD_STATE : 0) |
+      (status.wasDurable ? StatusFlag.WAS_DURABLE : 0) |
       (status.isInSync ? StatusFlag.IN_SYNC : 0) |
       (status.supportedLevel << LEVEL_SHIFT),
   )
@@ -465,6 +473,8 @@ function readStatus(fields: FieldReader, header: Header): StatusReport {
     isRecovering: (flags & StatusFlag.RECOVERING) !== 0,
     isBecomingDurable: (flags & StatusFlag.BECOMING_DURABLE) !== 0,
     isDamaged: (flags & StatusFlag.DAMAGED) !== 0,
+    hasUnreadState: (flags & StatusFlag.UNREAD_STATE) !== 0,
+    wasDurable: (flags & StatusFlag.WAS_DURABLE) !== 0,
     isInSync: (flags & StatusFlag.IN_SYNC) !== 0,
     details: fields.isWhole ? undefined : readDetails(fields),
   }

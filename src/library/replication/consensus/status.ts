@@ -85,6 +85,7 @@ export function statusReports(
     isDamaged,
     // Other replicas rely on this, so it waits until the ring has been checked for quorum and for pauses.
     isInSync: memory.isInSync && /* rule: report-sync-after-check */ isQuorate,
+    ...options.service?.hosts?.local,
     home: options.home ?? NO_REPLICA,
     promised: journal.promised,
     supportedLevel: options.service?.level ?? BASE_LEVEL,

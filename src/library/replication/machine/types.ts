@@ -131,6 +131,8 @@ export interface MajorityControl {
   readonly isPartitioned: boolean
   /** Tells the algorithm that this replica has missed events of its process group, and is about to rejoin it. */
   missedEvents(): void
+  /** Tells the algorithm that `hosts` of its service options has been read again. */
+  hostsChanged(): void
   /** Like `sync`, but usually without a log entry. Other replicas do not see it, so it is no heartbeat. */
   read(resolve: () => void, reject: (error: unknown) => void): void
   /** Announces that this replica is closing. */

@@ -285,6 +285,12 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#review()
   }
 
+  hostsChanged(): void {
+    if (this.#isClosed) return
+    this.#core.hostsChanged()
+    this.#review()
+  }
+
   depart(): void {
     this.#core.depart()
     this.#options.output.wake()

@@ -1,0 +1,32 @@
+// What a node reports about its host to the ring, whether or not a replica runs there. In: the report. Out: a short
+// text, which travels in the cmap message (cmap.ts) and which clients read from the statistics map.
+
+/** A hidden key of the statistics map. It has one line for each ring member with a report: its id and the text. */
+export const HOST_REPORTS_KEY = 'stats.srp.host_reports'
+/** A hidden key of the statistics map: the daemon's state directory, which holds the host's marker. */
+export const STATE_DIR_KEY = 'stats.srp.state_dir'
+/** With this bound, the reports of the largest ring fit into one value of the map. */
+export const HOST_REPORT_LENGTH_MAX = 30
+
+export interface HostReport {
+  /** The package version of the daemon or embedded node. */
+  readonly version: string
+  /** The highest feature level of that release. */
+  readonly supportedLevel: number
+  /** True if the host may have a state of the coordination services on disk. */
+  readonly hasStoredState: boolean
+}
+
+export function hostReportText({ version, supportedLevel, hasStoredState }: HostReport): string {
+  return `${hasStoredState ? 1 : 0} ${supportedLevel} ${version}`.slice(0, HOST_REPORT_LENGTH_MAX)
+}
+
+/** Parses the value of HOST_REPORTS_KEY. Later releases may append fields to a line. */
+export function parseHostReports(text: string): ReadonlyMap<number, HostReport> {
+  return new Map(
+    Array.from(text.matchAll(/^(\d+) ([01]) (\d+) (\S+)/gm), ([, nodeId, stored, level, version = '']) => [
+      Number(nodeId),
+      { version, supportedLevel: Number(level), hasStoredState: stored === '1' },
+    ]),
+  )
+}

@@ -1,0 +1,41 @@
+// Checks at startup that a node can use its folder, without creating or reading anything large. In: the path. Out: the
+// error that opening the services' directories would meet.
+
+import { access, constants, readdir, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { csErrorOfErrno } from '../../../base/cs-errors.js'
+import { ReplicaFilesError } from '../../core/errors.js'
+import { isDataFile } from '../../replication/storage/file-names.js'
+
+const { R_OK, W_OK, X_OK } = constants
+
+/** Returns why the folder cannot be used or created, or undefined if no problem is visible. */
+export async function folderProblem(folder: string): Promise<ReplicaFilesError | undefined> {
+  try {
+    const entries = await readdir(folder, { withFileTypes: true }).catch(unlessMissing)
+    await checkWritable(folder)
+    const directories = (entries ?? []).filter(entry => entry.isDirectory() && entry.name !== 'lost+found')
+    await Promise.all(directories.map(({ name }) => checkDirectory(join(folder, name))))
+    return undefined
+  } catch (error) {
+    const { errno = 0, message } = error as NodeJS.ErrnoException
+    return new ReplicaFilesError(csErrorOfErrno(-errno), `${folder} cannot be used: ${message}`, { cause: error })
+  }
+}
+
+/** Checks the path or, if it does not exist, the directory in which it would be created. */
+async function checkWritable(path: string): Promise<void> {
+  const isMissing = (await stat(path).catch(unlessMissing)) === undefined
+  await (isMissing && dirname(path) !== path ? checkWritable(dirname(path)) : access(path, W_OK | X_OK))
+}
+
+async function checkDirectory(directory: string): Promise<void> {
+  await access(directory, R_OK | W_OK | X_OK)
+  // The process that is handing the directory over may remove a file meanwhile.
+  const files = (await readdir(directory)).filter(isDataFile)
+  await Promise.all(files.map(name => access(join(directory, name), R_OK).catch(unlessMissing)))
+}
+
+function unlessMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'ENOENT') throw error
+}
