@@ -12,7 +12,7 @@ export const PIPELINED_MAX = 32
 /** The same for all connections together, because each queued request holds its reply in memory. */
 export const PIPELINED_TOTAL_MAX = 256
 /** How many requests may wait for one result. Those of closed connections count too. */
-export const WAITING_MAX = 1024
+export const WAITING_REQUESTS_MAX = 1024
 /** How long a request waits for the node. */
 export const NODE_REPLY_MS = 5000
 /** The result of llhttp's header callback that ends parsing, as for a protocol upgrade. */
@@ -60,13 +60,16 @@ function disconnect(socket: Socket & { parser?: { onIncoming: () => number } | n
   socket.destroy()
 }
 
-/** Returns a function whose concurrent callers share one call of `work`. It rejects beyond WAITING_MAX callers. */
+/** Returns a function whose concurrent callers share one call of `work`. It rejects beyond WAITING_REQUESTS_MAX callers. */
 export function singleFlight<Value>(work: () => Promise<Value>): () => Promise<Value> {
   let current: Promise<Value> | undefined
   let waiting = 0
   return async () => {
-    if (waiting >= WAITING_MAX)
-      throw new ClusterError(CsError.TRY_AGAIN, `${WAITING_MAX} requests are waiting for the node; try again later`)
+    if (waiting >= WAITING_REQUESTS_MAX)
+      throw new ClusterError(
+        CsError.TRY_AGAIN,
+        `${WAITING_REQUESTS_MAX} requests are waiting for the node; try again later`,
+      )
     waiting++
     current ??= work().finally(() => {
       current = undefined

@@ -13,7 +13,7 @@ import {
   PIPELINED_MAX,
   PIPELINED_TOTAL_MAX,
   singleFlight,
-  WAITING_MAX,
+  WAITING_REQUESTS_MAX,
 } from '../../../../src/library/health/request-limits.js'
 import { NodeMonitor } from '../../../../src/runtime/observe/node-monitor.js'
 import { SNAPSHOT } from '../../../support/tools/snapshot.js'
@@ -107,7 +107,7 @@ it('event streams that were queued on a closed connection leave room for others'
 it('concurrent requests share one reading up to a limit, and later ones get a new reading', async () => {
   let readings = 0
   const read = singleFlight(async () => ++readings)
-  const waiting = Array.from({ length: WAITING_MAX }, read)
+  const waiting = Array.from({ length: WAITING_REQUESTS_MAX }, read)
   await assert.rejects(read(), /requests are waiting for the node/)
   assert.deepEqual(new Set(await Promise.all(waiting)), new Set([1]))
   assert.equal(await read(), 2)
