@@ -12,6 +12,8 @@ const MODULES = pathToFileURL(join(ROOT, 'dist', 'src')).href
 
 /** The length of the hash at the end of a bundle. */
 const MARK_LENGTH = 16
+/** Shells and container runtimes report death by signal N as this status plus N. */
+const SIGNAL_STATUS = 128
 
 /** The mark at the end of a code cache. V8 accepts the cache of any source of the same length, and then crashes. */
 function markOf(text) {
@@ -90,11 +92,26 @@ function loadSeparately(names) {
   })
 }
 
+/**
+ * The kernel discards signals without a handler for process 1, the first process of a container. This restores their
+ * default action for as long as the program has no listener of its own.
+ */
+function exitOnUnhandledSignals() {
+  if (process.pid !== 1) return
+  for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT']) {
+    process.on(signal, (_, number) => {
+      if (process.listenerCount(signal) === 1) process.exit(SIGNAL_STATUS + number)
+    })
+  }
+}
+
 /** Loads modules of src/, and calls `run` with their exports. The bundle is named after the last module. */
 module.exports = (names, run) => {
+  exitOnUnhandledSignals()
   const file = join(ROOT, 'dist', 'programs', `${basename(names.at(-1))}.js`)
   if (existsSync(file) && process.env.NODE_V8_COVERAGE === undefined) run(...loadJoined(file))
   else loadSeparately(names).then(modules => run(...modules))
 }
 
 module.exports.markOf = markOf
+module.exports.exitOnUnhandledSignals = exitOnUnhandledSignals

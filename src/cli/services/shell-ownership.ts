@@ -3,6 +3,7 @@
 
 import { constants } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
+import { exitBySignal } from '../../base/sys/exit-by-signal.js'
 import { NoQuorumError, ResultUnknownError, WaitTimeoutError } from '../../library/core/errors.js'
 import type { Terminal } from '../tool.js'
 import { CommandGuard } from './command-guard.js'
@@ -168,6 +169,6 @@ async function own<Held extends Grant>(
     }
   })
   // Bash leaves a loop after Ctrl-C only if its child died from the signal.
-  if (exit === 'SIGINT') process.kill(process.pid, exit)
+  if (exit === 'SIGINT') exitBySignal(exit)
   return typeof exit === 'number' ? exit : SIGNAL_STATUS + constants.signals[exit]
 }

@@ -3,6 +3,7 @@
 // wait for the token timeout. If the application has its own handler, this module does nothing.
 
 import { isMainThread } from 'node:worker_threads'
+import { exitBySignal } from '../../base/sys/exit-by-signal.js'
 import { settledWithin } from '../core/wait-options.js'
 
 /** A shutdown step, which may be asynchronous. */
@@ -63,7 +64,7 @@ async function end(signal: NodeJS.Signals): Promise<void> {
   await runAll(handOvers)
   await settledWithin(FAREWELL_MS, runAll(farewells))
   ignore()
-  process.kill(process.pid, signal)
+  exitBySignal(signal)
 }
 
 function runAll(steps: ReadonlySet<Farewell>): Promise<unknown> {

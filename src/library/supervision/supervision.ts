@@ -3,6 +3,7 @@
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { constants } from 'node:os'
+import { exitBySignal } from '../../base/sys/exit-by-signal.js'
 import { invokeCallback } from '../core/callbacks.js'
 import type { Tracking } from '../core/event-stream.js'
 import type { QuorumTrackEvent } from '../core/quorum.js'
@@ -288,7 +289,7 @@ export class Supervision {
 
 /** Exits with the child's status. A failure always gives a non-zero code, so that it does not look intentional. */
 function endAs({ code, signal }: ProcessExit, hasFailed: boolean): void {
-  if (!hasFailed && signal !== null && (ENDING as readonly string[]).includes(signal)) process.kill(process.pid, signal)
+  if (!hasFailed && signal !== null && (ENDING as readonly string[]).includes(signal)) exitBySignal(signal)
   else if (signal !== null) process.exit(SIGNAL_EXIT + constants.signals[signal])
   else process.exit(code || (hasFailed ? 1 : 0))
 }
