@@ -12,6 +12,7 @@ import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import { checkName, type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { unlessAborted } from '../../core/wait-options.js'
 import { transactCommand } from './commands.js'
+import { decodeMapValue } from './decoding.js'
 import type { VersionedValue } from './history.js'
 import {
   checkedTransaction,
@@ -80,7 +81,7 @@ export class SharedMap<Value> {
   /** Resolves with the value of a key, or with undefined if there is no such entry. */
   async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
     checkSurplusArguments('map.get', arguments, ['key', 'options'], this.#maps.strictness)
-    return this.#valueOf(await this.#find('map.get', key, options))
+    return this.#valueOf(key, await this.#find('map.get', key, options))
   }
 
   async has(key: string, options: ReadOptions = {}): Promise<boolean> {
@@ -97,7 +98,7 @@ export class SharedMap<Value> {
     this.#maps.checkLevel('getEntry')
     if (entry === undefined) return undefined
     const { value, version, ttlMs, ephemeral } = entry
-    return { value: this.#format.decode(value), version, ttlMs, ephemeral }
+    return { value: this.#decode(key, value), version, ttlMs, ephemeral }
   }
 
   /** All entries with that key prefix, in the order in which they were first set. */
@@ -190,7 +191,8 @@ export class SharedMap<Value> {
     // Round-trip the expected value through the value format, so that it compares equal to a stored one.
     const seen = expected === undefined ? undefined : this.#format.decode(this.#format.encode(expected))
     const decision = { value: this.#bytesOf(value) }
-    const isExpected = (entry: VersionedValue | undefined): boolean => isDeepStrictEqual(this.#valueOf(entry), seen)
+    const isExpected = (entry: VersionedValue | undefined): boolean =>
+      isDeepStrictEqual(this.#valueOf(key, entry), seen)
     return this.#maps.modify(this.name, key, entry => (isExpected(entry) ? decision : undefined), options)
   }
 
@@ -210,7 +212,7 @@ export class SharedMap<Value> {
     this.#check('map.update', options, ENTRY_CHECKS)
     let value: Value | undefined
     const decide = (entry: VersionedValue | undefined): { value: Uint8Array | undefined } => {
-      value = next(this.#valueOf(entry))
+      value = next(this.#valueOf(key, entry))
       return { value: this.#bytesOf(value) }
     }
     await this.#maps.modify(this.name, key, decide, options)
@@ -234,6 +236,7 @@ export class SharedMap<Value> {
       prefix,
       afterRevision,
       format: this.#format,
+      onUnreadable: this.#maps.warnOfUnreadable,
       requireQuorum,
       signal,
     })
@@ -252,7 +255,7 @@ export class SharedMap<Value> {
 
   #valuesOf(entries: readonly KeyedValue[]): ReadonlyMap<string, Value> {
     const values = new Map<string, Value>()
-    for (const { key, value } of entries) values.set(key, this.#format.decode(value))
+    for (const { key, value } of entries) values.set(key, this.#decode(key, value))
     return values
   }
 
@@ -260,7 +263,11 @@ export class SharedMap<Value> {
     return value === undefined ? undefined : this.#format.encode(value)
   }
 
-  #valueOf(entry: VersionedValue | undefined): Value | undefined {
-    return entry === undefined ? undefined : this.#format.decode(entry.value)
+  #valueOf(key: string, entry: VersionedValue | undefined): Value | undefined {
+    return entry === undefined ? undefined : this.#decode(key, entry.value)
+  }
+
+  #decode(key: string, bytes: Uint8Array): Value {
+    return decodeMapValue(this.#format, this.name, key, bytes)
   }
 }

@@ -2,6 +2,7 @@
 // use another instance. In: keys and bytes. Out: commands for the replica, and reads that see no expired entry.
 
 import { CsError } from '../../../base/cs-errors.js'
+import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import { ClusterError, CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Strictness } from '../../core/ignored-input.js'
@@ -43,7 +44,12 @@ type EntrySelector = (table: MapTable) => Iterable<SharedEntry | undefined>
 /** The new value of an entry, or undefined to leave it unchanged. */
 type Decide = (entry: VersionedValue | undefined) => { readonly value: Uint8Array | undefined } | undefined
 
+/** The interval between warnings about values that watches skip grows to this. */
+const WARNING_INTERVAL_MS = 60_000
+
 export class MapService {
+  /** @internal */
+  readonly warnOfUnreadable: (error: Error) => void
   readonly replica: ServiceReplica<MapTable, MapAnswer>
   readonly watchers = new MapWatchers()
   readonly #thinWatches = new ThinWatches(this.watchers, () => this.#resumeWatches())
@@ -57,6 +63,16 @@ export class MapService {
   #purging: Promise<void> | undefined
 
   constructor(cluster: ClusterHandle, kind: string) {
+    const warnings = new RateLimitedLog(
+      (level, _, line) => cluster.context.alert(level, line),
+      'warning',
+      'CPG',
+      WARNING_INTERVAL_MS,
+    )
+    this.warnOfUnreadable = ({ message }) => {
+      const now = cluster.context.timers.now()
+      if (warnings.ready(now)) warnings.write(now, `A watch skips a value: ${message}.`)
+    }
     this.#isForEvents = kind === 'events'
     this.#expiry = new ExpiryWatch(
       entries => this.#expireInBackground(entries),

@@ -10,6 +10,7 @@ import type { EventBatch } from '../calls/streams.js'
 import type { ServerCaller } from '../thin/server-caller.js'
 import { ServerStreamReader } from '../thin/stream-reader.js'
 import { differencesOf } from './catch-up.js'
+import { WatchDecoder } from './decoding.js'
 import type { VersionedValue } from './history.js'
 import type { MapTable } from './state.js'
 import {
@@ -52,22 +53,28 @@ export class ThinWatches {
   }
 
   async open<Value>(server: ServerCaller, request: WatchRequest<Value>): Promise<MapTracking<Value>> {
-    const { map, prefix, afterRevision, format, signal } = request
-    const entries = new Map<string, Value>()
+    const { map, prefix, afterRevision, signal } = request
+    const decoder = new WatchDecoder(request)
+    let entries: ReadonlyMap<string, Value>
     let opened: OpenedWatch | undefined
     try {
       opened = await server.list<OpenedWatch>('map.watch', { map, prefix, afterRevision, progress: true })
       signal?.throwIfAborted()
-      for (const { key, value } of opened.entries) entries.set(key, format.decode(value))
+      entries = decoder.entries(opened.entries)
     } catch (error) {
       server.closeHandles(opened ?? {})
       throw afterRevision !== undefined && hasCode(error, CsError.NOT_EXIST)
         ? new RevisionUnavailableError(map, afterRevision)
         : error
     }
-    const watcher = this.#watchers.add(request, [], (what, onStop) => new EventStream<EntryChange<Value>>(what, onStop))
+    const watcher = this.#watchers.add(
+      request,
+      [],
+      (what, onStop) => new EventStream<EntryChange<Value>>(what, onStop),
+      decoder,
+    )
     this.#read(this.#adopt(watcher, opened), server, opened.handle)
-    return Object.assign(watcher.stream, { entries, revision: opened.revision })
+    return Object.assign(watcher.stream, { entries, revision: opened.revision, unreadable: decoder.unreadable })
   }
 
   /** Continues the interrupted watches, including those that have followed a copy. Rejects if some remain. */

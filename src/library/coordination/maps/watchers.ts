@@ -4,9 +4,9 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError, NoQuorumError } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
-import type { ValueFormat } from '../../core/values.js'
 import type { CreateSink, EventSink } from '../backend/event-sink.js'
 import type { EntryDifference } from './catch-up.js'
+import { WatchDecoder, type WatchDecoding } from './decoding.js'
 import type { StoredChange, VersionedValue } from './history.js'
 import type { MapObserver, MapTable, SharedEntry } from './state.js'
 
@@ -14,7 +14,7 @@ export interface EntryChange<Value> {
   readonly key: string
   /** The new value; undefined if the entry was deleted. */
   readonly value: Value | undefined
-  /** The previous value; undefined if the entry is new. */
+  /** The previous value; undefined if the entry is new, or that value cannot be decoded. */
   readonly before: Value | undefined
   /** Pass it as `afterRevision` to resume after this change. 0 until all nodes are upgraded. */
   readonly revision: number
@@ -27,6 +27,8 @@ export interface MapTracking<Value> extends Tracking<EntryChange<Value>> {
   readonly entries: ReadonlyMap<string, Value>
   /** The revision at which the map had these entries. */
   readonly revision: number
+  /** The keys whose latest value is not JSON, kept up to date. `entries` and the changes omit such values. */
+  readonly unreadable: ReadonlyMap<string, Error>
 }
 
 /** A revision is older than the history, or belongs to a state that was replaced. */
@@ -43,11 +45,9 @@ export class RevisionUnavailableError extends ClusterError {
   }
 }
 
-export interface WatchRequest<Value> {
-  readonly map: string
+export interface WatchRequest<Value> extends WatchDecoding<Value> {
   readonly prefix: string
   readonly afterRevision: number | undefined
-  readonly format: ValueFormat<Value>
   readonly requireQuorum?: boolean
   readonly signal?: AbortSignal | undefined
   /** Called for each change of the map that the watch does not report. */
@@ -129,13 +129,18 @@ export class MapWatchers implements MapObserver {
     return this.#all.some(({ request }) => request.requireQuorum === true)
   }
 
-  /** Opens a watch. Throws a RevisionUnavailableError, or the format's error for a value that it cannot decode. */
+  /** Opens a watch. Throws a RevisionUnavailableError. */
   open<Value>(table: MapTable, request: WatchRequest<Value>): MapTracking<Value> {
     const { revision, changes } = watchStartOf(table, request)
-    const entries = new Map<string, Value>()
-    for (const { key, value } of entriesBefore(table, request, changes)) entries.set(key, request.format.decode(value))
-    const { stream } = this.add(request, changes, (what, onStop) => new EventStream<EntryChange<Value>>(what, onStop))
-    return Object.assign(stream, { entries, revision })
+    const decoder = new WatchDecoder(request)
+    const entries = decoder.entries(entriesBefore(table, request, changes))
+    const { stream } = this.add(
+      request,
+      changes,
+      (what, onStop) => new EventStream<EntryChange<Value>>(what, onStop),
+      decoder,
+    )
+    return Object.assign(stream, { entries, revision, unreadable: decoder.unreadable })
   }
 
   /** Adds a watch that first reports these changes. */
@@ -143,8 +148,9 @@ export class MapWatchers implements MapObserver {
     request: WatchRequest<Value>,
     changes: readonly StoredChange[],
     createSink: CreateSink<Sink>,
+    decoder: WatchDecoder<Value> = new WatchDecoder(request),
   ): MapWatcher<Value, Sink> {
-    const watcher: MapWatcher<Value, Sink> = new MapWatcher(request, createSink, () => this.#remove(watcher))
+    const watcher: MapWatcher<Value, Sink> = new MapWatcher(request, decoder, createSink, () => this.#remove(watcher))
     this.#watchers.add(watcher)
     // rule: resume-replays-history
     for (const change of changes) watcher.changed(change)
@@ -229,15 +235,22 @@ export class MapWatchers implements MapObserver {
 export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = EventSink<EntryChange<Value>>> {
   readonly stream: Sink
   readonly request: WatchRequest<Value>
+  readonly #decoder: WatchDecoder<Value>
   readonly #remove: () => Promise<void>
   /** True after a gap that left no differences. The next change is then marked as a resync. */
   #isAfterGap = false
 
-  constructor(request: WatchRequest<Value>, createSink: CreateSink<Sink>, remove: () => Promise<void>) {
+  constructor(
+    request: WatchRequest<Value>,
+    decoder: WatchDecoder<Value>,
+    createSink: CreateSink<Sink>,
+    remove: () => Promise<void>,
+  ) {
     const { map, signal } = request
     const abort = (): void => this.end(signal?.reason)
     signal?.addEventListener('abort', abort)
     this.request = request
+    this.#decoder = decoder
     this.#remove = () => {
       signal?.removeEventListener('abort', abort)
       return remove()
@@ -251,7 +264,6 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
 
   changed(change: StoredChange): void {
     this.#push(change, change.revision, this.#isAfterGap)
-    this.#isAfterGap = false
   }
 
   /** Reports a change from a watch in the coordination server. */
@@ -261,7 +273,6 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
       revision,
       isResync || this.#isAfterGap,
     )
-    this.#isAfterGap = false
   }
 
   passed(revision: number): void {
@@ -291,9 +302,13 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
 
   /** An exception must not reach the state machine, or the replicas would diverge. */
   #push({ key, before, after }: ValueChange, revision: number, isResync: boolean): void {
-    const { format } = this.request
     try {
-      const [value, previous] = [after && format.decode(after.value), before && format.decode(before.value)]
+      const value = this.#decoder.latest(key, after?.value)
+      // Without its value, the change would look like a delete. The next one inherits its mark.
+      const isSkipped = after !== undefined && value === undefined
+      this.#isAfterGap = isSkipped && isResync
+      if (isSkipped) return
+      const previous = this.#decoder.previous(before?.value)
       const bytes = (after?.value.length ?? 0) + (before?.value.length ?? 0)
       this.stream.push({ key, value, before: previous, revision, isResync }, bytes)
     } catch (error) {

@@ -7,7 +7,6 @@ import { CpgReason } from '../../../../src/engine/services/cpg/types.js'
 import { ChannelService, EventChannel } from '../../../../src/library/coordination/channels/api.js'
 import { encodePublished } from '../../../../src/library/coordination/channels/message.js'
 import { LockTable } from '../../../../src/library/coordination/locks/state.js'
-import { MapService, SharedMap } from '../../../../src/library/coordination/maps/api.js'
 import { changeCommand, MapTable } from '../../../../src/library/coordination/maps/state.js'
 import { NoQuorumError } from '../../../../src/library/core/errors.js'
 import { JSON_VALUES, type ValueFormat } from '../../../../src/library/core/values.js'
@@ -166,24 +165,6 @@ describe('a map', () => {
       return (n ?? 0) + 1
     })
     assert.equal(await run(updated), 2)
-  })
-
-  it('forgets a watcher that cannot read what is there', async () => {
-    const { a, b, c, cpg, run } = await maps()
-    const services = [a, b, c].map(cluster => new MapService(cluster, 'other'))
-    await run(Promise.all(services.map(service => service.table())))
-    let reads = 0
-    const decode = (bytes: Uint8Array) => {
-      reads++
-      return JSON_VALUES.decode(bytes)
-    }
-    const map = new SharedMap(services[0]!, 'm', { ...JSON_VALUES, decode })
-    await run(services[1]!.change('m', 'x', Uint8Array.of(255), 'any'))
-    await assert.rejects(run(map.watch()), /is not JSON/)
-    reads = 0
-    await run(services[1]!.change('m', 'y', JSON_VALUES.encode(1), 'any'))
-    await quiesce(cpg)
-    assert.equal(reads, 0)
   })
 
   it('gets a value as it was when the program gave it', async () => {
