@@ -3,12 +3,13 @@
 // answers.
 
 import { type MeasuredTable, markdownTable, measuredTable } from './page.js'
-import { throughputs, WIRE_PLACE } from './wire/rows.js'
+import { type Load, ROWS, rowTitle, throughputs, WIRE_PLACE } from './wire/rows.js'
 
 interface Answer {
   readonly question: string
   /** The anchor of the section that has the figures. */
   readonly section: string
+  /** Shown in the README: default settings and equal guarantees, and encrypted knet for daemons. */
   readonly isHeadline?: boolean
   /** Computes the answer; undefined if the page lacks the figures. */
   readonly answer: (page: string) => string | undefined
@@ -16,29 +17,45 @@ interface Answer {
 
 const ANSWERS: readonly Answer[] = [
   {
-    question: 'How much of a slow link does one sender use, over encrypted knet?',
+    question: 'How much of a slow link does one sender use in its first 10 s, over encrypted knet?',
     section: 'beside-the-limit-of-the-network',
     isHeadline: true,
     answer(page) {
-      const points = throughputs(measuredTable(page, WIRE_PLACE)).filter(({ transport }) => transport === 'knet')
+      const points = throughputs(measuredTable(page, WIRE_PLACE), 'start').filter(
+        ({ transport }) => transport === 'knet',
+      )
       const shares = (of: 'ours' | 'c'): string =>
         points.map(each => Math.round((100 * each[of]) / each.limit)).join(' / ')
       const sizes = points.map(({ nodes }) => nodes).join(' / ')
-      return points.length === 0 ? undefined : `${shares('ours')} % with ${sizes} nodes; C ${shares('c')} %`
+      const rates = points.map(({ megabits }) => megabits).join(' / ')
+      return points.length === 0
+        ? undefined
+        : `${shares('ours')} % with ${sizes} nodes at ${rates} Mbit/s; C ${shares('c')} %`
     },
   },
   { question: 'How fast are C clients over udpu?', section: 'over-udpu', answer: path('udpu') },
   { question: 'How fast are C clients over unencrypted knet?', section: 'over-knet', answer: path('knet') },
   {
-    question: 'How fast are C clients over encrypted knet?',
+    question: 'How fast are C clients over encrypted knet, on 3 nodes after a warm-up?',
     section: 'over-encrypted-knet',
     isHeadline: true,
     answer: path('knet-sealed'),
   },
   {
+    question: 'How many messages of 64 B does encrypted knet carry, after a warm-up?',
+    section: 'beside-the-limit-of-the-network',
+    isHeadline: true,
+    answer: overKnet('small', 'thousand a second'),
+  },
+  {
+    question: 'How much CPU does an idle daemon use, over encrypted knet?',
+    section: 'beside-the-limit-of-the-network',
+    isHeadline: true,
+    answer: overKnet('idle', '% of a core'),
+  },
+  {
     question: 'How fast is the embedded engine?',
     section: 'embedded-engine',
-    isHeadline: true,
     answer: path('embedded'),
   },
   {
@@ -58,10 +75,10 @@ const ANSWERS: readonly Answer[] = [
     },
   },
   {
-    question: 'How long does a replicated write take to commit?',
-    section: 'replicated-writes',
+    question: 'How long does a write of 100 B take, synced to disk on 3 nodes?',
+    section: 'durable-writes',
     isHeadline: true,
-    answer: page => beside(measuredTable(page, 'commit'), 'corosync-ts, majority', '100 B, one at a time, ms', 'ms'),
+    answer: page => beside(measuredTable(page, 'durable'), 'corosync-ts, on disk', '100 B, one at a time, ms', 'ms'),
   },
   {
     question: 'How many messages of 4 KiB do three subscribers get?',
@@ -93,9 +110,8 @@ const ANSWERS: readonly Answer[] = [
     },
   },
   {
-    question: 'What does an idle daemon cost?',
+    question: 'What does an idle daemon cost, over udpu?',
     section: 'idle-and-under-load',
-    isHeadline: true,
     answer(page) {
       const table = measuredTable(page, 'idle')
       const [ours, c] = ['ours', 'C'].map(name => {
@@ -132,6 +148,17 @@ function path(name: string): (page: string) => string | undefined {
     const messages = range(rows.map(cells => cells.get('messages, ours/C')))
     const latency = range(rows.map(cells => cells.get('latency, ours/C')))
     return messages && `${messages} times as many messages a second as C, at ${latency} times the latency`
+  }
+}
+
+/** Our figures and those of C for one load of the wire benchmark, on each size of ring. */
+function overKnet(load: Load, unit: string): (page: string) => string | undefined {
+  return page => {
+    const table = measuredTable(page, WIRE_PLACE)
+    const rows = ROWS.filter(each => each.load === load && each.ring.transport === 'knet' && table.has(rowTitle(each)))
+    const figures = (column: string): string => rows.map(each => row(table, rowTitle(each))[column]).join(' / ')
+    const sizes = rows.map(({ ring }) => ring.nodes).join(' / ')
+    return rows.length === 0 ? undefined : `${figures('ours')} ${unit} with ${sizes} nodes; C ${figures('C')}`
   }
 }
 

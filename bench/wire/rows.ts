@@ -74,7 +74,7 @@ export function ringTitle({ nodes, transport, megabits, offload }: WireRing): st
   return parts.filter(Boolean).join(', ')
 }
 
-function rowTitle({ load, ring }: WireRow): string {
+export function rowTitle({ load, ring }: WireRow): string {
   return `${LOADS[load][0]}: ${ringTitle(ring)}`
 }
 
@@ -106,9 +106,9 @@ export interface Throughput extends Required<WireRing> {
 }
 
 /** Reads the rows for one sender from a recorded table. */
-export function throughputs(table: MeasuredTable): Throughput[] {
+export function throughputs(table: MeasuredTable, load: 'one' | 'start' = 'one'): Throughput[] {
   return SHAPED_RINGS.flatMap(ring => {
-    const cells = table.get(rowTitle({ load: 'one', ring }))
+    const cells = table.get(rowTitle({ load, ring }))
     const value = (column: string): number => Number.parseFloat(cells?.get(column) ?? '')
     return cells === undefined ? [] : [{ ...ring, c: value('C'), ours: value('ours'), limit: value('limit') }]
   })
