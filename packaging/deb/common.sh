@@ -20,6 +20,24 @@ unprotect_configuration() {
 	[ "$(dpkg-divert --listpackage "$CONFIGURATION")" != "$DIVERSION_OWNER" ] || divert_configuration --remove
 }
 
+# When Debian's replaced packages are purged, their postrm deletes /var/lib/corosync with all maps and queues, deletes the logs, and
+# disables the units. All of these now belong to this package. dpkg cannot divert a maintainer script, and moving the state would hide
+# it from earlier versions. So one line is added to those scripts. It has no effect once this package is purged, and dpkg replaces the
+# scripts if their packages are installed again.
+PURGE_GUARD='[ "$1" != purge ] || case $(dpkg-query -W -f '\''${db:Status-Status}'\'' corosync-ts 2>/dev/null) in "" | not-installed) ;; *) exit 0 ;; esac # Added by corosync-ts, which now owns the state, logs and units.'
+
+protect_state() {
+	for package in corosync corosync-notifyd; do
+		postrm=$(dpkg-query --control-path "$package" postrm 2>/dev/null) && [ -f "$postrm" ] || continue
+		if ! head -n 1 "$postrm" | grep -Eq '^#!.*[/ ](ba|da)?sh( |$)'; then
+			echo "warning: $postrm is not a shell script; purging $package may delete /var/lib/corosync." >&2
+		elif ! grep -qxF "$PURGE_GUARD" "$postrm"; then
+			sed -i "1a $PURGE_GUARD" "$postrm"
+			sync "$postrm"
+		fi
+	done
+}
+
 # True if the file is the one-node example, apart from comments.
 is_example_configuration() {
 	[ -f "$CONFIGURATION" ] && [ "$(grep -v '^#' "$CONFIGURATION" | md5sum)" = '@EXAMPLE_SUM@' ]

@@ -73,11 +73,22 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.match(copyright, /corosync-ts authors.*MontaVista Software, Inc\..*Red Hat, Inc\./s)
   })
 
-  it("keeps the configuration when Debian's package is purged", async () => {
-    await purge('corosync')
-    assert.equal(await succeeds('tail', '-n', '1', CONFIGURATION), '# mine\n')
-    // The repair that the documentation gives for the directories that this purge deletes.
+  it("keeps the configuration, state, logs and enabled units when Debian's package is purged", async () => {
+    const state = 'mkdir services-a; echo map >services-a/log; echo marker >marker-services-a'
+    await succeeds('sh', '-ec', `cd /var/lib/corosync; ${state}`)
+    const list = 'grep -r . /var/lib/corosync/*services-*; find /var/log/corosync /etc/rc2.d /etc/systemd/system | sort'
+    const postrm = '/var/lib/dpkg/info/corosync.postrm'
+    const guarded = await succeeds('cat', postrm)
+    // An upgrade from a version that did not protect the state has the same result as the first installation.
+    await succeeds('sed', '-i', '/corosync-ts/d', postrm)
     await install()
+    assert.equal(await succeeds('cat', postrm), guarded)
+    const files = await succeeds('sh', '-ec', list)
+    await purge('corosync')
+    assert.equal((await run('dpkg', '-s', 'corosync')).code, 1)
+    assert.equal(await succeeds('tail', '-n', '1', CONFIGURATION), '# mine\n')
+    assert.equal(await succeeds('sh', '-ec', list), files)
+    await succeeds('sh', '-c', 'rm -r /var/lib/corosync/*services-*')
   })
 
   it('has units that systemd takes', async () => {
