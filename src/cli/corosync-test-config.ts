@@ -82,7 +82,7 @@ function printed(lines: readonly ReportLine[], style: LoggingConfiguration, time
 export async function testConfigurationHere(
   options: Pick<TestOptions, 'path' | 'verbose' | 'environment'>,
 ): Promise<number> {
-  const host = await resolveHost(mainFilePath(options.path, options.environment, HOST_FILES.read))
+  const host = await resolveHost(mainFilePath(options.path, options.environment, HOST_FILES.read), console.error)
   return testConfiguration({
     ...options,
     host,

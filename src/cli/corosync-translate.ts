@@ -98,7 +98,7 @@ export async function translateHere(
 
 /** Host information, including reverse lookups of the addresses in the file. */
 async function hostWithNames(path: string): Promise<HostInfo> {
-  const host = await resolveHost(path)
+  const host = await resolveHost(path, console.error)
   const names = new Map<string, string>()
   await Promise.all(
     addressesIn(path).map(async address => {

@@ -46,7 +46,7 @@ export class LiveConfiguration {
       {
         path,
         ...HOST_FILES,
-        host: await resolveHost(path),
+        host: await resolveHost(path, message => this.#options.logger.log('warning', 'CFG', message)),
         environment,
         openLogFile: file => tryLogFile(resolve(directory, file)),
       },

@@ -1,14 +1,16 @@
 // Sends events as SNMPv2c traps to one manager (spec: tools 7.4), as defined in conf/COROSYNC-MIB.txt. In: events. Out:
 // datagrams, in order.
 
-import { lookup } from 'node:dns/promises'
 import { createRequire } from 'node:module'
-import { isIPv6 } from 'node:net'
+import { isIP, isIPv4, isIPv6 } from 'node:net'
+import { addressesOfName } from '../../runtime/executive/name-service.js'
 import type { ClusterEvent, WayOut } from './events.js'
 import type { NotifydLog } from './log.js'
 
 const ENTERPRISE = '1.3.6.1.4.1.35488'
 const TRAP_PORT = 162
+/** How long `close` waits for a lookup of the manager's name. */
+const CLOSE_MS = 2000
 
 /** BER type tags. */
 const SnmpType = { INTEGER: 0x02, OCTET_STRING: 0x04, GAUGE32: 0x42 } as const
@@ -121,6 +123,7 @@ export class SnmpTraps implements WayOut {
   readonly #manager: Manager
   readonly #community: string
   readonly #log: NotifydLog
+  readonly #closed = new AbortController()
   #session: Promise<Session> | undefined
   #last = Promise.resolve()
 
@@ -146,7 +149,9 @@ export class SnmpTraps implements WayOut {
   }
 
   async close(): Promise<void> {
+    const timer = setTimeout(() => this.#closed.abort(), CLOSE_MS)
     await this.#last
+    clearTimeout(timer)
     await this.#session?.then(session => session.close())
   }
 
@@ -166,9 +171,13 @@ export class SnmpTraps implements WayOut {
   /** Rejects while the manager's name does not resolve. */
   async #open(): Promise<Session> {
     const { host, port } = this.#manager
-    const { address, family } = await lookup(host, { verbatim: false })
+    const { found, failure } = isIP(host)
+      ? { found: [host] }
+      : await addressesOfName(host, { signal: this.#closed.signal })
+    const address = found.find(isIPv4) ?? found[0]
+    if (address === undefined) throw new Error(failure ?? 'the name does not resolve')
     const snmp = createRequire(import.meta.url)('net-snmp') as NetSnmp
-    const options = { version: snmp.Version2c, transport: family === 6 ? 'udp6' : 'udp4', trapPort: port } as const
+    const options = { version: snmp.Version2c, transport: isIPv6(address) ? 'udp6' : 'udp4', trapPort: port } as const
     const session = snmp.createSession(address, this.#community, options)
     // The library would replace an empty community with 'public'.
     session.community = this.#community

@@ -28,6 +28,8 @@ export interface HostInfo {
   readonly isNodeIdGiven?: boolean
   /** Numeric addresses of a name, in the order of the resolver; empty when it is unknown. */
   resolve(name: string): readonly string[]
+  /** Why the resolver gave no answer for a name, such as a timeout. */
+  lookupFailure?(name: string): string | undefined
   /** Returns the name of an address, if it was reverse-resolved. */
   reverse?(address: string): string | undefined
   userId(name: string): number | undefined

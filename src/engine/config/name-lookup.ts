@@ -42,7 +42,13 @@ export function ownAddress(
     all.length === 0 ? 'does not resolve' : `resolves to ${all.join(', ')}, but to no usable address of this host`
   const addresses = host.interfaces.map(({ address }) => address).join(', ')
   const help = `make it resolve to one of ${addresses} (totem.ip_version: ${version}), or use a numeric address`
-  return failForNow(settings, key, `The name '${name}' of this node ${fault}`, help)
+  return failForNow(settings, key, `The name '${name}' of this node ${fault}${lookupFailureNote(name, host)}`, help)
+}
+
+/** The end of a message about a name without addresses. Empty unless the lookup itself has failed. */
+export function lookupFailureNote(name: string, host: HostInfo): string {
+  const failure = host.lookupFailure?.(name)
+  return failure === undefined ? '' : `: ${failure}`
 }
 
 /** Stops the validation with a problem that may pass when names resolve differently. */

@@ -17,7 +17,7 @@ import {
   ttlOf,
 } from './links.js'
 import { findLocalNode, type HostInfo, matchInterface, type NodeCandidate } from './localnode.js'
-import { failForNow, ownAddress, peerAddress } from './name-lookup.js'
+import { failForNow, lookupFailureNote, ownAddress, peerAddress } from './name-lookup.js'
 import { NO_LOCAL_NODE, PARSE_ERROR, type Settings } from './settings.js'
 import type { ConfiguredMember, IpVersion, Transport } from './types.js'
 
@@ -86,7 +86,12 @@ export function readNodelist(
     if (bind !== undefined) {
       const key = local?.rings.get(link)?.key ?? linkKey(link, 'bindnetaddr')
       const found = isLive(bind) ? ownAddress(settings, key, bind, ipVersion, host) : resolve(bind)
-      if (found === undefined) settings.fail(key, `failed to parse bindnet address '${bind}'`, addressHelp(ipVersion))
+      if (found === undefined)
+        settings.fail(
+          key,
+          `failed to parse bindnet address '${bind}'${lookupFailureNote(bind, host)}`,
+          addressHelp(ipVersion),
+        )
       const isUnlisted = local !== undefined && !local.rings.has(link) && hasMulticastRings(settings, transport)
       bound.set(link, isUnlisted ? addressInNetwork(settings, key, found, host) : found)
     }
@@ -94,7 +99,11 @@ export function readNodelist(
     if (group !== undefined) {
       const found = resolve(group)
       if (found === undefined) {
-        settings.fail(linkKey(link, 'mcastaddr'), `failed to parse mcast address '${group}'`, addressHelp(ipVersion))
+        settings.fail(
+          linkKey(link, 'mcastaddr'),
+          `failed to parse mcast address '${group}'${lookupFailureNote(group, host)}`,
+          addressHelp(ipVersion),
+        )
       }
       groups.set(link, found)
     }
@@ -262,7 +271,8 @@ function readNode(
       setNodeId(settings, node, generated)
     }
     const found = addressOn(link, text)
-    if (found === undefined) settings.fail(key, `failed to parse node address '${text}'`, addressHelp(version))
+    if (found === undefined)
+      settings.fail(key, `failed to parse node address '${text}'${lookupFailureNote(text, host)}`, addressHelp(version))
     node.addresses.set(link, found)
   }
 }

@@ -8,8 +8,9 @@ import { once } from 'node:events'
 import { CsError } from '../../base/cs-errors.js'
 import { escapeControls } from '../../base/printable.js'
 import { parseIp } from '../../engine/config/ip.js'
-import { addressesOfName } from '../../runtime/executive/name-service.js'
+import { LOOKUP_TIMED_OUT, type LookupResult, NameLookups } from '../../runtime/executive/name-service.js'
 import { ClusterError, EngineError, WaitTimeoutError } from '../core/errors.js'
+import { settledWithin } from '../core/wait-options.js'
 import type { JoinReply } from './admission.js'
 import { MembershipDatagrams } from './datagrams.js'
 import { NotAMemberError } from './errors.js'
@@ -19,7 +20,8 @@ import { type ClusterSettings, parseSettings } from './settings.js'
 
 /** How long each member has to reply before the next one is asked. */
 const REPLY_MS = 250
-const LOOKUP_MS = 2000
+/** The first lookups get this long even if `waitMs` is shorter, so that one attempt is made. */
+const FIRST_LOOKUP_MS = 2000
 
 export interface JoinAttempt
   extends Pick<MessageOfKind<'join'>, 'clusterId' | 'nodeId' | 'name' | 'sharedState' | 'rejoin'> {
@@ -52,20 +54,47 @@ export async function requestJoin(attempt: JoinAttempt): Promise<Welcome> {
   const request = new JoinRequest(attempt)
   const advice = `check that all nodes run a release with joinCluster, on UDP port ${port}, ${ringKey ? 'with the same key' : 'without encryption'}`
   let reason: string | undefined
-  do {
-    const lookUp = (member: string): Promise<readonly string[]> | string[] =>
-      parseIp(member) === undefined ? addressesOfName(member, { timeoutMs: LOOKUP_MS, signal }) : [member]
-    const hosts = (await Promise.all(members.map(lookUp))).flat()
-    if (hosts.length === 0) await new Promise(resolve => setTimeout(resolve, REPLY_MS))
-    for (const host of hosts) {
+  // Lookups run beside the requests, so that a slow one delays no other member.
+  const names = members.filter(member => parseIp(member) === undefined)
+  const results = new Map<string, LookupResult>()
+  let onFound = (): void => {}
+  const lookups = new NameLookups((name, found, failure) => {
+    results.set(name, { found: failure === undefined ? found : (results.get(name)?.found ?? []), failure })
+    if (found.length > 0) onFound()
+  })
+  const hosts = (): readonly string[] =>
+    members.flatMap(member => (names.includes(member) ? (results.get(member)?.found ?? []) : member))
+  let hasAsked = false
+  const awaitsFirstLookup = (): boolean =>
+    !hasAsked && names.some(name => !results.has(name)) && performance.now() - start < FIRST_LOOKUP_MS
+  try {
+    do {
+      for (const name of names) lookups.start(name)
+      if (hosts().length === 0) {
+        await settledWithin(
+          REPLY_MS,
+          new Promise<void>(resolve => {
+            onFound = resolve
+          }),
+        )
+      }
+      for (const host of hosts()) {
+        signal?.throwIfAborted()
+        hasAsked = true
+        const result = await request.ask(host)
+        if (typeof result === 'object') return result
+        reason = result ?? reason
+      }
       signal?.throwIfAborted()
-      const result = await request.ask(host)
-      if (typeof result === 'object') return result
-      reason = result ?? reason
-    }
-    signal?.throwIfAborted()
-    if (isLate()) reason ??= hosts.length === 0 ? 'the name does not resolve' : `no reply; ${advice}`
-  } while (!isLate() || reason === undefined)
+    } while (!isLate() || awaitsFirstLookup())
+  } finally {
+    lookups.close()
+  }
+  const unresolved = names.flatMap(name => {
+    const { found, failure } = results.get(name) ?? { found: [], failure: LOOKUP_TIMED_OUT }
+    return found.length > 0 ? [] : [`${failure ?? 'the name does not resolve'} (${name})`]
+  })
+  reason ??= [...(hasAsked ? [`no reply; ${advice}`] : []), ...unresolved].join('; ')
   throw new WaitTimeoutError(`cannot join the cluster of ${members.join(', ')} within ${waitMs()} ms: ${reason}`)
 }
 

@@ -2,6 +2,7 @@
 // changes. Out: committed lists, which it passes to the gossip. changes.ts has the rules.
 
 import { randomUUID } from 'node:crypto'
+import { setMaxListeners } from 'node:events'
 import { CsError } from '../../base/cs-errors.js'
 import { parseIp } from '../../engine/config/ip.js'
 import { addressesOfName } from '../../runtime/executive/name-service.js'
@@ -42,6 +43,7 @@ export class ListEditor {
   readonly #store: ListStore
   /** Addresses that this node uses already, and commits when it has a majority. */
   readonly #moves = new Map<number, string>()
+  readonly #ended = new AbortController()
   #isBusy = false
   #retryAt = 0
   #isExcluded = false
@@ -51,6 +53,8 @@ export class ListEditor {
     this.#cluster = cluster
     this.#parts = parts
     this.#store = new ListStore(cluster)
+    setMaxListeners(0, this.#ended.signal)
+    cluster.once('end', () => this.#ended.abort())
   }
 
   get limits(): MemberLimits {
@@ -120,13 +124,22 @@ export class ListEditor {
 
   /** Throws if a running node is at that address. Resolves with the numeric addresses of a name. */
   async checkHostIsFree(nodeId: number, address: string): Promise<readonly string[]> {
-    const hosts = parseIp(address) === undefined ? await addressesOfName(address) : [address]
+    const hosts = parseIp(address) === undefined ? await this.#lookUp(address) : [address]
     const isThere = (id: number): boolean => id !== nodeId && hosts.includes(this.#parts.peers.addressOf(id) ?? '')
     const other = this.#cluster.members.find(isThere)
     if (other === undefined) return hosts
     const host = this.#parts.peers.addressOf(other)
     const name = host === address ? '' : `, to which ${address} resolves`
     throw refusal(CsError.EXIST, `node ${other} has the address ${host}${name}`)
+  }
+
+  /** A name need not resolve: a node that is listed under it never takes the address of a running one. */
+  async #lookUp(name: string): Promise<readonly string[]> {
+    const warn = (message: string): void => this.#cluster.context.log('warning', message)
+    this.#checkOpen()
+    const { found } = await addressesOfName(name, { signal: this.#ended.signal, warn })
+    this.#checkOpen()
+    return found
   }
 
   async remove(nodeId: number, { waitMs, signal }: WaitOptions): Promise<void> {

@@ -2,12 +2,13 @@
 // advance and asynchronously, so that reading a configuration can stay synchronous.
 
 import { spawnSync } from 'node:child_process'
+import { setMaxListeners } from 'node:events'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { type HostInfo, type HostInterface, type LoadOptions, namesToResolve } from '../../engine/config/index.js'
 import { formatIp, isLinkLocal } from '../../engine/config/ip.js'
 import { hostAddresses } from '../net/host-addresses.js'
-import { addressesOfName, nameOfAddress } from './name-service.js'
+import { addressesOfName, type LookupOptions, type LookupResult, nameOfAddress } from './name-service.js'
 
 /**
  * How long to wait for name lookups that only help to find this host in the nodelist, once a listed address is known to
@@ -19,13 +20,14 @@ const GETENT_TIMEOUT_MS = 5_000
 
 /** Reads the host information without resolving any names itself. */
 export function readHost(
-  resolved: ReadonlyMap<string, readonly string[]> = new Map(),
+  resolved: ReadonlyMap<string, LookupResult> = new Map(),
   reversed: ReadonlyMap<string, string> = new Map(),
 ): HostInfo {
   return {
     hostname: hostname(),
     interfaces: readInterfaces(),
-    resolve: name => resolved.get(name) ?? [],
+    resolve: name => resolved.get(name)?.found ?? [],
+    lookupFailure: name => resolved.get(name)?.failure,
     reverse: address => reversed.get(address),
     userId: name => userOrGroup('passwd', name),
     groupId: name => userOrGroup('group', name),
@@ -35,7 +37,7 @@ export function readHost(
 /**
  * Reads the host information and resolves every name that the configuration file needs; none if the file is unreadable.
  */
-export async function resolveHost(path: string): Promise<HostInfo> {
+export async function resolveHost(path: string, warn?: LookupOptions['warn']): Promise<HostInfo> {
   const plain = readHost()
   let bytes: Uint8Array
   try {
@@ -46,35 +48,32 @@ export async function resolveHost(path: string): Promise<HostInfo> {
   const { names, nodeNames = [], reverse } = namesToResolve(bytes, plain)
   const reversed = new Map<string, string>()
   const giveUp = new AbortController()
+  setMaxListeners(0, giveUp.signal)
   const identified = Promise.all([
-    resolveNames(nodeNames, giveUp.signal),
+    resolveNames(nodeNames, { signal: giveUp.signal, warn }),
     ...(reverse ? plain.interfaces : []).map(async ({ address }) => {
-      const name = await nameOfAddress(address, { signal: giveUp.signal })
+      const name = await nameOfAddress(address, { signal: giveUp.signal, warn })
       if (name !== undefined) reversed.set(address, name)
     }),
   ])
-  const resolved = await resolveNames(names.filter(name => !nodeNames.includes(name)))
+  const resolved = await resolveNames(
+    names.filter(name => !nodeNames.includes(name)),
+    { warn },
+  )
   const own = new Set(plain.interfaces.map(({ address }) => address))
-  const isFound = [...resolved.values()].flat().some(address => own.has(address))
+  const isFound = [...resolved.values()].flatMap(({ found }) => found).some(address => own.has(address))
   const grace = isFound ? setTimeout(() => giveUp.abort(), IDENTITY_GRACE_MS) : undefined
   const [more] = await identified
   clearTimeout(grace)
   return readHost(new Map([...resolved, ...more]), reversed)
 }
 
-/** Resolves names to addresses. Names that are unknown or time out are omitted. */
+/** Looks up all names concurrently. */
 export async function resolveNames(
   names: readonly string[],
-  signal?: AbortSignal,
-): Promise<ReadonlyMap<string, readonly string[]>> {
-  const resolved = new Map<string, readonly string[]>()
-  await Promise.all(
-    names.map(async name => {
-      const addresses = await addressesOfName(name, { signal })
-      if (addresses.length > 0) resolved.set(name, addresses)
-    }),
-  )
-  return resolved
+  options?: LookupOptions,
+): Promise<ReadonlyMap<string, LookupResult>> {
+  return new Map(await Promise.all(names.map(async name => [name, await addressesOfName(name, options)] as const)))
 }
 
 /** The file system functions used to load a configuration on this host. */

@@ -1,43 +1,49 @@
-// Forward and reverse name lookups through the system resolver. Each lookup is a separate getent process, and all run
-// concurrently: Node.js runs only two at a time, so an unresponsive name server would delay other names, even those in
-// /etc/hosts. A process can also be killed on timeout.
+// Forward and reverse name lookups through the system resolver. In: names or addresses, and the caller's limits. Out:
+// the result, or why there is none. By default a lookup takes as long as the resolver needs: with a dead first name
+// server, that is 5 s for each search domain.
 
-import { execFile } from 'node:child_process'
-import { lookup, lookupService } from 'node:dns/promises'
+import { queryResolver, RESOLVER_HANG_MS, type ResolverQuery } from './resolver-process.js'
 
-/** A name server that does not answer must not hold up a start for longer than this. */
-export const LOOKUP_TIMEOUT_MS = 10_000
+/** A lookup is reported as slow after this time, which is below the resolver's timeout for one name server. */
+const SLOW_MS = 3000
+export const LOOKUP_TIMED_OUT = 'the name lookup timed out'
 
-export interface Limits {
+export interface LookupOptions {
   readonly timeoutMs?: number
-  /** Aborts the lookup, with the same result as a timeout. */
+  /** Ends the wait, with the same result as a timeout. */
   readonly signal?: AbortSignal | undefined
+  /** Called when a lookup is slow, and again if it then fails. */
+  readonly warn?: ((message: string) => void) | undefined
 }
 
-/** The exit status of getent for an unknown name. */
-const UNKNOWN = 2
-
-/** Resolves a name to its addresses, in resolver order; empty if it is unknown or the lookup times out. */
-export async function addressesOfName(name: string, limits: Limits = {}): Promise<readonly string[]> {
-  if (name.startsWith('-')) return []
-  // Retry without --no-addrconfig for old versions of getent, which then omit address families that this host does not
-  // use.
-  for (const options of [['--no-addrconfig'], []]) {
-    const lines = await getent([...options, 'ahosts', name], limits)
-    // getent lists each address once per socket type, and appends the interface to link-local addresses. Remove both.
-    if (lines !== undefined) return [...new Set(lines.map(([address = '']) => address.replace(/%.*/, '')))]
-  }
-  const found = await bounded(lookup(name, { all: true, verbatim: true }), limits)
-  return (found ?? []).map(each => each.address)
+export interface LookupResult {
+  readonly found: readonly string[]
+  /** Why the resolver gave no answer. Undefined if it did, even if the answer is that the name is unknown. */
+  readonly failure?: string | undefined
 }
 
-/** The lookups of a running node: at most one for each name at a time, and none after `close`. */
+/** Resolves a name to its addresses, in resolver order. Never rejects. */
+export async function addressesOfName(name: string, options: LookupOptions = {}): Promise<LookupResult> {
+  if (name === '' || name.includes('\0')) return { found: [] }
+  const { found, failure } = await lookUp({ kind: 'addresses', text: name }, options)
+  // A link-local address may have its interface appended.
+  return { found: [...new Set(found.map(address => address.replace(/%.*/, '')))], failure }
+}
+
+/** Resolves an address to its name; undefined if it has none or the lookup fails. */
+export async function nameOfAddress(address: string, options: LookupOptions = {}): Promise<string | undefined> {
+  return (await lookUp({ kind: 'name', text: address }, options)).found.find(name => name !== address)
+}
+
+export type LookupListener = (name: string, addresses: readonly string[], failure?: string) => void
+
+/** Repeated lookups: at most one for each name at a time, and none after `close`. */
 export class NameLookups {
-  readonly #answered: (name: string, addresses: readonly string[]) => void
+  readonly #answered: LookupListener
   readonly #running = new Map<string, AbortController>()
   #isClosed = false
 
-  constructor(answered: (name: string, addresses: readonly string[]) => void) {
+  constructor(answered: LookupListener) {
     this.#answered = answered
   }
 
@@ -45,10 +51,9 @@ export class NameLookups {
     if (this.#isClosed || this.#running.has(name)) return
     const controller = new AbortController()
     this.#running.set(name, controller)
-    // A process that cannot be started, for lack of memory for example, counts as a failed lookup.
-    const addresses = await addressesOfName(name, { signal: controller.signal }).catch(() => [])
+    const { found, failure } = await addressesOfName(name, { signal: controller.signal })
     this.#running.delete(name)
-    if (!this.#isClosed) this.#answered(name, addresses)
+    if (!this.#isClosed) this.#answered(name, found, failure)
   }
 
   close(): void {
@@ -57,38 +62,33 @@ export class NameLookups {
   }
 }
 
-/** Resolves an address to its name; undefined if it has none or the lookup times out. */
-export async function nameOfAddress(address: string, limits: Limits = {}): Promise<string | undefined> {
-  const lines = await getent(['hosts', '--', address], limits)
-  if (lines !== undefined) return lines[0]?.[1]
-  const found = await bounded(lookupService(address, 0), limits)
-  return found === undefined || found.hostname === address ? undefined : found.hostname
+async function lookUp(query: ResolverQuery, options: LookupOptions): Promise<LookupResult> {
+  const { timeoutMs = RESOLVER_HANG_MS, signal, warn } = options
+  const timedOut = { found: [], failure: LOOKUP_TIMED_OUT }
+  if (signal?.aborted) return timedOut
+  let giveUp = (): void => {}
+  const outcome = new Promise<LookupResult>(resolve => {
+    giveUp = () => resolve(timedOut)
+    queryResolver(query).then(({ found, code }) => resolve({ found, failure: failureOf(code) }))
+  })
+  // This timer also keeps the process alive, for only as long as a caller waits.
+  const limitTimer = setTimeout(giveUp, timeoutMs)
+  let isSlow = false
+  const slowTimer = setTimeout(() => {
+    isSlow = true
+    warn?.(`Waiting for the resolver to look up '${query.text}'. A name server may be down.`)
+  }, SLOW_MS)
+  signal?.addEventListener('abort', giveUp)
+  const result = await outcome
+  signal?.removeEventListener('abort', giveUp)
+  clearTimeout(limitTimer)
+  clearTimeout(slowTimer)
+  if (isSlow && result.failure !== undefined) warn?.(`Cannot look up '${query.text}': ${result.failure}.`)
+  return result
 }
 
-/** Runs getent and returns the words of each output line; undefined if getent is missing or rejects the arguments. */
-function getent(args: readonly string[], limits: Limits): Promise<string[][] | undefined> {
-  const { timeoutMs = LOOKUP_TIMEOUT_MS, signal } = limits
-  return new Promise(resolve => {
-    execFile('getent', args, { timeout: timeoutMs, killSignal: 'SIGKILL', signal }, (error, stdout) => {
-      const lines = stdout.split('\n').filter(line => line !== '')
-      if (error === null) resolve(lines.map(line => line.split(/\s+/)))
-      else resolve(error.killed || signal?.aborted || error.code === UNKNOWN ? [] : undefined)
-    })
-  })
-}
-
-async function bounded<T>(
-  answer: Promise<T>,
-  { timeoutMs = LOOKUP_TIMEOUT_MS, signal }: Limits,
-): Promise<T | undefined> {
-  let timer: NodeJS.Timeout | undefined
-  const limit = new Promise<undefined>(resolve => {
-    timer = setTimeout(() => resolve(undefined), timeoutMs)
-    signal?.addEventListener('abort', () => resolve(undefined))
-  })
-  try {
-    return await Promise.race([answer.catch(() => undefined), limit])
-  } finally {
-    clearTimeout(timer)
-  }
+function failureOf(code: string | undefined): string | undefined {
+  if (code === undefined || code === 'ENOTFOUND') return undefined
+  if (code === 'ETIMEOUT') return LOOKUP_TIMED_OUT
+  return code === 'EAI_AGAIN' ? 'the name server timed out or failed' : `the name lookup failed with ${code}`
 }

@@ -36,7 +36,12 @@ export type ToPeers =
   | { readonly kind: 'block'; readonly nodeIds: readonly number[] }
   | { readonly kind: 'lookUpNow'; readonly nodeId: number }
   /** The result of a lookup; empty if it has failed. */
-  | { readonly kind: 'answer'; readonly name: string; readonly addresses: readonly string[] }
+  | {
+      readonly kind: 'answer'
+      readonly name: string
+      readonly addresses: readonly string[]
+      readonly failure?: string | undefined
+    }
 
 export type FromPeers =
   /** The result of the oldest `setNodes` that has none yet. */
@@ -151,7 +156,7 @@ export class Peers implements PeerListener {
         this.#names.lookUpNow(clock(), message.nodeId)
         break
       case 'answer':
-        this.#names.answered(clock(), message.name, message.addresses)
+        this.#names.answered(clock(), message.name, message.addresses, message.failure)
     }
   }
 

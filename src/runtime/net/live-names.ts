@@ -179,14 +179,14 @@ export class LiveNames {
     this.work(now)
   }
 
-  /** `addresses` is empty if the name is unknown or the name server has failed. Neither takes an address away. */
-  answered(now: number, name: string, addresses: readonly string[]): void {
+  /** `addresses` is empty if the name is unknown or the lookup has a `failure`. Neither takes an address away. */
+  answered(now: number, name: string, addresses: readonly string[], failure?: string): void {
     for (const place of this.#places) {
       if (place.text !== name || !place.isAsking) continue
       place.isAsking = false
       const found = addresses.flatMap(text => numericAddress(text) ?? [])
       const usable = found.flatMap(({ address, family }) => (family === place.family ? [address] : []))
-      this.#noteResolution(place, usable.length > 0, found.length > 0)
+      this.#noteResolution(place, usable.length > 0, found.length > 0, failure)
       if (usable.length > 0) this.#takeAnswer(now, place, usable)
       if (!this.#needsLookups(place)) continue
       place.dueAt = Math.min(place.dueAt, now + place.backoffMs)
@@ -280,14 +280,15 @@ export class LiveNames {
     place.triggerMs = isRepeated ? Math.min(2 * place.triggerMs, TRIGGER_MAX_MS) : TRIGGER_MIN_MS
   }
 
-  #noteResolution(place: Place, isResolved: boolean, hasOtherFamily: boolean): void {
+  #noteResolution(place: Place, isResolved: boolean, hasOtherFamily: boolean, failure: string | undefined): void {
     if (place.isUnresolved !== isResolved) return
     place.isUnresolved = !isResolved
     this.#hasChanged = true
     if (isResolved) return
     const fault = hasOtherFamily ? `has no IPv${place.family} address, which this node needs` : 'does not resolve'
     const effect = place.address === '' ? 'The node counts as down' : `The node keeps the address ${place.address}`
-    const line = `The name '${place.text}' of node ${place.nodeId} ${fault}. ${effect}, and the lookup is repeated.`
+    const cause = failure === undefined ? '' : `: ${failure}`
+    const line = `The name '${place.text}' of node ${place.nodeId} ${fault}${cause}. ${effect}, and the lookup is repeated.`
     this.#options.log('warning', 'TOTEM', line)
   }
 
