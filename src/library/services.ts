@@ -1,6 +1,7 @@
 // The table of coordination services, and the operations that find a service by its name. All services start together
 // on every voter, because a first start needs all voters. In: names of services. Out: their replicas.
 
+import { CsError } from '../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
 import { type AnyServiceReplica, loadedReplicas } from './coordination/backend/service-replica.js'
 import { isServiceConfigured } from './coordination/backend/service-voters.js'
@@ -9,6 +10,7 @@ import { lockServiceOf } from './coordination/locks/api.js'
 import { mapServiceOf } from './coordination/maps/api.js'
 import { jobsOf } from './coordination/queues/api.js'
 import { ConfiguredNodes } from './core/configured-nodes.js'
+import { ClusterError } from './core/errors.js'
 import type { ClusterHandle } from './core/handle.js'
 import { settledWithin } from './core/wait-options.js'
 
@@ -82,9 +84,10 @@ export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Pro
       joins.push(replica.hold())
   }
   const state = loadingOf(cluster)
-  const loading = Promise.all(names.map(hold)).catch(({ message }: Error) =>
-    cluster.context.alert('error', `Cannot load a built-in service: ${message}`),
-  )
+  const loading = Promise.all(names.map(hold)).catch((cause: Error) => {
+    state.failure = new ClusterError(CsError.LIBRARY, `Cannot load a built-in service: ${cause.message}`, { cause })
+    cluster.context.alert('error', state.failure.message)
+  })
   state.done = Promise.all([state.done, loading]).then(() => {})
   return settledWithin(
     JOIN_MS,
@@ -102,12 +105,14 @@ export async function holdServicesOnVoter(cluster: ClusterHandle, names = SERVIC
   await joined
 }
 
-/** Resolves when every service that `holdServices` was asked for has been loaded and has a status. */
-export function servicesLoaded(cluster: ClusterHandle): Promise<void> {
-  return loadingOf(cluster).done
+/** Resolves when every service that `holdServices` was asked for has a status. Rejects if one could not be loaded. */
+export async function servicesLoaded(cluster: ClusterHandle): Promise<void> {
+  const state = loadingOf(cluster)
+  await state.done
+  if (state.failure !== undefined) throw state.failure
 }
 
-function loadingOf(cluster: ClusterHandle): { done: Promise<void> } {
+function loadingOf(cluster: ClusterHandle): { done: Promise<void>; failure?: Error } {
   return cluster.context.feature('services loading', () => ({ done: Promise.resolve() }))
 }
 

@@ -4,7 +4,11 @@
 import type { SharedStateSetup } from '../../engine/config/shared-state.js'
 import type { ClusterHandle } from './handle.js'
 import { readMemberIds, SEEN_NODES } from './member-list.js'
-import { NODE_LIST, type NodeKeys, readNodeKeys } from './node-keys.js'
+import { isMapUnsupported, NODE_LIST, type NodeKeys, readNodeKeys } from './node-keys.js'
+import type { Timer } from './timers.js'
+
+/** The delay before a failed read or tracking of the map is repeated. */
+const RETRY_MS = 1000
 
 /**
  * The configured nodes and voters. A new object is created only when they change, so callers can compare by identity.
@@ -33,6 +37,10 @@ export class ConfiguredNodes {
   #source: SharedStateSetup['list'] | undefined
   #loading: Promise<void> | undefined
   #isStale = false
+  /** Why the last read failed. */
+  #failure: Error | undefined
+  #retry: Timer | undefined
+  readonly #tracked = new Set<string>()
   /** Actions that wait until this node is a voter, keyed by purpose. */
   readonly #waiting = new Map<string, () => void>()
 
@@ -50,9 +58,10 @@ export class ConfiguredNodes {
     return this.#lists
   }
 
-  /** How the configuration file lists the nodes. Undefined if the map cannot be read, or if a node has no id. */
+  /** How the configuration file lists the nodes. Undefined if a node has no id. Rejects until the map has been read. */
   async source(): Promise<SharedStateSetup['list'] | undefined> {
     if (this.#source === undefined) await this.#load()
+    if (this.#source === undefined && this.#failure !== undefined) throw this.#failure
     return this.#source
   }
 
@@ -69,21 +78,41 @@ export class ConfiguredNodes {
   async #start(): Promise<this> {
     // A restarted daemon may have read another file, which no tracking reports.
     this.#cluster.on('reconnect', () => this.#load())
-    await this.#follow(NODE_LIST)
-    if (this.#source === 'members') await this.#follow(SEEN_NODES)
+    await this.#refresh()
     return this
   }
 
-  async #follow(prefix: string): Promise<void> {
-    const changes = await this.#cluster.cmap.trackInternally(prefix, { prefix: true }).catch(() => undefined)
-    await this.#load()
-    const follow = async () => {
-      for await (const _ of changes ?? []) this.#load()
-    }
-    follow().catch(() => {})
+  async #refresh(): Promise<void> {
+    await this.#follow(NODE_LIST)
+    if (this.#source === 'members') await this.#follow(SEEN_NODES)
   }
 
-  /** Reloads the lists. Never rejects: after an error, the previous lists stay in effect. */
+  async #follow(prefix: string): Promise<void> {
+    if (this.#tracked.has(prefix)) return this.#load()
+    this.#tracked.add(prefix)
+    const failed = (error: unknown): undefined => {
+      if (isMapUnsupported(error)) return
+      this.#tracked.delete(prefix)
+      this.#retryLater()
+    }
+    const changes = await this.#cluster.cmap.trackInternally(prefix, { prefix: true }).catch(failed)
+    await this.#load()
+    const follow = async (): Promise<void> => {
+      for await (const _ of changes ?? []) this.#load()
+    }
+    follow().catch(failed)
+  }
+
+  #retryLater(): void {
+    const { departure, timers } = this.#cluster.context
+    const retry = (): void => {
+      this.#retry = undefined
+      if (!departure.isClosed) this.#refresh()
+    }
+    if (!departure.isClosed) this.#retry ??= timers.after(RETRY_MS, retry).unref()
+  }
+
+  /** Reloads the lists. Never rejects: after an error, the previous lists stay in effect until the retry. */
   #load(): Promise<void> {
     this.#isStale = true
     this.#loading ??= this.#readWhileStale()
@@ -93,7 +122,12 @@ export class ConfiguredNodes {
   async #readWhileStale(): Promise<void> {
     while (this.#isStale) {
       this.#isStale = false
-      await this.#read().catch(() => {})
+      this.#failure = undefined
+      await this.#read().catch(error => {
+        if (isMapUnsupported(error)) return
+        this.#failure = error
+        this.#retryLater()
+      })
     }
     this.#loading = undefined
   }

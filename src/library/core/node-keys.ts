@@ -1,6 +1,8 @@
 // Reads the nodelist from the configuration map. In: the map. Out: the keys of each node. The read is not atomic: a
 // caller that needs a consistent list must handle a concurrent reload.
 
+import { CsError } from '../../base/cs-errors.js'
+import { ClusterError } from './errors.js'
 import type { ClusterHandle } from './handle.js'
 
 export const NODE_LIST = 'nodelist.node.'
@@ -21,4 +23,9 @@ export async function readKeyGroups(cmap: ClusterHandle['cmap'], prefix: string)
     groups.set(name, (groups.get(name) ?? new Map()).set(field, value))
   }
   return groups
+}
+
+/** True if the error says that this handle has no configuration map at all, like that of a managed component. */
+export function isMapUnsupported(error: unknown): boolean {
+  return error instanceof ClusterError && error.number === CsError.NOT_SUPPORTED
 }

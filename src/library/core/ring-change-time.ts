@@ -2,15 +2,19 @@
 // In: the timers of the ring, from the configuration map of this node. Out: their sum.
 
 import type { ClusterHandle } from './handle.js'
+import { isMapUnsupported } from './node-keys.js'
 
 export const RING_TIMER_KEYS = 'runtime.config.totem.'
-/** Used if the ring's timeouts cannot be read. It matches the default timeouts of an embedded node. */
+/** Used if the node does not publish the ring's timeouts. It matches the default timeouts of an embedded node. */
 export const DEFAULT_RING_CHANGE_MS = 2200
 
-/** The token timeout plus the consensus timeout. Undefined if they cannot be read. */
+/** The token timeout plus the consensus timeout. Undefined if the map lacks them; rejects if it cannot be read. */
 export async function readRingChangeMs({ cmap }: ClusterHandle): Promise<number | undefined> {
   const names = ['token', 'consensus']
-  const values = await Promise.all(names.map(async name => cmap.get(`${RING_TIMER_KEYS}${name}`))).catch(() => [])
+  const values = await Promise.all(names.map(async name => cmap.get(`${RING_TIMER_KEYS}${name}`))).catch(error => {
+    if (!isMapUnsupported(error)) throw error
+    return []
+  })
   const sum = values.reduce((total, value) => total + Number(value?.value), 0)
   return sum > 0 ? sum : undefined
 }

@@ -71,6 +71,8 @@ export async function configuredVoters(cluster: ClusterHandle, hasMajority: bool
     )
   }
   const configured = await ConfiguredNodes.of(cluster)
+  // Rejects if the map cannot be read. A new state would otherwise make every node a voter.
+  if (configured.lists === undefined) await configured.source()
   if (configured.lists?.voters.length !== 0) return configured
   throw new ClusterError(
     CsError.INVALID_PARAM,

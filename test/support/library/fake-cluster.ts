@@ -1,7 +1,9 @@
 // The library's cluster handle on a node of the fake ring: everything of the library is real, only the ring is not.
 
+import { CsError } from '../../../src/base/cs-errors.js'
 import { Cluster } from '../../../src/library/cluster.js'
 import type { EngineListener } from '../../../src/library/core/engine-connection.js'
+import { ClusterError } from '../../../src/library/core/errors.js'
 import type { GroupEvent } from '../../../src/library/core/events.js'
 import type { Group } from '../../../src/library/core/group.js'
 import { InlineConnection } from '../../../src/library/embedded/inline-connection.js'
@@ -38,6 +40,8 @@ export function fakeCluster(cpg: FakeCpg, nodeId: number, options: FakeClusterOp
         listener.ended(undefined)
       },
     })
+    link.services.connect = name =>
+      Promise.reject(new ClusterError(CsError.NOT_SUPPORTED, `the fake ring has no ${name}`))
     links.set(node, link)
     const { whenRunning } = options
     if (whenRunning !== undefined)

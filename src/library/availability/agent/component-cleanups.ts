@@ -11,7 +11,7 @@ import { type Cleanup, type MonitorVerdict, stopsBeforeKill } from './guard-mess
 import { resultWithin } from './long-timer.js'
 import { dropCleanup, guardPid, hasCleanup, keepCleanup, runCleanup } from './process-guard.js'
 import { readProcess, signalGroup } from './process-table.js'
-import { openRunFolder, readLeftovers } from './run-records.js'
+import { type Leftover, openRunFolder, readLeftovers } from './run-records.js'
 
 interface KnownCleanup {
   readonly key: string
@@ -73,12 +73,12 @@ export class ComponentCleanups {
 
   /**
    * Adopts the components that earlier agents left behind. `scope`: names that distinguish the node from others on this
-   * host. Returns false while an earlier agent's guard is still responsible for a component.
+   * host. Returns false while an earlier agent's guard is still responsible for a component, or that is unknown.
    */
   adopt(scope: readonly string[]): boolean {
     this.#prefix = scope.map(name => `${name.replace(/[^\w.-]/g, '_').slice(-90)}+`).join('')
-    const folder = this.#folder()
-    const leftovers = folder === undefined ? [] : readLeftovers(folder, this.#prefix, this.warn)
+    const leftovers = this.#leftovers()
+    if (leftovers === undefined) return false
     const files = new Set([...this.#known.values()].map(({ cleanup }) => cleanup.file))
     const others = leftovers.filter(({ cleanup }) => !files.has(cleanup.file))
     for (const { cleanup, groups, guard } of others) {
@@ -197,6 +197,16 @@ export class ComponentCleanups {
       component,
       reason,
       line: `the cleanup of ${component} has failed, so it may still be running: ${reason}${advice}`,
+    }
+  }
+
+  #leftovers(): readonly Leftover[] | undefined {
+    const folder = this.#folder()
+    try {
+      return folder === undefined ? [] : readLeftovers(folder, this.#prefix, this.warn)
+    } catch (error) {
+      this.warn(`it waits, because a component of an earlier agent may be running: ${(error as Error).message}`)
+      return undefined
     }
   }
 

@@ -241,17 +241,20 @@ export function killUnlessAwake(until: number): void {
 /** Resolves when the guard is listening, so that other agents can detect it. */
 export async function guardReady(): Promise<void> {
   startGuard()
-  while (!(await isGuarded(GUARD_NAME))) await pause(READY_MS)
+  while (!(await isGuarded(GUARD_NAME, false))) await pause(READY_MS)
 }
 
 /** True if the guard with this GUARD_NAME is listening on this host, so its components may still be running. */
-export function isGuarded(name: string): Promise<boolean> {
+export function isGuarded(name: string, inDoubt = true): Promise<boolean> {
   return new Promise(resolve => {
     const socket = connect(placeOf(name))
     socket.on('connect', () => {
       socket.destroy()
       resolve(true)
     })
-    socket.on('error', () => resolve(false))
+    // Other errors prove nothing: a frozen guard with a full backlog causes EAGAIN.
+    socket.on('error', ({ code }: NodeJS.ErrnoException) =>
+      resolve(inDoubt && code !== 'ECONNREFUSED' && code !== 'ENOENT'),
+    )
   })
 }

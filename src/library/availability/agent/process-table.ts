@@ -97,15 +97,22 @@ export class GroupLife {
   }
 
   get isThere(): boolean {
-    try {
-      process.kill(-this.#group, 0)
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EPERM') return false
-    }
+    if (!this.#exists) return false
     if (!hasTable || this.#runs(readProcess(this.#member))) return true
-    const [found] = [...readProcesses()].find(([, process]) => this.#runs(process)) ?? []
+    const members = [...readProcesses()].filter(([, { group }]) => group === this.#group)
+    // Members that /proc does not show, for example with `hidepid`, may be running.
+    if (members.length === 0) return this.#exists
+    const [found] = members.find(([, process]) => this.#runs(process)) ?? []
     this.#member = found ?? this.#member
     return found !== undefined
+  }
+
+  get #exists(): boolean {
+    try {
+      return process.kill(-this.#group, 0)
+    } catch (error) {
+      return (error as NodeJS.ErrnoException).code === 'EPERM'
+    }
   }
 
   #runs(process: ListedProcess | undefined): boolean {

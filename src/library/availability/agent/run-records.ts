@@ -78,7 +78,7 @@ export function writeRunRecord(file: string, cleanup: Cleanup, groups: readonly 
   renameSync(`${file}.new`, file)
 }
 
-/** The records whose names start with `prefix`, the oldest first. */
+/** The records whose names start with `prefix`, the oldest first. Throws if a file cannot be read. */
 export function readLeftovers(folder: string, prefix: string, warn: (line: string) => void): readonly Leftover[] {
   const names = readdirSync(folder).filter(name => name.startsWith(prefix) && name.endsWith('.json'))
   return names.sort().flatMap(name => {
@@ -86,8 +86,11 @@ export function readLeftovers(folder: string, prefix: string, warn: (line: strin
     try {
       return leftoverOf(file, JSON.parse(readFileSync(file, 'utf8'))) ?? []
     } catch (error) {
-      const { code, message } = error as NodeJS.ErrnoException
-      if (code !== 'ENOENT') warn(`it ignores ${file}, which it cannot read: ${message}`)
+      const { code, message, syscall } = error as NodeJS.ErrnoException
+      if (code === 'ENOENT') return []
+      if (syscall === 'open' || syscall === 'read') throw new Error(`cannot read ${file}: ${message}`, { cause: error })
+      // Records are written atomically, so a torn one is from before a reboot.
+      warn(`it ignores ${file}, which it cannot read: ${message}`)
       return []
     }
   })

@@ -40,9 +40,13 @@ export class LeaseLength {
     this.#cluster = cluster
   }
 
-  /** The lease duration as last read. */
+  /** The lease duration as last read. A failed read is repeated after a tick. */
   get ms(): number {
-    if (!this.#isGiven && this.#cluster.context.timers.now() - this.#readAt >= REREAD_MS) this.read()
+    if (!this.#isGiven && this.#cluster.context.timers.now() - this.#readAt >= REREAD_MS) {
+      this.read().catch(() => {
+        this.#readAt = this.#cluster.context.timers.now() - REREAD_MS + TICK_MS
+      })
+    }
     return this.#ms
   }
 
@@ -57,7 +61,7 @@ export class LeaseLength {
     return Math.ceil(Math.max(CALL_TIMEOUT_MS, this.ms) / 1000)
   }
 
-  /** The longest lease that a holder may have now. Never rejects. */
+  /** The longest lease that a holder may have now. Rejects if that is unknown: a guess could be too short. */
   async read(): Promise<number> {
     this.#readAt = this.#cluster.context.timers.now()
     this.#isGiven = false

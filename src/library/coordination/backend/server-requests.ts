@@ -16,6 +16,9 @@ import {
 } from './server-frames.js'
 import type { ServiceStatus } from './service-status.js'
 
+/** These errors do not show that no server listens. EAGAIN is the full backlog of a frozen one. */
+const OVERLOAD_CODES: readonly unknown[] = ['EAGAIN', 'EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM']
+
 export interface ServerStatus {
   /** The folder of the node's services. Absent if the server keeps them in memory only. */
   readonly folder?: string | undefined
@@ -47,7 +50,10 @@ export function askServer(path: string, request: ClientFrame, signal?: AbortSign
         socket.destroy()
       }
     })
-    socket.on('error', () => {})
+    socket.on('error', (cause: NodeJS.ErrnoException) => {
+      if (!OVERLOAD_CODES.includes(cause.code)) return
+      reject(new ConnectionLostError(`cannot connect to the coordination server: ${cause.message}`, { cause }))
+    })
     socket.on('close', () => {
       signal?.removeEventListener('abort', abort)
       if (isThere) reject(new ConnectionLostError('the coordination server did not reply'))

@@ -1,0 +1,113 @@
+// What cannot be read is unknown, not absent: each test injects one error, and expects a refusal or a retry.
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import fs from 'node:fs'
+import net from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
+import { ComponentCleanups } from '../../../src/library/availability/agent/component-cleanups.js'
+import { isGuarded } from '../../../src/library/availability/agent/process-guard.js'
+import { GroupLife } from '../../../src/library/availability/agent/process-table.js'
+import { LeaseLength } from '../../../src/library/coordination/backend/lease.js'
+import { askServerStatus } from '../../../src/library/coordination/backend/server-requests.js'
+import { serviceVoters } from '../../../src/library/coordination/backend/service-voters.js'
+import { ConfiguredNodes } from '../../../src/library/core/configured-nodes.js'
+import { configuredVoters } from '../../../src/library/replication/arguments.js'
+import { holdServices, serviceReplica } from '../../../src/library/services.js'
+import { fakeCluster } from '../../support/library/fake-cluster.js'
+import { FakeCpg } from '../../support/library/fake-cpg.js'
+import { ListedNodesMap } from '../../support/library/listed-nodes.js'
+import { mockImports, systemError } from '../../support/replication/other-system.js'
+
+function fail(): never {
+  throw systemError('EMFILE')
+}
+
+function node(t: TestContext) {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const { cluster } = fakeCluster(new FakeCpg(), 1)
+  const map = new ListedNodesMap({ 1: 'yes', 2: 'no' })
+  map.serve(cluster, { 'runtime.config.totem.token': 10_000, 'runtime.config.totem.consensus': 12_000 })
+  return { cluster, map }
+}
+
+describe('a configuration map that cannot be read', () => {
+  it('gives a holder the shortest lease, and other nodes no time to evict it', async t => {
+    const { cluster } = node(t)
+    const get = t.mock.method(cluster.cmap, 'get', fail)
+    const length = LeaseLength.of(cluster)
+    await assert.rejects(length.read(), /EMFILE/)
+    assert.equal(length.ms, 5000)
+    get.mock.restore()
+    assert.equal(await length.read(), 27_000)
+  })
+
+  it('starts no replica with guessed voters, and is read again', async t => {
+    const { cluster, map } = node(t)
+    map.beforeKey = fail
+    await assert.rejects(serviceVoters(cluster, 'maps'), /EMFILE/)
+    await assert.rejects(configuredVoters(cluster, true), /EMFILE/)
+    map.beforeKey = () => {}
+    t.mock.timers.tick(1000)
+    await turn()
+    assert.deepEqual((await ConfiguredNodes.of(cluster)).lists?.voters, [1])
+  })
+
+  it('is tracked again', async t => {
+    const { cluster, map } = node(t)
+    t.mock.method(cluster.cmap, 'trackInternally', async () => fail(), { times: 1 })
+    const configured = await ConfiguredNodes.of(cluster)
+    t.mock.timers.tick(1000)
+    await turn()
+    map.reload({ 1: 'yes', 2: 'yes' })
+    await turn()
+    assert.deepEqual(configured.lists?.voters, [1, 2])
+  })
+})
+
+describe('a service that cannot be loaded', () => {
+  it('keeps its node from being ready', async t => {
+    const { cluster } = node(t)
+    cluster.context.logger = () => {}
+    t.mock.method((await serviceReplica(cluster, 'maps'))!, 'hold', fail)
+    await holdServices(cluster, ['maps'])
+    await assert.rejects(cluster.ready(), /Cannot load a built-in service: EMFILE/)
+  })
+})
+
+describe('a socket with a full backlog', () => {
+  it('is not an absent server or guard', async t => {
+    let code = 'EAGAIN'
+    t.mock.method(net, 'connect', () => new net.Socket().destroy(systemError(code)))
+    mockImports(t)
+    await assert.rejects(askServerStatus('mocked'), /cannot connect to the coordination server: EAGAIN/)
+    assert.equal(await isGuarded('mocked'), true)
+    code = 'ECONNREFUSED'
+    assert.deepEqual([await askServerStatus('mocked'), await isGuarded('mocked')], [undefined, false])
+  })
+})
+
+describe('a component may be running', () => {
+  it('while /proc hides its process group', t => {
+    const child = spawn('sleep', ['1000'], { detached: true, stdio: 'ignore' })
+    t.after(() => child.kill('SIGKILL'))
+    t.mock.method(fs, 'readFileSync', fail)
+    mockImports(t)
+    assert.equal(new GroupLife(child.pid!).isThere, true)
+  })
+
+  it('while its run record cannot be read', t => {
+    const folder = fs.mkdtempSync(join(tmpdir(), 'run-records-'))
+    t.after(() => fs.rmSync(folder, { recursive: true }))
+    process.env.COROSYNC_AMF_RUN_DIR = folder
+    const warnings: string[] = []
+    const cleanups = new ComponentCleanups(line => warnings.push(line))
+    fs.mkdirSync(join(folder, 'n1+1.json'))
+    assert.equal(cleanups.adopt(['n1']), false)
+    assert.match(warnings.join(), /it waits.*n1\+1\.json: EISDIR/)
+    fs.rmdirSync(join(folder, 'n1+1.json'))
+    assert.equal(cleanups.adopt(['n1']), true)
+  })
+})
