@@ -90,10 +90,8 @@ export async function start({
     process.exit(ExitCode.CONFIGURATION)
   }
   const directory = here.path
-  const loaded = await loadWithOwnAddress(
-    () => load(path, environment, here),
-    message => logger.plain('warning', message),
-  )
+  const warn = (message: string): void => logger.plain('warning', message)
+  const loaded = await loadWithOwnAddress(() => load(path, environment, here, warn), warn)
   if (!loaded.ok) return refuseFile(loaded, directory, logger)
   const logging = absoluteLogFiles(loaded.configuration.logging, directory)
   const configuration = withHostCrypto({
@@ -184,13 +182,14 @@ async function load(
   path: string,
   environment: DaemonStartOptions['environment'],
   here: CurrentDirectory,
+  warn: (message: string) => void,
 ): Promise<LoadResult> {
   // An earlier attempt has changed to the state directory.
   if (here.error === undefined && process.cwd() !== here.path) process.chdir(here.path)
   return loadConfiguration({
     path,
     ...HOST_FILES,
-    host: await resolveHost(path),
+    host: await resolveHost(path, warn),
     environment,
     openLogFile: file => {
       if (here.error !== undefined && !isAbsolute(file)) throw here.error

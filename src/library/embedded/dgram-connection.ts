@@ -32,7 +32,7 @@ export function createDgramConnection(
     if (filter.enabled(level, subsystem)) log({ timeMs: Date.now(), level, subsystem, message })
   }
   const keeper = new DeathNoticeKeeper(sink)
-  const lookups = new NameLookups((name, addresses) => answered(name, addresses))
+  const lookups = new NameLookups((...answer) => answered(...answer))
   let over = false
   const end = async (error: Error | undefined): Promise<void> => {
     if (over) return

@@ -44,7 +44,7 @@ export interface InlineNode {
   readonly connection: InlineConnection
   readonly driven: DrivenNode
   readonly addressesOf: Peers['addressesOf']
-  answered(name: string, addresses: readonly string[]): void
+  answered(name: string, addresses: readonly string[], failure?: string): void
 }
 
 export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener, driver: InlineDriver): InlineNode {
@@ -147,7 +147,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     interfaceChanged: now => guarded(() => node.interfaceChanged(now)),
     leave: now => guarded(() => node.leave(now)),
   }
-  const answered = (name: string, addresses: readonly string[]): void =>
-    run(() => peers.take({ kind: 'answer', name, addresses }))
+  const answered = (name: string, addresses: readonly string[], failure?: string): void =>
+    run(() => peers.take({ kind: 'answer', name, addresses, failure }))
   return { node, connection, driven, addressesOf, answered }
 }

@@ -76,7 +76,9 @@ export class ExecutiveThread implements ExecutiveHandle {
   readonly #recording: EngineRecording | undefined
   readonly #isDaemon: boolean
   readonly #deathNotice: DeathNoticeKeeper
-  readonly #lookups = new NameLookups((name, addresses) => this.peers({ kind: 'answer', name, addresses }))
+  readonly #lookups = new NameLookups((name, addresses, failure) =>
+    this.peers({ kind: 'answer', name, addresses, failure }),
+  )
   #lastWord: ExecutiveEnd | undefined
   #error: Error | undefined
   #ended = false
