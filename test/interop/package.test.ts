@@ -199,7 +199,7 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.equal(await succeeds('stat', '-c', '%a', SOCKET), '600\n')
     await succeeds('/etc/init.d/corosync', 'stop')
     assert.match(await log(), /availability manager exited.*coordination server exited with status 0/s)
-    await succeeds('sh', '-c', 'rm -r /var/lib/corosync/services-*')
+    await succeeds('sh', '-c', 'rm -r /var/lib/corosync/*services-*')
   })
 
   it('runs the coordination server if that is switched on, and stops it before the daemon', async () => {
