@@ -109,6 +109,12 @@ await runNamed(
       usage: '',
     },
     {
+      name: 'bundlers',
+      what: 'a stateDir in builds of webpack and Next.js, which it installs with npm',
+      file: 'dist/test/support/packages/bundlers-campaign.js',
+      usage: '',
+    },
+    {
       name: 'recipes',
       what: 'the files in examples/containers, with the tools of Compose and Kubernetes; needs root',
       file: 'dist/test/support/packages/recipes-campaign.js',
