@@ -70,6 +70,11 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   readonly cmap: ConfigurationMap
   /** The statistics of this node. */
   readonly stats: ConfigurationMap
+  /**
+   * Like `stats`, but open until the replicas have handed over.
+   * @internal
+   */
+  readonly replicaStats: ConfigurationMap
   readonly cfg: ClusterConfiguration
   readonly quorum: Quorum
   /** Available if the quorum provider is corosync_votequorum; otherwise calls reject. */
@@ -102,6 +107,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     const { services } = this.#engine
     this.cmap = new ConfigurationMap('default', services, this.#context)
     this.stats = new ConfigurationMap('stats', services, this.#context)
+    this.replicaStats = new ConfigurationMap('stats', services)
     this.cfg = new ClusterConfiguration(services)
     this.quorum = new Quorum(services, this.#context)
     this.votequorum = new VoteQuorum(services, this.#context)
@@ -118,7 +124,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   /** Closes the service clients. `error` is the reason, or undefined if the application has closed the cluster. */
   #closeServices(error: Error | undefined): void {
     const reason = error === undefined || error instanceof ClusterError ? error : new ConnectionLostError(error.message)
-    for (const service of [...this.#clientsBesideQuorum, this.quorum]) service.close(reason)
+    for (const service of [...this.#clientsBesideQuorum, this.quorum, this.replicaStats]) service.close(reason)
   }
 
   get #clientsBesideQuorum(): readonly { close(error?: ClusterError): void }[] {

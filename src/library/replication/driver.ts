@@ -226,7 +226,7 @@ export class ReplicaDriver<Result> implements Leaver {
 
   /**
    * To be called before `close`. Waits until the other members have the state, and announces the departure. The last
-   * holder of a memory-only state also waits `absentMs` for voters that are restarting. Never rejects.
+   * replica that the state needs also waits `absentMs` for voters that are restarting. Never rejects.
    */
   async handOver(timeoutMs: number, absentMs = 0): Promise<void> {
     const { control, state } = this.algorithm
@@ -234,10 +234,17 @@ export class ReplicaDriver<Result> implements Leaver {
     const { context } = this.#cluster
     const roundTrip = (): Promise<boolean> => this.presence.roundTrip()
     const result = await handOver(control, { timers: context.timers, timeoutMs, absentMs, roundTrip })
+    const isStranded = this.algorithm.obstacle?.kind === 'memory'
     if (result === 'timed out' && timeoutMs > 0) {
       const risk = control.status.isDurable ? 'be unavailable until they do' : 'be lost'
       const what = `The replica '${this.name}' closes after ${timeoutMs} ms, although other replicas may still lack its state.`
       context.log('error', `${what} The state may ${risk}.`)
+    } else if (
+      control.status.hasDurableWrites &&
+      ((result === 'last' && control.status.missingVoters.length > 0) || isStranded)
+    ) {
+      const what = `The replica '${this.name}' closes while too few other voters have its state on disk.`
+      context.log(isStranded ? 'error' : 'notice', `${what} Keep its directory.`)
     } else if (result === 'last' && !control.status.isDurable && this.#options.isInUse?.()) {
       const level = context.isMemoryOnly ? 'notice' : 'warning'
       context.log(level, `The last replica '${this.name}' closes. Its state is in memory only, and is discarded.`)

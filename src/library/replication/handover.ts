@@ -9,7 +9,8 @@ const POLL_MS = 5
 const ROTATION_MS = 2000
 
 /**
- * The outcome of a handover. `last`: no other replica has this memory-only state. `timed out`: members still lack it.
+ * The outcome of a handover. `last`: no other replica has this memory-only state, or too few have this durable one.
+ * `timed out`: members still lack it.
  */
 export type HandoverResult = 'done' | 'last' | 'timed out'
 

@@ -32,6 +32,11 @@ export function caughtIn(path: string, table: Table): readonly TestedMutation[] 
 const NO_PROMISE = JSON.stringify({ count: 0, value: NO_TERM })
 
 export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('coordination/backend/ring-pauses', {
+    'include a long delay': [['a paused daemon goes unnoticed', set('engine-reports-pause', '0')]],
+    'include any stall': [['no record means no pause', set('gap-is-pause', '0')]],
+    'include a suspend': [['a suspend goes unnoticed', set('suspend-is-pause', '0')]],
+  }),
   ...caughtIn('replication/storage/damage', {
     'never loses anything silently': [
       ['checksums are not compared', skip('block-checksum')],

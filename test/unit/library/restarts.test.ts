@@ -182,3 +182,37 @@ describe('embedded nodes with a state directory', { timeout: 120_000 }, () => {
     await assert.rejects(start(1, { memoryOnly: 'yes' as never }), /memoryOnly must be true or false/)
   })
 })
+
+describe('embedded nodes that are replaced one by one with empty directories', { timeout: 120_000 }, () => {
+  for (const count of [2, 3]) {
+    it(`keep all services and a durable replica, with ${count} voters`, async t => {
+      const { start, stateDir } = await site(t, count)
+      const startEmpty = async (nodeId: number) => {
+        const folder = mkdtempSync(join(stateDir, 'disk-'))
+        const cluster = await start(nodeId, { stateDir: folder, handOverMs: WAIT.waitMs })
+        cluster.context.departure.absentMs = WAIT.waitMs
+        let sum = 0
+        const machine = {
+          apply: () => ++sum,
+          snapshot: () => Uint8Array.of(sum),
+          restore: (bytes: Uint8Array) => {
+            sum = bytes[0]!
+          },
+        }
+        const options = { quorum: 'majority', directory: join(folder, 'own'), fsync: true } as const
+        return { cluster, replica: await replicate(cluster, 'own', machine, options) }
+      }
+      const nodes = await Promise.all(Array.from({ length: count }, (_, i) => startEmpty(i + 1)))
+      await Promise.all(nodes.map(({ cluster }) => cluster.ready(WAIT)))
+      await nodes[0]!.cluster.map('carts').set('bob', ['nails'])
+      await nodes[0]!.replica.submit('add')
+      for (let i = 0; i < count; i++) {
+        await nodes[i]!.cluster.close()
+        nodes[i] = await startEmpty(i + 1)
+      }
+      await nodes[0]!.cluster.ready(WAIT)
+      assert.deepEqual(await nodes[0]!.cluster.map('carts').get('bob'), ['nails'])
+      assert.equal(await nodes[0]!.replica.submit('add'), 2)
+    })
+  }
+})

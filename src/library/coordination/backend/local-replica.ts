@@ -26,6 +26,7 @@ import { Evictor } from './evictor.js'
 import { keepGrants } from './grant-keeper.js'
 import { HostReports } from './host-reports.js'
 import { LeaseLength } from './lease.js'
+import { RingPauses } from './ring-pauses.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from './service-backend.js'
 import { storageOf } from './service-storage.js'
 import { followQuorum, serviceVoters } from './service-voters.js'
@@ -119,6 +120,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       service: {
         commitsInMemory,
         followsQuorum,
+        pauses: followsQuorum ? RingPauses.of(cluster) : undefined,
         majorityUpToLevel,
         keepsAbsentOwners,
         stallSeconds,

@@ -398,7 +398,9 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   async handOver(timeoutMs: number, absentMs: number): Promise<void> {
-    await this.driver?.handOver(timeoutMs, this.isInUse ? absentMs : 0)
+    // Even an unused state on disk is blocked if it loses a majority of its directories.
+    const isAtRisk = this.isInUse || this.driver?.status.isDurable
+    await this.driver?.handOver(timeoutMs, isAtRisk ? absentMs : 0)
     if (this.isExclusive) this.#setActive(false, 'this process is exiting')
   }
 

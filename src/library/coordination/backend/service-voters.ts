@@ -20,6 +20,7 @@ import { checkNodelist, configuredVoters } from '../../replication/arguments.js'
 import { TIMED_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { QuorumDecisions } from './quorum-decisions.js'
+import { RingPauses } from './ring-pauses.js'
 
 export interface ServiceVoters {
   readonly configured: { readonly lists: NodeLists | undefined }
@@ -71,7 +72,8 @@ export async function isServiceConfigured(cluster: ClusterHandle, service: strin
 }
 
 /**
- * Passes quorum decisions to the driver. Call it before the driver joins, and the returned function after it closes.
+ * Passes quorum decisions to the driver, and watches for pauses. Call it before the driver joins, and the returned
+ * function after it closes.
  */
 export async function followQuorum(
   cluster: ClusterHandle,
@@ -80,7 +82,14 @@ export async function followQuorum(
 ): Promise<() => void> {
   if (!followsQuorum) return () => {}
   if (configured instanceof ReplicaNodes) configured.driver = driver
-  return QuorumDecisions.of(cluster).listen((ringSeq, isQuorate) => driver.quorumChanged(ringSeq, isQuorate))
+  const unlisten = await QuorumDecisions.of(cluster).listen((ringSeq, isQuorate) =>
+    driver.quorumChanged(ringSeq, isQuorate),
+  )
+  const unwatch = RingPauses.of(cluster).watch()
+  return () => {
+    unlisten()
+    unwatch()
+  }
 }
 
 /** Reads the quorum configuration. Undefined if the nodes could not be read from the configuration map. */
