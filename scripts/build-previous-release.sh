@@ -1,0 +1,29 @@
+#!/usr/bin/env bash
+# Builds the previous release from the git history, for the upgrade tests, and prints the path of the build. The build
+# is kept in node_modules, so only the first call takes time.
+set -euo pipefail
+
+commit=c581636920ba093d1e17e7fde6992e6d2e13f9c9
+root=$(cd "$(dirname "$0")/.." && pwd)
+folder=$root/node_modules/.releases/$commit
+
+mkdir -p "$(dirname "$folder")"
+exec 9>"$folder.lock"
+flock 9
+if [ ! -d "$folder" ]; then
+  if ! git -C "$root" cat-file -e "$commit^{commit}"; then
+    echo "cannot build the previous release: commit ${commit:0:8} is not in the git history of $root." \
+      "Use a full clone, or run 'git fetch --unshallow' in a shallow one." >&2
+    exit 1
+  fi
+  # The compiler writes wrong declarations for sources below a node_modules folder.
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  git -C "$root" archive --prefix=release/ "$commit" bin conf scripts src package{,-lock}.json tsconfig.json |
+    tar -x -C "$work"
+  npm_config_prefer_offline=true node "$work/release/scripts/build.mjs" >&2
+  rm -rf "$folder.new"
+  mv "$work/release" "$folder.new"
+  mv "$folder.new" "$folder"
+fi
+echo "$folder"

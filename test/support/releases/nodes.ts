@@ -1,0 +1,73 @@
+// Embedded nodes of one release on loopback, in this process, with one state directory.
+
+import assert from 'node:assert/strict'
+import { mkdirSync, readdirSync } from 'node:fs'
+import type { Cluster, NodeDescription, StartOptions } from '../../../src/index.js'
+import { DAMAGED_PREFIX } from '../../../src/library/replication/storage/file-names.js'
+import { freeUdpPort } from '../processes/free-port.js'
+import type { Release } from './release.js'
+
+export const WAIT = { waitMs: 60_000 }
+
+/** A replica sets aside what it cannot read and gets the state from its peers, which would hide an incompatibility. */
+export function assertNothingSetAside(folder: string): void {
+  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+  assert.deepEqual(
+    files.filter(file => file.includes(DAMAGED_PREFIX)),
+    [],
+  )
+}
+
+export class Nodes {
+  readonly release: Release
+  readonly stateDir: string
+  /** The log lines at the level `error`. */
+  readonly errors: string[] = []
+  readonly #port: number
+  readonly #running: Cluster[] = []
+
+  static async create(release: Release, stateDir: string): Promise<Nodes> {
+    mkdirSync(stateDir, { recursive: true })
+    return new Nodes(release, stateDir, await freeUdpPort())
+  }
+
+  private constructor(release: Release, stateDir: string, port: number) {
+    this.release = release
+    this.stateDir = stateDir
+    this.#port = port
+  }
+
+  options(nodeId: number, listed: readonly number[] = [1, 2, 3]): StartOptions & { config: NodeDescription } {
+    const nodes = listed.map(id => ({ nodeId: id, address: `127.0.0.${id}` }))
+    return {
+      config: { nodeId, nodes, port: this.#port, clusterName: 'shop', token: 10_000 },
+      stateDir: this.stateDir,
+      engine: 'dgram',
+      handOverMs: 0,
+      logLevel: 'error',
+      log: ({ message }) => this.errors.push(`node ${nodeId}: ${message}`),
+    }
+  }
+
+  async start(nodeId: number, listed?: readonly number[]): Promise<Cluster> {
+    const cluster = await this.release.library.startNode(this.options(nodeId, listed))
+    this.#running.push(cluster)
+    return cluster
+  }
+
+  async ready(): Promise<void> {
+    await Promise.all(this.#running.map(cluster => cluster.ready(WAIT)))
+  }
+
+  /** Restarts all three nodes, so that they read files to which two releases have written. */
+  async restart(): Promise<Cluster[]> {
+    await this.close()
+    const clusters = await Promise.all([1, 2, 3].map(nodeId => this.start(nodeId)))
+    await this.ready()
+    return clusters
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#running.splice(0).map(cluster => cluster.close()))
+  }
+}

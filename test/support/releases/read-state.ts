@@ -1,0 +1,105 @@
+// Defines the tests in which a release opens the files of another one (write-state.ts). Each test works on a copy, and
+// sets the clock relative to the time of the write, so that the result does not depend on today's date.
+
+import assert from 'node:assert/strict'
+import { cpSync, mkdtempSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { it, type TestContext } from 'node:test'
+import type { Cluster } from '../../../src/index.js'
+import { eventually } from '../processes/eventually.js'
+import { checkAvailability, checkContent, checkDeadlines, checkOwnersDropped, openLedger } from './content.js'
+import { assertNothingSetAside, Nodes } from './nodes.js'
+import type { Release } from './release.js'
+import { checkSaContent, trySaLock } from './sa-content.js'
+import type { Written } from './write-state.js'
+
+const MINUTE_MS = 60_000
+const DOWNTIMES = { 'a minute': MINUTE_MS, 'ten years': 3652 * 1440 * MINUTE_MS }
+
+function writtenIn(folder: string): Written {
+  return JSON.parse(readFileSync(join(folder, 'written.json'), 'utf8'))
+}
+
+/** Without `part`, the state directory is empty. */
+export async function nodesOnCopy(
+  t: TestContext,
+  release: Release,
+  folder: string,
+  { part, downMs = MINUTE_MS }: { readonly part?: string; readonly downMs?: number },
+): Promise<Nodes> {
+  const offset = writtenIn(folder).at + downMs - performance.now()
+  // Not `t.mock`, which would record every call.
+  const { now } = Date
+  Date.now = () => Math.floor(performance.now() + offset)
+  const nodes = await Nodes.create(release, mkdtempSync(join(folder, 'copy-')))
+  t.after(async () => {
+    await nodes.close()
+    Date.now = now
+  })
+  if (part !== undefined) cpSync(join(folder, part), nodes.stateDir, { recursive: true })
+  return nodes
+}
+
+/** `reader` is called when a test starts. By then, `folder` must have the files. */
+export function testStoredState(folder: string, reader: () => Promise<Release>): void {
+  async function checkData({ release, stateDir }: Nodes, cluster: Cluster, downMs = MINUTE_MS): Promise<void> {
+    for (const receipt of writtenIn(folder).receipts) {
+      await checkContent(cluster, receipt)
+      await checkSaContent(release, cluster, receipt.name)
+      if (downMs === MINUTE_MS) await checkDeadlines(cluster, receipt.name)
+    }
+    await checkAvailability(cluster)
+    assertNothingSetAside(stateDir)
+  }
+
+  async function checkLocks({ release }: Nodes, cluster: Cluster, saStatus: number): Promise<void> {
+    for (const receipt of writtenIn(folder).receipts) {
+      await checkOwnersDropped(cluster, receipt)
+      const isAsExpected = async () => (await trySaLock(release, cluster, receipt.name)) === saStatus
+      await eventually(`the SA lock status ${saStatus}`, isAsExpected)
+    }
+  }
+
+  for (const [downtime, downMs] of Object.entries(DOWNTIMES)) {
+    const part = downMs === MINUTE_MS ? 'killed' : 'closed'
+    it(`has all services, the node list and a replica, ${downtime} after the nodes were ${part}`, async t => {
+      const nodes = await nodesOnCopy(t, await reader(), folder, { part, downMs })
+      const one = await nodes.start(1, [1, 2])
+      assert.deepEqual(
+        one.nodeList().map(({ nodeId, name }) => name ?? nodeId),
+        [1, 2, 'added'],
+      )
+      await Promise.all([nodes.start(2), nodes.start(3)])
+      await nodes.ready()
+      const clusters = await nodes.restart()
+      const three = clusters[2]!
+      await checkData(nodes, three, downMs)
+      await checkLocks(nodes, three, nodes.release.sa.SA_LCK_LOCK_ORPHANED)
+      const ledgers = await Promise.all(clusters.map(each => openLedger(nodes.release, each, nodes.stateDir)))
+      assert.equal(await ledgers[0]!.submit(Buffer.from('4')), '1234')
+      assert.deepEqual(nodes.errors, [])
+    })
+
+    it(`restores the backup after ${downtime}`, async t => {
+      const nodes = await nodesOnCopy(t, await reader(), folder, { downMs })
+      await nodes.release.library.restoreBackup(join(folder, 'shop.backup'), nodes.options(9, [9]))
+      const cluster = await nodes.start(9, [9])
+      await nodes.ready()
+      await checkData(nodes, cluster, downMs)
+      await checkLocks(nodes, cluster, nodes.release.sa.SA_LCK_LOCK_GRANTED)
+      assert.deepEqual(nodes.errors, [])
+    })
+  }
+
+  for (const [nodeId, files] of [
+    [1, 'logs'],
+    [3, 'snapshots and logs'],
+  ] as const) {
+    it(`recovers the data from the ${files} of node ${nodeId}, without a peer`, async t => {
+      const nodes = await nodesOnCopy(t, await reader(), folder, { part: 'closed' })
+      const cluster = await nodes.start(nodeId)
+      await cluster.forceRecovery()
+      await checkData(nodes, cluster)
+    })
+  }
+}
