@@ -2,20 +2,19 @@
 // nodes, and an upgrade from an older release. No operator helps. Out: a line for each scenario, and exit status 1 if
 // an acknowledged write is lost, a fencing token decreases, or the cluster stalls. The files are kept after any error.
 
-import { type ChildProcess, fork } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { pathToFileURL } from 'node:url'
 import { choices, refuse, wholeNumber } from '../../../bench/command-line.js'
 import { readOptions } from '../../../bench/options.js'
 import { freeUdpPort } from '../processes/free-port.js'
-import { readJournal, violationsOf } from './journal.js'
-import type { NodeEvent, NodeRequest, NodeSetup } from './node.js'
+import { readJournal, summaryOf, violationsOf } from './journal.js'
+import { NodeProcess } from './node-process.js'
 
-const NODE = fileURLToPath(new URL('./node.js', import.meta.url))
 const THIS_RELEASE = new URL('../../../src/index.js', import.meta.url).href
 const NODE_IDS = [1, 2, 3]
+const WRITE_PAUSE_MS = 20
 const ENTRY_BYTES = 4000
 /** A kill comes up to this long after all nodes work again. */
 const KILL_WITHIN_MS = 1000
@@ -35,60 +34,6 @@ const entries = Math.ceil((wholeNumber('megabytes', options.megabytes, 0, 900) *
 const rounds = wholeNumber('rounds', options.rounds, 1)
 const stallMs = wholeNumber('stall-seconds', options['stall-seconds'], 1, 86_400) * 1000
 const oldRelease = resolve(options.old, 'dist/src/index.js')
-
-class NodeProcess {
-  readonly #name: string
-  readonly #child: ChildProcess
-  readonly #exited: Promise<unknown>
-  readonly #events = new Map<NodeEvent['kind'], NodeEvent>()
-
-  constructor(setup: NodeSetup, log: number) {
-    this.#name = setup.name
-    this.#child = fork(NODE, [JSON.stringify(setup)], { stdio: ['ignore', log, log, 'ipc'] })
-    this.#child.on('message', (event: NodeEvent) => this.#events.set(event.kind, event))
-    // A request to a process that has died. The wait for its reply reports that.
-    this.#child.on('error', () => {})
-    this.#exited = new Promise(done => this.#child.once('exit', done))
-  }
-
-  /** Resolves at once if the event has already come. */
-  async event(kind: NodeEvent['kind']): Promise<NodeEvent> {
-    const arrived = new Promise<NodeEvent>(done => {
-      const check = () => this.#events.has(kind) && done(this.#events.get(kind)!)
-      this.#child.on('message', check)
-      check()
-    })
-    const event = await this.#inTime(kind, Promise.race([arrived, this.#exited.then(() => undefined)]))
-    if (event === undefined) throw new Error(`${this.#name} exited before '${kind}'`)
-    return event
-  }
-
-  call(request: NodeRequest): Promise<NodeEvent> {
-    this.#events.delete(request.kind)
-    this.#child.send(request)
-    return this.event(request.kind)
-  }
-
-  get isRunning(): boolean {
-    return this.#child.exitCode === null && this.#child.signalCode === null
-  }
-
-  async stop(how: 'close' | 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    if (!this.isRunning) throw new Error(`${this.#name} exited by itself`)
-    if (how === 'close') this.#child.send({ kind: 'close' })
-    else this.#child.kill(how)
-    await this.#inTime('exit', this.#exited)
-    const { exitCode } = this.#child
-    if (exitCode) throw new Error(`${this.#name} exited with status ${exitCode} after ${how}`)
-  }
-
-  #inTime<Value>(what: string, promise: Promise<Value>): Promise<Value> {
-    return new Promise((done, fail) => {
-      const timer = setTimeout(() => fail(new Error(`${this.#name}: no '${what}' in ${stallMs / 1000} s`)), stallMs)
-      promise.then(done, fail).finally(() => clearTimeout(timer))
-    })
-  }
-}
 
 class Deployment {
   readonly folder = mkdtempSync(join(options.directory, 'corosync-deploys-'))
@@ -118,8 +63,11 @@ class Deployment {
     const stateDir = this.#hasDisks ? join(this.folder, `state-${nodeId}`) : undefined
     if (stateDir !== undefined) mkdirSync(stateDir, { recursive: true })
     const name = `node-${nodeId}.${++this.#starts}`
-    const setup = { library, nodeId, port: this.#port, stateDir, journal: this.#journal, name }
-    this.#nodes.set(nodeId, new NodeProcess(setup, this.#log))
+    const config = { nodeId, port: this.#port, nodes: NODE_IDS.map(id => ({ nodeId: id, address: `127.0.0.${id}` })) }
+    const embedded = { config, ...(stateDir !== undefined && { stateDir }) }
+    // The older release may have no counters.
+    const setup = { library, embedded, hasCounter: false, pauseMs: WRITE_PAUSE_MS, journal: this.#journal, name }
+    this.#nodes.set(nodeId, new NodeProcess(setup, { log: this.#log, stallMs }))
     await this.node(nodeId).event('started')
   }
 
@@ -149,8 +97,7 @@ class Deployment {
       const violations = violationsOf(journal, state!, entries)
       if (violations.length > 0) throw new Error(`on node ${nodeId}, ${violations.join('; ')}`)
     }
-    const count = (wanted: string) => journal.filter(([kind]) => kind === wanted).length
-    return `${count('set')} map writes, ${count('put')} jobs and ${count('lock')} fencing tokens`
+    return summaryOf(journal)
   }
 
   async end(): Promise<void> {

@@ -1,16 +1,20 @@
-// One process of the deploy campaign: an embedded node that uses a map, a queue and a lock all the time, and records
-// what was acknowledged (journal.ts). In: its setup as an argument, then requests. Out: events, and the replies.
+// One process of the deploy campaign or the upgrade tests: an embedded node or a client that uses a map, a counter, a
+// queue and a lock all the time, and records what was acknowledged (journal.ts). In: its setup as an argument, then
+// requests. Out: events, and the replies.
 
 import { openSync, writeSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { StartOptions } from '../../../src/index.js'
 import type { FinalState, JournalLine } from './journal.js'
 
 export interface NodeSetup {
   /** The URL of the entry point of the release that this node runs. */
   readonly library: string
-  readonly nodeId: number
-  readonly port: number
-  readonly stateDir: string | undefined
+  /** Undefined for a client of the host's daemon. */
+  readonly embedded: Pick<StartOptions, 'config' | 'stateDir'> | undefined
+  readonly hasCounter: boolean
+  /** The pause of each writer between two calls. */
+  readonly pauseMs: number
   readonly journal: string
   /** Unique for each process. */
   readonly name: string
@@ -19,36 +23,40 @@ export interface NodeSetup {
 export type NodeRequest =
   | { readonly kind: 'fill'; readonly entries: number; readonly bytes: number }
   | { readonly kind: 'read'; readonly bytes: number }
-  /** `quiet` stops the load. `durable` waits until all services are on disk. */
-  | { readonly kind: 'quiet' | 'durable' | 'close' }
+  /** `quiet` stops the load, and `working` continues it. `durable` waits until all services are on disk. */
+  | { readonly kind: 'quiet' | 'working' | 'ready' | 'durable' | 'close' }
 
-/** `started`: `startNode` has resolved. `working`: every kind of write was acknowledged. Others reply to a request. */
+/**
+ * `started`: `startNode` or `connect` has resolved. `working`: every kind of write was acknowledged since the start, or
+ * since that request. Others reply to a request.
+ */
 export interface NodeEvent {
-  readonly kind: 'started' | 'working' | NodeRequest['kind']
+  readonly kind: 'started' | NodeRequest['kind']
   readonly state?: FinalState
 }
 
 const MAP_WRITERS = 4
 const FILL_WRITERS = 64
-const WRITE_PAUSE_MS = 20
-/** Longer than the writers' pause, so that jobs pile up. */
-const WORKER_PAUSE_MS = 100
+/** Workers pause this many times longer than writers, so that jobs pile up. */
+const WORKER_SLOWNESS = 5
 const WAIT_MS = 1000
+const READY_MS = 90_000
 
 const setup = JSON.parse(process.argv[2]!) as NodeSetup
-const { nodeId, port, stateDir, name } = setup
-const { startNode } = (await import(setup.library)) as typeof import('../../../src/index.js')
+const { embedded, hasCounter, pauseMs, name } = setup
+const { connect, startNode } = (await import(setup.library)) as typeof import('../../../src/index.js')
 const journal = openSync(setup.journal, 'a')
 const note = (...line: JournalLine) => writeSync(journal, `${JSON.stringify(line)}\n`)
 const emit = (event: NodeEvent) => process.send!(event)
 const now = () => Number(process.hrtime.bigint() / 1000n)
 process.on('disconnect', () => process.exit(1))
 
-const cluster = await startNode({
-  config: { nodeId, port, nodes: [1, 2, 3].map(id => ({ nodeId: id, address: `127.0.0.${id}` })) },
-  ...(stateDir === undefined ? {} : { stateDir }),
-  log: ({ level, message }) => console.log(`${new Date().toISOString()} ${name} ${level}: ${message}`),
-})
+const print = (topic: string, message: string) =>
+  console.log(`${new Date().toISOString()} ${name} ${topic}: ${message}`)
+const log: NonNullable<StartOptions['log']> = ({ level, message }) => print(level, message)
+
+const cluster = await (embedded === undefined ? connect({ reconnect: true, log }) : startNode({ ...embedded, log }))
+const counters = cluster.map<number>('counters')
 const writes = cluster.map<string>('writes')
 const ballast = cluster.map('ballast', { bytes: true })
 const jobs = cluster.queue<string>('jobs')
@@ -62,6 +70,11 @@ async function setKey(): Promise<void> {
   const key = `${name}.${++count}`
   await writes.set(key, key)
   note('set', key)
+}
+
+async function increment(): Promise<void> {
+  note('counting', name)
+  note('counted', await counters.increment('counter'))
 }
 
 async function putJob(): Promise<void> {
@@ -82,7 +95,7 @@ async function takeLock(): Promise<void> {
   await lock.release()
 }
 
-const STEPS = [setKey, putJob, doJob, takeLock]
+const STEPS = [setKey, putJob, doJob, takeLock, ...(hasCounter ? [increment] : [])]
 
 /** A call that fails has promised nothing. */
 async function repeat(step: () => Promise<void>): Promise<void> {
@@ -91,13 +104,14 @@ async function repeat(step: () => Promise<void>): Promise<void> {
       await step()
       if (!acknowledged.has(step) && acknowledged.add(step).size === STEPS.length) emit({ kind: 'working' })
     } catch (error) {
-      console.log(`${new Date().toISOString()} ${name} ${step.name}: ${(error as Error).message}`)
+      print(step.name, (error as Error).message)
     }
-    await sleep(step === doJob ? WORKER_PAUSE_MS : WRITE_PAUSE_MS)
+    await sleep(step === doJob ? WORKER_SLOWNESS * pauseMs : pauseMs)
   }
 }
 
-const load = [...STEPS, ...Array.from({ length: MAP_WRITERS - 1 }, () => setKey)].map(repeat)
+const LOOPS = [...STEPS, ...Array.from({ length: MAP_WRITERS - 1 }, () => setKey)]
+let load = LOOPS.map(repeat)
 
 async function fill(entries: number, bytes: number): Promise<void> {
   let next = 0
@@ -112,6 +126,7 @@ async function read(bytes: number): Promise<FinalState> {
   return {
     keys: [...(await writes.entries())].flatMap(([key, value]) => (key === value ? [key] : [])),
     jobIds: [...info.jobs, ...info.taken].map(({ id }) => id),
+    counter: (await counters.get('counter')) ?? 0,
     ballast: [...(await ballast.entries())].filter(([key, value]) => ballastValue(Number(key), bytes).equals(value))
       .length,
   }
@@ -128,8 +143,17 @@ async function perform(request: NodeRequest): Promise<void> {
       isLoading = false
       await Promise.all(load)
       break
+    case 'working':
+      acknowledged.clear()
+      if (isLoading) return
+      isLoading = true
+      load = LOOPS.map(repeat)
+      return
+    case 'ready':
+      await cluster.ready({ waitMs: READY_MS })
+      break
     case 'durable':
-      while (!(await cluster.serviceStatus()).every(({ storage }) => storage === 'disk')) await sleep(WORKER_PAUSE_MS)
+      while (!(await cluster.serviceStatus()).every(({ storage }) => storage === 'disk')) await sleep(pauseMs)
       break
     case 'close':
       await cluster.close()

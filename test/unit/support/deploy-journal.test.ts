@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { type JournalLine, violationsOf } from '../../support/deploys/journal.js'
 
-const STATE = { keys: ['a'], jobIds: [2], ballast: 5 }
+const STATE = { keys: ['a'], jobIds: [2], counter: 1, ballast: 5 }
 // biome-ignore format: a table
 const JOURNAL: readonly JournalLine[] = [
-  ['set', 'a'], ['put', 1], ['put', 2], ['took', 1], ['done', 1],
+  ['set', 'a'], ['put', 1], ['put', 2], ['took', 1], ['done', 1], ['counting', 'p'], ['counted', 1],
   // The second token arrives late, but was requested before the first was granted.
   ['lock', 11, 100, 200], ['lock', 10, 150, 250],
 ]
@@ -19,12 +19,17 @@ describe('the journal of the deploy campaign', () => {
     [['set', 'b'], /^1 acknowledged map writes are lost, such as b$/],
     [['put', 3], /^1 acknowledged jobs are lost/],
     [['done', 2], /^1 finished jobs are back/],
+    [['counted', 1], /^1 acknowledged increments are lost/],
+    [['counted', 2], /^1 acknowledged increments are lost/],
     [['lock', 9, 201, 300], /^1 fencing tokens/],
     [['lock', 11, 100, 300], /^1 fencing tokens/],
   ]
   for (const [line, violation] of faults) {
     it(`objects to ${line.join(' ')}`, () => assert.match(violationsOf([...JOURNAL, line], STATE, 5).join(), violation))
   }
+
+  it('objects to an increment that was applied twice', () =>
+    assert.match(violationsOf(JOURNAL, { ...STATE, counter: 2 }, 5).join(), /^the counter is 2 after 1/))
 
   it('objects to missing initial entries', () => assert.match(violationsOf(JOURNAL, STATE, 6).join(), /^1 of 6/))
 })
