@@ -6,7 +6,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { Client } from '../support/testbed/clients.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
 /** The uid of the user `nobody`, which no uidgid file lists. */
@@ -14,7 +14,7 @@ const NOBODY = 65534
 const REFUSED = 'INIT rc=11'
 const ADMITTED = 'INIT rc=1'
 
-for (const kinds of daemonRings(['c'], ['ours'])) {
+for (const kinds of ringsOfOurs(['ours'])) {
   describe(`files of users on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     let file: string

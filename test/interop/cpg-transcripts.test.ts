@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { loadTranscript } from '../support/engine/transcript.js'
 import { HostReplay } from '../support/testbed/replay-on-hosts.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
 const TRANSCRIPTS = [
@@ -16,7 +16,7 @@ const TRANSCRIPTS = [
   'node-pause',
   'daemon-crash',
 ]
-const RINGS = daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['c', 'ours', 'ours'], ['ours', 'c', 'c'])
+const RINGS = ringsOfOurs(['ours', 'ours', 'ours'], ['c', 'ours', 'ours'], ['ours', 'c', 'c'])
 
 for (const kinds of RINGS) {
   describe(`the recorded clients on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Client, compileClient } from '../support/testbed/clients.js'
 import { atRest, holdings, letGo, runCrowd } from '../support/testbed/crowd.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip, until } from '../support/testbed/testbed.js'
 
 /** The uid of the user `nobody`, which no uidgid file lists. */
@@ -18,7 +18,7 @@ const NOBODY_WRAPPER = ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--
 const RESERVE_MB = 64
 const CROWD = { steady: 150, victims: 50, kills: 60, ms: 8000, rate: 5, bytes: 200 }
 
-for (const kinds of daemonRings(['c', 'c'], ['ours', 'ours'], ['ours', 'c'])) {
+for (const kinds of ringsOfOurs(['ours', 'ours'], ['ours', 'c'])) {
   describe(`programs of all sorts on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     it('a crowd of 200, of whom many are killed: the others see one order, and nothing stays', async t => {
       const cluster = await ServiceCluster.form(kinds)

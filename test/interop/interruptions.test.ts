@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
 import type { Client } from '../support/testbed/clients.js'
 import { installCpgload } from '../support/testbed/peers.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
 /** A library that waits for an answer looks this often whether its daemon lives (spec: ipc 10.3). */
@@ -55,7 +55,7 @@ function code(line: string): number {
   return Number(/rc=(\d+)/.exec(line)?.[1])
 }
 
-for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['ours', 'c', 'c'])) {
+for (const kinds of ringsOfOurs(['ours', 'ours', 'ours'], ['ours', 'c', 'c'])) {
   describe(`interruptions on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     before(async () => {

@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process'
 import { describe, it } from 'node:test'
 import { compileClient, LIBRARIES } from '../support/testbed/clients.js'
 import { LibraryScript } from '../support/testbed/library-script.js'
-import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { type DaemonKind, ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import type { RingConfig } from '../support/testbed/testbed.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
@@ -32,7 +32,7 @@ const SCRIPTS: readonly Script[] = [
 const RECORD = process.env.INTEROP_RECORD === '1'
 const RINGS: readonly (readonly DaemonKind[])[] = RECORD
   ? [['c', 'c', 'c']]
-  : daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['ours', 'c', 'c'])
+  : ringsOfOurs(['ours', 'ours', 'ours'], ['ours', 'c', 'c'])
 
 describe('the line-driven clients', { skip: interopSkip() }, () => {
   for (const library of LIBRARIES) {

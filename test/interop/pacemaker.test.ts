@@ -7,10 +7,10 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { cryptoLines, writeKey } from '../support/testbed/knet-ring.js'
 import { Pacemaker } from '../support/testbed/pacemaker.js'
-import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { type DaemonKind, ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip, pause } from '../support/testbed/testbed.js'
 
-for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['ours', 'c', 'ours'])) {
+for (const kinds of ringsOfOurs(['ours', 'ours', 'ours'], ['ours', 'c', 'ours'])) {
   describe(`Pacemaker on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     let pacemaker: Pacemaker
@@ -68,7 +68,7 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['our
 /** How long a cable stays out once that was noticed: the token timeout is over then. */
 const CUT_MS = 3000
 
-for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'])) {
+for (const kinds of ringsOfOurs(['ours', 'ours', 'ours'])) {
   describe(`Pacemaker on ${ringTitle(kinds)} with two links of encrypted knet`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     let pacemaker: Pacemaker

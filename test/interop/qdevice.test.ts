@@ -2,7 +2,7 @@
 // service, is lost and comes back.
 
 import { after, before, describe, it } from 'node:test'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
 /** Longest time until a device has noticed, polled and voted; it connects again after up to eight seconds. */
@@ -28,7 +28,7 @@ interface Votes {
   readonly nodes: number
 }
 
-for (const kinds of daemonRings(['c', 'c'], ['ours', 'ours'], ['c', 'ours'])) {
+for (const kinds of ringsOfOurs(['ours', 'ours'], ['c', 'ours'])) {
   describe(`a quorum device on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     let arbiter: HostProcess

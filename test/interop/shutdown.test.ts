@@ -6,11 +6,11 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import type { Client } from '../support/testbed/clients.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip, until } from '../support/testbed/testbed.js'
 
 /** Node 1 is the one whose shutdown is voted on. */
-const RINGS = daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['ours', 'c', 'c'])
+const RINGS = ringsOfOurs(['ours', 'ours', 'ours'], ['ours', 'c', 'c'])
 const SETTLE_MS = 20_000
 /** cfg.shutdown_timeout: long enough to see that nothing comes before it. */
 const VOTE_MS = 1500

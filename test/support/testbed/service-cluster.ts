@@ -40,6 +40,14 @@ export function daemonRings(...rings: readonly (readonly DaemonKind[])[]): reado
   return rings
 }
 
+/**
+ * Like `daemonRings`, for tests whose clients are all C programs. A ring of C daemons would run none of our code there,
+ * so it runs only with INTEROP_OURS=c.
+ */
+export function ringsOfOurs(...rings: readonly (readonly DaemonKind[])[]): readonly (readonly DaemonKind[])[] {
+  return process.env.INTEROP_OURS === 'c' ? [allC(rings[0]!)] : rings
+}
+
 /** This ring, or one of as many C daemons where INTEROP_OURS=c proves the tests themselves. */
 export function allC(kinds: readonly DaemonKind[]): readonly DaemonKind[] {
   return process.env.INTEROP_OURS === 'c' ? kinds.map(() => 'c') : kinds
