@@ -23,9 +23,12 @@ const WAITING_TESTS = [
 export function batchesOf(tests) {
   // Many tests wait for a timeout of the protocol, so three files keep two cores busy.
   if (!tests.some(test => test.startsWith('test/interop/'))) return [{ tests, concurrency: 3 }]
+  const others = tests.filter(test => !WAITING_TESTS.includes(test))
+  // By its name, this long file would start near the end, and then run alone.
+  const rank = test => (test === 'test/interop/upgrade' ? 0 : 1)
   return [
     { tests: WAITING_TESTS.filter(test => tests.includes(test)), concurrency: 4, isOrdered: true },
     // Real C daemons need spare processor time.
-    { tests: tests.filter(test => !WAITING_TESTS.includes(test)), concurrency: 2 },
+    { tests: others.sort((a, b) => rank(a) - rank(b)), concurrency: 2, isOrdered: true },
   ].filter(batch => batch.tests.length > 0)
 }
