@@ -96,6 +96,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a migration trusts a torn log of version 1', force('doubtful-migration-is-unreadable', false)],
     ],
   }),
+  ...caughtIn('replication/storage/lock', {
+    'ends with a thread': [['the socket of a running holder is removed', skip('listener-keeps-lock')]],
+    'of a holder without a socket': [['a holder without a socket is overlooked', skip('holder-without-socket')]],
+  }),
   ...caughtIn('replication/storage/storage', {
     'whenever the power fails': [
       ['batches are not synced', force('log-waits-for-disk', false)],
