@@ -16,6 +16,7 @@ export type { BackupInfo } from './library/backup.js'
 export type { Cluster } from './library/cluster.js'
 export type { MemberStatus } from './library/cluster-membership.js'
 export { connect } from './library/connect.js'
+export type { UpgradeStatus } from './library/coordination/backend/server-requests.js'
 export type { ServiceStatus } from './library/coordination/backend/service-status.js'
 export type {
   EventChannel,

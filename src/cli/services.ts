@@ -17,6 +17,7 @@ import { waitUntilReady } from './services/ready.js'
 import { serve } from './services/serve.js'
 import { parseServeOptions, SOCKET_MODE } from './services/serve-options.js'
 import { isShellCommand, runShellCommand, SHELL_COMMAND_NAMES } from './services/shell-commands.js'
+import { finalizeCommand, pendingUpgradeLines, showVersions } from './services/upgrade.js'
 import { backupCommand } from './services-backup.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
 
@@ -27,6 +28,9 @@ const READY_S = 60
 const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and other shared state: all, or only NAME
        ${PROGRAM} --ready           wait until this node has the state and another node may stop
        ${PROGRAM} --force-recovery  continue without missing nodes; writes that only they have are lost
+       ${PROGRAM} --versions        show the version of each node, and the feature level
+       ${PROGRAM} --finalize-upgrade
+                                           switch to the feature level of this release; this rules out a rollback
        ${PROGRAM} backup FILE       write the state of all services to one file, while they run
        ${PROGRAM} restore FILE      write that file to the empty state directory of a stopped node
        ${PROGRAM} serve [options]   run the coordination server of this host until SIGTERM
@@ -97,7 +101,15 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   }
   const commandLine = getopt(PROGRAM, args, {
     short: 'h',
-    long: { help: 'h', json: 'json', 'force-recovery': 'force-recovery', begin: 'begin', ready: 'ready' },
+    long: {
+      help: 'h',
+      json: 'json',
+      'force-recovery': 'force-recovery',
+      begin: 'begin',
+      ready: 'ready',
+      versions: 'versions',
+      'finalize-upgrade': 'finalize-upgrade',
+    },
     longWithArgument: ['timeout'],
   })
   const [first, second] = commandLine.operands
@@ -118,12 +130,16 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   if (second !== undefined) throw misuse(`unexpected argument: '${second}'`)
   if (options.has('timeout') && !options.has('ready')) throw misuse('--timeout needs --ready')
   // --begin is the deprecated name of --force-recovery.
-  const commands = ['force-recovery', 'begin', 'ready', 'json'].filter(command => options.has(command))
+  const commands = ['force-recovery', 'begin', 'finalize-upgrade', 'versions', 'ready', 'json'].filter(command =>
+    options.has(command),
+  )
   const [command = 'json'] = commands
   if (command !== 'json' && (commands.length > 1 || first !== undefined))
     throw misuse(`--${command} cannot be combined with other arguments`)
 
   if (command === 'ready') await waitUntilReady(durationOption(options, 'timeout') ?? READY_S * MS_PER_S, terminal)
+  else if (command === 'versions') await withCluster(cluster => showVersions(cluster, terminal))
+  else if (command === 'finalize-upgrade') await withCluster(cluster => finalizeCommand(cluster, terminal))
   else if (command !== 'json') await withCluster(cluster => forceRecovery(cluster, terminal))
   else {
     let isFound = false
@@ -190,10 +206,14 @@ async function forceRecovery(cluster: Cluster, terminal: Terminal): Promise<void
 async function list(cluster: Cluster, name: string | undefined, json: boolean, terminal: Terminal): Promise<boolean> {
   const overview = onlyNamed(await overviewOf(cluster), name)
   const services = await cluster.serviceStatus()
-  if (json) terminal.out(printableJson({ schema: 'corosync-services/1', ...overview, services }, 2))
+  // `services` already reports a server that does not reply.
+  const upgrade = await cluster.upgradeStatus().catch(() => [])
+  if (json) terminal.out(printableJson({ schema: 'corosync-services/1', ...overview, services, upgrade }, 2))
   else {
     for (const line of overviewLines(overview, name)) terminal.out(escapeControls(line))
-    if (name === undefined) for (const line of storageLines(services)) terminal.out(escapeControls(line))
+    if (name === undefined)
+      for (const line of [...pendingUpgradeLines(upgrade), ...storageLines(services)])
+        terminal.out(escapeControls(line))
   }
   const doubts = doubtLines(overview.uncertain).map(line => `${PROGRAM}: ${escapeControls(line)}`)
   if (doubts.length > 0) throw new Failure(doubts.join('\n'))

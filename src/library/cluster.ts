@@ -5,6 +5,7 @@ import type { Availability, AvailabilityOptions } from './availability/api.js'
 import type { BackupInfo } from './backup.js'
 import { healthOf } from './cluster-health.js'
 import { addNode, type MemberStatus, nodeList, removeNode, setNodeAddress } from './cluster-membership.js'
+import type { UpgradeStatus } from './coordination/backend/server-requests.js'
 import type { ServiceStatus } from './coordination/backend/service-status.js'
 import { type EventChannel, openChannel } from './coordination/channels/api.js'
 import {
@@ -28,6 +29,7 @@ import type { Health } from './health/api.js'
 import type { ClusterMember } from './membership/node-list.js'
 import { ready, serviceStatus } from './readiness.js'
 import { forceQuorum, keepReplica } from './services.js'
+import { finalizeUpgrade, upgradeStatus } from './upgrade.js'
 
 export class Cluster extends ClusterHandle {
   #evs: OpenGroups | undefined
@@ -48,6 +50,23 @@ export class Cluster extends ClusterHandle {
   /** Whether each built-in service of this node is ready, and whether its state is on disk. */
   serviceStatus(): Promise<readonly ServiceStatus[]> {
     return serviceStatus(this)
+  }
+
+  /**
+   * The feature level of each built-in service whose state this node has, the version of each node, and what blocks
+   * the next level. Empty if the coordination server of this host is of version 0.1.0.
+   */
+  upgradeStatus(): Promise<readonly UpgradeStatus[]> {
+    return upgradeStatus(this)
+  }
+
+  /**
+   * Switches all built-in services to the feature level of this release, in spite of a hold. No node can return to an
+   * older release afterwards. Resolves with the names of the services that have switched. Rejects with
+   * CS_ERR_TRY_AGAIN, and changes nothing, if a replica runs an older release or a voter is down.
+   */
+  finalizeUpgrade(): Promise<readonly string[]> {
+    return finalizeUpgrade(this)
   }
 
   /** The node list of an embedded node, as this node knows it. */

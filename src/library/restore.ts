@@ -8,7 +8,7 @@ import { BackupError, checkBackupPath } from './backup/file-system.js'
 import type { RestoreInfo } from './backup/restore.js'
 import { isAbsence, writeMarker } from './coordination/backend/host-marker.js'
 import { configuredFolderIn } from './coordination/backend/service-directories.js'
-import { checkStart, type StartOptions, servicesFolder, startConfiguration } from './start.js'
+import { checkStart, configuredLevel, type StartOptions, servicesFolder, startConfiguration } from './start.js'
 
 /** Documented in lazy-start.ts. */
 export function restoreBackup(path: string, options: StartOptions): Promise<RestoreInfo> {
@@ -28,7 +28,7 @@ export async function restoreOnHost(path: string, options: StartOptions, mayHave
   if (!isVoter(configuration)) throw refused(`node ${nodeId} is not a voter (shared_state: no); restore on a voter`)
   // Imported lazily: it loads the state machines of all services, which few applications need.
   const { restoreNode } = await import('./backup/restore.js')
-  const restored = await restoreNode(path, folder, nodeId)
+  const restored = await restoreNode(path, folder, nodeId, configuredLevel(configuration))
   if (mayHaveDaemon && !(await access(configuration.stateDir).catch(isAbsence))) {
     const defaultFolder = configuredFolderIn(configuration.stateDir, configuration)
     const warning = writeMarker(defaultFolder, { folders: [folder], wasDurable: false })

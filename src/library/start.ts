@@ -24,6 +24,7 @@ import { engineControlOf } from './cluster-membership.js'
 import { folderProblem } from './coordination/backend/folder-check.js'
 import { type HostMarker, hostReportOf, readMarker } from './coordination/backend/host-marker.js'
 import { HostStorage } from './coordination/backend/host-storage.js'
+import { allowedLevel, HOLD_KEY } from './coordination/backend/level-hold.js'
 import { configuredFolderIn } from './coordination/backend/service-directories.js'
 import { unusedGroups } from './coordination/backend/service-replica.js'
 import { storageOf } from './coordination/backend/service-storage.js'
@@ -113,6 +114,7 @@ export async function launchNode(options: StartOptions, joined: KnownList | unde
     if (levelRank(adapted.level) <= rank) options.log?.(adapted)
   }
   const configuration = await startConfiguration(options, log)
+  configuredLevel(configuration)
   warnOfClearText(configuration, options, log)
   const folder = servicesFolder(configuration, options)
   const marker = folder === undefined ? undefined : await readMarker(folder)
@@ -183,6 +185,11 @@ async function chooseStorage(
 export function servicesFolder(configuration: Configuration, options: StartOptions): string | undefined {
   const stateDir = stateDirOf(configuration, options)
   return stateDir ? configuredFolderIn(stateDir, configuration) : undefined
+}
+
+/** The highest feature level that the hold allows. Throws if the hold is invalid. */
+export function configuredLevel({ map }: Configuration): number {
+  return allowedLevel(map.getNumber(HOLD_KEY, 'u32'))
 }
 
 function stateDirOf(configuration: Configuration, { config, stateDir }: StartOptions): string | undefined {

@@ -6,6 +6,7 @@ import { escapeControls } from '../../base/printable.js'
 import { optimiseSooner } from '../../base/sys/jit.js'
 import { ServiceManager } from '../../daemon/service-manager.js'
 import type { Cluster } from '../../library/cluster.js'
+import { LevelHold } from '../../library/coordination/backend/level-hold.js'
 import { AdministratorCheck } from '../../library/coordination/backend/server-access.js'
 import { loadedReplicas } from '../../library/coordination/backend/service-replica.js'
 import { storageOf } from '../../library/coordination/backend/service-storage.js'
@@ -37,6 +38,8 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
     lost = error
     stopped.abort()
   })
+  // Exit for an invalid hold, with which no replica would start.
+  await LevelHold.of(cluster)
   const folder = await nodeFolderOf(cluster, options.stateDir)
   cluster.context.isMemoryOnly = folder === undefined
   const except = (await hasDaemonAgent(cluster)) ? ['amf'] : []
@@ -51,7 +54,13 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
     authorize: (socket, service) => access.authorize(socket, service),
     replicaOf: service => keepReplica(cluster, service),
     calls: { cluster, table: SERVER_CALLS },
-    status: async () => ({ folder, services: await serviceStatus(cluster), replicas: await serviceReadings(cluster) }),
+    status: async () => ({
+      folder,
+      services: await serviceStatus(cluster),
+      replicas: await serviceReadings(cluster),
+      upgrade: await cluster.upgradeStatus(),
+    }),
+    finalize: () => cluster.finalizeUpgrade(),
     log,
   })
   await server.listen().catch(error => {

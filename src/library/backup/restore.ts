@@ -8,8 +8,9 @@ import { CsError } from '../../base/cs-errors.js'
 import { commitRename, syncDirectory } from '../../base/sys/durable-files.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { clock, dateOf } from '../coordination/backend/clock.js'
+import { HOLD_KEY, HOLD_VARIABLE } from '../coordination/backend/level-hold.js'
 import { serviceFolderName } from '../coordination/backend/service-directories.js'
-import { FEATURE_LEVEL } from '../replication/consensus/features.js'
+import { FEATURE_LEVEL, V0_1_LEVEL } from '../replication/consensus/features.js'
 import { restoredImage } from '../replication/majority/restored.js'
 import { IDENTITY_FILE } from '../replication/storage/file-names.js'
 import { writeRestoredDirectory } from '../replication/storage/open.js'
@@ -25,7 +26,12 @@ export interface RestoreInfo {
 }
 
 /** Restores the backup at `path` into `directory`. On failure it rejects with BackupError and has restored nothing. */
-export async function restoreNode(path: string, directory: string, nodeId: number): Promise<RestoreInfo> {
+export async function restoreNode(
+  path: string,
+  directory: string,
+  nodeId: number,
+  allowedLevel = FEATURE_LEVEL,
+): Promise<RestoreInfo> {
   const content = await readBackupFile(path)
   // This timestamp is the new cluster id and the lower bound of all counters. The local clock may be behind that of the
   // node that took the backup.
@@ -35,13 +41,14 @@ export async function restoreNode(path: string, directory: string, nodeId: numbe
     // rule: restore-needs-empty-folder
     await checkEmpty(directory)
     const states = restoredStates(path, content, restoredAt)
+    const level = restoredLevel(path, content, allowedLevel)
     await replaceEmptyFolder(directory, async folder => {
       for (const [service, state] of states) {
         const identity = { name: `${SHARED_GROUP_PREFIX}${service}`, nodeId }
         await writeRestoredDirectory(
           join(folder, serviceFolderName(service)),
           identity,
-          restoredImage(state, restoredAt),
+          restoredImage(state, restoredAt, level),
         )
       }
     })
@@ -64,6 +71,14 @@ function restoredStates(path: string, { snapshots }: BackupContent, floorMicros:
     }
   }
   return new Map(RESTORED_SERVICES.map(service => [service, stateOf(service)]))
+}
+
+/** A restore does not end a hold: the state keeps its level until the first election, which may raise it. */
+function restoredLevel(path: string, { snapshots }: BackupContent, allowedLevel: number): number {
+  const level = Math.max(V0_1_LEVEL, ...snapshots.map(each => each.featureLevel))
+  if (level <= allowedLevel) return level
+  const reason = `it has feature level ${level}, and this node holds level ${allowedLevel}`
+  throw new BackupError(CsError.VERSION, `cannot restore ${path}: ${reason}; remove ${HOLD_KEY} and ${HOLD_VARIABLE}`)
 }
 
 async function checkEmpty(directory: string): Promise<void> {

@@ -24,6 +24,7 @@ import {
   type ClientFrame,
   decodeFrame,
   encodeFrame,
+  FINALIZE_QUERY,
   SERVER_VERSION,
   type ServerFrame,
   STATUS_QUERY,
@@ -59,6 +60,8 @@ export interface CoordinationServerOptions {
   /** The calls of the call protocol, and the cluster on which they run. Without it, clients can only replicate. */
   readonly calls?: { readonly cluster: ClusterHandle; readonly table: CallTable }
   readonly status?: () => Promise<ServerStatus>
+  /** Finalizes an upgrade, and resolves with the services that have switched. */
+  readonly finalize?: () => Promise<readonly string[]>
   /** The server sends no updates to a client with more unread bytes than this, until the client has read them. */
   readonly unreadBytesMax?: number
   /** Returns a client's credentials. Defaults to querying the kernel. */
@@ -218,6 +221,7 @@ class ServedClient {
 
   #handle(frame: ClientFrame | undefined): void {
     if (frame?.kind === 'open' && frame.service === STATUS_QUERY) this.#reportStatus()
+    else if (frame?.kind === 'open' && frame.service === FINALIZE_QUERY) this.#finalize()
     else if (frame?.kind === 'open') this.#open(frame)
     else if (frame?.kind === 'begin') this.#begin(frame)
     else if (frame?.kind === 'backup') serveSnapshots(this.#socket, frame.services, name => this.#serviceOf(name))
@@ -239,6 +243,21 @@ class ServedClient {
       const status = await this.#options.status?.()
       if (status === undefined) throw new Error('this server reports no status')
       this.#send({ kind: 'status', json: JSON.stringify(status) })
+    } catch (error) {
+      this.#fail(0, error as Error)
+    }
+    this.#socket.end()
+  }
+
+  async #finalize(): Promise<void> {
+    if (this.#isOpening) return this.drop('it sent a second request on one connection')
+    this.#isOpening = true
+    try {
+      // A finalize changes all services, so it needs access to the most restricted one.
+      await this.#options.authorize?.(this.#socket, 'amf')
+      const services = await this.#options.finalize?.()
+      if (services === undefined) throw new Error('this server cannot finalize an upgrade')
+      this.#send({ kind: 'finalized', services })
     } catch (error) {
       this.#fail(0, error as Error)
     }

@@ -10,6 +10,7 @@ import { storageOf } from '../coordination/backend/service-storage.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { nodesInWords } from '../core/members.js'
+import { FEATURE_LEVEL } from '../replication/consensus/features.js'
 import type { ReplicaDriver } from '../replication/driver.js'
 import { applicationReplicas } from '../replication/replicate.js'
 
@@ -34,7 +35,9 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
   const readings = [...loadedReplicas(cluster)].flatMap(([name, { driver, status }]) => {
     if (driver === undefined) return status === undefined ? [] : [readingOfStatus(status)]
     const mustStore = storage.isResponsibleFor(name)
-    return [readingOf(name, driver, { nodeId, mustVote, mustStore, failure: storage.failureOf(name) })]
+    const { stateId, featureLevel } = driver.status
+    const level = stateId === undefined ? undefined : { current: featureLevel, supported: FEATURE_LEVEL }
+    return [{ ...readingOf(name, driver, { nodeId, mustVote, mustStore, failure: storage.failureOf(name) }), level }]
   })
   return readings.sort((a, b) => a.name.localeCompare(b.name))
 }

@@ -2,6 +2,7 @@
 // (majority/). With a smaller quorum or none, it is acknowledged when it is applied locally (optimistic/).
 
 import { randomInt } from 'node:crypto'
+import { PACKAGE_VERSION } from '../../base/version.js'
 import type { ConfiguredNodes } from '../core/configured-nodes.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { isMajority, quorumOf } from './arguments.js'
@@ -24,6 +25,7 @@ export interface AlgorithmOptions<Result> {
   readonly service?: Pick<
     ServiceOptions,
     | 'commitsInMemory'
+    | 'maxLevel'
     | 'followsQuorum'
     | 'pauses'
     | 'majorityUpToLevel'
@@ -62,6 +64,6 @@ export function createAlgorithm<Result>(
     quorum: options.quorum === 'majority' ? 0 : quorum,
     oldQuorum: quorum,
     directory,
-    service: service && { ...service, level: FEATURE_LEVEL, refusal: REFUSAL },
+    service: service && { ...service, level: FEATURE_LEVEL, version: PACKAGE_VERSION, refusal: REFUSAL },
   })
 }

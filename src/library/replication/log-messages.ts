@@ -1,5 +1,6 @@
 // Log messages about events that an algorithm reports. timeouts.ts logs why replicas wait.
 
+import { PACKAGE_VERSION } from '../../base/version.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { keyOf } from '../core/members.js'
 import type { WriteLoss } from './consensus/context.js'
@@ -52,11 +53,14 @@ export function replicaLogMessages(
       ),
     droppedBatch: () =>
       warn(`The last batch in ${directory} is unreadable, and is dropped because no other replica '${name}' has it.`),
-    refusedOlder: member => {
+    refusedOlder: (member, version) => {
       if (keyOf(member) === lastRefused) return
       lastRefused = keyOf(member)
       const process = `Process ${member.pid} on node ${member.nodeId}`
-      warn(`${process} is refused by the replicas '${name}', which use features that its release lacks. Upgrade it.`)
+      const versions = `It runs version ${version}, and this node runs ${PACKAGE_VERSION}.`
+      warn(
+        `${process} is refused by the replicas '${name}', which use features that its release lacks. Upgrade it. ${versions}`,
+      )
     },
     diskTroubled: error => {
       const now = cluster.context.timers.now()

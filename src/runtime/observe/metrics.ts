@@ -21,6 +21,8 @@ export interface ReplicaReading {
   readonly notReadyReason?: string | undefined
   readonly isDurable: boolean
   readonly diskError?: string | undefined
+  /** Set for a coordination service whose state this node has. */
+  readonly level?: { readonly current: number; readonly supported: number } | undefined
 }
 
 /** The ring as this node sees it now. */
@@ -166,6 +168,19 @@ function healthMetrics(out: Writer, { ring, hasMajority, isReady, replicas }: He
     'corosync_replica_disk_error',
     '1 when the replica cannot use its directory.',
     each => each.diskError !== undefined,
+  )
+  const levels = replicas.flatMap(({ name, level }) => (level === undefined ? [] : [{ name, ...level }]))
+  out.family(
+    'corosync_replica_feature_level',
+    'gauge',
+    'The feature level of the service.',
+    levels.map(({ name, current }) => [{ name }, current]),
+  )
+  out.family(
+    'corosync_replica_upgrade_pending',
+    'gauge',
+    '1 when the service runs below the feature level of this release.',
+    levels.map(({ name, current, supported }) => [{ name }, current < supported ? 1 : 0]),
   )
 }
 

@@ -94,7 +94,31 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     set('secure-changes-on-disk', 'committed'),
   ],
 
-  ['the feature level rises while a voter is absent', 'an upgrade', skip('upgrade-needs-all-voters'), 4],
+  ['the feature level rises while a voter is absent', 'an upgrade', set('upgrade-needs-all-voters', '[]'), 4],
+  ['only the hold of the proposer counts', 'a hold, a rollback and a finalize', set('any-member-holds-level', '0')],
+  [
+    'a finalize shuts out an older replica',
+    'a hold, a rollback and a finalize',
+    skip('finalize-spares-older-replicas'),
+  ],
+  [
+    'the previous release opens a log of a later level',
+    'a rollback after the switch',
+    force('new-level-needs-image', false),
+  ],
+  ['a new state starts at the base level', 'a tie-breaker of unknown version', set('unknown-founder-is-recent', '1')],
+  [
+    'a current tie-breaker blocks the level',
+    'the daemon of a tie-breaker is upgraded',
+    set('daemon-stands-in-for-replica', '1'),
+  ],
+  [
+    'a daemon stands in for a stopped server',
+    'an old server restarts on a new daemon',
+    skip('stopped-voter-keeps-level'),
+  ],
+  ['a daemon stands in for a busy replica', 'an old replica is busy on a new daemon', skip('busy-voter-keeps-level')],
+  ['a takeover raises the level', 'the old one of two nodes restarts', force('takeover-keeps-level', false)],
   [
     'an old replica waits instead of being refused',
     'a node goes back to the old release',

@@ -14,6 +14,7 @@ import type { ClusterPlan } from '../../../src/sim/replicas/operator/plan.js'
 import { snapshotOf, TURNS_PER_SECOND } from '../../../src/sim/replicas/operator/process.js'
 import { runOperatorHistory } from '../../../src/sim/replicas/operator/run.js'
 import { writeMissingIn } from '../../../src/sim/replicas/operator/state-tree.js'
+import * as levels from './level-scripts.js'
 import * as twoClusters from './two-cluster-scripts.js'
 
 type Nodes = readonly [OperatedNode, OperatedNode, OperatedNode]
@@ -88,6 +89,36 @@ const lyingDisk: DiskFactory = prng => {
 }
 
 export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
+  // Feature levels.
+
+  'a hold, a rollback and a finalize': {
+    plan: { ...DURABLE, load: 0.1 },
+    startsNodes: true,
+    play: levels.holdAndFinalize,
+  },
+  'a rollback after the switch': { plan: DURABLE, startsNodes: true, play: levels.lateRollback },
+  'a tie-breaker of unknown version': {
+    plan: { ...MEMORY, ...DAEMONS },
+    startsNodes: true,
+    play: levels.unknownTieBreaker,
+  },
+  'the daemon of a tie-breaker is upgraded': {
+    plan: { ...MEMORY, ...DAEMONS },
+    startsNodes: true,
+    play: levels.upgradedTieBreaker,
+  },
+  'an old server restarts on a new daemon': {
+    plan: { ...DURABLE, ...DAEMONS },
+    startsNodes: true,
+    play: levels.oldVoterRestarts,
+  },
+  'an old replica is busy on a new daemon': {
+    plan: { ...MEMORY, ...DAEMONS },
+    startsNodes: true,
+    play: levels.oldVoterIsBusy,
+  },
+  'the old one of two nodes restarts': { plan: DEVICE, startsNodes: true, play: levels.oldVoterRestarts },
+
   // Restarts.
 
   'a clean rolling restart in memory': { plan: MEMORY, play: operations.cleanRollingRestart },

@@ -224,6 +224,16 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
     assert.equal(await value, 1)
   })
 
+  it('shows a held feature level, and finalizes it', async t => {
+    const { daemon, serve } = await host(t, 'hold', 'quorum {\nmax_feature_level: 4\n}')
+    assert.match((await daemon.run(SERVICES, '--versions')).stderr, /no coordination server/)
+    await serve()
+    await daemon.run(SERVICES, '--ready')
+    assert.match((await daemon.run(SERVICES)).stdout, /^feature level: 4 of 5: node 7 holds level 4; .*finalize/m)
+    assert.match((await daemon.run(SERVICES, '--finalize-upgrade')).stdout, /^finalized: .*locks, maps/)
+    assert.match((await daemon.run(SERVICES, '--versions')).stdout, /^versions: node 7: [\d.]+\nfeature level: 5\n$/)
+  })
+
   it('lets a client report a state in memory that a restart has lost', async t => {
     const { cluster, serve } = await host(t, 'memory')
     const first = await serve('--memory-only')

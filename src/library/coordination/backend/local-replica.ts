@@ -26,6 +26,8 @@ import { Evictor } from './evictor.js'
 import { keepGrants } from './grant-keeper.js'
 import { HostReports } from './host-reports.js'
 import { LeaseLength } from './lease.js'
+import { LevelHold } from './level-hold.js'
+import { logBlockedLevel } from './level-log.js'
 import { RingPauses } from './ring-pauses.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from './service-backend.js'
 import { storageOf } from './service-storage.js'
@@ -93,6 +95,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const group = `${SHARED_GROUP_PREFIX}${service}`
     awaitsDaemon(true)
     const voters = await serviceVoters(cluster, service)
+    const hold = await LevelHold.of(cluster)
     const commitsInMemory = isLockService(service)
     const storage = storageOf(cluster)
     await storage.findHost()
@@ -122,6 +125,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         followsQuorum,
         pauses: followsQuorum ? RingPauses.of(cluster) : undefined,
         majorityUpToLevel,
+        maxLevel: () => hold.level,
         keepsAbsentOwners,
         stallSeconds,
         running,
@@ -160,6 +164,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       unfollow = await followQuorum(cluster, driver, voters)
       await driver.join()
       keepGrants(cluster, machine.gate, driver)
+      logBlockedLevel(cluster, driver)
       return replica
     } catch (error) {
       unfollow()

@@ -32,6 +32,8 @@ import { OWNER } from '../state/tickets.js'
 export const SERVER_VERSION = 1
 /** Opened in place of a service to ask for the status. An older server replies that it has no such service. */
 export const STATUS_QUERY = '?status'
+/** Opened in the same way to finalize an upgrade. The reply is `finalized` or `failed`. */
+export const FINALIZE_QUERY = '?finalize'
 /**
  * A client appends `?` and its feature level to the name of a service. An older server replies that it has no such
  * service, and the client asks again with the next of these levels, and finally without one.
@@ -96,6 +98,7 @@ const SERVER_FRAMES = {
   time: [29, recordOf({ stateMicros: U53, nowMicros: U53, leaseMs: U53 })],
   /** Replaces an `active` frame whose `isActive` is false. */
   blocked: [30, recordOf({ keepsOwnership: FLAG, reason: TEXT })],
+  finalized: [31, recordOf({ services: listOf(TEXT) })],
 } as const
 
 const FRAME = variantOf({ ...CLIENT_FRAMES, ...SERVER_FRAMES })

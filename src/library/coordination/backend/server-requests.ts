@@ -5,6 +5,7 @@ import { connect } from 'node:net'
 import type { ReplicaReading } from '../../../runtime/observe/metrics.js'
 import { FrameReader } from '../../calls/frame-reader.js'
 import { ConnectionLostError } from '../../core/errors.js'
+import type { UpgradeState } from '../../replication/machine/types.js'
 import {
   type ClientFrame,
   decodeFrame,
@@ -19,12 +20,19 @@ import type { ServiceStatus } from './service-status.js'
 /** These errors do not show that no server listens. EAGAIN is the full backlog of a frozen one. */
 const OVERLOAD_CODES: readonly unknown[] = ['EAGAIN', 'EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM']
 
+/** The feature level of a coordination service, and the versions of its nodes. */
+export interface UpgradeStatus extends Omit<UpgradeState, 'finalizeRefusal'> {
+  readonly service: string
+}
+
 export interface ServerStatus {
   /** The folder of the node's services. Absent if the server keeps them in memory only. */
   readonly folder?: string | undefined
   readonly services: readonly ServiceStatus[]
   /** Absent in the replies of older releases. */
   readonly replicas?: readonly ReplicaReading[] | undefined
+  /** Absent in the replies of version 0.1.0. */
+  readonly upgrade?: readonly UpgradeStatus[] | undefined
 }
 
 /** Sends a request and resolves with the first frame of the reply, or with undefined if no server listens. */

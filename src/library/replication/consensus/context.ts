@@ -90,6 +90,10 @@ export interface RingHosts {
 export interface ServiceOptions {
   /** The highest feature level that this replica supports. */
   readonly level: number
+  /** The operator's hold: a state rises above this level only when it is finalized. */
+  readonly maxLevel?: (() => number) | undefined
+  /** The version of this release, which the other members show to operators. */
+  readonly version?: string | undefined
   /** Commits do not wait for disks. After a restart of too many voters, the log continues with a possible loss. */
   readonly commitsInMemory?: boolean | undefined
   /** Commits need the cluster's quorum, and a minority of the voters may take over. */

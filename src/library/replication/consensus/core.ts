@@ -46,7 +46,7 @@ import {
   type ReplicaId,
   sameReplica,
 } from './replica-id.js'
-import { reportedLog, statusReports } from './status.js'
+import { reportedLevels, reportedLog, statusReports } from './status.js'
 import {
   compareLogs,
   compareTerms,
@@ -96,6 +96,8 @@ export class ConsensusCore implements ReplicaContext {
   /** True if this replica must not join the group's state. It then sends nothing. */
   #isUnfit = false
   #isDeparting = false
+  /** True if a member may not know the release of this replica. */
+  #mustReportRelease = false
 
   constructor(options: ConsensusOptions) {
     this.options = options
@@ -124,7 +126,7 @@ export class ConsensusCore implements ReplicaContext {
     const committed = memory.resume(log, saved, options.home !== undefined)
     journal.resume(log, promised)
     for (const each of committed) {
-      if (each.index === log.features.levelAt) output.levelChanged?.(log.features.level)
+      if (log.features.risesAt(each.index)) output.levelChanged?.(log.features.levelOf(each.index))
       output.committed(each)
     }
   }
@@ -328,6 +330,11 @@ export class ConsensusCore implements ReplicaContext {
     return true
   }
 
+  /** Proposes the level of this release in spite of holds, unless that could shut out a replica. */
+  finalize(): void {
+    if (this.isCertain) this.#term?.finalize()
+  }
+
   /** Adds or removes one voter. */
   changeVoters(voters: readonly number[]): VoterChangeAnswer {
     const { log } = this.memory
@@ -416,6 +423,7 @@ export class ConsensusCore implements ReplicaContext {
   membershipChanged(members: readonly ReplicaAddress[]): void {
     const before = this.group.members.length
     const left = this.group.update(members)
+    this.#mustReportRelease ||= members.length > before - left.length
     // Between two rings there is nothing to do: the next ring starts with the full member list.
     if (!this.isCertain) return
     for (const member of left) this.memory.copies.remove(member)
@@ -432,6 +440,7 @@ export class ConsensusCore implements ReplicaContext {
     this.isCertain = true
     this.#isTorn = false
     this.#control.length = 0
+    this.#mustReportRelease = true
     this.group.ringChanged()
     this.memory.copies.ringStarts(this.group.members)
     this.#beginRound({ era: 0, seq: ring.seq, nodeId: ring.nodeId, round: 0 })
@@ -472,6 +481,7 @@ export class ConsensusCore implements ReplicaContext {
     }
     if (message.type === GroupMessage.READY) this.#hearHolder(sender)
     if (message.type === GroupMessage.STATUS) this.#status(sender, message)
+    else if (message.type === GroupMessage.RELEASE) this.group.reportedRelease(sender, message)
     else if (message.type === GroupMessage.OPEN) this.#open(sender, message)
     else if (message.type === GroupMessage.MARKER || message.type === GroupMessage.CATCH_UP)
       this.#marked(sender, message)
@@ -515,6 +525,7 @@ export class ConsensusCore implements ReplicaContext {
     // A forced recovery during an open term starts a new round, in which all replicas report again.
     const next = report.orders && report.inTerm ? round + 1 : round
     this.group.reported({ replica: sender, report })
+    this.#reportRelease()
     if (report.remembers && !report.isUnused && report.supportedLevel > 0) this.memory.usedState = report.stateId
     // rule: new-directories-restart-election
     const bringsDirectory = this.group.cameLate(sender) && needsElectionForDirectories(this)
@@ -528,6 +539,15 @@ export class ConsensusCore implements ReplicaContext {
       this.#term.review()
       this.#lookForHolders()
     } else if (round === this.#ring!.round && !report.inTerm) this.#election?.hear(sender, report)
+  }
+
+  #reportRelease(): void {
+    const { options } = this
+    const version = options.service?.version
+    if (!this.#mustReportRelease || version === undefined) return
+    this.#mustReportRelease = false
+    const { incarnation } = options.self
+    this.send({ type: GroupMessage.RELEASE, incarnation, term: this.#ring!, version, ...reportedLevels(options) })
   }
 
   /** True if a joining member has a log that must replace that of the open term. */

@@ -161,7 +161,10 @@ export class Election {
     const words = [nodeId, pid, incarnation, term.seq, term.round]
     const members = group.identify(log.members)
     const voters = isOther ? this.#votersOf(choice, members) : []
-    const level = Math.max(isNew ? BASE_LEVEL : log.features.level, isOther ? this.#commonLevel(voters) : BASE_LEVEL)
+    const level = Math.max(
+      isNew ? BASE_LEVEL : log.features.level,
+      isOther ? this.#commonLevel(voters, isNew) : BASE_LEVEL,
+    )
     send({
       type: GroupMessage.OPEN,
       incarnation,
@@ -205,10 +208,10 @@ export class Election {
     return [among(holding, memory.log.voters), among(holding, options.voters), otherVoters, holding]
   }
 
-  #commonLevel(voters: readonly number[]): number {
+  #commonLevel(voters: readonly number[], isNew: boolean): number {
     const { options, group } = this.#context
     const isKnown = options.service !== undefined && this.#statuses.size === group.members.length
-    return isKnown ? commonLevel(voters, this.statuses) : BASE_LEVEL
+    return isKnown ? commonLevel(this.#context, voters, this.statuses, isNew) : BASE_LEVEL
   }
 
   /** Returns the voting directories for a new state, or for a log that continues under a new state id. */

@@ -22,12 +22,19 @@ export const V0_1_LEVEL = 4
 /** The level of all changes in version 0.2.0. Below it, nothing is stored or sent that version 0.1.0 cannot read. */
 export const V0_2_LEVEL = 5
 
+interface LevelStart {
+  readonly level: number
+  readonly at: number
+}
+const LEVEL_START_BYTES = 12
+
 export class LogFeatures {
   /** The feature level at the end of the log. */
   level = BASE_LEVEL
-  /** The index from which `level` applies, and the level before it. */
+  /** The index from which `level` applies. */
   levelAt = 0
-  #previousLevel = BASE_LEVEL
+  /** The levels before it, oldest first. Entries that are replayed or not yet committed may span several. */
+  #earlier: readonly LevelStart[] = []
   /** The index of the entry that made a memory-only state durable; 0 if there was none. */
   durableAt = 0
   /** The cluster id: the time at which the state was restored from a backup, or 0. */
@@ -36,29 +43,49 @@ export class LogFeatures {
   root: Fingerprint = NO_FINGERPRINT
 
   levelOf(index: number): number {
-    return index >= this.levelAt ? this.level : this.#previousLevel
+    if (index >= this.levelAt) return this.level
+    return this.#earlier.findLast(({ at }) => at <= index)?.level ?? BASE_LEVEL
+  }
+
+  /** True if the entry at this index is the first of its level. */
+  risesAt(index: number): boolean {
+    return index <= this.levelAt && this.levelOf(index) > this.levelOf(index - 1)
   }
 
   raise(level: number, index: number): void {
     if (level <= this.level) return
-    this.#previousLevel = this.level
+    this.#earlier = [...this.#earlier, { level: this.level, at: this.levelAt }]
     this.level = level
     this.levelAt = index
   }
 
   write(fields: FieldWriter): void {
     fields.u32(this.level)
-    fields.u32(this.#previousLevel)
+    fields.u32(this.#earlier.at(-1)?.level ?? BASE_LEVEL)
     for (const count of [this.levelAt, this.durableAt, this.restoredAt]) fields.u53(count)
     fields.fingerprint(this.root)
   }
 
   read(fields: FieldReader): void {
     this.level = fields.u32()
-    this.#previousLevel = fields.u32()
+    this.#earlier = [{ level: fields.u32(), at: 0 }]
     this.levelAt = fields.u53()
     this.durableAt = fields.u53()
     this.restoredAt = fields.u53()
     this.root = fields.fingerprint()
+  }
+
+  /** Writes nothing unless the uncommitted entries span more than the two levels that `write` records. */
+  writeEarlier(fields: FieldWriter, committed: number): void {
+    if (this.level < V0_2_LEVEL || this.#earlier.every(({ at }) => at <= committed)) return
+    fields.list(this.#earlier, ({ level, at }) => {
+      fields.u32(level)
+      fields.u53(at)
+    })
+  }
+
+  readEarlier(fields: FieldReader): void {
+    if (this.level < V0_2_LEVEL || fields.isWhole) return
+    this.#earlier = fields.list(LEVEL_START_BYTES, () => ({ level: fields.u32(), at: fields.u53() }))
   }
 }

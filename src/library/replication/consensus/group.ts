@@ -4,6 +4,7 @@
 
 import type { ReplicaStatus } from './choice.js'
 import { BASE_LEVEL } from './features.js'
+import type { ReleaseMessage } from './messages.js'
 import {
   addressKey,
   compareAddresses,
@@ -49,6 +50,7 @@ export class ReplicaGroup {
   readonly #refused = new Set<string>()
   /** The last report of each member. */
   readonly #statuses = new Map<string, ReplicaStatus>()
+  readonly #releases = new Map<string, ReleaseMessage>()
   /** Members that have announced their departure on this ring. */
   readonly #departed = new Set<string>()
   readonly #quorum: number
@@ -95,7 +97,8 @@ export class ReplicaGroup {
     }
     this.#known = this.#known.filter(replica => present.has(addressKey(replica)))
     for (const member of left) {
-      for (const table of [this.#needy, this.#refused, this.#statuses, this.#departed]) table.delete(addressKey(member))
+      for (const table of [this.#needy, this.#refused, this.#statuses, this.#releases, this.#departed])
+        table.delete(addressKey(member))
     }
     this.removeHolders(left)
     return left
@@ -117,6 +120,15 @@ export class ReplicaGroup {
   /** Returns the member's last status report; undefined if this replica joined after it was sent. */
   statusOf(member: ReplicaAddress): ReplicaStatus | undefined {
     return this.#statuses.get(addressKey(member))
+  }
+
+  reportedRelease(member: ReplicaAddress, release: ReleaseMessage): void {
+    this.#releases.set(addressKey(member), release)
+  }
+
+  /** Undefined for a member of version 0.1.0, and for one whose message is still in flight. */
+  releaseOf(member: ReplicaAddress): ReleaseMessage | undefined {
+    return this.#releases.get(addressKey(member))
   }
 
   /** The reports of the holders, if all members are holders and have reported. */

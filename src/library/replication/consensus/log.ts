@@ -455,6 +455,7 @@ export class ReplicaLog {
     this.terms.write(fields)
     writeTerm(fields, this.#written)
     fields.u53(this.#writtenAt)
+    this.features.writeEarlier(fields, this.#committed)
   }
 
   /** Reads the extension, if any bytes are left. */
@@ -471,6 +472,7 @@ export class ReplicaLog {
     this.terms.read(fields)
     this.#written = readTerm(fields)
     this.#writtenAt = fields.u53()
+    this.features.readEarlier(fields)
   }
 
   static read(fields: FieldReader): ReplicaLog {

@@ -3,6 +3,7 @@
 
 import { Companions } from './companions.js'
 import { Copies } from './copies.js'
+import { V0_1_LEVEL } from './features.js'
 import type { Journal, LogBound, SavedReplica } from './journal.js'
 import { type CommittedEntry, type LogBeginning, type LogEntry, ReplicaLog } from './log.js'
 import { RecentEntries } from './recent-entries.js'
@@ -164,6 +165,23 @@ export class ReplicaMemory {
   append(entry: LogEntry): void {
     const { log } = this
     if (this.#appendToLog(entry)) this.#journal.append({ entry, index: log.point.length, committed: log.committed })
+  }
+
+  /**
+   * Like `append`, for entries that may raise the feature level. A release checks only the level of the image when it
+   * starts, so such entries reach the disk only as part of a new one.
+   */
+  appendAll(entries: readonly LogEntry[]): void {
+    const { log } = this
+    const readableLevel = Math.max(log.features.level, V0_1_LEVEL)
+    let needsImage = false
+    for (const entry of entries) {
+      if (!this.#appendToLog(entry)) continue
+      // rule: new-level-needs-image
+      if (log.features.level > readableLevel) needsImage = true
+      else this.#journal.append({ entry, index: log.point.length, committed: log.committed })
+    }
+    if (needsImage) this.#journal.replace(log)
   }
 
   #appendToLog(entry: LogEntry): boolean {

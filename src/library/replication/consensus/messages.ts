@@ -9,6 +9,7 @@
 //                sync, and the supported feature level in the highest byte. Optional: level u32, restored at f64,
 //                root 8, written 20, unreadable u32, its term 20, its length f64
 //                Flags from the host's marker: 32768 unread state, 65536 was durable
+//                Bits 20 to 23 of the flags: the number of levels that a hold keeps back
 //                Without the optional fields, the root is the last of the homes, as a directory of node 0
 //   OPEN     34  new state u32, state id 8, point 36, voters, homes, holders, members. Optional: level u32, loss u32
 //   COMMAND  35  number f64, bytes
@@ -21,6 +22,7 @@
 //   LEAVE    42  sure u32, point 36
 //   CATCH_UP 43  counter u32, receiver 12, point 36
 //   RECORD   44  a COMMAND of a state that waits for disks, from feature level 3 on
+//   RELEASE  45  supported level u32, levels held back u32, version as text
 //
 // Replicas that predate feature levels ignore unknown flags, unknown types, and messages with the optional fields.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
@@ -62,6 +64,7 @@ export const GroupMessage = {
   STORED: 41,
   LEAVE: 42,
   CATCH_UP: 43,
+  RELEASE: 45,
 } as const
 
 /** The wire type of a COMMAND message that has `isRecord` set. */
@@ -89,7 +92,10 @@ const StatusFlag = {
   UNREAD_STATE: 32768,
   WAS_DURABLE: 65536,
 } as const
+const HELD_SHIFT = 20
+const HELD_MASK = 15
 const LEVEL_SHIFT = 24
+const VERSION_PATTERN = /^[\w.+-]{1,64}$/
 
 interface Header {
   readonly incarnation: number
@@ -131,6 +137,8 @@ export interface StatusReport extends Header {
   readonly promised: Term
   /** The highest feature level that the sender supports; 0 if it predates feature levels. */
   readonly supportedLevel: number
+  /** By how many levels the sender's hold is below `supportedLevel`. Absent without a hold. */
+  readonly heldBack?: number
   /** True if the sender's log has no committed command. */
   readonly isUnused: boolean
   /** True if the sender's log comes from disk, so it may lack entries that were committed in memory. */
@@ -257,7 +265,14 @@ export interface StoredMessage extends Header {
   readonly length: number
 }
 
+/** The sender's release. Unlike a status report, it is repeated for members that join an open term. */
+export interface ReleaseMessage extends Header, Required<Pick<StatusReport, 'supportedLevel' | 'heldBack'>> {
+  readonly type: typeof GroupMessage.RELEASE
+  readonly version: string
+}
+
 export type AnyGroupMessage =
+  | ReleaseMessage
   | StatusReport
   | OpenMessage
   | SubmittedCommand
@@ -297,6 +312,11 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       if (message.level === undefined || message.level === BASE_LEVEL) break
       fields.u32(message.level)
       fields.u32(message.mayHaveLost ? 1 : 0)
+      break
+    case GroupMessage.RELEASE:
+      fields.u32(message.supportedLevel)
+      fields.u32(message.heldBack)
+      fields.text(message.version)
       break
     case GroupMessage.LEAVE:
       fields.u32(message.isSure ? 1 : 0)
@@ -357,6 +377,7 @@ function writeStatus(fields: FieldWriter, status: StatusReport): void {
       (status.hasUnreadState ? StatusFlag.UNREAD_STATE : 0) |
       (status.wasDurable ? StatusFlag.WAS_DURABLE : 0) |
       (status.isInSync ? StatusFlag.IN_SYNC : 0) |
+      ((status.heldBack ?? 0) << HELD_SHIFT) |
       (status.supportedLevel << LEVEL_SHIFT),
   )
   fields.u32(status.answered)
@@ -426,6 +447,10 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       const total = fields.u53()
       return { type, ...header, counter, offset, total, data: fields.rest() }
     }
+    case GroupMessage.RELEASE: {
+      const release = { type, ...header, supportedLevel: fields.u32(), heldBack: fields.u32(), version: fields.text() }
+      return VERSION_PATTERN.test(release.version) ? release : undefined
+    }
     case GroupMessage.READY:
       return { type, ...header }
     case GroupMessage.LEAVE:
@@ -447,6 +472,7 @@ function isEntry(kind: number): kind is EntryMessage['kind'] {
 
 function readStatus(fields: FieldReader, header: Header): StatusReport {
   const flags = fields.u32()
+  const heldBack = (flags >>> HELD_SHIFT) & HELD_MASK
   return {
     type: GroupMessage.STATUS,
     ...header,
@@ -467,6 +493,7 @@ function readStatus(fields: FieldReader, header: Header): StatusReport {
     home: readReplicaId(fields),
     promised: readTerm(fields),
     supportedLevel: flags >>> LEVEL_SHIFT,
+    ...(heldBack > 0 && { heldBack }),
     isUnused: (flags & StatusFlag.UNUSED) !== 0,
     hasRestarted: (flags & StatusFlag.RESTARTED) !== 0,
     isTakeover: (flags & StatusFlag.TAKEOVER) !== 0,

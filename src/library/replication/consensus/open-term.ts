@@ -26,7 +26,7 @@ import { compareTerms, type LogPoint, NO_FINGERPRINT, NO_TERM, sameFingerprint, 
 import { IncomingState } from './transfer.js'
 import { decodeMissed, decodeTransferHistory, type Holders } from './transfer-history.js'
 import { areUnrelated, winsOverUnrelated } from './unrelated.js'
-import { commonLevel, durableHomes } from './upgrade.js'
+import { allowedLevelOf, blocksFinalize, commonLevel, durableHomes, levelLimits } from './upgrade.js'
 
 /** Defaults for the fields that most entries do not use. */
 const NOTHING = { number: 0, data: new Uint8Array(), voters: [], members: [] } as const
@@ -49,8 +49,8 @@ export class OpenTerm {
   readonly #giving: Donor
   /** True once this replica has recorded which members may have the term's committed entries. */
   #hasNotedCopies = false
-  /** The index of the member list for which this replica has proposed an upgrade. */
-  #upgraded = -1
+  /** Identifies the last upgrade that this replica has proposed. */
+  #upgraded = ''
   /** The member list that this replica has sent and that is still in flight. */
   #recorded: readonly ReplicaId[] | undefined
   /** The index of the voter list whose replacement this replica has proposed. */
@@ -182,7 +182,9 @@ export class OpenTerm {
     const { number } = message
     const { kind, voters, members } = message.type === GroupMessage.ENTRY ? message : ENTRIES[message.type]
     const { memory } = this.#context
-    memory.append({ kind, term: this.id, from, number, data, voters, members })
+    const entry = { kind, term: this.id, from, number, data, voters, members }
+    if (kind === EntryKind.UPGRADE) memory.appendAll([entry])
+    else memory.append(entry)
     // Entries of a durable state are committed when they are on disk.
     if (!this.#waitsForDisks) this.commit()
     if (kind === EntryKind.VOTERS || kind === EntryKind.UPGRADE) this.#upgrade()
@@ -240,7 +242,7 @@ export class OpenTerm {
     for (const committed of entries) {
       const { kind, from, number } = committed.entry
       if (isSubmitted(kind) && sameReplica(from, self)) pending.committed(number)
-      if (committed.index === log.features.levelAt) output.levelChanged?.(log.features.level)
+      if (log.features.risesAt(committed.index)) output.levelChanged?.(log.features.levelOf(committed.index))
       // Append one more entry, so that the logs on disk record that the switch to durable storage is committed.
       if (committed.index === log.features.durableAt) pending.addSync()
       // The log of a backup ends at index 1. Do not report its start as a loss: the administrator has just restored it.
@@ -255,18 +257,32 @@ export class OpenTerm {
    * Proposes a higher feature level or the switch to durable storage. Any holder with all members' reports may do so.
    */
   #upgrade(): void {
-    const { group, memory, options, securedLength } = this.#context
-    const { log } = memory
-    const { features, voters, membersAt } = log
-    if (options.service === undefined || !this.#follows || this.#upgraded === membersAt) return
-    if (log.isDurable && features.level >= options.service.level) return
-    if (log.votersMayChange || securedLength < Math.max(log.openedAt, features.levelAt)) return
+    const { group, memory, options } = this.#context
+    const { features, voters, isDurable } = memory.log
+    if (options.service === undefined || !this.#follows) return
+    if (isDurable && features.level >= allowedLevelOf(options.service)) return
     const statuses = group.statusesOfAll
     if (statuses === undefined) return
-    const level = commonLevel(voters, statuses)
-    const homes = log.isDurable ? [] : durableHomes(level, voters, statuses)
+    const level = commonLevel(this.#context, voters, statuses)
+    this.#proposeUpgrade(level, isDurable ? [] : durableHomes(level, voters, statuses))
+  }
+
+  finalize(): void {
+    const { service } = this.#context.options
+    if (service === undefined || !this.#follows) return
+    // rule: finalize-spares-older-replicas
+    if (levelLimits(this.#context).some(blocksFinalize)) return
+    this.#proposeUpgrade(service.level, [])
+  }
+
+  #proposeUpgrade(level: number, homes: readonly ReplicaId[]): void {
+    const { memory, securedLength } = this.#context
+    const { features, membersAt, openedAt, votersMayChange } = memory.log
     if (level <= features.level && homes.length === 0) return
-    this.#upgraded = membersAt
+    if (votersMayChange || securedLength < Math.max(openedAt, features.levelAt)) return
+    const proposal = `${membersAt} ${level} ${homes.length}`
+    if (this.#upgraded === proposal) return
+    this.#upgraded = proposal
     this.propose({ kind: EntryKind.UPGRADE, number: membersAt, voters: [level], members: homes })
   }
 
@@ -416,7 +432,7 @@ export class OpenTerm {
     const { log } = memory
     const missed = decodeMissed(bytes)
     if (missed === undefined || log.point.length + missed.entries.length !== missed.length) return undefined
-    for (const entry of missed.entries) memory.append(entry)
+    memory.appendAll(missed.entries)
     memory.stayBehind(false)
     this.#apply(log.commit(missed.committed))
     return missed

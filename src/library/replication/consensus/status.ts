@@ -4,10 +4,11 @@ import type { ReplicaContext } from './context.js'
 import { BASE_LEVEL } from './features.js'
 import type { LogBound } from './journal.js'
 import type { ReplicaLog } from './log.js'
-import { GroupMessage, type StatusReport } from './messages.js'
+import { GroupMessage, type ReleaseMessage, type StatusReport } from './messages.js'
 import { NO_REPLICA } from './replica-id.js'
 import { compareTerms, NO_TERM, type Term } from './term.js'
 import { mayHaveWrites } from './unrelated.js'
+import { allowedLevelOf } from './upgrade.js'
 
 type ReportedLog = Pick<
   StatusReport,
@@ -54,6 +55,13 @@ export function reportedLog(log: ReplicaLog, unreadable?: LogBound): ReportedLog
   }
 }
 
+export function reportedLevels({
+  service,
+}: ReplicaContext['options']): Pick<ReleaseMessage, 'supportedLevel' | 'heldBack'> {
+  const supportedLevel = service?.level ?? BASE_LEVEL
+  return { supportedLevel, heldBack: supportedLevel - allowedLevelOf(service) }
+}
+
 export function hasDurableWrites({ log, remembers, unreadable }: ReplicaContext['memory']): boolean {
   // At the base feature level a report has no `details`, which show the writes beyond the commit index.
   const hasWrites = mayHaveWrites(reportedLog(log, unreadable)) || compareTerms(log.written, NO_TERM) !== 0
@@ -88,7 +96,7 @@ export function statusReports(
     ...options.service?.hosts?.local,
     home: options.home ?? NO_REPLICA,
     promised: journal.promised,
-    supportedLevel: options.service?.level ?? BASE_LEVEL,
+    ...reportedLevels(options),
     ...reportedLog(log, unreadable),
     answered: 0,
     asks: false,

@@ -2,14 +2,102 @@
 // reported. Out: the level and the directories that count, or what is missing for them.
 
 import type { ReplicaStatus } from './choice.js'
-import { BASE_LEVEL } from './features.js'
-import { NO_REPLICA, type ReplicaId, sameReplica } from './replica-id.js'
+import type { ReplicaContext, ServiceOptions } from './context.js'
+import { BASE_LEVEL, V0_1_LEVEL } from './features.js'
+import { NO_REPLICA, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 
-/** The level that all members support. An absent voter may be an older release, so all voters must be among them. */
-export function commonLevel(voters: readonly number[], statuses: readonly ReplicaStatus[]): number {
+/**
+ * A node that keeps the log from rising above `level`.
+ * - `older`: a member supports no higher level.
+ * - `held`: the operator holds the level on a member.
+ * - `behind`: a replica runs, but does not follow the log.
+ * - `down`: a voter is not in the ring.
+ * - `stopped`: a voter has a directory, and no running replica.
+ * - `no replica`: a voter has neither, and its daemon is older, reports no level, or has had a server.
+ */
+export type LevelLimit = { readonly nodeId: number; readonly level: number } & (
+  | { readonly cause: 'older'; readonly pid: number }
+  | { readonly cause: 'held' | 'behind' | 'down' | 'stopped' | 'no replica' }
+)
+
+/** The highest level that this replica supports and its hold allows. */
+export function allowedLevelOf(service: ServiceOptions | undefined): number {
+  return service === undefined ? BASE_LEVEL : Math.min(service.level, service.maxLevel?.() ?? service.level)
+}
+
+/** The level to which a log may rise by itself, or at which a new one starts. `statuses` are those of all members. */
+export function commonLevel(
+  context: ReplicaContext,
+  voters: readonly number[],
+  statuses: readonly ReplicaStatus[],
+  isNew = false,
+): number {
+  const { options, memory } = context
+  const ofMembers = statuses.map(({ report }) => {
+    // rule: any-member-holds-level
+    const heldBack = report.heldBack ?? 0
+    return (report.supportedLevel || BASE_LEVEL) - heldBack
+  })
+  const level = Math.min(allowedLevelOf(options.service), ...ofMembers)
+  if (isNew) {
+    // rule: unknown-founder-is-recent
+    const unknown = V0_1_LEVEL
+    const ofHosts = withoutMember(context, voters).map(node => options.service?.hosts?.of(node)?.supportedLevel)
+    return Math.min(level, ...ofHosts.map(each => each ?? unknown))
+  }
   // rule: upgrade-needs-all-voters
-  if (!voters.every(voter => statuses.some(({ replica }) => replica.nodeId === voter))) return BASE_LEVEL
-  return Math.min(...statuses.map(({ report }) => report.supportedLevel || BASE_LEVEL))
+  const absent = absentVoters(context, voters)
+  return Math.max(memory.log.features.level, Math.min(level, ...absent.map(limit => limit.level)))
+}
+
+/** Everything that keeps the log of an open term below the level of this release. */
+export function levelLimits(context: ReplicaContext): readonly LevelLimit[] {
+  const { group, memory, options } = context
+  const supported = options.service?.level ?? BASE_LEVEL
+  const limits: readonly LevelLimit[] = [
+    ...group.members.flatMap(member => limitsOfMember(context, member)),
+    { nodeId: options.self.nodeId, level: allowedLevelOf(options.service), cause: 'held' },
+    ...absentVoters(context, memory.log.voters),
+  ]
+  return limits.filter(({ level }) => level < supported)
+}
+
+/** A finalize overrides holds and hosts that only vote, but never shuts out a replica that may be older. */
+export function blocksFinalize({ cause }: LevelLimit): boolean {
+  return cause !== 'held' && cause !== 'no replica'
+}
+
+function limitsOfMember({ group }: ReplicaContext, member: ReplicaAddress): readonly LevelLimit[] {
+  const { nodeId, pid } = member
+  if (!group.isHolder(member)) return [{ nodeId, level: BASE_LEVEL, cause: 'behind' }]
+  const { supportedLevel = 0, heldBack = 0 } = group.statusOf(member)?.report ?? group.releaseOf(member) ?? {}
+  const older: LevelLimit = { nodeId, pid, level: supportedLevel || BASE_LEVEL, cause: 'older' }
+  return heldBack === 0 ? [older] : [older, { nodeId, level: supportedLevel - heldBack, cause: 'held' }]
+}
+
+/** The limits of the voters without a member. */
+function absentVoters(context: ReplicaContext, voters: readonly number[]): readonly LevelLimit[] {
+  const { memory, options, nodes } = context
+  const { service } = options
+  // A takeover removes a voter only until it returns, perhaps with its old release.
+  // rule: takeover-keeps-level
+  const mayReturn = service?.followsQuorum === true && memory.log.features.level > BASE_LEVEL
+  return withoutMember(context, mayReturn ? [...voters, ...options.voters] : voters).map((nodeId): LevelLimit => {
+    // rule: busy-voter-keeps-level
+    if (options.excluded?.().includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'behind' }
+    if (!nodes.includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'down' }
+    // The server of a recorded directory may be older than its daemon, or hold the level.
+    // rule: stopped-voter-keeps-level
+    if (withoutHome([nodeId], memory.log.homes).length === 0) return { nodeId, level: BASE_LEVEL, cause: 'stopped' }
+    const host = service?.hosts?.areKnown ? service.hosts.of(nodeId) : undefined
+    // rule: daemon-stands-in-for-replica
+    const level = host === undefined || host.hasStoredState ? BASE_LEVEL : host.supportedLevel
+    return { nodeId, level, cause: 'no replica' }
+  })
+}
+
+function withoutMember({ group }: ReplicaContext, nodes: readonly number[]): readonly number[] {
+  return [...new Set(nodes)].filter(node => !group.members.some(({ nodeId }) => nodeId === node))
 }
 
 /** Returns the directory ids in the status reports, at most one per node. */

@@ -98,7 +98,7 @@ export interface ReplicaOutput {
   /** The last batch in the directory was unreadable, and no other replica has it. */
   droppedBatch?(): void
   /** A member does not support the feature level of the state, and has been refused. */
-  refusedOlder?(member: Member): void
+  refusedOlder?(member: Member, version: string): void
 }
 
 export interface ReplicaHealth {
@@ -123,9 +123,31 @@ export interface ReplicaHealth {
   readonly era: number
 }
 
+export interface NodeVersion {
+  readonly nodeId: number
+  /** The version of corosync-ts, or 'unknown'. */
+  readonly version: string
+}
+
+export interface UpgradeState {
+  readonly featureLevel: number
+  /** The highest feature level of this release. */
+  readonly supportedLevel: number
+  /** The voters, and the other nodes with a replica. A node that runs two versions is listed twice. */
+  readonly nodes: readonly NodeVersion[]
+  /** Why the state stays below `supportedLevel`. */
+  readonly blockedReason?: string
+  /** The part of `blockedReason` that a finalize does not override. */
+  readonly finalizeRefusal?: string
+}
+
 /** The operations of the majority algorithm that concern its lifecycle, not its commands. */
 export interface MajorityControl {
   readonly status: ReplicaHealth
+  /** Undefined while this replica follows no log. */
+  readonly upgrade: UpgradeState | undefined
+  /** Proposes the feature level of this release in spite of holds. It does nothing while there is a `finalizeRefusal`. */
+  finalize(): void
   readonly handover: HandoverState
   /** The ring lacks a majority of the voters. */
   readonly isPartitioned: boolean

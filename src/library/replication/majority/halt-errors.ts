@@ -1,6 +1,7 @@
 // The errors with which a replica stops when it must not join the state of its group. Each says what to do.
 
 import { CsError } from '../../../base/cs-errors.js'
+import { PACKAGE_VERSION } from '../../../base/version.js'
 import { ClusterError } from '../../core/errors.js'
 import type { HaltReason } from '../consensus/context.js'
 
@@ -8,7 +9,7 @@ const HALT_TEXTS: Record<HaltReason, string> = {
   diverged:
     'its committed history differs from that of the other replicas. Keep a copy of its directory for analysis, then ' +
     'move the directory away: the replica then gets the state from the others',
-  outdated: 'the state uses features of a later release. Upgrade this process',
+  outdated: `the state uses features of a later release. Upgrade this process, which runs version ${PACKAGE_VERSION}`,
   'old cluster':
     'the cluster was restored from a backup, and the directory of this replica belongs to the old cluster. Move the ' +
     'directory away: the replica then gets the restored state',

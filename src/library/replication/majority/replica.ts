@@ -27,6 +27,7 @@ import type {
   ReplicaState,
   ReplicationAlgorithm,
   StateMachine,
+  UpgradeState,
 } from '../machine/types.js'
 import type { ReplicaDirectory } from '../storage/directory.js'
 import type { FoundFiles } from '../storage/read-files.js'
@@ -35,6 +36,7 @@ import { haltError } from './halt-errors.js'
 import { QuorumFollower } from './quorum-follower.js'
 import { ReadBarriers } from './read-barriers.js'
 import { replicaHealth } from './status.js'
+import { upgradeState, versionOfMember } from './upgrade-status.js'
 import { VoterChanges } from './voter-changes.js'
 
 /** The storage of a replica. The simulator has its own implementation. */
@@ -261,6 +263,15 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   get status(): ReplicaHealth {
     return replicaHealth(this.#core, this.#state === 'active')
+  }
+
+  get upgrade(): UpgradeState | undefined {
+    return upgradeState(this.#core)
+  }
+
+  finalize(): void {
+    this.#core.finalize()
+    this.#options.output.wake()
   }
 
   get handover(): HandoverState {
@@ -602,7 +613,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   refusedOlder(replica: ReplicaId): void {
-    this.#options.output.refusedOlder?.(replica)
+    this.#options.output.refusedOlder?.(replica, versionOfMember(this.#core, replica))
   }
 
   halted(reason: HaltReason): void {

@@ -9,13 +9,10 @@ import { addToFingerprint, NO_FINGERPRINT, NO_TERM } from '../consensus/term.js'
 import { encodeSnapshot } from '../machine/queue.js'
 
 /** `restoredAt` is the new cluster id: a positive integer above that of the cluster that was backed up. */
-function restoredHistory(restoredAt: number): Uint8Array {
+function restoredHistory(restoredAt: number, level: number): Uint8Array {
   const stateId = addToFingerprint(NO_FINGERPRINT, [restoredAt >>> 0, Math.floor(restoredAt / 2 ** 32), 1])
   const log = new ReplicaLog()
-  log.inherit(
-    { stateId, voters: [], homes: [], level: FEATURE_LEVEL },
-    { term: NO_TERM, length: 1, fingerprint: stateId },
-  )
+  log.inherit({ stateId, voters: [], homes: [], level }, { term: NO_TERM, length: 1, fingerprint: stateId })
   log.features.restoredAt = restoredAt
   const fields = new FieldWriter()
   log.write(fields)
@@ -26,6 +23,7 @@ function restoredHistory(restoredAt: number): Uint8Array {
 export function restoredImage(
   machineSnapshot: Uint8Array,
   restoredAt: number,
+  level = FEATURE_LEVEL,
 ): { readonly length: number; readonly image: ReplicaImage } {
-  return { length: 1, image: { history: restoredHistory(restoredAt), state: encodeSnapshot(machineSnapshot) } }
+  return { length: 1, image: { history: restoredHistory(restoredAt, level), state: encodeSnapshot(machineSnapshot) } }
 }

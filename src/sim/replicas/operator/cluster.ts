@@ -9,7 +9,7 @@ import { CommitViolation } from '../judge.js'
 import { OperatorJudge } from './judge.js'
 import type { DiskFactory, NodeDisk, RestoredLog } from './node-disk.js'
 import type { ClusterPlan } from './plan.js'
-import { ServiceProcess, TURNS_PER_SECOND } from './process.js'
+import { type ReleaseOptions, ServiceProcess, TURNS_PER_SECOND } from './process.js'
 import { isInWholeRing, SimQuorum } from './quorum.js'
 
 /** The maximum time for which a starting node stays on a single-node ring. */
@@ -29,6 +29,7 @@ export class OperatedNode {
   disk: NodeDisk | undefined
   /** True if the node runs the old release, which supports only feature level 1 and has no directory. */
   isOld = false
+  release: ReleaseOptions | undefined
   /** True if the node starts without its directory, like a client that finds no coordination server. */
   ignoresDisk = false
   /** True if the node's replica is expected to stop with an error. */
@@ -293,10 +294,10 @@ export class OperatedCluster {
     const directory = node.disk?.directory
     if (node.host.ring === undefined || (directory === undefined && this.#usesDisk(node))) return
     const { plan, judge } = this
-    const { isOld, changing } = node
+    const { isOld, release, changing } = node
     const configuration = () => node.lists ?? this.lists
     node.starting = undefined
-    node.process = new ServiceProcess({ self, plan, judge, isOld, directory, configuration, changing })
+    node.process = new ServiceProcess({ self, plan, judge, isOld, release, directory, configuration, changing })
     this.tell(`${node.process.name} starts${directory === undefined ? ' without a directory' : ''}`)
     this.#lastEventAt = this.turns
     this.#bus.join(node.host, node.process)

@@ -5,6 +5,7 @@
 import type { ChangingList, NodeLists } from '../../../library/core/configured-nodes.js'
 import type { Member, MemberChange } from '../../../library/core/events.js'
 import { includesMember } from '../../../library/core/members.js'
+import type { ServiceOptions } from '../../../library/replication/consensus/context.js'
 import { FEATURE_LEVEL } from '../../../library/replication/consensus/features.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
 import type { ReplicaOutput, StateMachine } from '../../../library/replication/machine/types.js'
@@ -23,12 +24,16 @@ const HAND_OVER_TURNS = 8 * TURNS_PER_SECOND
 const ABSENT_TURNS = TURNS_PER_SECOND
 const ROTATION_TURNS = 2 * TURNS_PER_SECOND
 
+/** The release of a process, if it is not the current one without a hold. */
+export type ReleaseOptions = Partial<Pick<ServiceOptions, 'level' | 'maxLevel' | 'version' | 'hosts'>>
+
 export interface ProcessOptions {
   readonly self: ReplicaId
   readonly plan: ClusterPlan
   readonly judge: OperatorJudge
   /** True for the old release, which supports only feature level 1. */
   readonly isOld: boolean
+  readonly release?: ReleaseOptions | undefined
   readonly directory: StateDirectory | undefined
   readonly configuration: () => NodeLists
   readonly changing?: ChangingList | undefined
@@ -67,7 +72,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   #turns = 0
   #repliesDueAt: number | undefined
 
-  constructor({ self, plan, judge, isOld, directory, configuration, changing }: ProcessOptions) {
+  constructor({ self, plan, judge, isOld, release, directory, configuration, changing }: ProcessOptions) {
     const { nodeId, pid, incarnation } = self
     const { commitsInMemory } = plan
     this.nodeId = nodeId
@@ -96,6 +101,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
             followsQuorum: plan.quorum !== undefined,
             pauses: this.pauses,
             refusal: REFUSAL,
+            ...release,
           },
     })
     if (!plan.hasSafeDelivery) this.replica.confirmByMessage()

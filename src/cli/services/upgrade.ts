@@ -1,0 +1,43 @@
+// `corosync-services --versions` and `--finalize-upgrade`, and the listing's lines about an upgrade. In: a cluster, or
+// the upgrade status of its services. Out: lines of text.
+
+import type { Cluster } from '../../library/cluster.js'
+import type { UpgradeStatus } from '../../library/coordination/backend/server-requests.js'
+import { linesByText } from '../../library/coordination/backend/service-status.js'
+import type { Terminal } from '../tool.js'
+import { servicesFailure } from './options.js'
+
+export async function finalizeCommand(cluster: Cluster, terminal: Terminal): Promise<void> {
+  const switched = await cluster.finalizeUpgrade()
+  terminal.out(switched.length === 0 ? 'the upgrade is already finalized' : `finalized: ${switched.join(', ')}`)
+}
+
+export async function showVersions(cluster: Cluster, terminal: Terminal): Promise<void> {
+  const lines = upgradeLines(await cluster.upgradeStatus())
+  if (lines.length === 0) {
+    throw servicesFailure('the versions are unknown: no coordination server of this release has the state on this node')
+  }
+  for (const line of lines) terminal.out(line)
+}
+
+/** Empty if all services have the level of this release. */
+export function pendingUpgradeLines(services: readonly UpgradeStatus[]): readonly string[] {
+  return services.some(each => each.featureLevel < each.supportedLevel) ? upgradeLines(services) : []
+}
+
+function upgradeLines(services: readonly UpgradeStatus[]): readonly string[] {
+  const [first] = services
+  if (first === undefined) return []
+  const lines = linesByText(services.map(status => [status.service, levelText(status)]))
+  const nodes = services.flatMap(each => each.nodes).sort((a, b) => a.nodeId - b.nodeId)
+  const versions = new Set(nodes.map(({ nodeId, version }) => `node ${nodeId}: ${version}`))
+  return [
+    `versions: ${[...versions].join(', ')}`,
+    ...(lines.length === 1 ? [`feature level: ${levelText(first)}`] : lines.map(line => `feature level of ${line}`)),
+  ]
+}
+
+function levelText({ featureLevel, supportedLevel, blockedReason }: UpgradeStatus): string {
+  if (featureLevel === supportedLevel) return `${featureLevel}`
+  return `${featureLevel} of ${supportedLevel}: ${blockedReason ?? 'the switch is in progress'}`
+}
