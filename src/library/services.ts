@@ -1,9 +1,13 @@
 // The table of coordination services, and the operations that find a service by its name. All services start together
 // on every voter, because a first start needs all voters. In: names of services. Out: their replicas.
 
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { CsError } from '../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
+import { serviceFolderName } from './coordination/backend/service-directories.js'
 import { type AnyServiceReplica, loadedReplicas } from './coordination/backend/service-replica.js'
+import { storageOf } from './coordination/backend/service-storage.js'
 import { isServiceConfigured } from './coordination/backend/service-voters.js'
 import { channelServiceOf } from './coordination/channels/api.js'
 import { lockServiceOf } from './coordination/locks/api.js'
@@ -16,6 +20,8 @@ import { settledWithin } from './core/wait-options.js'
 
 /** A start waits this long for the services to join their groups. Reading a large directory may take longer. */
 const JOIN_MS = 1000
+/** The same with new directories. The next node of a rolling replacement hands over only to replicas that have joined. */
+const FIRST_JOIN_MS = 15_000
 
 interface Service {
   readonly replica: AnyServiceReplica
@@ -76,6 +82,8 @@ export async function runningServices(cluster: ClusterHandle): Promise<readonly 
 
 /** Starts replicas of the named services, if they are configured. Resolves when they have joined their groups. */
 export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Promise<void> {
+  const { path } = storageOf(cluster)
+  const isNew = path !== undefined && names.some(name => !existsSync(join(path, serviceFolderName(name))))
   const joins: Promise<void>[] = []
   const hold = async (name: string): Promise<void> => {
     const replica = await serviceReplica(cluster, name)
@@ -90,7 +98,7 @@ export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Pro
   })
   state.done = Promise.all([state.done, loading]).then(() => {})
   return settledWithin(
-    JOIN_MS,
+    isNew ? FIRST_JOIN_MS : JOIN_MS,
     loading.then(() => Promise.all(joins)),
   )
 }

@@ -7,18 +7,22 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
 import { type Cluster, startNode } from '../../../../../src/index.js'
 import { serviceVoters } from '../../../../../src/library/coordination/backend/service-voters.js'
 import { codeOf } from '../../../../../src/library/saforum/common/session.js'
 import { fakeCluster } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 import { ListedNodesMap } from '../../../../support/library/listed-nodes.js'
+import { Child } from '../../../../support/processes/child.js'
 import { freeUdpPort } from '../../../../support/processes/free-port.js'
+
+const DEPLOYED_NODE = fileURLToPath(new URL('../../../../support/library/deployed-node.js', import.meta.url))
 
 async function startPair(t: TestContext, quorum: Record<string, string | number>): Promise<[Cluster, Cluster]> {
   const port = await freeUdpPort()
   const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
-  const start = (nodeId: number) => startNode({ config: { nodeId, nodes, port, quorum }, engine: 'dgram' })
+  const start = (nodeId: number) => startNode({ config: { nodeId, nodes, port, quorum, token: 5000 }, engine: 'dgram' })
   const pair = await Promise.all([start(1), start(2)])
   t.after(() => Promise.all(pair.map(cluster => cluster.close())))
   while (pair.some(cluster => cluster.members.length < 2)) await pause(10)
@@ -44,6 +48,25 @@ describe('with "shared_state: follow", one of two nodes continues', { concurrenc
       assert.equal(await two.map('settings').get('colour'), 'red')
     })
   }
+
+  it('unless it was paused while the other one wrote', async t => {
+    const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
+    const config = { nodes, port: await freeUdpPort(), token: 2000, quorum: { shared_state: 'follow' } }
+    const optionsOf = (nodeId: number) => ({ config: { ...config, nodeId }, memoryOnly: true, handOverMs: 0 })
+    const two = new Child(process.execPath, [DEPLOYED_NODE, JSON.stringify(optionsOf(2))])
+    t.after(() => two.kill('SIGKILL'))
+    const one = await startNode(optionsOf(1))
+    t.after(() => one.close())
+    await two.until(/^20$/m, 30_000)
+    await one.ready({ waitMs: 30_000 })
+    two.kill('SIGSTOP')
+    while (one.members.length > 1) await pause(10)
+    await one.map('counters').set('count', 0)
+    await one.close()
+    two.kill('SIGCONT')
+    await two.ended
+    assert.match(two.stderr, /node 1 may have continued alone/)
+  })
 })
 
 describe('a member list of one', () => {
