@@ -65,7 +65,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            engine/node runtime/ipc runtime/recorder runtime/executive library/core
                            library/replication library/membership`,
   'daemon':               `engine/config engine/services runtime/log runtime/recorder runtime/observe
-                           runtime/executive library/remote library/health library/availability`,
+                           runtime/executive library/remote library/coordination library/health library/availability`,
   'cli':                  `engine/totem engine/config engine/services runtime/log runtime/recorder
                            runtime/observe runtime/executive library/core library/remote
                            library/coordination library/health library/availability library/saforum library sim daemon

@@ -9,6 +9,36 @@ const STRAY_NODE = 'a stray node meets a working cluster'
 /** `firstSeed` only saves time, where few timings show the fault. */
 const TABLE: readonly (readonly [words: string, script: string, change: Change, firstSeed?: number])[] = [
   [
+    'a marked host counts as empty',
+    'the restored directory is unreadable at first',
+    set('marked-host-is-unknown', 'false'),
+  ],
+  [
+    'a state starts before the host reports are read',
+    'the host reports are late after a restore',
+    skip('founding-waits-for-host-reports'),
+  ],
+  [
+    'a client on a marked host counts as empty',
+    'the restored host has a C daemon and a client',
+    skip('client-reports-marker'),
+  ],
+  [
+    'a C daemon of a durable cluster counts as a tie-breaker',
+    'the restored host has only a C daemon',
+    rewrite('durable-cluster-needs-unreported-hosts', 'if ($1) return false'),
+  ],
+  [
+    'a new directory hides the previous one',
+    'all servers start with the wrong directory',
+    rewrite('other-directory-blocks-new-state', 'if ($1) return false'),
+  ],
+  [
+    'a client vouches for a voter that may have continued alone',
+    'the node that continued alone returns without its directory',
+    skip('out-of-sync-needs-all-directories'),
+  ],
+  [
     'a replica is not sure after the others have said that they leave',
     'a clean rolling restart in memory',
     force('sure-after-departures', false),

@@ -32,6 +32,11 @@ export function caughtIn(path: string, table: Table): readonly TestedMutation[] 
 const NO_PROMISE = JSON.stringify({ count: 0, value: NO_TERM })
 
 export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('coordination/backend/service-storage', {
+    'fails with the cause while a directory is unusable': [
+      ['an unusable directory gives way to memory', skip('unusable-directory-is-an-error')],
+    ],
+  }),
   ...caughtIn('coordination/backend/ring-pauses', {
     'include a long delay': [['a paused daemon goes unnoticed', set('engine-reports-pause', '0')]],
     'include any stall': [['no record means no pause', set('gap-is-pause', '0')]],

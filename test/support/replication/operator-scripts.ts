@@ -14,6 +14,7 @@ import type { ClusterPlan } from '../../../src/sim/replicas/operator/plan.js'
 import { snapshotOf, TURNS_PER_SECOND } from '../../../src/sim/replicas/operator/process.js'
 import { runOperatorHistory } from '../../../src/sim/replicas/operator/run.js'
 import { writeMissingIn } from '../../../src/sim/replicas/operator/state-tree.js'
+import * as founding from './founding-scripts.js'
 import * as levels from './level-scripts.js'
 import * as twoClusters from './two-cluster-scripts.js'
 
@@ -45,6 +46,7 @@ const UPGRADE = { ...DURABLE, setup: 'upgrade' } as const
 const DEVICE = { ...DURABLE, setup: 'device', nodes: [1, 2], voters: [1, 2] } as const
 const BOTH_SIDES = { ...DEVICE, setup: 'both sides' } as const
 const DAEMONS = { isEmbedded: false }
+const C_DAEMONS = { ...DURABLE, ...DAEMONS, hasSafeDelivery: false }
 const FOREVER = Number.POSITIVE_INFINITY
 
 function split({ cluster }: Operator, ...side: readonly OperatedNode[]): void {
@@ -118,6 +120,24 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     play: levels.oldVoterIsBusy,
   },
   'the old one of two nodes restarts': { plan: DEVICE, startsNodes: true, play: levels.oldVoterRestarts },
+
+  // Directories that have not been read.
+
+  'the restored directory is unreadable at first': { plan: DURABLE, play: founding.restoredNodeStartsAs('unreadable') },
+  'the host reports are late after a restore': {
+    plan: { ...DURABLE, ...DAEMONS },
+    play: founding.restoredNodeStartsAs('daemon', { areReportsLate: true }),
+  },
+  'the restored host has a C daemon and a client': { plan: C_DAEMONS, play: founding.restoredNodeStartsAs('client') },
+  'the restored host has only a C daemon': {
+    plan: C_DAEMONS,
+    play: founding.restoredNodeStartsAs('daemon', { areHostsNew: false }),
+  },
+  'all servers start with the wrong directory': { plan: { ...DURABLE, ...DAEMONS }, play: founding.wrongDirectories },
+  'the node that continued alone returns without its directory': {
+    plan: { ...DURABLE, ...DAEMONS, setup: 'device' },
+    play: founding.soleWriterHasNoServer,
+  },
 
   // Restarts.
 

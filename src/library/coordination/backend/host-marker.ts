@@ -2,7 +2,7 @@
 // It is a file in the daemon's state directory, wherever the state itself is. In: the node's default folder, which is
 // in that directory too. Out: what the host may have stored. An error of the file system never counts as "nothing".
 
-import { readdir, readFile } from 'node:fs/promises'
+import { readdir, readFile, readlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { replaceFileSync } from '../../../base/sys/durable-files.js'
 import { PACKAGE_VERSION } from '../../../base/version.js'
@@ -60,7 +60,7 @@ export async function mayHoldState(folder: string): Promise<boolean> {
     const names = (await readdir(folder)).filter(name => name !== 'lost+found')
     return (await Promise.all(names.map(name => mayHoldLog(join(folder, name))))).includes(true)
   } catch (error) {
-    return !isAbsence(error)
+    return mayHide(folder, error)
   }
 }
 
@@ -69,8 +69,13 @@ export async function mayHoldLog(directory: string): Promise<boolean> {
   try {
     return (await readdir(directory)).some(name => fileNumber(name) !== undefined || name.startsWith(DAMAGED_PREFIX))
   } catch (error) {
-    return !isAbsence(error)
+    return mayHide(directory, error)
   }
+}
+
+/** True if a directory that could not be listed may exist. A dangling link may lead to a volume that is not mounted. */
+async function mayHide(path: string, error: unknown): Promise<boolean> {
+  return !isAbsence(error) || (await readlink(path).catch(() => undefined)) !== undefined
 }
 
 export function isAbsence(error: unknown): boolean {

@@ -4,7 +4,7 @@
 
 import type { RingHosts } from './context.js'
 import { BASE_LEVEL, V0_2_LEVEL } from './features.js'
-import { unreadStorage } from './founding.js'
+import { unreadStorage, withoutReadDirectory } from './founding.js'
 import type { StatusReport } from './messages.js'
 import { isBackup, isVoter, type PrecedenceRules, restoredAtOf, withoutSuperseded } from './precedence.js'
 import {
@@ -59,7 +59,7 @@ export interface ChoiceInput extends PrecedenceRules {
  * - `memory`: a majority is present, but too many have restarted and may have lost committed entries.
  * - `disk`: too few voters have completed a required disk write.
  * - `nodes`: no replica here holds a state, and one of these nodes may.
- * - `unread`: no replica here holds a state, and these nodes have stored one that no replica has read.
+ * - `unread`: these nodes have a directory that no replica has read, and that may have the latest state.
  * - `states`: two states were created independently.
  * - `witness`: only witnesses know of the last commands, which these nodes may have.
  * - `damaged`: a directory is damaged, and these nodes may have the entries that it lost.
@@ -153,6 +153,10 @@ function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], sile
     const isInSync = answers.some(({ report }) => report.isInSync)
     // rule: out-of-sync-needs-all-voters
     if (absent.length > 0 && !isInSync && !isOrdered) return none('voters', absent)
+    // Only its directory shows whether it has.
+    const unread = isDurable ? withoutReadDirectory(voters, answers) : []
+    // rule: out-of-sync-needs-all-directories
+    if (unread.length > 0 && !isInSync && !isOrdered) return none('unread', unread)
   }
   const replacesHomes = !isOrdered && /* rule: half-of-the-directories-suffice */ mayReplaceHomes(known, answers, input)
   const verdict = isOrdered

@@ -32,3 +32,8 @@ export function unreadStorage(
   const unread = candidates.filter(isUnread)
   return unread.length === 0 ? undefined : { kind: 'unread', nodes: unread }
 }
+
+/** The voters without a replica that has their directory. An empty one does not count while another has a state. */
+export function withoutReadDirectory(voters: readonly number[], answers: readonly ReplicaStatus[]): readonly number[] {
+  return withoutHome(voters, homesOf(answers.filter(({ report }) => !report.hasUnreadState || report.point.length > 0)))
+}

@@ -10,7 +10,7 @@ export interface ReplicaObstacle {
    * - `memory`: the voters are present, but have restarted without the state.
    * - `disk`: the voters have not written the state to disk.
    * - `nodes`: no replica has a state, and a missing node may have one.
-   * - `unread`: no replica has a state, and these nodes have stored one that has not been read.
+   * - `unread`: these nodes have a directory that has not been read, and that may have the latest state.
    * - `states`: two states were created independently.
    * - `witness`: only a witness knows of the last commands.
    * - `answers`: replicas have not replied.
@@ -89,7 +89,7 @@ function textOf(kind: Obstacle['kind'], nodes: readonly number[], advice: Obstac
       return (
         `${list} ${has} a state directory that has not been read: start the coordination server ` +
         '(corosync-services serve) or the application there with that directory, or see its log for why it cannot ' +
-        `open it; to start without the stored state, ${order}`
+        `open it; to give up what is stored there, ${order}`
       )
     case 'states':
       return `${list} ${has} a state that began independently: close the replicas of one state`

@@ -1,11 +1,15 @@
 // A cluster of nodes with one replica of a service each, on the idealised ring. In: what an operator or a fault does to
 // a node, and turns in which every node makes some progress. No call blocks: a start or a stop takes several turns.
 
+import { PACKAGE_VERSION } from '../../../base/version.js'
+import type { HostReport } from '../../../base/wire/host-report.js'
 import type { ChangingList, NodeLists } from '../../../library/core/configured-nodes.js'
+import { FEATURE_LEVEL } from '../../../library/replication/consensus/features.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
 import type { Prng } from '../../prng.js'
 import { type BusHost, SafeBus } from '../bus.js'
 import { CommitViolation } from '../judge.js'
+import { SimHosts } from './hosts.js'
 import { OperatorJudge } from './judge.js'
 import type { DiskFactory, NodeDisk, RestoredLog } from './node-disk.js'
 import type { ClusterPlan } from './plan.js'
@@ -21,6 +25,8 @@ const STALL_RATE = 0.15
 /** Clients run at full load for this long after a ring or process change. More load would only slow the run. */
 const BUSY_TURNS = 25
 const QUIET_LOAD = 0.1
+/** A replica that needs the host reports gets them at this interval. */
+const REPORT_TURNS = 3
 
 export class OperatedNode {
   readonly id: number
@@ -32,6 +38,14 @@ export class OperatedNode {
   release: ReleaseOptions | undefined
   /** True if the node starts without its directory, like a client that finds no coordination server. */
   ignoresDisk = false
+  /** True while the directory cannot be opened, so that the replica does not start. */
+  isDiskUnreadable = false
+  /** The directory that has the node's state, while its server runs with another one. */
+  unusedDisk: NodeDisk | undefined
+  /** The marker of the host. For an embedded node, it stands for the files in the directory. */
+  marker: { wasDurable: boolean } | undefined
+  /** The turn until which the replica cannot read the host reports. */
+  reportsDelayedUntil = 0
   /** True if the node's replica is expected to stop with an error. */
   isUnwelcome = false
   /** The node's own configuration, if it differs from that of the cluster. */
@@ -112,6 +126,8 @@ export class OperatedCluster {
   /** Gives a stopped node an empty or restored directory, if the plan has one for it. */
   replaceDisk(node: OperatedNode, restored?: RestoredLog): void {
     if (this.plan.onDisk.includes(node.id)) node.disk = this.#createDisk(this.#prng, restored)
+    if (restored !== undefined && node.disk !== undefined) node.marker = { wasDurable: false }
+    else if (this.plan.isEmbedded) node.marker = undefined
   }
 
   startDaemon(node: OperatedNode): void {
@@ -128,6 +144,10 @@ export class OperatedCluster {
   start(node: OperatedNode): void {
     if (!node.isStopped) return
     this.startDaemon(node)
+    if (this.#usesDisk(node)) {
+      if (node.isDiskUnreadable) return
+      node.marker ??= { wasDurable: false }
+    }
     node.starting = { nodeId: node.id, pid: 1, incarnation: ++this.#incarnations }
     if (this.#usesDisk(node)) node.disk?.open(node.starting)
   }
@@ -297,7 +317,9 @@ export class OperatedCluster {
     const { isOld, release, changing } = node
     const configuration = () => node.lists ?? this.lists
     node.starting = undefined
-    node.process = new ServiceProcess({ self, plan, judge, isOld, release, directory, configuration, changing })
+    const hasUnreadState = directory === undefined ? node.marker !== undefined : node.unusedDisk !== undefined
+    const hosts = new SimHosts({ hasUnreadState, wasDurable: node.marker?.wasDurable === true })
+    node.process = new ServiceProcess({ self, hosts, plan, judge, isOld, release, directory, configuration, changing })
     this.tell(`${node.process.name} starts${directory === undefined ? ' without a directory' : ''}`)
     this.#lastEventAt = this.turns
     this.#bus.join(node.host, node.process)
@@ -310,12 +332,30 @@ export class OperatedCluster {
     if (process.decisions.length > 0 && prng.chance(0.3)) process.handleDecision()
     if (this.#quorum !== undefined && !node.isPaused && prng.chance(0.3)) process.pauses.answer()
     if (process.inbox.length > 0) for (let i = prng.int(3 * MESSAGES_PER_TURN); i > 0; i--) process.handleEvent()
+    if (this.turns % REPORT_TURNS === 0) this.#exchangeHostFacts(node, process)
     process.runTimers()
     for (let bytes = process.replica.take(); bytes !== undefined; bytes = process.replica.take()) {
       this.#bus.send(node.host, process, bytes)
     }
     if (process.failure !== undefined) this.#failed(node, process)
     else if (node.stopping !== undefined) this.#handOver(node, process)
+  }
+
+  #exchangeHostFacts(node: OperatedNode, process: ServiceProcess): void {
+    const { marker, host, isPaused, reportsDelayedUntil } = node
+    const { hosts, replica } = process
+    if (marker?.wasDurable === false && !this.plan.isEmbedded && this.#usesDisk(node))
+      marker.wasDurable = process.isDurable
+    if (hosts.areKnown || isPaused || reportsDelayedUntil > this.turns) return
+    const reports = new Map<number, HostReport>()
+    for (const other of this.nodes) {
+      // C daemons and the old release send no report.
+      if (!this.plan.hasSafeDelivery || other.isOld || !host.ring?.hosts.includes(other.host)) continue
+      const hasStoredState = other.marker !== undefined
+      reports.set(other.id, { version: PACKAGE_VERSION, supportedLevel: FEATURE_LEVEL, hasStoredState })
+    }
+    hosts.update(reports)
+    replica.hostsChanged()
   }
 
   #failed(node: OperatedNode, { name, failure }: ServiceProcess): void {

@@ -18,6 +18,7 @@ export const OPERATOR_SIGHTS = [
   'voters changed',
   'directory damaged',
   'last batch dropped',
+  'waited for an unread directory',
   'flushed',
   'locks recovered',
   'continued alone',

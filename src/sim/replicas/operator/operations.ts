@@ -12,7 +12,7 @@ import { snapshotOf, TURNS_PER_SECOND } from './process.js'
 export type Procedure = (operator: Operator) => Turns
 
 /** Permits the data loss that is possible if replicas crash faster than the state is transferred. */
-function excuseCrashes(operator: Operator): void {
+export function excuseCrashes(operator: Operator): void {
   const { judge, plan } = operator.cluster
   if (plan.quorum === 'both sides') judge.excuse('merge')
   if (operator.isDurable) {
@@ -169,8 +169,8 @@ export function* flappingNetwork(operator: Operator): Turns {
 }
 
 /**
- * After a power cut, clients start before the coordination servers. The state on disk must win over their in-memory
- * state.
+ * After a power cut, clients start before coordination servers that could not write their markers. The state on disk
+ * must win over the clients' in-memory state.
  */
 export function* clientsFirst(operator: Operator): Turns {
   const { cluster, prng } = operator
@@ -180,7 +180,10 @@ export function* clientsFirst(operator: Operator): Turns {
   excuseCrashes(operator)
   judge.excuse('memory')
   for (const node of nodes) cluster.cutPower(node)
-  for (const node of nodes) cluster.startDaemon(node)
+  for (const node of nodes) {
+    node.marker = undefined
+    cluster.startDaemon(node)
+  }
   const late = prng.pick(cluster.voters)
   yield* replaceByClients(
     operator,

@@ -11,6 +11,7 @@ import type { ReplicaId } from '../../../library/replication/consensus/replica-i
 import type { ReplicaOutput, StateMachine } from '../../../library/replication/machine/types.js'
 import { MajorityReplica, type StateDirectory } from '../../../library/replication/majority/replica.js'
 import type { BusEvent, BusProgram } from '../bus.js'
+import type { SimHosts } from './hosts.js'
 import { type JudgedProcess, type OperatorJudge, RECOVERED } from './judge.js'
 import type { ClusterPlan } from './plan.js'
 import { SimPauses } from './quorum.js'
@@ -29,6 +30,7 @@ export type ReleaseOptions = Partial<Pick<ServiceOptions, 'level' | 'maxLevel' |
 
 export interface ProcessOptions {
   readonly self: ReplicaId
+  readonly hosts: SimHosts
   readonly plan: ClusterPlan
   readonly judge: OperatorJudge
   /** True for the old release, which supports only feature level 1. */
@@ -57,6 +59,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   readonly decisions: { readonly ringSeq: number; readonly isQuorate: boolean }[] = []
   /** The pauses of this node's ring, and the replica's view of them. */
   readonly pauses = new SimPauses()
+  readonly hosts: SimHosts
   readonly replica: MajorityReplica<StateNode>
   state: StateNode
   readonly replaced: StateNode[] = []
@@ -72,11 +75,12 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   #turns = 0
   #repliesDueAt: number | undefined
 
-  constructor({ self, plan, judge, isOld, release, directory, configuration, changing }: ProcessOptions) {
+  constructor({ self, hosts, plan, judge, isOld, release, directory, configuration, changing }: ProcessOptions) {
     const { nodeId, pid, incarnation } = self
     const { commitsInMemory } = plan
     this.nodeId = nodeId
     this.pid = pid
+    this.hosts = hosts
     this.name = `${nodeId}:${incarnation}${isOld ? ' (old)' : ''}`
     this.isOld = isOld
     this.hasSafeDelivery = plan.hasSafeDelivery
@@ -100,6 +104,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
             commitsInMemory,
             followsQuorum: plan.quorum !== undefined,
             pauses: this.pauses,
+            hosts,
             refusal: REFUSAL,
             ...release,
           },
@@ -200,6 +205,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     const event = this.inbox.shift()
     if (event === undefined) return
     const { replica } = this
+    if (event.kind === 'members' || event.kind === 'ring') this.hosts.areKnown = false
     switch (event.kind) {
       case 'members':
         this.#changeMembers(event.members, event.isOfRing)

@@ -27,10 +27,12 @@ import {
 import { Operator, type Turns } from './operator.js'
 import { busySurvivor, pausedVoters } from './pauses.js'
 import { type ClusterPlan, planCluster, SETUPS, type Setup } from './plan.js'
+import { powerCutAndAnyOrder, restoreAndAnyOrder } from './start-orders.js'
 
 const OPERATIONS_PER_HISTORY = 2
 
 const RESTARTS = [cleanRollingRestart, killedRollingRestart, restartOfAll, storm, flappingNetwork]
+const START_ORDERS = [powerCutAndAnyOrder, powerCutAndAnyOrder, restoreAndAnyOrder]
 const ON_DISK = [
   ...RESTARTS,
   storm,
@@ -40,6 +42,7 @@ const ON_DISK = [
   backupAndRestore,
   restartOfVoters,
   clientsFirst,
+  ...START_ORDERS,
   rollOntoNewDisks,
 ]
 const FOLLOWING = [
@@ -53,6 +56,7 @@ const FOLLOWING = [
   pausedVoters,
   pausedVoters,
   busySurvivor,
+  ...START_ORDERS,
 ]
 const OPERATIONS: Readonly<Record<Setup, readonly Procedure[]>> = {
   memory: [...RESTARTS, cleanRollingRestart, changeOfVoters, restartOfVoters],

@@ -305,9 +305,25 @@ describe('the message of the configuration map', () => {
   it('reads and is written as captured', () => {
     assert.deepEqual(read(samples.CMAP_MCAST), { reason: CmapReason.sync, configVersion: 7n })
     assert.deepEqual(
-      written(CMAP_MCAST_LENGTH_MAX, (buf, off) => writeCmapMcast({ reason: 0, configVersion: 7n }, buf, off, true)),
+      written(336, (buf, off) => writeCmapMcast({ reason: 0, configVersion: 7n }, buf, off, true)),
       samples.CMAP_MCAST,
     )
+  })
+
+  it('carries a host report in a second item, and drops one that could forge the line of another node', () => {
+    for (const little of [true, false]) {
+      const through = (hostReport: string) => {
+        const message = { reason: 0, configVersion: 7n, hostReport }
+        return read(
+          written(CMAP_MCAST_LENGTH_MAX, (buf, off) => writeCmapMcast(message, buf, off, little)),
+          little,
+        )
+      }
+      const longest = '1 5 0.2.0'.padEnd(30, '-')
+      assert.deepEqual(through(longest), { reason: 0, configVersion: 7n, hostReport: longest })
+      for (const bad of ['1 5 a\n2 0 5 a'.padEnd(30), `${longest}-`])
+        assert.deepEqual(through(bad), { reason: 0, configVersion: 7n })
+    }
   })
 
   it('is 328 bytes long without a version', () => {

@@ -41,6 +41,8 @@ const SAMPLES: readonly AnyGroupMessage[] = [
     isRecovering: false,
     isDamaged: true,
     isInSync: false,
+    hasUnreadState: true,
+    wasDurable: false,
     details: undefined,
   },
   {

@@ -1,0 +1,125 @@
+// A host that has stored state, with a real daemon: what its clients and servers do while that state is not read.
+
+import assert from 'node:assert/strict'
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { type Cluster, connect } from '../../../src/index.js'
+import { readHostReports } from '../../../src/library/coordination/backend/host-reports.js'
+import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { Child } from '../../support/processes/child.js'
+import { until } from '../../support/testbed/testbed.js'
+
+const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
+const WAIT_MS = 60_000
+let hosts = 0
+
+async function startHost(t: TestContext) {
+  const prefix = `corosync-stored-${process.pid}-${++hosts}-`
+  const daemon = await SingleDaemon.start(prefix, { totem: 'cluster_name: shop' })
+  t.after(() => daemon.end())
+  await daemon.child.until(READY, WAIT_MS)
+  return {
+    daemon,
+    data: join(daemon.folder, 'data'),
+    marker: join(daemon.folder, 'state/marker-services-shop-7'),
+    /** Runs `use` with a client, and with a server unless `options` is undefined. */
+    async run(options: readonly string[] | undefined, use: (client: Cluster, server?: Child) => Promise<unknown>) {
+      const server =
+        options && new Child(process.execPath, [SERVICES, 'serve', ...options], { env: daemon.environment })
+      const client = await connect({ prefix, log: () => {} })
+      client.context.serverSocket = daemon.environment.COROSYNC_SERVICES_SOCKET
+      try {
+        await server?.until(/serves programs/, WAIT_MS)
+        await use(client, server)
+      } finally {
+        await client.close()
+        server?.kill('SIGTERM')
+        await server?.ended
+      }
+    },
+  }
+}
+
+const store = (client: Cluster) => client.map('orders').set('first', 'paid')
+const read = (client: Cluster) => client.map('orders').get('first')
+
+async function expectBlocked(client: Cluster): Promise<void> {
+  let hasRead = false
+  read(client).then(
+    () => {
+      hasRead = true
+    },
+    () => {},
+  )
+  await until('the reason', WAIT_MS, async () => {
+    assert.equal(hasRead, false)
+    const maps = (await client.serviceStatus()).find(({ service }) => service === 'maps')
+    return maps?.notReadyReason?.startsWith('node 7 has a state directory that has not been read') || undefined
+  })
+}
+
+async function expectEmpty(client: Cluster): Promise<void> {
+  await client.ready({ waitMs: WAIT_MS })
+  assert.equal(await read(client), undefined)
+}
+
+describe('a host with stored state', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {
+  it('serves no empty state from a client, from memory or from another directory, unless forced', async t => {
+    const { daemon, data, marker, run } = await startHost(t)
+    await run(['--state-dir', data], store)
+    for (const options of [['--memory-only'], ['--state-dir', join(daemon.folder, 'typo')]]) {
+      await run(options, async (client, server) => {
+        await expectBlocked(client)
+        await server?.until(/also stored state in .*data\/services-shop-7/, WAIT_MS)
+      })
+    }
+    await run(undefined, async client => {
+      await expectBlocked(client)
+      assert.deepEqual(await client.forceRecovery(), ['maps'])
+      await expectEmpty(client)
+    })
+    await run(['--state-dir', data], async client => assert.equal(await read(client), 'paid'))
+
+    for (const name of ['data', 'typo']) rmSync(join(daemon.folder, name), { recursive: true })
+    await run(['--memory-only'], expectEmpty)
+    assert.equal(existsSync(marker), false)
+  })
+
+  it('is marked by a restore while the daemon runs, by a folder without a marker, and by a damaged marker', async t => {
+    const { daemon, data, marker, run } = await startHost(t)
+    const backup = join(daemon.folder, 'backup')
+    await run(undefined, client => store(client).then(() => client.backup(backup)))
+    const config = join(daemon.folder, 'corosync.conf')
+    assert.equal((await daemon.run(SERVICES, 'restore', backup, '--config', config, '--state-dir', data)).code, 0)
+    await run(undefined, client =>
+      until('the report', WAIT_MS, async () => (await readHostReports(client)).get(7)?.hasStoredState || undefined),
+    )
+
+    writeFileSync(marker, '{"fol')
+    await run(undefined, async client => {
+      await expectBlocked(client)
+      rmSync(marker)
+      await expectEmpty(client)
+    })
+
+    renameSync(join(data, 'services-shop-7'), join(daemon.folder, 'state/services-shop-7'))
+    await run(undefined, expectBlocked)
+  })
+
+  it('refuses an unusable folder that was named, and runs in memory with an unusable default', async t => {
+    const { daemon, data, marker, run } = await startHost(t)
+    mkdirSync(data)
+    for (const name of ['data', 'state']) writeFileSync(join(daemon.folder, name, 'services-shop-7'), '')
+    const { code, stderr } = await daemon.run(SERVICES, 'serve', '--state-dir', data)
+    assert.equal(code, 1)
+    assert.match(stderr, /data\/services-shop-7 cannot be used: ENOTDIR/)
+    await run([], async (client, server) => {
+      await expectEmpty(client)
+      await server?.until(/in memory only/, WAIT_MS)
+    })
+    assert.equal(existsSync(marker), false)
+  })
+})

@@ -1,0 +1,49 @@
+// Embedded nodes whose folder cannot be used, or is not read.
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { type Cluster, ReplicaFilesError, startNode } from '../../../../../src/index.js'
+import { freeUdpPort } from '../../../../support/processes/free-port.js'
+import { until } from '../../../../support/testbed/testbed.js'
+
+async function nodeWithState(t: TestContext) {
+  const stateDir = mkdtempSync(join(tmpdir(), 'corosync-storage-'))
+  t.after(() => rmSync(stateDir, { recursive: true }))
+  const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
+  const config = { nodeId: 1, clusterName: 'shop', nodes, port: await freeUdpPort() }
+  const run = async (use: (cluster: Cluster) => Promise<unknown>, memoryOnly = false) => {
+    const cluster = await startNode({ config, stateDir, memoryOnly, engine: 'dgram', log: () => {} })
+    return use(cluster).finally(() => cluster.close())
+  }
+  await run(cluster => cluster.map('orders').set('first', 'paid'))
+  return { run, folder: join(stateDir, 'services-shop-1'), aside: join(stateDir, 'aside') }
+}
+
+const read = (cluster: Cluster) => cluster.map('orders').get('first')
+
+describe('an embedded node with stored state', () => {
+  it('fails with the cause while a directory is unusable, and has its state afterwards', async t => {
+    const { run, folder, aside } = await nodeWithState(t)
+    for (const path of [folder, join(folder, 'maps')]) {
+      renameSync(path, aside)
+      for (const obstruct of [() => writeFileSync(path, ''), () => symlinkSync(`${aside}/unmounted/volume`, path)]) {
+        obstruct()
+        await assert.rejects(run(read), error => error instanceof ReplicaFilesError && error.message.includes(path))
+        rmSync(path)
+      }
+      renameSync(aside, path)
+    }
+    assert.equal(await run(read), 'paid')
+  })
+
+  it('creates no empty state with memoryOnly', async t => {
+    const { run } = await nodeWithState(t)
+    const isBlocked = async (cluster: Cluster) =>
+      (await cluster.serviceStatus()).every(({ notReadyReason }) => notReadyReason?.includes('has not been read'))
+    await run(cluster => until('the reason', 60_000, async () => (await isBlocked(cluster)) || undefined), true)
+    assert.equal(await run(read), 'paid')
+  })
+})
