@@ -378,17 +378,18 @@ export async function startConfiguration(
   const given = new Map<string, Uint8Array>()
   if (described) given.set(path, new TextEncoder().encode(describedText(config)))
   if (encryption?.key !== undefined) given.set(GIVEN_KEY_PATH, ringKeyOf(encryption.key))
+  const warn = (message: string): void => alert(options, log, message)
   const load = async (): Promise<LoadResult> =>
     loadConfiguration({
       path,
       ...HOST_FILES,
       ...(described ? { read: file => given.get(file) ?? HOST_FILES.read(file), list: () => [] } : {}),
-      host: described ? await hostOf(config) : await resolveHost(path),
+      host: described ? await hostOf(config, warn) : await resolveHost(path, warn),
       environment: process.env,
       withoutWireAdvice: described,
       prefersLiveNames: true,
     })
-  const result = await loadWithOwnAddress(load, message => alert(options, log, message))
+  const result = await loadWithOwnAddress(load, warn)
   const warnings = (result.ok ? result.configuration : result).warnings.map(({ message }) => message)
   for (const message of warnings) log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   const misplaced = findMisplacedEncryption(options, result.ok ? result.configuration : undefined)
@@ -439,11 +440,11 @@ function inFile(file: string, problems: MisplacedEncryption['problems']): Config
  * Builds the host information for a description, so that this host matches node `nodeId` regardless of its other
  * addresses.
  */
-async function hostOf({ nodeId, nodes }: NodeDescription): Promise<HostInfo> {
+async function hostOf({ nodeId, nodes }: NodeDescription, warn: (message: string) => void): Promise<HostInfo> {
   if (!nodes.some(node => node.nodeId === nodeId))
     throw new ClusterError(CsError.INVALID_PARAM, `the configuration has no node with the id ${nodeId}`)
   const names = nodes.flatMap(({ address }) => (parseIp(address) === undefined ? [address] : []))
-  return { ...readHost(await resolveNames(names)), nodeId, isNodeIdGiven: true }
+  return { ...readHost(await resolveNames(names, { warn })), nodeId, isNodeIdGiven: true }
 }
 
 /** Why the native engine cannot run in this process; undefined if no problem is known. */
