@@ -60,7 +60,7 @@ function disconnect(socket: Socket & { parser?: { onIncoming: () => number } | n
   socket.destroy()
 }
 
-/** Returns a function whose concurrent callers share one call of `work`. It rejects beyond WAITING_REQUESTS_MAX callers. */
+/** Concurrent callers of the result share one call of `work`. Those beyond WAITING_REQUESTS_MAX are rejected. */
 export function singleFlight<Value>(work: () => Promise<Value>): () => Promise<Value> {
   let current: Promise<Value> | undefined
   let waiting = 0
