@@ -27,7 +27,7 @@ export async function nodeFolderOf(cluster: ClusterHandle, chosen?: string): Pro
 }
 
 /**
- * Marks the host, and makes the services of this process use the result of `nodeFolderOf`. Returns why they cannot,
+ * Makes the services of this process use the result of `nodeFolderOf`, and mark the host. Returns why they cannot,
  * unless the folder is a default in which this node has stored nothing: they then run in memory.
  */
 export async function useNodeFolder(
@@ -39,14 +39,16 @@ export async function useNodeFolder(
   await storage.findHost()
   if (folder === undefined) {
     storage.useMemory()
-    await storage.host?.mark(undefined)
+    storage.marksHost = true
     return undefined
   }
   const mayHaveState = storage.host?.folders.includes(folder) || (await mayHoldOwnState(cluster, folder))
   const problem = await folderProblem(folder)
   const isNamed = (chosen ?? process.env[STATE_DIR_VARIABLE]) !== undefined
   const isOptional = !isNamed && !mayHaveState
-  if (problem === undefined || mayHaveState) await storage.host?.mark(folder)
+  storage.marksHost = problem === undefined || !isOptional
+  // A server exits in this case, and must not leave a state of release 0.1.0 unmarked.
+  if (problem !== undefined && mayHaveState) await storage.host?.mark(folder)
   storage.useFolder(folder, { except, isOptional })
   return isOptional ? undefined : problem
 }

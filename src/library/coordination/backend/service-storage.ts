@@ -35,6 +35,8 @@ export interface FolderOptions {
 export class ServiceStorage {
   /** Undefined for a node without a state directory. A client of a daemon sets it in `findHost`. */
   host: HostStorage | undefined
+  /** Set for a server or agent. It updates the host's marker when its first service starts. */
+  marksHost = false
   /** The last error with which `open` has rejected. */
   openError: Error | undefined
   readonly #cluster: ClusterHandle
@@ -46,6 +48,7 @@ export class ServiceStorage {
   /** Why the directory of a service could not be opened. */
   readonly #failures = new Map<string, string>()
   #hasWarned = false
+  #marking: Promise<void> | undefined
 
   constructor(cluster: ClusterHandle) {
     this.#cluster = cluster
@@ -100,6 +103,10 @@ export class ServiceStorage {
 
   /** Opens a service's directory, or rejects. Resolves with undefined if the service is meant to run without one. */
   async open(service: string, group: string, batchMs: number): Promise<ReplicaDirectory | undefined> {
+    if (this.marksHost) {
+      this.#marking ??= this.host?.mark(this.#path)
+      await this.#marking
+    }
     if (this.#path === undefined || !this.isResponsibleFor(service)) return undefined
     const path = join(this.#path, serviceFolderName(service))
     const { lists } = await ConfiguredNodes.of(this.#cluster)
