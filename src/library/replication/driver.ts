@@ -156,6 +156,10 @@ export class ReplicaDriver<Result> implements Leaver {
       await this.presence.leave().catch(() => {})
       throw error
     }
+    if (this.#failure === undefined) return
+    // The replica has failed at its first event, when it could not leave the group yet.
+    await this.#groups.leave().catch(() => {})
+    throw this.#failure
   }
 
   /** Resolves when the state is `active`, and rejects if the replica closes first. */

@@ -7,9 +7,12 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { PACKAGE_VERSION } from '../../../src/base/version.js'
+import { SHARED_GROUP_PREFIX } from '../../../src/engine/services/cpg/shared-groups.js'
 import { type Cluster, restoreBackup, type StartOptions, startNode } from '../../../src/index.js'
 import { allowedLevel, HOLD_VARIABLE } from '../../../src/library/coordination/backend/level-hold.js'
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/features.js'
+import { restoredImage } from '../../../src/library/replication/majority/restored.js'
+import { writeRestoredDirectory } from '../../../src/library/replication/storage/open.js'
 import { SERVICE_NAMES } from '../../../src/library/services.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
 
@@ -26,7 +29,13 @@ async function site(t: TestContext, ids: readonly number[]) {
   const options = (nodeId: number, hold?: number, disk = 'first'): StartOptions => {
     const stateDir = join(folder, disk)
     mkdirSync(stateDir, { recursive: true })
-    const config = { nodeId, nodes, port, ...(hold !== undefined && { quorum: { max_feature_level: hold } }) }
+    const config = {
+      nodeId,
+      nodes,
+      port,
+      clusterName: 'shop',
+      ...(hold !== undefined && { quorum: { max_feature_level: hold } }),
+    }
     return {
       config,
       stateDir,
@@ -47,6 +56,27 @@ async function site(t: TestContext, ids: readonly number[]) {
 async function levelsOf(cluster: Cluster) {
   return [...new Set((await cluster.upgradeStatus()).map(each => each.featureLevel))]
 }
+
+describe('a directory of a later feature level', { timeout: 60_000 }, () => {
+  it('makes calls fail with the version of this node', async t => {
+    const options = (await site(t, [1])).options(1)
+    const { length, image } = restoredImage(new Uint8Array(), 1, FEATURE_LEVEL + 1)
+    const history = Buffer.concat([image.history, Buffer.from('later fields')])
+    const path = join(options.stateDir!, 'services-shop-1/maps')
+    await writeRestoredDirectory(
+      path,
+      { name: `${SHARED_GROUP_PREFIX}maps`, nodeId: 1 },
+      { length, image: { ...image, history } },
+    )
+    const cluster = await startNode(options)
+    try {
+      for (const key of ['a', 'b'])
+        await assert.rejects(cluster.map('orders').get(key), /later release.* runs version \d/)
+    } finally {
+      await cluster.close()
+    }
+  })
+})
 
 describe('a hold on the feature level', { timeout: 120_000, concurrency: true }, () => {
   it('is reported, and ends with a finalize when all voters run', async t => {

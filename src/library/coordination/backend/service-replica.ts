@@ -200,10 +200,12 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** The error for an operation that needs a higher feature level. */
   unsupported(operation: string): ClusterError {
     const older = this.driver === undefined ? 'a replica or the coordination server of this node' : 'a replica'
+    const reason =
+      this.driver?.algorithm.control?.upgrade?.blockedReason ??
+      `${older} runs an older release, or a voter has no replica; see corosync-services --versions`
     const error = new ClusterError(
       CsError.NOT_SUPPORTED,
-      `${operation} is not available until the service '${this.#service}' is upgraded: ` +
-        `${older} runs an older release, or a voter has been absent since the upgrade`,
+      `${operation} is not available until the service '${this.#service}' is upgraded: ${reason}`,
     )
     error.applied = 'no'
     return error

@@ -17,7 +17,7 @@ import { nextTerm, type Obstacle } from './choice.js'
 import { atBaseLevel } from './command-parts.js'
 import type { ConsensusOptions, HaltReason, ReplicaContext } from './context.js'
 import { Election } from './election.js'
-import { BASE_LEVEL, TIMED_LEVEL } from './features.js'
+import { BASE_LEVEL, FEATURE_LEVEL, TIMED_LEVEL } from './features.js'
 import { ReplicaGroup } from './group.js'
 import { Journal, type ReplicaImage, type SavedReplica } from './journal.js'
 import { EntryKind, ReplicaLog } from './log.js'
@@ -634,6 +634,7 @@ function readHistory({ history }: ReplicaImage): ReplicaLog {
   const fields = new FieldReader(history)
   const log = ReplicaLog.read(fields)
   log.readExtension(fields)
-  if (!fields.isWhole) throw new RangeError('the stored log is malformed')
+  // A later release may add fields. `resume` refuses its log because of the level.
+  if (!fields.isWhole && log.features.level <= FEATURE_LEVEL) throw new RangeError('the stored log is malformed')
   return log
 }

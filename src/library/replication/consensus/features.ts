@@ -75,9 +75,12 @@ export class LogFeatures {
     this.root = fields.fingerprint()
   }
 
-  /** Writes nothing unless the uncommitted entries span more than the two levels that `write` records. */
-  writeEarlier(fields: FieldWriter, committed: number): void {
-    if (this.level < V0_2_LEVEL || this.#earlier.every(({ at }) => at <= committed)) return
+  /**
+   * From level 5 on, a log records all its levels. The extra bytes also make version 0.1.0 reject the image before it
+   * joins a group. For a higher level alone, its calls would hang without an error.
+   */
+  writeEarlier(fields: FieldWriter): void {
+    if (this.level < V0_2_LEVEL) return
     fields.list(this.#earlier, ({ level, at }) => {
       fields.u32(level)
       fields.u53(at)
@@ -85,7 +88,7 @@ export class LogFeatures {
   }
 
   readEarlier(fields: FieldReader): void {
-    if (this.level < V0_2_LEVEL || fields.isWhole) return
+    if (this.level < V0_2_LEVEL) return
     this.#earlier = fields.list(LEVEL_START_BYTES, () => ({ level: fields.u32(), at: fields.u53() }))
   }
 }

@@ -455,7 +455,7 @@ export class ReplicaLog {
     this.terms.write(fields)
     writeTerm(fields, this.#written)
     fields.u53(this.#writtenAt)
-    this.features.writeEarlier(fields, this.#committed)
+    this.features.writeEarlier(fields)
   }
 
   /** Reads the extension, if any bytes are left. */
