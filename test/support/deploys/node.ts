@@ -24,7 +24,7 @@ export type NodeRequest =
   | { readonly kind: 'fill'; readonly entries: number; readonly bytes: number }
   | { readonly kind: 'read'; readonly bytes: number }
   /** `quiet` stops the load, and `working` continues it. `durable` waits until all services are on disk. */
-  | { readonly kind: 'quiet' | 'working' | 'ready' | 'durable' | 'close' }
+  | { readonly kind: 'quiet' | 'working' | 'ready' | 'durable' | 'finalize' | 'levels' | 'close' }
 
 /**
  * `started`: `startNode` or `connect` has resolved. `working`: every kind of write was acknowledged since the start, or
@@ -33,6 +33,8 @@ export type NodeRequest =
 export interface NodeEvent {
   readonly kind: 'started' | NodeRequest['kind']
   readonly state?: FinalState
+  /** The feature level of each service. */
+  readonly levels?: readonly number[]
 }
 
 const MAP_WRITERS = 4
@@ -155,6 +157,11 @@ async function perform(request: NodeRequest): Promise<void> {
     case 'durable':
       while (!(await cluster.serviceStatus()).every(({ storage }) => storage === 'disk')) await sleep(pauseMs)
       break
+    case 'finalize':
+      await cluster.finalizeUpgrade()
+      break
+    case 'levels':
+      return void emit({ kind: 'levels', levels: (await cluster.upgradeStatus()).map(each => each.featureLevel) })
     case 'close':
       await cluster.close()
       process.exit(0)

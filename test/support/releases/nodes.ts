@@ -3,9 +3,11 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync } from 'node:fs'
 import type { Cluster, NodeDescription, StartOptions } from '../../../src/index.js'
+import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/features.js'
 import { DAMAGED_PREFIX } from '../../../src/library/replication/storage/file-names.js'
+import { eventually } from '../processes/eventually.js'
 import { freeUdpPort } from '../processes/free-port.js'
-import type { Release } from './release.js'
+import { type Release, THIS_BUILD } from './release.js'
 
 export const WAIT = { waitMs: 60_000 }
 
@@ -61,6 +63,10 @@ export class Nodes {
 
   /** Restarts all three nodes, so that they read files to which two releases have written. */
   async restart(): Promise<Cluster[]> {
+    for (const cluster of this.release.build === THIS_BUILD ? this.#running : []) {
+      const isUpgraded = async () => (await cluster.upgradeStatus()).every(each => each.featureLevel === FEATURE_LEVEL)
+      await eventually('the switch of the feature level', isUpgraded)
+    }
     await this.close()
     const clusters = await Promise.all([1, 2, 3].map(nodeId => this.start(nodeId)))
     await this.ready()

@@ -1,0 +1,188 @@
+// Three hosts under load, each of which can run either release. In: starts and stops. Out: failed assertions if an
+// acknowledged write is missing. A host has an embedded node, or a daemon, a coordination server and two clients: one
+// of each release, which keep running while the others restart.
+
+import assert from 'node:assert/strict'
+import { appendFileSync, closeSync, openSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { SERVICE_NAMES } from '../../../src/library/services.js'
+import { READY } from '../daemon/single-daemon.js'
+import { readJournal, summaryOf, violationsOf } from '../deploys/journal.js'
+import { NodeProcess } from '../deploys/node-process.js'
+import { eventually } from '../processes/eventually.js'
+import { printed } from '../testbed/shell-site.js'
+import { type Host, type HostProcess, Testbed } from '../testbed/testbed.js'
+import { assertNothingSetAside } from './nodes.js'
+import { entryPoint, previousBuild, THIS_BUILD } from './release.js'
+
+export type SiteKind = 'embedded nodes' | 'daemons'
+export type Version = 'previous' | 'current'
+
+/** The highest feature level of the previous release. */
+export const HELD_LEVEL = 4
+const STALL_MS = 120_000
+/** No node fails alone, so no step waits for this timeout. */
+const TOKEN_MS = 10_000
+/** Leaves processor time for the test file that runs beside this one. */
+const WRITE_PAUSE_MS = 100
+const BALLAST = { entries: 200, bytes: 4000 }
+const LOG_TAIL_CHARS = 6000
+
+export class UpgradeSite {
+  readonly #kind: SiteKind
+  readonly #testbed: Testbed
+  readonly #builds: Record<Version, string>
+  readonly #journal: string
+  readonly #logFile: string
+  readonly #log: number
+  /** The embedded node or the clients of each host. */
+  readonly #applications = new Map<Host, readonly NodeProcess[]>()
+  readonly #servers = new Map<Host, HostProcess>()
+  #starts = 0
+
+  /** The feature level is held from the start. The previous release ignores that setting. */
+  static async create(kind: SiteKind): Promise<UpgradeSite> {
+    const builds = { previous: previousBuild(), current: THIS_BUILD }
+    const testbed = await Testbed.create({ hosts: 3 })
+    testbed.configure({ transport: 'udpu', totem: `token: ${TOKEN_MS}`, quorum: `max_feature_level: ${HELD_LEVEL}` })
+    return new UpgradeSite(kind, testbed, builds)
+  }
+
+  private constructor(kind: SiteKind, testbed: Testbed, builds: Record<Version, string>) {
+    this.#kind = kind
+    this.#testbed = testbed
+    this.#builds = builds
+    this.#journal = join(testbed.directory, 'journal')
+    this.#logFile = join(testbed.directory, 'log')
+    this.#log = openSync(this.#logFile, 'a')
+  }
+
+  /** The end of the log of all applications and servers. */
+  get logTail(): string {
+    return readFileSync(this.#logFile, 'utf8').slice(-LOG_TAIL_CHARS)
+  }
+
+  async found(): Promise<void> {
+    await this.#startAll('previous')
+    await this.#all(each => each.call({ kind: 'durable' }))
+    await this.#first.call({ kind: 'fill', ...BALLAST })
+  }
+
+  /** Restarts one host after the other. Every application writes in every mix of releases. */
+  async roll(version: Version): Promise<void> {
+    for (const host of this.#testbed.hosts) {
+      await this.#stop(host)
+      await this.#start(host, version)
+      await this.#working()
+    }
+  }
+
+  /** Kills all processes at once, and starts the current release from their files. */
+  async crash(): Promise<void> {
+    const daemons = this.#testbed.hosts.flatMap(({ daemon }) => daemon ?? [])
+    const processes = [...daemons, ...this.#servers.values(), ...[...this.#applications.values()].flat()]
+    await Promise.all(processes.map(each => each.stop('SIGKILL')))
+    this.#applications.clear()
+    await this.#startAll('current')
+  }
+
+  async finalize(): Promise<void> {
+    if (this.#kind === 'embedded nodes') await this.#first.call({ kind: 'finalize' })
+    else {
+      const command = [join(THIS_BUILD, 'bin/corosync-services'), '--finalize-upgrade']
+      const { code, stderr } = await this.#testbed.host(2).run(process.execPath, command, STALL_MS)
+      assert.equal(code, 0, stderr)
+    }
+    await this.#working()
+  }
+
+  /** Waits until all services have this feature level on all hosts, which must run the current release. */
+  async reached(level: number): Promise<void> {
+    const wanted = SERVICE_NAMES.map(() => level).join()
+    for (const [application] of this.#applications.values()) {
+      let seen = ''
+      const hasLevel = async () => {
+        seen = (await application!.call({ kind: 'levels' })).levels!.join()
+        return seen === wanted
+      }
+      await eventually(`feature level ${level}`, hasLevel, () => seen)
+    }
+  }
+
+  /** Pauses the load, and compares what each application reads with the journal. Returns what was checked. */
+  async verify(): Promise<string> {
+    await this.#all(each => each.call({ kind: 'quiet' }))
+    const journal = readJournal(this.#journal)
+    for (const { state } of await this.#all(each => each.call({ kind: 'read', bytes: BALLAST.bytes }))) {
+      assert.deepEqual(violationsOf(journal, state!, BALLAST.entries), [])
+    }
+    assertNothingSetAside(this.#testbed.directory)
+    await this.#working()
+    return summaryOf(journal)
+  }
+
+  async down(): Promise<void> {
+    for (const server of this.#servers.values()) await server.stop('SIGKILL')
+    await this.#testbed.down()
+    closeSync(this.#log)
+  }
+
+  get #first(): NodeProcess {
+    return this.#applications.get(this.#testbed.host(1))![0]!
+  }
+
+  #all<Value>(act: (application: NodeProcess) => Promise<Value>): Promise<Value[]> {
+    return Promise.all([...this.#applications.values()].flat().map(act))
+  }
+
+  async #working(): Promise<void> {
+    await this.#all(each => each.call({ kind: 'ready' }))
+    await this.#all(each => each.call({ kind: 'working' }))
+  }
+
+  async #startAll(version: Version): Promise<void> {
+    const { hosts } = this.#testbed
+    await Promise.all(hosts.map(host => this.#start(host, version)))
+    if (this.#kind === 'daemons') await Promise.all(hosts.map(host => this.#launch(host, ['current', 'previous'])))
+    await this.#working()
+  }
+
+  async #start(host: Host, version: Version): Promise<void> {
+    if (this.#kind === 'embedded nodes') return this.#launch(host, [version])
+    const bin = join(this.#builds[version], 'bin')
+    const logged = host.log().length
+    const daemon = host.start([process.execPath, join(bin, 'corosync')])
+    await eventually(
+      'the daemon',
+      () => READY.test(host.log().slice(logged)),
+      () => daemon.stderr,
+    )
+    const server = host.spawn(process.execPath, [join(bin, 'corosync-services'), 'serve'])
+    for (const output of [server.child.stdout!, server.child.stderr!]) {
+      output.on('data', text => appendFileSync(this.#log, `${version} server ${host.index}: ${text}`))
+    }
+    this.#servers.set(host, server)
+    await printed(server, /serves programs/)
+  }
+
+  async #launch(host: Host, versions: readonly Version[]): Promise<void> {
+    const nodes = this.#testbed.hosts.map(each => ({ nodeId: each.index, address: each.address() }))
+    const node = { config: { nodeId: host.index, nodes, token: TOKEN_MS }, stateDir: host.directory }
+    const embedded = this.#kind === 'embedded nodes' ? node : undefined
+    const env = { PATH: process.env.PATH, ...(embedded && { COROSYNC_MAX_FEATURE_LEVEL: `${HELD_LEVEL}` }) }
+    const applications = versions.map(version => {
+      const [library, name] = [entryPoint(this.#builds[version], 'index'), `${version}-${host.index}.${++this.#starts}`]
+      const setup = { library, embedded, hasCounter: true, pauseMs: WRITE_PAUSE_MS, journal: this.#journal, name }
+      return new NodeProcess(setup, { log: this.#log, stallMs: STALL_MS, host, env })
+    })
+    this.#applications.set(host, applications)
+    await Promise.all(applications.map(each => each.event('started')))
+  }
+
+  async #stop(host: Host): Promise<void> {
+    if (this.#kind === 'embedded nodes') return this.#applications.get(host)![0]!.stop('SIGTERM')
+    for (const each of [this.#servers.get(host)!, host.daemon!]) {
+      assert.equal(await each.stop('SIGTERM', STALL_MS), 0, each.stderr)
+    }
+  }
+}
