@@ -599,7 +599,8 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     *play(operator, [one, two]) {
       operator.cluster.pauseRing(two, true)
       operator.cluster.resumeRing(two)
-      yield* operator.wait(2 * TURNS_PER_SECOND)
+      // One timer reads the pause, and the next one makes the replica notice it.
+      yield* operator.wait(4 * TURNS_PER_SECOND)
       operator.cluster.cutPower(one)
       yield* operator.expectWrites([two])
     },

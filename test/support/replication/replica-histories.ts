@@ -309,9 +309,10 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
 
   'two voters, of which one has lost its disk': () => {
     const stage = durable(2).submit(1, 'a').kill(2).settle().start(2, { isEmpty: true }).submit(2, 'b')
-    assert.deepEqual(stage.shown, ['1 2: a'])
-    assert.equal(stage.program(1).core.obstacle?.kind, 'disk')
-    // The ring stays, and the term is open.
+    assert.deepEqual(stage.shown, ['1 2: a b'])
+    // After a restart, 1 is not sure: it may have started in an old directory.
+    stage.kill(2).kill(1).settle().start(1).start(2, { isEmpty: true }).settle()
+    assert.equal(stage.program(1).core.obstacle?.kind, 'memory')
     assert.deepEqual(stage.order(1).submit(2, 'c').shown, ['1 2: a b c'])
   },
 
