@@ -6,6 +6,7 @@ import { CsError } from '../base/cs-errors.js'
 import type { Configuration } from '../engine/config/index.js'
 import { BackupError, checkBackupPath } from './backup/file-system.js'
 import type { RestoreInfo } from './backup/restore.js'
+import { mountPointOf } from './coordination/backend/folder-check.js'
 import { isAbsence, writeMarker } from './coordination/backend/host-marker.js'
 import { configuredFolderIn } from './coordination/backend/service-directories.js'
 import { checkStart, configuredLevel, type StartOptions, servicesFolder, startConfiguration } from './start.js'
@@ -31,7 +32,11 @@ export async function restoreOnHost(path: string, options: StartOptions, mayHave
   const restored = await restoreNode(path, folder, nodeId, configuredLevel(configuration))
   if (mayHaveDaemon && !(await access(configuration.stateDir).catch(isAbsence))) {
     const defaultFolder = configuredFolderIn(configuration.stateDir, configuration)
-    const warning = writeMarker(defaultFolder, { folders: [folder], wasDurable: false })
+    const warning = writeMarker(defaultFolder, {
+      folders: [folder],
+      mounts: { [folder]: await mountPointOf(folder) },
+      wasDurable: false,
+    })
     if (warning !== undefined) process.emitWarning(warning)
   }
   return restored

@@ -43,8 +43,10 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
   const folder = await nodeFolderOf(cluster, options.stateDir)
   cluster.context.isMemoryOnly = folder === undefined
   const except = (await hasDaemonAgent(cluster)) ? ['amf'] : []
-  const problem = await useNodeFolder(cluster, folder, { chosen: options.stateDir, except })
-  if (problem !== undefined) throw new Failure(`${PROGRAM}: ${problem.message}`)
+  const problem =
+    (await useNodeFolder(cluster, folder, { chosen: options.stateDir, except })) ??
+    (folder && (await storageOf(cluster).host?.laterCopy(folder)))
+  if (problem) throw new Failure(`${PROGRAM}: ${problem.message}`)
   const log = (line: string): void => terminal.err(`${PROGRAM}: ${escapeControls(line)}`)
   const access = new AdministratorCheck({ cmap: cluster.cmap, log })
   const server = new CoordinationServer({

@@ -42,13 +42,14 @@ export async function useNodeFolder(
     storage.marksHost = true
     return undefined
   }
-  const mayHaveState = storage.host?.folders.includes(folder) || (await mayHoldOwnState(cluster, folder))
-  const problem = await folderProblem(folder)
+  const isMarked = storage.host?.folders.includes(folder) === true
+  const mayHaveState = isMarked || (await mayHoldOwnState(cluster, folder))
+  const problem = (await storage.host?.missingVolume(folder)) ?? (await folderProblem(folder))
   const isNamed = (chosen ?? process.env[STATE_DIR_VARIABLE]) !== undefined
   const isOptional = !isNamed && !mayHaveState
   storage.marksHost = problem === undefined || !isOptional
   // A server exits in this case, and must not leave a state of release 0.1.0 unmarked.
-  if (problem !== undefined && mayHaveState) await storage.host?.mark(folder)
+  if (problem !== undefined && mayHaveState && !isMarked) await storage.host?.mark(folder)
   storage.useFolder(folder, { except, isOptional })
   return isOptional ? undefined : problem
 }

@@ -234,7 +234,8 @@ export class SimulatedDaemon {
       key === EXITED_NODES_KEY && !this.options.isAgreedOnly
         ? { type: 'str', value: [...this.exited].join(' ') }
         : undefined
-    return Object.defineProperty(cluster, 'stats', { value: { get, close: () => {} } })
+    const stats = { value: { get, close: () => {} } }
+    return Object.defineProperties(cluster, { stats, replicaStats: stats })
   }
 
   takeRequests(): void {

@@ -1,7 +1,7 @@
 // A host that has stored state, with a real daemon: what its clients and servers do while that state is not read.
 
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -107,6 +107,20 @@ describe('a host with stored state', { skip: !isSupportedPlatform() && 'the daem
 
     renameSync(join(data, 'services-shop-7'), join(daemon.folder, 'state/services-shop-7'))
     await run(undefined, expectBlocked)
+  })
+
+  it('refuses an outdated copy of its folder, and a folder whose volume is not mounted', async t => {
+    const { daemon, data, marker, run } = await startHost(t)
+    const folder = join(data, 'services-shop-7')
+    await run([], expectEmpty)
+    cpSync(join(daemon.folder, 'state/services-shop-7'), folder, { recursive: true })
+    await run(['--state-dir', data], store)
+    assert.match((await daemon.run(SERVICES, 'serve')).stderr, /has since used its copy .*data\/services-shop-7/)
+
+    writeFileSync(marker, JSON.stringify({ ...JSON.parse(readFileSync(marker, 'utf8')), mounts: { [folder]: data } }))
+    rmSync(folder, { recursive: true })
+    assert.match((await daemon.run(SERVICES, 'serve', '--state-dir', data)).stderr, /data is not mounted/)
+    assert.equal(existsSync(folder), false)
   })
 
   it('refuses an unusable folder that was named, and runs in memory with an unusable default', async t => {

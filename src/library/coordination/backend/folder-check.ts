@@ -1,11 +1,11 @@
 // Checks at startup that a node can use its folder, without creating or reading anything large. In: the path. Out: the
-// error that opening the services' directories would meet.
+// error that opening the services' directories would meet, and the facts that show a misplaced folder.
 
-import { access, constants, readdir, stat } from 'node:fs/promises'
+import { access, constants, readdir, readFile, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { csErrorOfErrno } from '../../../base/cs-errors.js'
 import { ReplicaFilesError } from '../../core/errors.js'
-import { isDataFile } from '../../replication/storage/file-names.js'
+import { IDENTITY_FILE, isDataFile } from '../../replication/storage/file-names.js'
 
 const { R_OK, W_OK, X_OK } = constants
 
@@ -38,4 +38,25 @@ async function checkDirectory(directory: string): Promise<void> {
 
 function unlessMissing(error: NodeJS.ErrnoException): undefined {
   if (error.code !== 'ENOENT') throw error
+}
+
+/** The mount point of the file system on which the path is, or would be created. */
+export async function mountPointOf(path: string): Promise<string> {
+  const parent = dirname(path)
+  if (parent === path) return path
+  const [own, above] = await Promise.all([path, parent].map(each => stat(each).catch(() => undefined)))
+  return own === undefined || own.dev === above?.dev ? mountPointOf(parent) : path
+}
+
+/** True if one folder is a file-level copy of the other, which the replicas cannot tell from the original. */
+export async function areCopies(a: string, b: string): Promise<boolean> {
+  const read = async (folder: string): Promise<{ file: string; identity: Buffer }> => {
+    const path = join(folder, 'maps', IDENTITY_FILE)
+    const { dev, ino } = await stat(path)
+    return { file: `${dev} ${ino}`, identity: await readFile(path) }
+  }
+  const [first, second] = await Promise.all([a, b].map(folder => read(folder).catch(() => undefined)))
+  return (
+    first !== undefined && second !== undefined && first.file !== second.file && first.identity.equals(second.identity)
+  )
 }

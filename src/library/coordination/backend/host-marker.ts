@@ -11,8 +11,10 @@ import { FEATURE_LEVEL } from '../../replication/consensus/features.js'
 import { DAMAGED_PREFIX, fileNumber } from '../../replication/storage/file-names.js'
 
 export interface HostMarker {
-  /** The folders in which this node has kept its services. */
+  /** The folders in which this node has kept its services, in the order of their first use. */
   readonly folders: readonly string[]
+  /** The mount point of each folder, where it is known. */
+  readonly mounts?: Readonly<Record<string, unknown>> | undefined
   /** True if a state was durable, which implies that every voter had a directory. */
   readonly wasDurable: boolean
 }
@@ -24,8 +26,8 @@ export function markerPath(defaultFolder: string): string {
 /** Undefined if the host is not marked. A marker that cannot be read or parsed still marks it, but names no folder. */
 export async function readMarker(defaultFolder: string): Promise<HostMarker | undefined> {
   try {
-    const { folders, wasDurable } = JSON.parse((await readFile(markerPath(defaultFolder), 'utf8')).trim())
-    return { folders: (folders as unknown[]).map(String), wasDurable: wasDurable === true }
+    const { folders, mounts, wasDurable } = JSON.parse((await readFile(markerPath(defaultFolder), 'utf8')).trim())
+    return { folders: (folders as unknown[]).map(String), mounts, wasDurable: wasDurable === true }
   } catch (error) {
     if (!isAbsence(error)) return { folders: [], wasDurable: false }
   }
@@ -74,7 +76,7 @@ export async function mayHoldLog(directory: string): Promise<boolean> {
 }
 
 /** True if a directory that could not be listed may exist. A dangling link may lead to a volume that is not mounted. */
-async function mayHide(path: string, error: unknown): Promise<boolean> {
+export async function mayHide(path: string, error: unknown): Promise<boolean> {
   return !isAbsence(error) || (await readlink(path).catch(() => undefined)) !== undefined
 }
 

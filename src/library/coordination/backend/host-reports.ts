@@ -15,7 +15,7 @@ const POLL_MS = 500
 /** Reads a hidden key of the statistics map. Undefined for C corosync and older releases. */
 export async function readExtension(cluster: ClusterHandle, key: string): Promise<string | undefined> {
   try {
-    return (await cluster.stats.get(key))?.value.toString()
+    return (await cluster.replicaStats.get(key))?.value.toString()
   } catch (error) {
     // Corosync 2 has no statistics map.
     const codes: readonly number[] = [CsError.NOT_SUPPORTED, CsError.INVALID_PARAM]
@@ -64,7 +64,8 @@ export class HostReports implements RingHosts {
     this.#isReading = true
     try {
       this.#reports = await readHostReports(this.#cluster)
-      if (driver.algorithm.obstacle?.kind === 'unread') this.local = await this.#readLocal()
+      if (driver.status.stateId === undefined || driver.algorithm.obstacle?.kind === 'unread')
+        this.local = await this.#readLocal()
       this.areKnown = changes === this.#changes
     } catch (error) {
       // The reports stay unknown, so this replica creates no state.

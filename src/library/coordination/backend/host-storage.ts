@@ -3,10 +3,21 @@
 
 import { access, constants, readdir, rm } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { CsError } from '../../../base/cs-errors.js'
 import { STATE_DIR_KEY } from '../../../base/wire/host-report.js'
+import { ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
-import { type HostMarker, isAbsence, markerPath, mayHoldLog, readMarker, writeMarker } from './host-marker.js'
+import { areCopies, mountPointOf } from './folder-check.js'
+import {
+  type HostMarker,
+  markerPath,
+  mayHide,
+  mayHoldLog,
+  mayHoldState,
+  readMarker,
+  writeMarker,
+} from './host-marker.js'
 import { readExtension } from './host-reports.js'
 import { DEFAULT_STATE_DIR, nodeDirectoryPath, serviceFolderName, storageNameOf } from './service-directories.js'
 
@@ -27,11 +38,11 @@ export function isForbidden(directory: string): Promise<boolean> {
 }
 
 export class HostStorage {
+  /** True if this process has written the marker, and has yet to call `noteDurable`. */
+  awaitsDurable = false
   readonly #cluster: ClusterHandle
   readonly #defaultFolder: string
   #marker: HostMarker | undefined
-  /** True if this process has written the marker, and keeps it up to date. */
-  #hasMarked = false
 
   /** For a client or server of a daemon. Only the daemon knows a state directory that its environment has set. */
   static async besideDaemon(cluster: ClusterHandle): Promise<HostStorage> {
@@ -39,9 +50,7 @@ export class HostStorage {
       (await readExtension(cluster, STATE_DIR_KEY)) ??
       (await cluster.cmap.get('system.state_dir'))?.value.toString() ??
       (process.env.COROSYNC_RUN_DIR || DEFAULT_STATE_DIR)
-    const host = new HostStorage(cluster, await daemonFolderIn(cluster, stateDir), undefined)
-    await host.reread()
-    return host
+    return new HostStorage(cluster, await daemonFolderIn(cluster, stateDir), undefined)
   }
 
   constructor(cluster: ClusterHandle, defaultFolder: string, marker: HostMarker | undefined) {
@@ -61,26 +70,52 @@ export class HostStorage {
     this.#marker = await readMarker(this.#defaultFolder)
   }
 
+  /** Returns an error if the folder is empty only because the volume with its state is not mounted. */
+  async missingVolume(folder: string): Promise<Error | undefined> {
+    const mount = this.#marker?.mounts?.[folder]
+    if (typeof mount !== 'string' || (await mountPointOf(folder)).length >= mount.length) return undefined
+    if (await mayHoldState(folder)) return undefined
+    const advice = `mount it or, to give up its state, remove ${markerPath(this.#defaultFolder)}`
+    return new ReplicaFilesError(CsError.NOT_EXIST, `${folder} cannot be used: ${mount} is not mounted; ${advice}`)
+  }
+
+  /** Returns an error if the node has since run on a copy of this folder, which has the later writes. */
+  async laterCopy(folder: string): Promise<Error | undefined> {
+    const position = this.folders.indexOf(folder)
+    for (const later of position < 0 ? [] : this.folders.slice(position + 1)) {
+      if (!(await areCopies(folder, later))) continue
+      const advice = 'use that state directory, or move the outdated one of the two away'
+      return new ReplicaFilesError(
+        CsError.EXIST,
+        `${folder} cannot be used: this node has since used its copy ${later}; ${advice}`,
+      )
+    }
+    return undefined
+  }
+
   /**
    * Records the folder of a server or agent, before anything is stored there. Earlier folders stay in the marker until
    * they are gone. A memory-only server passes undefined, and removes a marker whose folders are all gone.
    */
   async mark(folder: string | undefined): Promise<void> {
     const { context } = this.#cluster
-    const others: string[] = []
+    await this.reread()
+    const kept: string[] = []
     for (const known of this.folders) {
-      if (await isEmpty(known)) context.log('warning', `The state of this node was in ${known}, which is now empty.`)
-      else if (known !== folder) others.push(known)
-    }
-    if (others.length > 0) {
-      context.log(
-        'warning',
-        `This node has also stored state in ${others.join(', ')}, which this process does not read.`,
-      )
+      if ((await isEmpty(known)) && (await this.missingVolume(known)) === undefined) {
+        context.log('warning', `The state of this node was in ${known}, which is now empty.`)
+        continue
+      }
+      kept.push(known)
+      if (known !== folder)
+        context.log('warning', `This node has also stored state in ${known}, which this process does not read.`)
     }
     if (folder !== undefined) {
-      this.#write({ folders: [...others, folder], wasDurable: this.#marker?.wasDurable ?? false })
-    } else if (this.folders.length > 0 && others.length === 0) {
+      const mounts = Object.fromEntries(kept.map(known => [known, this.#marker?.mounts?.[known]]))
+      mounts[folder] = await mountPointOf(folder)
+      const wasDurable = this.#marker?.wasDurable ?? false
+      this.awaitsDurable = this.#write({ folders: Object.keys(mounts), mounts, wasDurable }) && !wasDurable
+    } else if (this.folders.length > 0 && kept.length === 0) {
       await rm(markerPath(this.#defaultFolder)).catch(({ message }: Error) =>
         context.log('warning', `Cannot remove the marker: ${message}.`),
       )
@@ -88,13 +123,11 @@ export class HostStorage {
     }
   }
 
-  /** True until `noteDurable` has nothing left to record. */
-  get awaitsDurable(): boolean {
-    return this.#hasMarked && this.#marker?.wasDurable === false
-  }
-
-  noteDurable(): void {
-    this.#write({ folders: this.folders, wasDurable: true })
+  async noteDurable(): Promise<void> {
+    this.awaitsDurable = false
+    // The server and the agent of a host share the marker.
+    await this.reread()
+    if (this.#marker !== undefined) this.#write({ ...this.#marker, wasDurable: true })
   }
 
   /** `folder` is the one in which the replica has opened its directory, if it has one. */
@@ -105,14 +138,17 @@ export class HostStorage {
     return { hasUnreadState: (await Promise.all(others.map(mayHoldLog))).includes(true), wasDurable }
   }
 
-  #write(marker: HostMarker): void {
+  #write(marker: HostMarker): boolean {
     const warning = writeMarker(this.#defaultFolder, marker)
-    this.#hasMarked = warning === undefined
     if (warning === undefined) this.#marker = marker
     else this.#cluster.context.alert('warning', warning)
+    return warning === undefined
   }
 }
 
 function isEmpty(folder: string): Promise<boolean> {
-  return readdir(folder).then(names => names.length === 0, isAbsence)
+  return readdir(folder).then(
+    names => names.length === 0,
+    async error => !(await mayHide(folder, error)),
+  )
 }

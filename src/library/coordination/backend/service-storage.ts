@@ -86,9 +86,11 @@ export class ServiceStorage {
     return this.#failures.get(service)
   }
 
-  /** Reads the marker of a daemon's host, unless that has been done. */
+  /** Reads the marker of a daemon's host. */
   async findHost(): Promise<void> {
-    if (this.#cluster.context.sharesHostWithDaemon) this.host ??= await HostStorage.besideDaemon(this.#cluster)
+    if (!this.#cluster.context.sharesHostWithDaemon) return
+    this.host ??= await HostStorage.besideDaemon(this.#cluster)
+    await this.host.reread()
   }
 
   async factsOf(service: string, hasDirectory: boolean): Promise<StoredStateFacts> {
@@ -103,10 +105,7 @@ export class ServiceStorage {
 
   /** Opens a service's directory, or rejects. Resolves with undefined if the service is meant to run without one. */
   async open(service: string, group: string, batchMs: number): Promise<ReplicaDirectory | undefined> {
-    if (this.marksHost) {
-      this.#marking ??= this.host?.mark(this.#path)
-      await this.#marking
-    }
+    if (this.#path === undefined) await this.#markHost()
     if (this.#path === undefined || !this.isResponsibleFor(service)) return undefined
     const path = join(this.#path, serviceFolderName(service))
     const { lists } = await ConfiguredNodes.of(this.#cluster)
@@ -116,6 +115,7 @@ export class ServiceStorage {
     // a former voter counts until its removal is committed.
     if (!isVoter && this.#cluster.engine !== 'daemon' && (await access(path).catch(isAbsence))) return undefined
     try {
+      await this.#markHost()
       const directory = await this.#openWhenFree(group, path, batchMs)
       this.#failures.delete(service)
       this.#isOptional = false
@@ -125,6 +125,8 @@ export class ServiceStorage {
       const { message } = error as Error
       const isRepeated = this.#failures.get(service) === message
       this.#failures.set(service, message)
+      // Another process of this host may have stored a state there since the start.
+      if (isBusy(error)) this.#isOptional = false
       // rule: unusable-directory-is-an-error
       if (!this.#isOptional) {
         const text = `node ${this.#cluster.nodeId} cannot open the directory of the service '${service}': ${message}`
@@ -143,6 +145,15 @@ export class ServiceStorage {
     if (this.#lack !== undefined) this.#warn(this.#lack, false)
   }
 
+  async #markHost(): Promise<void> {
+    const { host } = this
+    if (!this.marksHost || host === undefined) return
+    const problem = this.#path === undefined ? undefined : await host.missingVolume(this.#path)
+    if (problem !== undefined) throw problem
+    this.#marking ??= host.mark(this.#path)
+    await this.#marking
+  }
+
   async #openWhenFree(group: string, path: string, batchMs: number): Promise<ReplicaDirectory> {
     const cluster = this.#cluster
     const until = performance.now() + (cluster.engine === 'daemon' ? BUSY_MS : 0)
@@ -150,8 +161,7 @@ export class ServiceStorage {
       try {
         return await openServiceDirectory(cluster, group, path, { batchMs })
       } catch (error) {
-        const isBusy = error instanceof ClusterError && error.number === CsError.BUSY
-        if (!isBusy || performance.now() >= until || cluster.context.departure.isClosed) throw error
+        if (!isBusy(error) || performance.now() >= until || cluster.context.departure.isClosed) throw error
       }
       await pause(BUSY_RETRY_MS)
     }
@@ -165,6 +175,10 @@ export class ServiceStorage {
     const warn = (): void => (isAlert ? context.alert('warning', message) : context.log('warning', message))
     ConfiguredNodes.of(this.#cluster).then(configured => configured.whenVoting('memory only', warn))
   }
+}
+
+function isBusy(error: unknown): boolean {
+  return error instanceof ClusterError && error.number === CsError.BUSY
 }
 
 /** The folders that the same node id has under other cluster names. */
