@@ -135,7 +135,7 @@ stage_system_files() {
 stage_documents() {
   mkdir -p "$documents/examples"
   cp -r conf/corosync.conf.example.* examples/* "$documents/examples/"
-  cp -r docs/* README.md CONTRIBUTING.md SECURITY.md LICENSE NOTICE "$documents/"
+  cp -r docs/* README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE NOTICE "$documents/"
   # The package has the contents of docs/ beside the top-level pages, and conf/ merged into examples/.
   sed -Ei 's#\]\(docs/#](#g; s#\]\((\.\./)?(conf|examples)/#](examples/#g; s#\]\(\.\./([A-Z]+\.md)#](\1#g' "$documents"/*.md
   sed -Ei 's#\]\(\.\./\.\./conf/(COROSYNC-MIB)#](../../../snmp/mibs/\1#g; s#\]\(\.\./\.\./(conf|examples)/#](../examples/#g

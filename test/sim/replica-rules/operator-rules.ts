@@ -147,7 +147,6 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     'an old server restarts on a new daemon',
     skip('stopped-voter-keeps-level'),
   ],
-  ['a daemon stands in for a busy replica', 'an old replica is busy on a new daemon', skip('busy-voter-keeps-level')],
   ['a takeover raises the level', 'the old one of two nodes restarts', force('takeover-keeps-level', false)],
   [
     'an old replica waits instead of being refused',

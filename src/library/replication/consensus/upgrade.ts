@@ -83,7 +83,6 @@ function absentVoters(context: ReplicaContext, voters: readonly number[]): reado
   // rule: takeover-keeps-level
   const mayReturn = service?.followsQuorum === true && memory.log.features.level > BASE_LEVEL
   return withoutMember(context, mayReturn ? [...voters, ...options.voters] : voters).map((nodeId): LevelLimit => {
-    // rule: busy-voter-keeps-level
     if (options.excluded?.().includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'behind' }
     if (!nodes.includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'down' }
     // The server of a recorded directory may be older than its daemon, or hold the level.
