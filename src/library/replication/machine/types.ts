@@ -146,7 +146,7 @@ export interface MajorityControl {
   readonly status: ReplicaHealth
   /** Undefined while this replica follows no log. */
   readonly upgrade: UpgradeState | undefined
-  /** Proposes the feature level of this release in spite of holds. It does nothing while there is a `finalizeRefusal`. */
+  /** Proposes the feature level of this release in spite of holds, unless there is a `finalizeRefusal`. */
   finalize(): void
   readonly handover: HandoverState
   /** The ring lacks a majority of the voters. */
