@@ -325,6 +325,16 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     set('new-directories-restart-election', 'false'),
   ],
   [
+    'a void takeover leaves its replica unsure',
+    'a ring change voids a takeover, and the other voter gets a new disk',
+    set('void-term-keeps-certainty', 'false'),
+  ],
+  [
+    'a replica reports its disk before it may commit',
+    'a voter with a new disk learns of the quorum late',
+    skip('stored-report-needs-quorum'),
+  ],
+  [
     'a replica stays in sync through an undecided ring',
     'a ring ends before its quorum is decided',
     skip('undecided-ring-ends-sync'),

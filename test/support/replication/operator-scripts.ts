@@ -287,6 +287,34 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   'two voters that follow the quorum roll onto new disks': { plan: DEVICE, play: operations.rollOntoNewDisks },
 
+  'a ring change voids a takeover, and the other voter gets a new disk': {
+    plan: { ...DEVICE, ...DAEMONS, nodes: THREE },
+    *play(operator, [one, two]) {
+      const hasOpened = watchForOpen(two)
+      operator.cluster.kill(one)
+      yield* operator.expect('2 opens a term', hasOpened)
+      operator.cluster.renewRing(two)
+      operator.cluster.replaceDisk(one)
+    },
+  },
+
+  'a voter with a new disk learns of the quorum late': {
+    plan: { ...DEVICE, ...DAEMONS },
+    *play(operator, [one, two]) {
+      const { cluster } = operator
+      yield* operator.stop([one])
+      cluster.replaceDisk(one)
+      cluster.start(one)
+      yield* operator.expect('1 starts', () => one.process !== undefined)
+      const late = one.process!.decisions.splice(0)
+      cluster.stop(two)
+      yield* operator.wait(2 * TURNS_PER_SECOND)
+      one.process!.decisions.push(...late)
+      yield* operator.stop([two])
+      cluster.replaceDisk(two)
+    },
+  },
+
   'all voters stop at once, and none waits': {
     plan: DURABLE,
     *play(operator, nodes) {

@@ -237,8 +237,9 @@ export class ConsensusCore implements ReplicaContext {
       waitsFor === 'answers' || (waitsFor === 'disk' && (!isOnDisks || this.followsQuorum)) || memory.isInSync
     const isElecting = this.#election !== undefined && isBrief
     if (others.length > 0 && (!this.isCertain || isElecting)) return 'busy'
+    const isProgressing = waitsFor === 'answers' || waitsFor === 'disk'
     // rule: hand-over-to-new-directories
-    if ((waitsFor === 'answers' || waitsFor === 'disk') && awaitsNewDirectories(this)) return 'busy'
+    if (isProgressing && awaitsNewDirectories(this)) return 'busy'
     // A term that opens while the ring ends may have no holder at all.
     const isBehind = !this.follows && (this.isReceiving || others.some(member => group.isHolder(member)))
     // rule: term-needs-another-holder
@@ -247,7 +248,7 @@ export class ConsensusCore implements ReplicaContext {
     if (this.follows && others.some(member => !group.isHolder(member))) return 'busy'
     // Stay until members that hold the state have also become voters again.
     // rule: hand-over-the-vote
-    if (this.follows && this.obstacle === undefined && others.some(member => this.awaitsVote(member))) return 'busy'
+    if (this.follows && isProgressing && others.some(member => this.awaitsVote(member))) return 'busy'
     // rule: last-directory-waits
     if (hasLastNeededDirectory(this)) return 'last'
     const hasCopy = (member: ReplicaAddress): boolean => {

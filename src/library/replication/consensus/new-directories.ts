@@ -58,7 +58,8 @@ export function awaitsNewDirectories(context: ReplicaContext): boolean {
 
 /** True if new directories of the absent voters can be recorded with this replica, but not without it. */
 export function hasLastNeededDirectory(context: ReplicaContext): boolean {
-  return otherDirectories(context)?.recorded === blockingOf(context.memory.log.voters) - 1
+  const others = otherDirectories(context)
+  return others !== undefined && others.recorded + others.writing === blockingOf(context.memory.log.voters) - 1
 }
 
 /** True if all voters are present, and so many have new directories that only an election can record them. */

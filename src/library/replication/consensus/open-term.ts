@@ -27,6 +27,7 @@ import { IncomingState } from './transfer.js'
 import { decodeMissed, decodeTransferHistory, type Holders } from './transfer-history.js'
 import { areUnrelated, winsOverUnrelated } from './unrelated.js'
 import { allowedLevelOf, blocksFinalize, commonLevel, durableHomes, levelLimits } from './upgrade.js'
+import { blockingOf } from './voters.js'
 
 /** Defaults for the fields that most entries do not use. */
 const NOTHING = { number: 0, data: new Uint8Array(), voters: [], members: [] } as const
@@ -138,7 +139,10 @@ export class OpenTerm {
       this.commit()
       if (isLate) send({ type: GroupMessage.READY, incarnation: self.incarnation, term: this.id })
     } else if (isNew && !isHolder && !this.#mustKeepLog) memory.seeBeginning(message)
-    if (!this.#follows) memory.stayBehind(group.hasSibling(self))
+    // Nothing can be committed in a durable term whose majority needs this replica's directory.
+    // rule: void-term-keeps-certainty
+    const isVoid = !isNew && isHolder && this.#isNeededIn(message)
+    if (!this.#follows && !isVoid) memory.stayBehind(group.hasSibling(self))
     this.review()
   }
 
@@ -149,6 +153,12 @@ export class OpenTerm {
     const { memory, options } = this.#context
     if (options.service === undefined) return hasDurableWrites(this.#context.memory)
     return memory.log.isDurable || memory.log.features.restoredAt > 0
+  }
+
+  #isNeededIn({ voters, homes }: OpenMessage): boolean {
+    const { self, home, service } = this.#context.options
+    if (!service?.followsQuorum || home === undefined || !homes.some(other => sameReplica(other, home))) return false
+    return voters.includes(self.nodeId) && blockingOf(voters) === 1
   }
 
   membersLeft(left: readonly ReplicaAddress[]): void {
@@ -315,6 +325,9 @@ export class OpenTerm {
     const { journal, memory, options } = this.#context
     const { home, self } = options
     if (home === undefined || !memory.log.isDurable) return undefined
+    // The others may commit on this report and close, so this replica must be able to commit the same entries.
+    // rule: stored-report-needs-quorum
+    if (!this.#context.mayCommit) return undefined
     const length = journal.storedLength < memory.log.openedAt ? 0 : journal.storedLength
     if (length === this.#reportedLength) return undefined
     this.#reportedLength = length
