@@ -10,6 +10,7 @@ import { CheckpointTable } from '../saforum/ckpt/state.js'
 import { ChannelTable } from '../saforum/evt/state.js'
 import { LckTable } from '../saforum/lck/state.js'
 import { MsgTable } from '../saforum/msg/state.js'
+import { type BackupOrigin, counterFloor } from './counter-floors.js'
 
 /** A no-op listener, because no client observes the state machines during a restore. */
 const ignore = (): void => {}
@@ -40,10 +41,15 @@ export const RESTORED_SERVICES: readonly string[] = [...MACHINES.keys()]
 
 /**
  * Builds a service's state for a restored cluster. A service missing from the backup (`saved` is undefined) starts
- * empty. New tokens, versions and ids are above `floorMicros`. Throws a RangeError for an unreadable snapshot.
+ * empty. New tokens, versions and ids are above `restoredAt`. Throws a RangeError for an unreadable snapshot.
  */
-export function restoredState(service: string, saved: Uint8Array | undefined, floorMicros: number): Uint8Array {
+export function restoredState(
+  service: string,
+  saved: Uint8Array | undefined,
+  restoredAt: number,
+  origin: BackupOrigin,
+): Uint8Array {
   const create = MACHINES.get(service)!
   const snapshot = saved ?? new ConnectedMachine(create(), { applied: ignore, left: ignore }, ignore).snapshot()
-  return restoredSnapshot(create(), snapshot, floorMicros)
+  return restoredSnapshot(create(), snapshot, state => counterFloor(service, state, restoredAt, origin))
 }

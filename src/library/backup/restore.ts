@@ -33,7 +33,7 @@ export async function restoreNode(
   allowedLevel = FEATURE_LEVEL,
 ): Promise<RestoreInfo> {
   const content = await readBackupFile(path)
-  // This timestamp is the new cluster id and the lower bound of all counters. The local clock may be behind that of the
+  // This timestamp is the new cluster id and the base of counter-floors.ts. The local clock may be behind that of the
   // node that took the backup.
   // rule: restore-floor
   const restoredAt = Math.max(clock(), content.takenAt, ...content.snapshots.map(each => each.restoredAt)) + 1
@@ -57,14 +57,19 @@ export async function restoreNode(
   return { takenAt: dateOf(content.takenAt), directory }
 }
 
-function restoredStates(path: string, { snapshots }: BackupContent, floorMicros: number): Map<string, Uint8Array> {
+function restoredStates(
+  path: string,
+  { snapshots, takenAt }: BackupContent,
+  floorMicros: number,
+): Map<string, Uint8Array> {
   for (const { service, featureLevel } of snapshots) {
     if (!RESTORED_SERVICES.includes(service)) throw newerBackup(path, `it has the unknown service '${service}'`)
     if (featureLevel > FEATURE_LEVEL) throw newerBackup(path, `'${service}' has feature level ${featureLevel}`)
   }
   const stateOf = (service: string): Uint8Array => {
     try {
-      return restoredState(service, snapshots.find(each => each.service === service)?.state, floorMicros)
+      const { state, featureLevel = 0 } = snapshots.find(each => each.service === service) ?? {}
+      return restoredState(service, state, floorMicros, { takenAt, featureLevel })
     } catch (error) {
       const message = `${path} has a state of '${service}' that this release cannot read: ${(error as Error).message}`
       throw new BackupError(CsError.MESSAGE_ERROR, message, { cause: error })

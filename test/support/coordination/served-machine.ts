@@ -72,7 +72,7 @@ export class ServedMachine<Machine extends OwnedMachine<unknown>> {
   /** A new cluster from a backup of this one. */
   restored(floorMicros: number): ServedMachine<Machine> {
     const next = new ServedMachine(this.#create)
-    next.connected.restore(restoredSnapshot(this.#create(), this.connected.snapshot(), floorMicros))
+    next.connected.restore(restoredSnapshot(this.#create(), this.connected.snapshot(), () => floorMicros))
     return next
   }
 

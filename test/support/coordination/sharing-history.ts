@@ -45,8 +45,8 @@ export class SharingHistory {
       for (const workload of this.#workloads) workload.stoppedAll?.()
     })
     stage.tell(JSON.stringify({ ...setup, faults: undefined }))
+    faults.setClocks()
     for (const host of deployment.hosts) {
-      if (setup.hasWrongClocks && prng.chance(0.5)) faults.stepClock(host)
       await deployment.start(host)
     }
     await stage.until(() => deployment.isSettled, 'the services do not start')

@@ -26,7 +26,6 @@ function rulesOf(service: 'locks' | 'maps' | 'queues', rows: readonly Row[]): re
 
 const DAEMON: Focus = { kind: 'daemon' }
 const SERVER: Focus = { kind: 'server' }
-const WRONG_CLOCKS: Focus = { hasWrongClocks: true }
 
 export const TIMED_RULES: readonly BrokenRule[] = [
   ...rulesOf('locks', [
@@ -104,24 +103,10 @@ export const TIMED_RULES: readonly BrokenRule[] = [
   ]),
   ...rulesOf('maps', [
     [
-      'a stamp from a disk counts as a clock',
-      skip('stored-stamps-are-no-clock'),
-      LATE,
-      ['stopAll'],
-      { kind: 'embedded', isDurable: true, hasWrongClocks: false },
-    ],
-    [
       'commands are stamped before the time is known',
       set('ask-before-stamping', 'true'),
       /ms early|ms late/,
       ['rollingRestart', 'kill'],
-    ],
-    [
-      'the time of day moves a running clock',
-      skip('running-time-ignores-wall-clock'),
-      EARLY,
-      ['rollingRestart'],
-      WRONG_CLOCKS,
     ],
     [
       'downtime does not count',

@@ -2,7 +2,7 @@
 // `npm run campaign mutations` runs them (test-campaign.ts).
 
 import { caughtIn, type TestedMutation } from './durability-rules.js'
-import { force, rewrite } from './edits.js'
+import { force, rewrite, set, skip } from './edits.js'
 
 export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('coordination/backend/first-call', {
@@ -13,5 +13,54 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
       ],
       ['a client gets a state before its level', force('open-waits-for-level', false)],
     ],
+  }),
+  ...caughtIn('coordination/backend/downtime', {
+    'is exact if the last writer': [['a node uses the clock of another', set('downtime-on-own-clock', '$2')]],
+    'is exact if one clock of three jumps': [
+      ['the longest downtime wins', set('downtime-is-the-median', 'Math.max(...measured)')],
+      ['two clocks that disagree decide at once', set('disagreement-waits-for-voters', 'replies.size > 0')],
+    ],
+    'is exact for a single voter': [
+      ['an idle node does not report a jump', skip('idle-replica-reports-clock')],
+      ['a command does not report a jump', skip('command-follows-clock-report')],
+    ],
+    'that was not counted is not added later': [['offsets outlast their epoch', skip('new-epoch-drops-offsets')]],
+    'is not added by a node that kept running': [
+      ['a clock outlasts its epoch', skip('new-epoch-resets-clock')],
+      ['a stamp outlasts its epoch', skip('earlier-epoch-is-no-reading')],
+    ],
+    'refuses calls until a second clock': [
+      ['one clock decides', skip('downtime-needs-two-clocks')],
+      ['a timeout counts no time', skip('silent-clocks-refuse-calls')],
+    ],
+    'follows the first write at once': [
+      ['a write precedes the reports', force('commands-wait-for-second-report', false)],
+    ],
+    'has seen the time start earlier': [
+      ['each replica trusts its own start', skip('unanswered-replicas-share-clocks')],
+    ],
+    'since a backup': [['stamps carry their own clock', skip('stamps-carry-median-clock')]],
+    'the only node that has reported': [['the founder is trusted', skip('single-report-is-no-reference')]],
+    'the last writer of an older release': [['the last writer is trusted', set('last-writer-is-no-reference', '$1')]],
+  }),
+  ...caughtIn('coordination/backend/time-keeper', {
+    'does not set its clock': [['a stamp from a disk counts as a clock', skip('stored-stamps-are-no-clock')]],
+  }),
+  ...caughtIn('coordination/state/time-and-absences', {
+    'ignores the wall clock': [['the time of day moves a running clock', skip('running-time-ignores-wall-clock')]],
+  }),
+  ...caughtIn('backup/counter-floors', {
+    'gain no lead': [
+      ['a restart adds a minute', set('restart-adds-no-margin', 'MARGIN')],
+      ['a restart skips many tokens', set('room-grows-with-uptime', 'MARGIN')],
+    ],
+    'increase over two restores': [
+      ['restored tokens follow the clock', force('restored-cluster-raises-tokens', false)],
+      ['one clock raises the tokens', set('raise-by-median-clock', 'clock(this.#timers)')],
+      ['one clock raises the ceiling', skip('ceiling-by-median-clock')],
+    ],
+    'ceiling that is far ahead': [['a restore forgets the lead', skip('restore-keeps-greater-lead')]],
+    'below feature level 5': [['a restore allows for no lead', set('restored-tokens-lead', 'restoredAt')]],
+    'clock that is hours behind': [['job ids follow the restoring clock', skip('restored-job-ids-lead')]],
   }),
 ]

@@ -312,9 +312,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'does not vote for a state that lacks them': [['an overflow forgets nothing', skip('overflow-forgets')]],
     'is not taken for the time now': [['a late reading counts', force('late-reading-is-repeated', true)]],
-    'does not shorten the first deadlines': [['a first start is corrected', skip('first-start-is-not-corrected')]],
   }),
   ...caughtIn('coordination/backend/time-keeper', {
+    'does not shorten the first deadlines': [['a first start is corrected', skip('first-start-is-not-corrected')]],
     'that another replica uses': [['a used time is corrected', skip('used-time-is-not-corrected')]],
   }),
   ...caughtIn('availability/agent/guard-cleanups', {

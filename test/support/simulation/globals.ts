@@ -64,8 +64,9 @@ export function replaceGlobals(scheduler: Scheduler, prng: Prng, sockets: Simula
     setTimeout: (ms: number) => scheduler.sleep(timerMs(ms)),
     setImmediate: () => scheduler.sleep(0),
   })
-  replace(Date, { now: () => Math.floor((scheduler.current?.host.clockStartMs ?? 0) + scheduler.now) })
-  replace(performance, { now: () => scheduler.now - (scheduler.current?.startedAt ?? 0) })
+  const host = () => scheduler.current?.host ?? { clockStartMs: 0, wallRate: 1, monotonicRate: 1 }
+  replace(Date, { now: () => Math.floor(host().clockStartMs + scheduler.now * host().wallRate) })
+  replace(performance, { now: () => (scheduler.now - (scheduler.current?.startedAt ?? 0)) * host().monotonicRate })
   replace(crypto, { randomInt: (a: number, b?: number) => (b === undefined ? prng.int(a) : a + prng.int(b - a)) })
   replace(net, { connect: sockets.connect, createServer: sockets.createServer })
   define(process, 'pid', { get: () => scheduler.current?.pid ?? 0 })

@@ -7,6 +7,9 @@ import { Fifo } from '../../../src/base/fifo.js'
 export interface SimulatedHost {
   /** The time of day at virtual time 0. */
   clockStartMs: number
+  /** The rates of its wall clock and of its monotonic clocks; 1 is exact. */
+  wallRate: number
+  monotonicRate: number
   readonly socketPath: string
 }
 

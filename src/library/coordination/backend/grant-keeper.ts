@@ -1,18 +1,27 @@
 // Keeps the gate of a lock service (../state/grant-gate.ts) open: it renews the ceiling of fencing tokens in the
 // background, and ends the pause after a recovery. Every replica runs one; repeated commands have no effect. It sends
 // nothing before the first request, because a state without commands counts as unused and may be replaced.
-// In: the gate, the ring, the clock. Out: commands of the gate.
+// In: the gate, the ring, the wall clocks. Out: commands of the gate.
 
 import { ConfiguredNodes } from '../../core/configured-nodes.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember, nodesInWords } from '../../core/members.js'
 import { SYSTEM_TIMERS, type Timers } from '../../core/timers.js'
 import { submitCommand } from '../../replication/commands.js'
+import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
+import { lowerMedian, upperMedian } from '../state/clock-offsets.js'
 import { gateCommand } from '../state/connections.js'
-import { type GateCommand, type GrantGate, GrantsPausedError } from '../state/grant-gate.js'
+import {
+  type GateCommand,
+  type GrantGate,
+  GrantsPausedError,
+  RESTORE_LEAD_MICROS,
+  ROOM_MIN,
+} from '../state/grant-gate.js'
 import { clock } from './clock.js'
 import { LEASE_MARGIN_MS, LeaseLength } from './lease.js'
+import { silentClocksError, type WallClocks } from './wall-clocks.js'
 
 /** How often an idle replica compares the ceiling with its clock. */
 const REVIEW_MS = 30_000
@@ -21,9 +30,14 @@ const RETRY_MS = 100
 /** A paused request is repeated at least this often, so that it fails like any other when the quorum is lost. */
 const REPEAT_MS = 1000
 
-/** Runs until the replica closes. Does nothing for a service without locks. */
-export function keepGrants(cluster: ClusterHandle, gate: GrantGate | undefined, driver: ReplicaDriver<unknown>): void {
-  if (gate !== undefined) new GrantKeeper(cluster, gate, driver).run()
+/** Runs until the replica closes. Does nothing for a service without locks. Only tokens need `clocks`. */
+export function keepGrants(
+  cluster: ClusterHandle,
+  gate: GrantGate | undefined,
+  driver: ReplicaDriver<unknown>,
+  clocks?: WallClocks,
+): void {
+  if (gate !== undefined) new GrantKeeper(cluster, gate, driver, clocks).run()
 }
 
 /** Resolves when a request that failed with this error may be repeated. */
@@ -65,8 +79,14 @@ class GrantKeeper {
   readonly #driver: ReplicaDriver<unknown>
   /** The latest pause, and when this replica first saw it while it was active. */
   #pause = { key: '', sinceMs: 0 }
+  readonly #clocks: WallClocks | undefined
+  /** The median of the wall clocks at the last poll, minus that of this node. */
+  #skewMicros = 0
+  /** A time after the tokens have last jumped, by a recovery or a `raise`. */
+  #jumpedAtMs = 0
 
-  constructor(cluster: ClusterHandle, gate: GrantGate, driver: ReplicaDriver<unknown>) {
+  constructor(cluster: ClusterHandle, gate: GrantGate, driver: ReplicaDriver<unknown>, clocks: WallClocks | undefined) {
+    this.#clocks = clocks
     this.#cluster = cluster
     this.#timers = cluster.context.timers
     this.#gate = gate
@@ -80,10 +100,10 @@ class GrantKeeper {
       try {
         await this.#driver.active()
         this.#notePause()
-        const ceiling = this.#nextCeiling()
         if (!this.#isUsed)
           await untilGate(this.#timers, gate, () => this.#isUsed || this.#pause.key !== this.#pauseKey, REVIEW_MS)
-        else if (ceiling !== undefined) await this.#renew(ceiling)
+        else if (this.#mustRaise) await this.#raise()
+        else if (this.#nextCeiling() !== undefined) await this.#renew()
         else if (gate.state.isPaused) await this.#resume()
         else
           await untilGate(this.#timers, gate, () => gate.state.isPaused || this.#nextCeiling() !== undefined, REVIEW_MS)
@@ -102,15 +122,54 @@ class GrantKeeper {
   }
 
   #notePause(): void {
-    if (this.#pause.key !== this.#pauseKey) this.#pause = { key: this.#pauseKey, sinceMs: this.#timers.now() }
+    if (this.#pause.key === this.#pauseKey) return
+    this.#jumpedAtMs = this.#timers.now()
+    this.#pause = { key: this.#pauseKey, sinceMs: this.#jumpedAtMs }
+  }
+
+  get #mustRaise(): boolean {
+    // rule: restored-cluster-raises-tokens
+    return this.#gate.canRaise && this.#driver.status.restoredAt > 0
+  }
+
+  async #raise(): Promise<void> {
+    const { epoch } = this.#gate.state
+    const poll = await this.#clocks!.poll({ isObsolete: () => !this.#gate.canRaise })
+    if (!poll.isConfirmed && poll.silent.length > 0) throw silentClocksError(poll)
+    // rule: raise-by-median-clock
+    const micros = upperMedian([...poll.readings.values()])
+    await this.#submit({ kind: 'raise', epoch, floor: micros + RESTORE_LEAD_MICROS })
+    this.#jumpedAtMs = this.#timers.now()
+  }
+
+  #ceilingForClock(): number | undefined {
+    return this.#gate.ceilingForClock(clock(this.#timers) + this.#skewMicros)
   }
 
   #nextCeiling(): number | undefined {
-    return this.#driver.status.isDurable ? this.#gate.nextCeiling(clock(this.#timers)) : undefined
+    const forTokens = this.#gate.ceilingForTokens((this.#timers.now() - this.#jumpedAtMs) * 1000)
+    const ceiling = Math.max(this.#ceilingForClock() ?? 0, forTokens ?? 0)
+    return ceiling > 0 && this.#driver.status.isDurable ? ceiling : undefined
   }
 
-  async #renew(ceiling: number): Promise<void> {
-    const { epoch } = this.#gate.state
+  async #compareClocks(): Promise<void> {
+    // Replicas of older releases do not reply.
+    if (this.#clocks === undefined || this.#gate.level < V0_2_LEVEL) return
+    const poll = await this.#clocks.poll()
+    if (poll.readings.size < this.#clocks.needed && poll.silent.length > 0) throw silentClocksError(poll)
+    // rule: ceiling-by-median-clock
+    this.#skewMicros = lowerMedian([...poll.readings.values()]) - clock(this.#timers)
+  }
+
+  async #renew(): Promise<void> {
+    const { epoch, isPaused } = this.#gate.state
+    if (this.#ceilingForClock() !== undefined) await this.#compareClocks()
+    const ceiling = this.#nextCeiling()
+    if (ceiling === undefined || this.#pause.key !== this.#pauseKey || this.#mustRaise) return
+    // Even in a crash loop, a ceiling that the tokens push ahead must not grow faster than the clock.
+    const earlyMs = Math.ceil(this.#jumpedAtMs + ROOM_MIN / 1000 - this.#timers.now())
+    if (isPaused && earlyMs > 0 && ceiling > (this.#ceilingForClock() ?? 0))
+      return untilGate(this.#timers, this.#gate, () => false, earlyMs)
     await this.#submit({ kind: 'reserve', ceiling })
     // rule: ceiling-on-disk-first
     if (await this.#driver.flush()) await this.#submit({ kind: 'confirm', epoch, ceiling })
@@ -146,7 +205,8 @@ class GrantKeeper {
       // Poll, because no event reports the return of a replica.
       while (isWaiting()) await untilGate(this.#timers, gate, () => !isWaiting(), RETRY_MS, cluster)
     }
-    if (!isOver() && this.#nextCeiling() === undefined) await this.#submit({ kind: 'resume', epoch })
+    if (!isOver() && !this.#mustRaise && this.#nextCeiling() === undefined)
+      await this.#submit({ kind: 'resume', epoch })
   }
 
   async #submit(command: GateCommand): Promise<void> {

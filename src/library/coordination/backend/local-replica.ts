@@ -160,10 +160,10 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
           onEnd(error)
         },
       })
-      replica = new LocalReplica(cluster, service, machine, driver)
+      replica = new LocalReplica(cluster, service, machine, driver, () => voters.configured.lists?.voters)
       unfollow = await followQuorum(cluster, driver, voters)
       await driver.join()
-      keepGrants(cluster, machine.gate, driver)
+      keepGrants(cluster, machine.gate, driver, replica.#time?.wallClocks)
       logBlockedLevel(cluster, driver)
       return replica
     } catch (error) {
@@ -178,6 +178,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     service: string,
     machine: ConnectedMachine<unknown>,
     driver: ReplicaDriver<unknown>,
+    configured: () => readonly number[] | undefined,
   ) {
     this.driver = driver
     this.#machine = machine
@@ -188,7 +189,9 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       // The service time is still known: it was when the commands were batched, in this same turn of the event loop.
       submitWithCallbacks(driver, this.#time!.stamp(batch, this.#time!.clock.lowerBound()), resolve, reject)
     })
-    if (machine.isTimed) this.#time = new TimeKeeper(machine, driver, { nodeId: cluster.nodeId, pid: process.pid })
+    const self = { nodeId: cluster.nodeId, pid: process.pid }
+    const warn = (message: string): void => cluster.context.log('warning', message)
+    if (machine.isTimed) this.#time = new TimeKeeper({ machine, driver, self, configured, warn })
     if (machine.keepsAbsentOwners) this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command))
   }
 

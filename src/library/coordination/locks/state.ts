@@ -152,7 +152,7 @@ export class LockTable {
   readonly gated: GatedLocks = {
     isRequest: command => new FieldReader(command).u32() === Tag.ACQUIRE,
     recover: floor => this.prepareRestore(floor),
-    tokens: { highest: () => Math.max(this.#fence, this.#clock), clamp: clampClock },
+    tokens: { highest: () => Math.max(this.#fence, this.#clock), pending: () => this.#tickets.size, clamp: clampClock },
   }
   readonly legacy: LegacyView = { snapshot: () => encodeWith(SNAPSHOT, this.#state), effect: () => 'same' }
   readonly #output: LockOutput

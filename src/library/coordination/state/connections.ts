@@ -11,13 +11,14 @@
 // From level 3 on, a command may start with a time stamp (service-time.ts) or be a batch of commands, and the owners of
 // a replica that leaves may keep what they have (absences.ts).
 
-import { decodeWith, encodeWith, listOf, recordOf, U53, VIEW } from '../../codecs/codecs.js'
+import { decodeWith, encodeWith, listOf, recordOf, U32, U53, VIEW } from '../../codecs/codecs.js'
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { pooledBytes } from '../../codecs/pooled-bytes.js'
-import { TIMED_LEVEL } from '../../replication/consensus/features.js'
+import { TIMED_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaId } from '../../replication/consensus/replica-id.js'
 import type { ReplicasChange, StateMachine } from '../../replication/machine/types.js'
 import { ABSENCES_STATE, AbsentReplicas, NO_ABSENCES } from './absences.js'
+import { CLOCK_REPORTS, ClockOffsets } from './clock-offsets.js'
 import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
 import { encodeGateCommand, GATE_STATE, type GateCommand, type GatedLocks, GrantGate, OPEN_GATE } from './grant-gate.js'
 import { NO_TIME, stampedTime, TIME_STAMP, TIME_STATE, type TimeStamp, type TimeState } from './service-time.js'
@@ -37,6 +38,8 @@ const STAMP_CONNECTION = 2
 const CONTROL_CONNECTION = 3
 /** A reserved connection number for a batch of the replica's own commands. */
 const BATCH_CONNECTION = 4
+/** A reserved connection number for a time stamp followed by its epoch and a command, from feature level 5 on. */
+const EPOCH_STAMP_CONNECTION = 5
 const BATCH = listOf(VIEW)
 const DURABLE_LEVEL = 2
 /** A snapshot that starts with this number has an extension. No list of replicas is that long. */
@@ -46,6 +49,9 @@ const EXTENSION = recordOf({ gate: GATE_STATE, retained: listOf(recordOf({ id: U
 /** The snapshot marker and extension of feature level 3, which follows the extension of level 2. */
 const TIMED_EXTENDED = 0xffff_fffe
 const TIMED_EXTENSION = recordOf({ time: TIME_STATE, absences: ABSENCES_STATE })
+/** The snapshot marker and extension of feature level 5, which follows the extension of level 3. */
+const CLOCKS_EXTENDED = 0xffff_fffd
+const CLOCKS_EXTENSION = recordOf({ epoch: U32, reports: CLOCK_REPORTS })
 
 export interface OwnedMachine<Result> {
   apply(command: Uint8Array, owner: Owner): Result
@@ -107,10 +113,15 @@ export interface LegacyView {
   substitute?(): Uint8Array | undefined
 }
 
+/** A stamp, and the `timeEpoch` to which its reading belongs. */
+type EpochStamp = TimeStamp & { readonly epoch: number }
+
 /** Notifications for the parts of a replica that measure time. */
 export interface MachineObserver {
   /** Called when a command carries a clock reading, requests one, or starts the service time from the wall clock. */
   stamped?(stamp: TimeStamp, from: Owner, control: ControlCommand | undefined, hasStarted: boolean): void
+  /** A replica has sent its wall clock, in a poll or in a reply to one. */
+  wallClockRead?(timeOfDay: number, from: Owner, isPoll: boolean): void
   /** An entry of a replica on that node was applied. */
   heard?(nodeId: number): void
   /** Replicas have left or joined, or the state was replaced; then `joined` is undefined. */
@@ -181,11 +192,12 @@ export function controlCommand(command: ControlCommand): Uint8Array {
 }
 
 /** Prefixes any of the commands above with a time stamp. */
-export function stampedCommand({ reading, timeOfDay }: TimeStamp, command: Uint8Array): Uint8Array {
-  const fields = new FieldWriter(4 + TIME_STAMP.minBytes + command.length)
-  fields.u32(STAMP_CONNECTION)
+export function stampedCommand({ reading, timeOfDay }: TimeStamp, command: Uint8Array, epoch = 0): Uint8Array {
+  const fields = new FieldWriter((epoch === 0 ? 4 : 8) + TIME_STAMP.minBytes + command.length)
+  fields.u32(epoch === 0 ? STAMP_CONNECTION : EPOCH_STAMP_CONNECTION)
   fields.u53(reading)
   fields.u53(timeOfDay)
+  if (epoch !== 0) fields.u32(epoch)
   fields.raw(command)
   return fields.finish()
 }
@@ -197,12 +209,12 @@ export function stampedCommand({ reading, timeOfDay }: TimeStamp, command: Uint8
 export function restoredSnapshot(
   machine: OwnedMachine<unknown>,
   snapshot: Uint8Array,
-  floorMicros: number,
+  floorOf: (state: ConnectedMachine<unknown>) => number,
 ): Uint8Array {
   const connected = new ConnectedMachine(machine, { applied: () => {}, left: () => {} }, () => {})
   connected.featureLevelChanged(TIMED_LEVEL)
   connected.restore(snapshot)
-  connected.prepareRestore(floorMicros)
+  connected.prepareRestore(floorOf(connected))
   return connected.snapshot()
 }
 
@@ -210,6 +222,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   /** The grant gate; undefined for a service without locks. */
   readonly gate: GrantGate | undefined
   readonly absences = new AbsentReplicas()
+  readonly offsets = new ClockOffsets()
   readonly observers = new Set<MachineObserver>()
   readonly #machine: OwnedMachine<Result>
   readonly #follower: MachineFollower
@@ -219,6 +232,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   readonly #connections = new Map<string, Set<number>>()
   #level = 1
   #time = NO_TIME
+  #timeEpoch = 0
 
   /** `onReplaced`: the state has changed other than by a command or a departure, so followers need a snapshot. */
   constructor(
@@ -227,7 +241,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     onReplaced: () => void,
     limitBytes = STATE_BYTES_MAX,
   ) {
-    this.gate = machine.gated && new GrantGate(machine.gated)
+    this.gate = machine.gated && new GrantGate(machine.gated, onReplaced)
     this.#machine = machine
     this.#follower = follower
     this.#onReplaced = onReplaced
@@ -242,6 +256,11 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     return this.#time
   }
 
+  /** How often the service time has continued from the wall clocks since feature level 5. */
+  get timeEpoch(): number {
+    return this.#timeEpoch
+  }
+
   /** True if the service's commands need time stamps from feature level 3 on. */
   get isTimed(): boolean {
     return this.#machine.advance !== undefined
@@ -253,7 +272,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   featureLevelChanged(level: number): void {
+    // Earlier snapshots have no reports, so the replicas may know different ones.
+    if (level >= V0_2_LEVEL && this.#level < V0_2_LEVEL) this.offsets.reports = []
     this.#level = level
+    if (this.gate !== undefined) this.gate.level = level
     this.#machine.featureLevelChanged?.(level)
     this.#follower.levelChanged?.(level)
   }
@@ -271,8 +293,9 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   isBookkeeping(bytes: Uint8Array): boolean {
     const fields = new FieldReader(bytes)
     let connection = fields.u32()
-    if (connection === STAMP_CONNECTION) {
+    if (connection === STAMP_CONNECTION || connection === EPOCH_STAMP_CONNECTION) {
       TIME_STAMP.read(fields)
+      if (connection === EPOCH_STAMP_CONNECTION) fields.u32()
       connection = fields.u32()
     }
     if (connection === GATE_CONNECTION || connection === CONTROL_CONNECTION) return true
@@ -286,7 +309,11 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const fields = new FieldReader(bytes)
     let connection = fields.u32()
     if (this.#level >= TIMED_LEVEL) {
-      const stamp = connection === STAMP_CONNECTION ? { reading: fields.u53(), timeOfDay: fields.u53() } : undefined
+      const hasEpoch = connection === EPOCH_STAMP_CONNECTION && this.#level >= V0_2_LEVEL
+      const stamp =
+        hasEpoch || connection === STAMP_CONNECTION
+          ? { reading: fields.u53(), timeOfDay: fields.u53(), epoch: hasEpoch ? fields.u32() : 0 }
+          : undefined
       if (stamp !== undefined) connection = fields.u32()
       if (connection === CONTROL_CONNECTION) {
         this.#control(decodeWith(CONTROL_COMMAND, fields.rest()), stamp, replica)
@@ -341,13 +368,41 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     }
   }
 
-  #stamp(stamp: TimeStamp, from: Owner, control: ControlCommand | undefined): void {
+  #stamp(stamp: EpochStamp, from: Owner, control: ControlCommand | undefined): void {
+    const { reading } = stamp
+    // rule: earlier-epoch-is-no-reading
+    if (reading > 0 && stamp.epoch !== this.#timeEpoch) {
+      this.#stampOfEarlierEpoch(stamp)
+      return
+    }
     const time = stampedTime(this.#time, stamp)
     if (time === this.#time && control?.kind !== 'ask') return
     const hasStarted = !this.#time.isRunning
+    const { nodeId } = from
+    if (reading > 0 && control?.kind === 'ask') this.offsets.add({ nodeId, reading, timeOfDay: control.id })
+    if (reading === 0 && hasStarted) this.#startEpoch(time, nodeId)
     this.#time = time
     this.#advance(time.micros)
     for (const observer of this.observers) observer.stamped?.(stamp, from, control, hasStarted)
+  }
+
+  /** The time continues from the wall clocks. Earlier clocks and offsets are void: a downtime may be missing from it. */
+  #startEpoch({ micros, timeOfDay }: TimeState, nodeId: number): void {
+    // rule: new-epoch-drops-offsets
+    this.offsets.reports = []
+    if (this.#level < V0_2_LEVEL) return
+    if (this.#time.micros > 0) this.#timeEpoch++
+    else this.offsets.add({ nodeId, reading: micros, timeOfDay })
+  }
+
+  /** The reading of a replica that has missed the start of this epoch counts only as far as the wall clocks agree. */
+  #stampOfEarlierEpoch({ reading, timeOfDay }: TimeStamp): void {
+    const { median } = this.offsets
+    if (median === undefined) return
+    const micros = Math.min(reading, timeOfDay - median)
+    if (micros <= this.#time.micros) return
+    this.#time = { ...this.#time, micros, timeOfDay }
+    this.#advance(micros)
   }
 
   #advance(micros: number): void {
@@ -356,14 +411,20 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     this.#follower.advanced?.(micros)
   }
 
-  #control(command: ControlCommand, stamp: TimeStamp | undefined, from: Owner): void {
+  #control(command: ControlCommand, stamp: EpochStamp | undefined, from: Owner): void {
     // rule: estimate-only-without-reply
     if (command.kind === 'estimate' && command.micros === this.#time.micros) this.#stopTime()
     if (stamp !== undefined) this.#stamp(stamp, from, command)
+    else if (command.kind === 'ask') this.#wallClockRead(command.id, from, true)
+    else if (command.kind === 'tell' && command.ids.length === 1) this.#wallClockRead(command.ids[0]!, from, false)
     if (command.kind !== 'evict') return
     // rule: evict-only-that-absence
     const absence = this.absences.list.find(({ number }) => number === command.number)
     if (absence !== undefined) this.#release([this.absences.take(absence)!])
+  }
+
+  #wallClockRead(timeOfDay: number, from: Owner, isPoll: boolean): void {
+    for (const observer of this.observers) observer.wallClockRead?.(timeOfDay, from, isPoll)
   }
 
   #stopTime(): void {
@@ -386,6 +447,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     // rule: restart-pauses-grants
     if (isRestart) this.recovered()
     if (isRestart) this.#stopTime()
+    this.offsets.membersChanged(members)
     const keeps = this.#level >= TIMED_LEVEL && this.keepsAbsentOwners && ids !== undefined
     if (keeps) for (const replica of ids.left) this.#applyAbsence(replica)
     // A membership change has no stamp, and the last one may be old.
@@ -453,7 +515,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     this.absences.state = NO_ABSENCES
     this.#stopTime()
     // rule: restore-recovers-gate
-    this.gate?.recover()
+    this.gate?.prepareRestore()
     this.#machine.prepareRestore?.(floorMicros)
   }
 
@@ -461,10 +523,12 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const fields = new FieldWriter()
     if (this.#level >= DURABLE_LEVEL) {
       const retained = Array.from(this.#machine.retainedSince ?? [], ([id, since]) => ({ id, since }))
-      fields.u32(this.#level >= TIMED_LEVEL ? TIMED_EXTENDED : EXTENDED)
+      fields.u32(this.#level >= V0_2_LEVEL ? CLOCKS_EXTENDED : this.#level >= TIMED_LEVEL ? TIMED_EXTENDED : EXTENDED)
       EXTENSION.write(fields, { gate: this.gate?.state ?? OPEN_GATE, retained })
     }
     if (this.#level >= TIMED_LEVEL) TIMED_EXTENSION.write(fields, { time: this.#time, absences: this.absences.state })
+    if (this.#level >= V0_2_LEVEL)
+      CLOCKS_EXTENSION.write(fields, { epoch: this.#timeEpoch, reports: this.offsets.reports })
     fields.list([...this.#connections], ([replica, connections]) => {
       fields.text(replica)
       fields.list([...connections], connection => fields.u32(connection))
@@ -475,17 +539,20 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   restore(snapshot: Uint8Array): void {
     const mark = new FieldReader(snapshot).u32()
-    const isExtended = mark === EXTENDED || mark === TIMED_EXTENDED
+    const isTimed = mark === TIMED_EXTENDED || mark === CLOCKS_EXTENDED
+    const isExtended = mark === EXTENDED || isTimed
     const fields = new FieldReader(isExtended ? snapshot.subarray(4) : snapshot)
     const { gate, retained } = isExtended ? EXTENSION.read(fields) : { gate: OPEN_GATE, retained: [] }
-    const { time, absences } =
-      mark === TIMED_EXTENDED ? TIMED_EXTENSION.read(fields) : { time: NO_TIME, absences: NO_ABSENCES }
+    const { time, absences } = isTimed ? TIMED_EXTENSION.read(fields) : { time: NO_TIME, absences: NO_ABSENCES }
+    const { epoch, reports } = mark === CLOCKS_EXTENDED ? CLOCKS_EXTENSION.read(fields) : { epoch: 0, reports: [] }
     const readReplica = (): [string, number[]] => [fields.text(), fields.list(4, () => fields.u32())]
     const connections = fields.list(8, readReplica)
     const state = fields.rest()
     checkRead(fields)
     this.#machine.restore(state)
     this.#time = time
+    this.#timeEpoch = epoch
+    this.offsets.reports = reports
     this.absences.state = absences
     this.#advance(time.micros)
     for (const { id, since } of retained) this.#machine.retainedSince?.set(id, since)

@@ -1,4 +1,8 @@
 // The commands of feature level 3 that replicas send for themselves, and that no service's state machine gets.
+//
+// Three forms carry the sender's wall clock as their id. Releases before feature level 5 read them and ignore the clock:
+// an `ask` without a stamp polls the wall clocks, a `tell` without a stamp replies to it, and an `ask` whose stamp has a
+// reading reports the sender's offset (clock-offsets.ts).
 
 import { type Decoded, listOf, recordOf, U53, variantOf } from '../../codecs/codecs.js'
 
@@ -8,8 +12,8 @@ export const CONTROL_COMMAND = variantOf({
   /** A clock reading. Its stamp was made after the `ask` commands with these ids. */
   tell: [2, recordOf({ ids: listOf(U53) })],
   /**
-   * Sent when no replica answered a clock request. If the service time is still `micros`, it advances by the wall
-   * clock.
+   * Sent when no replica has a clock. If the service time is still `micros`, it advances by the difference between this
+   * stamp's time of day and that of the last one.
    */
   estimate: [3, recordOf({ micros: U53 })],
   /**

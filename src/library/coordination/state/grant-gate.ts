@@ -4,18 +4,29 @@
 // The ceiling. No fencing token passes a ceiling that a majority has on disk. `reserve` proposes one, and `confirm`
 // puts it in force after a flush. After a power cut, tokens continue above the reserved ceiling.
 //
+// The lead. A backup lacks later ceilings, so a restored cluster continues a fixed time ahead of the clock (`raise`).
+// That is above all earlier tokens because ceilings that are ahead of the clock grow more slowly than it does.
+//
 // The pause. If the lock state is new or was lost, a partitioned client may still believe that it holds a lock.
 // Requests are refused until `resume`, and clients repeat them.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { type Decoded, decodeWith, encodeWith, FLAG, recordOf, U53, variantOf } from '../../codecs/codecs.js'
 import { ClusterError, CommandOutdatedError } from '../../core/errors.js'
+import { BASE_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 
 const MINUTE_MICROS = 60_000_000
 /** A ceiling is reserved this far ahead of the clock, and renewed halfway. Tokens jump to it after a power cut. */
 const AHEAD_MICROS = 10 * MINUTE_MICROS
 /** A command's clock is capped this far below the ceiling. The margin allows further grants while disks stall. */
 const MARGIN = MINUTE_MICROS
+/** The fewest unused tokens below a new ceiling. They last for a second at the highest rate of grants. */
+export const ROOM_MIN = 100_000
+/**
+ * Restored tokens continue this far ahead of the clock. It covers a clock that is set to a wrong time zone, and the
+ * lead from hundreds of quick restarts below feature level 5.
+ */
+export const RESTORE_LEAD_MICROS = 24 * 60 * MINUTE_MICROS
 
 /** The interface of a lock table to its gate. */
 export interface GatedLocks {
@@ -27,6 +38,8 @@ export interface GatedLocks {
   readonly tokens?: {
     /** The highest token so far. The next is at most one higher, unless a command carries a later clock. */
     highest(): number
+    /** An upper bound of the requests that wait for a token. */
+    pending(): number
     /** The same command, with a clock of at most `micros`. */
     clamp(command: Uint8Array, micros: number): Uint8Array
   }
@@ -39,6 +52,8 @@ const COMMAND = variantOf({
   reserve: [1, recordOf({ ceiling: U53 })],
   confirm: [2, recordOf({ epoch: U53, ceiling: U53 })],
   resume: [3, recordOf({ epoch: U53 })],
+  /** From feature level 5 on: the tokens of a restored state continue above `floor`. Only the first one counts. */
+  raise: [4, recordOf({ epoch: U53, floor: U53 })],
 })
 export type GateCommand = Decoded<typeof COMMAND>
 
@@ -68,10 +83,14 @@ export class GrantsPausedError extends CommandOutdatedError {
 export class GrantGate {
   /** Called after each change of `state`, each paused request, and each command while the ceiling is near or absent. */
   readonly listeners = new Set<() => void>()
+  level = BASE_LEVEL
   readonly #locks: GatedLocks
+  readonly #onRaised: () => void
   #state = OPEN_GATE
 
-  constructor(locks: GatedLocks) {
+  /** `onRaised`: a command of the gate has changed the lock table. */
+  constructor(locks: GatedLocks, onRaised: () => void) {
+    this.#onRaised = onRaised
     this.#locks = locks
   }
 
@@ -84,12 +103,45 @@ export class GrantGate {
     this.#notify()
   }
 
-  /** The ceiling to reserve at this time of day. Undefined if the present one is high enough. */
-  nextCeiling(clockMicros: number): number | undefined {
-    const highest = this.#locks.tokens?.highest()
-    if (highest === undefined) return undefined
-    if (this.#state.ceiling >= Math.max(clockMicros + AHEAD_MICROS / 2, highest + 2 * MARGIN)) return undefined
-    return Math.max(clockMicros + AHEAD_MICROS, highest + 3 * MARGIN)
+  /** No token is above this, even one that a power cut has removed from the state. */
+  get bound(): number {
+    return Math.max(this.#state.reserved, this.#locks.tokens?.highest() ?? 0)
+  }
+
+  /** True until the first ceiling of a new or restored state is reserved. */
+  get canRaise(): boolean {
+    const { isPaused, reserved } = this.#state
+    return this.level >= V0_2_LEVEL && isPaused && reserved === 0 && this.#locks.tokens !== undefined
+  }
+
+  /** The lowest ceiling that can be confirmed. */
+  get #lowestCeiling(): number {
+    const { tokens } = this.#locks
+    // rule: restart-adds-no-margin
+    const margin = this.level >= V0_2_LEVEL ? (tokens?.pending() ?? 0) + 1 : MARGIN
+    return (tokens?.highest() ?? 0) + margin
+  }
+
+  /** The lowest ceiling that allows another request. It leaves tokens for the requests that are already waiting. */
+  get #neededCeiling(): number {
+    return this.#lowestCeiling - (this.level >= V0_2_LEVEL ? 0 : MARGIN / 2)
+  }
+
+  /** The ceiling to reserve at this time of day. Undefined if the present one is far enough ahead of it. */
+  ceilingForClock(clockMicros: number): number | undefined {
+    const isDue = this.#locks.tokens !== undefined && this.#state.ceiling < clockMicros + AHEAD_MICROS / 2
+    return isDue ? clockMicros + AHEAD_MICROS : undefined
+  }
+
+  /**
+   * The ceiling to reserve if few tokens are left, or undefined. A restart skips the unused tokens, so there are fewer
+   * of them than microseconds have passed since the last recovery.
+   */
+  ceilingForTokens(uptimeMicros: number): number | undefined {
+    if (this.#locks.tokens === undefined) return undefined
+    // rule: room-grows-with-uptime
+    const room = Math.max(ROOM_MIN, Math.min(Math.floor(uptimeMicros / 2), MARGIN / 2))
+    return this.#state.ceiling >= this.#neededCeiling + room / 2 ? undefined : this.#lowestCeiling + room
   }
 
   /** Returns the command for the lock table. Throws for a request that must not be granted now. */
@@ -102,11 +154,10 @@ export class GrantGate {
     }
     const { tokens } = this.#locks
     if (tokens === undefined || ceiling === 0) return command
-    // Refuse new requests near the token ceiling, keeping half of the margin for requests that are already waiting.
     // rule: refuse-near-ceiling
-    if (tokens.highest() > ceiling - MARGIN / 2 && this.#locks.isRequest(command)) throw exhaustedError(ceiling)
+    if (ceiling < this.#neededCeiling && this.#locks.isRequest(command)) throw exhaustedError(ceiling)
     // rule: clamp-to-ceiling
-    return tokens.clamp(command, ceiling - MARGIN)
+    return tokens.clamp(command, Math.max(0, ceiling - MARGIN))
   }
 
   /** To be called when the lock table has applied a command. */
@@ -122,14 +173,21 @@ export class GrantGate {
     if (command.kind === 'reserve') this.state = { ...state, reserved: Math.max(state.reserved, command.ceiling) }
     else if (/* rule: ignore-earlier-epoch */ command.epoch !== state.epoch) return
     else if (command.kind === 'resume') this.state = { ...state, isPaused: false }
+    else if (command.kind === 'raise') this.#raise(command.floor)
     else if (this.#isUsable(command.ceiling)) this.state = { ...state, ceiling: command.ceiling }
+  }
+
+  #raise(floor: number): void {
+    if (!this.canRaise) return
+    this.#locks.recover(floor)
+    this.#onRaised()
+    this.state = { ...this.#state, reserved: floor }
   }
 
   /** True if a ceiling can be confirmed. While none was in force, tokens may have passed the reserved one. */
   #isUsable(ceiling: number): boolean {
-    const highest = this.#locks.tokens?.highest() ?? 0
     // rule: ceiling-is-above-tokens
-    return ceiling > this.#state.ceiling && ceiling <= this.#state.reserved && highest <= ceiling - MARGIN
+    return ceiling > this.#state.ceiling && ceiling <= this.#state.reserved && ceiling >= this.#lowestCeiling
   }
 
   /** Pauses grants after a recovery, because this state may be missing earlier grants. */
@@ -138,6 +196,12 @@ export class GrantGate {
     // rule: continue-above-ceiling
     this.#locks.recover(reserved)
     this.state = { epoch: epoch + 1, isPaused: true, reserved, ceiling: 0 }
+  }
+
+  /** Continues above the ceiling of a backup, and allows a `raise`. */
+  prepareRestore(): void {
+    this.recover()
+    this.state = { ...this.#state, reserved: 0 }
   }
 
   #notify(): void {

@@ -5,7 +5,8 @@
 import { type Decoded, FLAG, recordOf, U53 } from '../../codecs/codecs.js'
 
 /**
- * The time stamp of a command. `reading`: the sender's estimate of the service time, or 0. `timeOfDay`: its wall clock.
+ * The time stamp of a command. `reading`: the sender's estimate of the service time, or 0. `timeOfDay`: the median
+ * of the nodes' wall clocks as the sender knows it; older releases send their own.
  */
 export const TIME_STAMP = recordOf({ reading: U53, timeOfDay: U53 })
 export type TimeStamp = Decoded<typeof TIME_STAMP>

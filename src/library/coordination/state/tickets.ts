@@ -70,6 +70,11 @@ export function processOf(number: number): number | undefined {
 /** Tickets, indexed by owner and number. */
 export class TicketBook<Entry extends Ticket> {
   readonly #byOwner = new Map<string, Map<number, Entry>>()
+  #size = 0
+
+  get size(): number {
+    return this.#size
+  }
 
   find(owner: Owner, number: number): Entry | undefined {
     return this.#byOwner.get(ownerKey(owner))?.get(number)
@@ -83,6 +88,7 @@ export class TicketBook<Entry extends Ticket> {
   add(ticket: Entry): void {
     const key = ownerKey(ticket.owner)
     const tickets = this.#byOwner.get(key)
+    if (!tickets?.has(ticket.number)) this.#size++
     if (tickets === undefined) this.#byOwner.set(key, new Map([[ticket.number, ticket]]))
     else tickets.set(ticket.number, ticket)
   }
@@ -90,7 +96,7 @@ export class TicketBook<Entry extends Ticket> {
   delete({ owner, number }: Ticket): void {
     const key = ownerKey(owner)
     const tickets = this.#byOwner.get(key)
-    tickets?.delete(number)
+    if (tickets?.delete(number)) this.#size--
     if (tickets?.size === 0) this.#byOwner.delete(key)
   }
 
@@ -120,6 +126,7 @@ export class TicketBook<Entry extends Ticket> {
 
   clear(): void {
     this.#byOwner.clear()
+    this.#size = 0
   }
 }
 

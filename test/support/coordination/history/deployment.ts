@@ -86,6 +86,8 @@ export class Host implements SimulatedHost {
   readonly listed: ListedNodesMap
   readonly disks = new Map<string, SimulatedFiles>()
   clockStartMs = START_OF_TIME
+  wallRate = 1
+  monotonicRate = 1
   /** Until this time, the host's processes may not have noticed that their monotonic clocks were suspended. */
   suspendedUntil = Number.NEGATIVE_INFINITY
   daemon: SimulatedDaemon | undefined

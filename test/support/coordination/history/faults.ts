@@ -11,6 +11,9 @@ const FEWEST_VOTERS = 3
 /** In this time, the voters become those of the configuration. */
 const VOTERS_MS = 5000
 const CLOCK_ERRORS_MS = [-3_600_000, -20_000, -2000, 2000, 20_000, 3_600_000] as const
+const WALL_RATES = [1, 1, 0.9, 0.999, 1.001, 1.1] as const
+/** The tolerance of an ordinary quartz. */
+const MONOTONIC_DRIFT = 100e-6
 
 export class Faults {
   readonly #stage: Stage
@@ -30,7 +33,7 @@ export class Faults {
   async inject(): Promise<void> {
     const { prng, setup, deployment } = this.#stage
     const host = prng.pick(deployment.hosts)
-    if (setup.hasWrongClocks && prng.chance(0.5)) this.stepClock(prng.pick(deployment.hosts))
+    this.#maybeStepClock()
     if (setup.changesVoters && prng.chance(0.3)) this.#changeVoters()
     const faults: Readonly<Record<FaultName, () => Promise<void>>> = {
       block: () => this.#block(host.client?.process),
@@ -52,7 +55,30 @@ export class Faults {
     this.#active--
   }
 
-  stepClock(host: Host): void {
+  /** To be called before the first host starts. */
+  setClocks(): void {
+    const { prng, setup, deployment } = this.#stage
+    if (!setup.hasWrongClocks) return
+    for (const host of deployment.hosts) host.monotonicRate = prng.between(1, 1 + MONOTONIC_DRIFT)
+    for (const host of this.#wrongClockHosts) {
+      if (prng.chance(0.5)) this.#stepClock(host)
+      host.wallRate = prng.pick(WALL_RATES)
+      if (host.wallRate !== 1)
+        this.#stage.report('drifting clocks', `node ${host.nodeId} has clock rate ${host.wallRate}`)
+    }
+  }
+
+  get #wrongClockHosts(): readonly Host[] {
+    const { setup, deployment } = this.#stage
+    return deployment.hosts.filter(({ nodeId }) => nodeId === (setup.wrongClockNode ?? nodeId))
+  }
+
+  #maybeStepClock(): void {
+    const { prng, setup } = this.#stage
+    if (setup.hasWrongClocks && prng.chance(0.5)) this.#stepClock(prng.pick(this.#wrongClockHosts))
+  }
+
+  #stepClock(host: Host): void {
     const ms = this.#stage.prng.pick(CLOCK_ERRORS_MS)
     this.#stage.report('clock steps', `the clock of node ${host.nodeId} steps by ${ms} ms`)
     host.clockStartMs += ms
@@ -240,8 +266,6 @@ export class Faults {
     const { deployment, setup } = this.#stage
     if (this.#restarting.size > 0 || !deployment.isSettled || !setup.isDurable) return
     this.#stage.report('stops of a majority', `all nodes but ${host.nodeId} lose power`)
-    // The time jumps when this host returns with the clock from before.
-    if (setup.hasWrongClocks) this.#stage.isTimeExact = false
     const freezing = setup.kind === 'server' ? this.#block(host.keeper!.process) : this.#freeze(host)
     const others = deployment.hosts.filter(other => other !== host)
     await Promise.all([freezing, this.#powerCycle(others, this.#stoppedAll)])
@@ -252,6 +276,7 @@ export class Faults {
     for (const host of deployment.hosts) this.#restarting.add(host)
     for (const host of hosts) deployment.cutPower(host)
     stopped()
+    this.#maybeStepClock()
     await scheduler.sleep(prng.pick([1000, 8000]))
     for (const host of hosts) await deployment.start(host)
     this.#restarting.clear()

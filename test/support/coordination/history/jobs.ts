@@ -143,7 +143,8 @@ export class JobWorkload implements Workload {
     assert.ok(attempts <= (job.options.maxAttempts ?? attempts), `job ${value} has too many attempts`)
     assert.ok(!job.attempts.has(attempts), `attempt ${attempts} of job ${value} is delivered twice`)
     job.attempts.add(attempts)
-    const earlyMs = attempts > job.notBefore.attempts && this.#areTimesExact ? job.notBefore.at - this.#stage.now : 0
+    const isChecked = this.#areTimesExact || this.#stage.setup.wrongClockNode !== undefined
+    const earlyMs = attempts > job.notBefore.attempts && isChecked ? job.notBefore.at - this.#stage.now : 0
     assert.ok(earlyMs <= SLACK_MS, `job ${value} is delivered ${earlyMs} ms early`)
     return job
   }

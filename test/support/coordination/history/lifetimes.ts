@@ -14,7 +14,7 @@ interface Expiring {
   readonly key: string
   /** It expires in this interval. */
   readonly earliest: number
-  readonly latest: number
+  latest: number
 }
 
 export class Lifetimes {
@@ -29,9 +29,10 @@ export class Lifetimes {
     this.#stage = stage
   }
 
-  /** Call this after a downtime was measured with the wall clock, which may be wrong. */
-  forgetDeadlines(): void {
-    this.#expiring.clear()
+  /** With one wrong clock, the downtime may be too short. With several, it may be anything. */
+  stoppedWithWrongClocks(): void {
+    for (const expiring of this.#expiring) expiring.latest = Number.POSITIVE_INFINITY
+    if (this.#stage.setup.wrongClockNode === undefined) this.#stage.isTimeExact = false
     this.#inexactAt = this.#stage.now
   }
 
@@ -43,8 +44,9 @@ export class Lifetimes {
     const calledAt = stage.now
     await (stage.prng.chance(0.5) ? map.set(key, 1, { ttlMs }) : map.increment(key, 1, { ttlMs }))
     stage.tell(`${client.name} has set ${key} for ${ttlMs} ms, after ${stage.now - calledAt} ms`)
-    if (calledAt <= Math.max(this.#inexactAt, client.host.suspendedUntil)) return
-    this.#expiring.add({ key, earliest: calledAt + ttlMs, latest: stage.now + ttlMs })
+    if (calledAt <= client.host.suspendedUntil) return
+    const latest = calledAt <= this.#inexactAt ? Number.POSITIVE_INFINITY : stage.now + ttlMs
+    this.#expiring.add({ key, earliest: calledAt + ttlMs, latest })
   }
 
   /** Sometimes updates the entry first, which keeps its expiry. */

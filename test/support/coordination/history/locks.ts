@@ -28,6 +28,8 @@ export class LockWorkload implements Workload {
   readonly #holds: Holds
   /** The fencing tokens of exclusive grants. */
   readonly #exclusive = new Set<number>()
+  /** The highest fencing token that any client has received. */
+  #highest = 0
   /** The last event of each client's `followLeader`, while that runs. */
   readonly #followed = new Map<Client, LeaderEvent | undefined>()
   readonly #resources = new Map([...LOCKS, LEAD].map(name => [name, new SharedResource(name)]))
@@ -46,8 +48,10 @@ export class LockWorkload implements Workload {
     const ttlMs = prng.chance(0.3) ? prng.pick([20, 2000, 9000]) : undefined
     const askedAt = stage.now
     const options = { shared: isShared, ...(waitMs !== undefined && { waitMs }), ...(ttlMs && { ttlMs }) }
+    const highest = this.#highest
     const locking = client.cluster.lock(name, options)
     const lock = await (waitMs ? stage.call(client, 'lock', locking, waitMs) : locking)
+    this.#checkToken(lock.fence, highest)
     const hold = this.#holds.add({ client, name, signal: lock.signal, fence: lock.fence, isShared, ttlMs, askedAt })
     try {
       await this.#use(hold)
@@ -66,7 +70,9 @@ export class LockWorkload implements Workload {
   async #elect(client: Client): Promise<void> {
     const stage = this.#stage
     const askedAt = stage.now
+    const highest = this.#highest
     const lead = await client.cluster.elect(LEAD, stage.prng.chance(0.3) ? { waitMs: 50 } : {})
+    this.#checkToken(lead.term, highest)
     const hold = this.#holds.add({
       client,
       name: LEAD,
@@ -78,6 +84,11 @@ export class LockWorkload implements Workload {
     await this.#use(hold)
     this.#holds.end(hold)
     await stage.call(client, 'resign', lead.resign())
+  }
+
+  #checkToken(fence: number, highestAtRequest: number): void {
+    assert.ok(fence >= highestAtRequest, `fence ${fence} is lower than an earlier one`)
+    this.#highest = Math.max(this.#highest, fence)
   }
 
   /** The client does not look at its signal. */

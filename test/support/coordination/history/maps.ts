@@ -58,7 +58,7 @@ export class MapWorkload implements Workload {
   stoppedAll(): void {
     const { isDurable, hasWrongClocks } = this.#stage.setup
     if (!isDurable) this.#states.push(new MapState(this.#stage))
-    else if (hasWrongClocks) this.#state.lifetimes.forgetDeadlines()
+    else if (hasWrongClocks) this.#state.lifetimes.stoppedWithWrongClocks()
   }
 
   async finish(client: Client): Promise<void> {

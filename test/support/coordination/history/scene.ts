@@ -21,8 +21,7 @@ export class Scene {
   play(script: () => Promise<void>): Promise<void> {
     const { stage } = this
     return stage.run(async () => {
-      for (const host of this.hosts) await stage.deployment.start(host)
-      await stage.until(() => stage.deployment.isSettled, 'the services do not start')
+      await this.start()
       await this.sleep(1000)
       await script()
     })
@@ -49,6 +48,17 @@ export class Scene {
 
   sleep(ms: number): Promise<void> {
     return this.stage.scheduler.sleep(ms)
+  }
+
+  /** Cuts the power of all running hosts. */
+  stopAll(): void {
+    for (const host of this.hosts) if (host.daemon !== undefined) this.stage.deployment.cutPower(host)
+  }
+
+  /** Resolves when these hosts have the state. */
+  async start(hosts: readonly Host[] = this.hosts): Promise<void> {
+    for (const host of hosts) await this.stage.deployment.start(host)
+    await this.stage.until(() => hosts.every(({ keeper }) => keeper?.isSettled), 'the services do not start')
   }
 
   async block({ client }: Host, ms: number): Promise<void> {

@@ -22,6 +22,8 @@ export interface Setup {
   readonly isDurable: boolean
   readonly changesVoters: boolean
   readonly hasWrongClocks: boolean
+  /** With wrong clocks: the only node whose wall clock is wrong. Undefined if any may be. */
+  readonly wrongClockNode: number | undefined
   /** As in a container, a replica that restarts has the same process id. */
   readonly reusesPids: boolean
   readonly tokenMs: number
@@ -49,6 +51,7 @@ export function chooseSetup(prng: Prng, focus: Focus = {}): Setup {
     isDurable: kind !== 'daemon' && prng.chance(0.3),
     changesVoters: nodes.length > 3 && prng.chance(0.5),
     hasWrongClocks: prng.chance(0.3),
+    wrongClockNode: prng.chance(0.7) ? prng.pick(nodes) : undefined,
     reusesPids: prng.chance(0.3),
     tokenMs,
     consensusMs,

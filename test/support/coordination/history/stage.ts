@@ -21,6 +21,8 @@ const POLL_MS = 100
 const CALL_LIMIT_MS = 10_000
 /** For timers that check once a second. */
 const CALL_SLACK_MS = 2500
+/** After `waitMs`, a client waits this long for its coordination server to name the holder. */
+const HOLDER_MS = 500
 
 /** An action that a client repeats. A ClusterError aborts only one iteration. */
 export type Act = (client: Client) => Promise<void>
@@ -138,7 +140,11 @@ export class Stage {
       const changes = waitMs ? [] : [client.unserved, client.serverBlocked].flatMap(each => each.changesSince(start))
       const ends = [...changes.sort((a, b) => a - b), this.now]
       const ms = Math.max(...ends.map((end, i) => end - (ends[i - 1] ?? start)))
-      assert.ok(ms <= limitMs, `${name} of ${client.name} at ${calledAt} ms takes ${ms} ms, not at most ${limitMs}`)
+      const extraMs = waitMs && this.setup.kind === 'server' ? HOLDER_MS : 0
+      assert.ok(
+        ms <= limitMs + extraMs,
+        `${name} of ${client.name} at ${calledAt} ms takes ${ms} ms, not at most ${limitMs}`,
+      )
     }
   }
 }

@@ -16,7 +16,7 @@ const MAPS: ServiceSnapshot = {
   service: 'maps',
   featureLevel: 2,
   restoredAt: 0,
-  state: restoredState('maps', undefined, 1),
+  state: restoredState('maps', undefined, 1, { takenAt: 1, featureLevel: 1 }),
 }
 const CONFIG = { nodeId: 1, clusterName: 'shop', nodes: [{ nodeId: 1, address: '127.0.0.1' }] }
 

@@ -102,7 +102,7 @@ describe('maps', () => {
     maps.apply(set('a', 1))
     const snapshot = maps.connected.snapshot()
     for (let length = 0; length < snapshot.length; length++) {
-      assert.throws(() => restoredSnapshot(create(), snapshot.subarray(0, length), 0), RangeError)
+      assert.throws(() => restoredSnapshot(create(), snapshot.subarray(0, length), () => 0), RangeError)
     }
   })
 })

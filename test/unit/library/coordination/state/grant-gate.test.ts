@@ -31,7 +31,7 @@ class Locks extends ServedMachine<LockTable> {
   /** Does the keeper's work, and returns the ceiling. */
   open(clock: number): number {
     const { epoch } = this.connected.gate!.state
-    const ceiling = this.connected.gate!.nextCeiling(clock)!
+    const ceiling = Math.max(this.connected.gate!.ceilingForClock(clock)!, this.connected.gate!.ceilingForTokens(0)!)
     this.gate({ kind: 'reserve', ceiling })
     this.gate({ kind: 'confirm', epoch, ceiling })
     this.gate({ kind: 'resume', epoch })
@@ -44,7 +44,7 @@ describe('fencing tokens below a ceiling', () => {
     const locks = new Locks()
     locks.open(NOW)
     assert.deepEqual([locks.acquire('a', NOW + 5), locks.acquire('b', NOW - HOUR)], [NOW + 5, NOW + 6])
-    assert.equal(locks.connected.gate!.nextCeiling(NOW + 5), undefined)
+    assert.equal(locks.connected.gate!.ceilingForClock(NOW + 5), undefined)
   })
 
   it('stay below it when the clock of a request or a release jumps ahead, until it is renewed', () => {
@@ -71,6 +71,18 @@ describe('fencing tokens below a ceiling', () => {
     locks.connected.restore(locks.connected.snapshot().slice())
     assert.throws(() => locks.acquire('a', NOW), { code: 'CS_ERR_TRY_AGAIN', applied: 'no', message: /used up/ })
     assert.equal(locks.apply(releaseCommand([1], NOW)).state, 'freed')
+  })
+
+  it('leave one for each waiting request at feature level 5', () => {
+    const locks = new ServedMachine(() => new LockTable(IGNORED))
+    locks.connected.gate!.level = 5
+    locks.gate({ kind: 'reserve', ceiling: 4 })
+    locks.gate({ kind: 'confirm', epoch: 0, ceiling: 4 })
+    const request = { kind: LockKind.LOCK, name: 'a', isShared: false, mayWait: true, pid: 1, ttlMs: 0, clock: NOW }
+    for (const number of [1, 2, 3]) locks.apply(acquireCommand({ ...request, number }))
+    assert.throws(() => locks.apply(acquireCommand({ ...request, number: 4 })), /used up/)
+    for (const number of [1, 2]) locks.apply(releaseCommand([number], NOW))
+    assert.equal(locks.table.holder(LockKind.LOCK, 'a')?.fence, 3)
   })
 
   it('ignore a ceiling that they passed before it was confirmed', () => {

@@ -23,6 +23,13 @@ describe('the service time', () => {
     assert.equal(state.time, 9000)
   })
 
+  it('ignores the wall clock of a new replica while it runs', () => {
+    const state = new OwnersState()
+    stamp(state, 1000, 1000)
+    stamp(state, 0, 90_000, { kind: 'ask', id: 1 })
+    assert.equal(state.time, 1000)
+  })
+
   it('ignores an estimate after a reply', () => {
     const state = new OwnersState()
     stamp(state, 1000, 1000)

@@ -1,0 +1,33 @@
+// Where the counters of a restored service continue. A backup does not show the fencing tokens and job ids that were
+// issued after it, so they continue above a bound that grows with the time. In: a backup's state and times. Out: a
+// floor in microseconds. ../coordination/state/grant-gate.ts keeps tokens below that bound.
+
+import type { ConnectedMachine } from '../coordination/state/connections.js'
+import { RESTORE_LEAD_MICROS } from '../coordination/state/grant-gate.js'
+import { V0_2_LEVEL } from '../replication/consensus/features.js'
+
+/** The ceiling of a restored cluster may exceed its last stamp by this much more than the usual lead. */
+const TOLERANCE_MICROS = 60_000_000
+
+export interface BackupOrigin {
+  readonly takenAt: number
+  /** The feature level of the service in the backup. The restored log has at least this level. */
+  readonly featureLevel: number
+}
+
+export function counterFloor(
+  service: string,
+  { gate, time }: ConnectedMachine<unknown>,
+  restoredAt: number,
+  { takenAt, featureLevel }: BackupOrigin,
+): number {
+  // rule: restored-job-ids-lead
+  if (service === 'queues') return restoredAt + RESTORE_LEAD_MICROS
+  if (service !== 'locks') return restoredAt
+  const lead = gate!.bound - Math.max(takenAt, time.timeOfDay)
+  // rule: restore-keeps-greater-lead
+  if (lead > RESTORE_LEAD_MICROS + TOLERANCE_MICROS) return restoredAt + lead + RESTORE_LEAD_MICROS
+  // From level 5 on, the cluster raises the tokens when it starts, and does not depend on the clock of this node.
+  // rule: restored-tokens-lead
+  return featureLevel >= V0_2_LEVEL ? 0 : restoredAt + RESTORE_LEAD_MICROS
+}

@@ -1,0 +1,38 @@
+// Backups and restores of the one service of a scene, on simulated disks.
+
+import { SHARED_GROUP_PREFIX } from '../../../../src/engine/services/cpg/shared-groups.js'
+import type { BackupOrigin } from '../../../../src/library/backup/counter-floors.js'
+import { restoredState } from '../../../../src/library/backup/machines.js'
+import { clock } from '../../../../src/library/coordination/backend/clock.js'
+import { loadedReplicas } from '../../../../src/library/coordination/backend/service-replica.js'
+import { restoredImage } from '../../../../src/library/replication/majority/restored.js'
+import { createWithImage } from '../../../../src/library/replication/storage/recovery.js'
+import { SimulatedFiles } from '../../replication/simulated-files.js'
+import type { Host } from './deployment.js'
+import type { Scene } from './scene.js'
+
+export interface SceneBackup extends BackupOrigin {
+  readonly state: Uint8Array
+}
+
+export function backUp(scene: Scene, host: Host): Promise<SceneBackup> {
+  return scene.on(host, async cluster => {
+    const replica = loadedReplicas(cluster).get(scene.stage.setup.services[0]!)!
+    return { state: replica.snapshot().slice(), takenAt: clock(), featureLevel: replica.level }
+  })
+}
+
+/** Stops all hosts, empties their disks, restores on one, and starts them all. */
+export async function restore(scene: Scene, host: Host, backup: SceneBackup): Promise<void> {
+  const { setup, prng, now } = scene.stage
+  const service = setup.services[0]!
+  scene.stopAll()
+  for (const { disks } of scene.hosts) disks.clear()
+  const files = new SimulatedFiles(prng)
+  host.disks.set(service, files)
+  const restoredAt = Math.max((host.clockStartMs + now) * 1000, backup.takenAt) + 1
+  const identity = { name: `${SHARED_GROUP_PREFIX}${service}`, home: { nodeId: host.nodeId, pid: 1, incarnation: 1 } }
+  const image = restoredImage(restoredState(service, backup.state, restoredAt, backup), restoredAt)
+  await createWithImage(files.mount(true), identity, image)
+  await scene.start()
+}

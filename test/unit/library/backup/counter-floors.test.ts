@@ -1,0 +1,119 @@
+// Fencing tokens and job ids across restarts and restores, with wrong clocks, on simulated hosts.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { counterFloor } from '../../../../src/library/backup/counter-floors.js'
+import { LockTable } from '../../../../src/library/coordination/locks/state.js'
+import { backUp, restore } from '../../../support/coordination/history/backups.js'
+import { Scene } from '../../../support/coordination/history/scene.js'
+import { IGNORED, ServedMachine } from '../../../support/coordination/served-machine.js'
+
+const MINUTE_MS = 60_000
+const YEAR_MS = 365 * 24 * 60 * MINUTE_MS
+const ON_DISK = { kind: 'embedded', isDurable: true } as const
+
+class TokenScene extends Scene {
+  highest = 0
+
+  constructor(nodes: readonly number[]) {
+    super('locks', { ...ON_DISK, nodes })
+  }
+
+  /** Each host gets a lock and a leadership, whose tokens must exceed all earlier ones. */
+  async grant(): Promise<void> {
+    for (const host of this.hosts) {
+      const [fence, term] = await this.on(host, async cluster => {
+        const [lock, lead] = [await cluster.lock('a'), await cluster.elect('b')]
+        await Promise.all([lock.release(), lead.resign()])
+        return [lock.fence, lead.term] as const
+      })
+      assert.ok(this.highest < fence && fence < term, `${fence} and ${term} follow ${this.highest}`)
+      this.highest = term
+    }
+  }
+
+  async restart(times: number): Promise<void> {
+    for (let i = 0; i < times; i++) {
+      this.stopAll()
+      await this.start()
+      await this.grant()
+    }
+  }
+}
+
+describe('fencing tokens', () => {
+  it('gain no lead over the clock from restarts', () => {
+    const scene = new TokenScene([1])
+    return scene.play(async () => {
+      await scene.restart(20)
+      const leadMs = scene.highest / 1000 - scene.hosts[0].clockStartMs - scene.stage.now
+      assert.ok(leadMs <= 10 * MINUTE_MS, `the lead is ${leadMs} ms`)
+    })
+  })
+
+  for (const [nodes, errorMs] of [
+    [[1], 0],
+    [[1, 2], 0],
+    [[1, 2, 3], YEAR_MS],
+    [[1, 2, 3], -YEAR_MS],
+  ] as const) {
+    it(`increase over two restores and more (${nodes.length} voters, a clock is off by ${errorMs} ms)`, () => {
+      const scene = new TokenScene(nodes)
+      return scene.play(async () => {
+        await scene.grant()
+        const first = await backUp(scene, scene.hosts[0])
+        for (const host of scene.hosts) {
+          host.clockStartMs += errorMs
+          await scene.restart(2)
+          await restore(scene, host, first)
+          await scene.grant()
+          await restore(scene, host, await backUp(scene, host))
+          await scene.grant()
+          host.clockStartMs -= errorMs
+        }
+        await scene.restart(2)
+        await restore(scene, scene.hosts[0], first)
+        await scene.grant()
+      })
+    })
+  }
+
+  it('honour a stored ceiling that is far ahead, in restarts and in restores', () => {
+    const scene = new TokenScene([1])
+    const [host] = scene.hosts
+    host.clockStartMs += YEAR_MS
+    return scene.play(async () => {
+      await scene.grant()
+      host.clockStartMs -= YEAR_MS
+      await scene.grant()
+      const backup = await backUp(scene, host)
+      for (let i = 0; i < 2; i++) {
+        await scene.restart(3)
+        await restore(scene, host, backup)
+        await scene.grant()
+      }
+    })
+  })
+
+  it('are restored above the lead from 400 restarts below feature level 5', () => {
+    const { connected } = new ServedMachine(() => new LockTable(IGNORED))
+    const floor = counterFloor('locks', connected, 2, { takenAt: 1, featureLevel: 4 })
+    assert.ok(floor > (10 + 3 * 400) * MINUTE_MS * 1000)
+  })
+})
+
+describe('job ids', () => {
+  it('increase over a restore by a clock that is hours behind', () => {
+    const scene = new Scene('queues', ON_DISK)
+    const [a, b] = scene.hosts
+    b.clockStartMs -= 120 * MINUTE_MS
+    return scene.play(async () => {
+      await scene.on(a, cluster => cluster.queue('q').put(1))
+      const backup = await backUp(scene, a)
+      await scene.sleep(1000)
+      const lost = await scene.on(a, cluster => cluster.queue('q').put(2))
+      await restore(scene, b, backup)
+      assert.ok((await scene.on(b, cluster => cluster.queue('q').put(3))) > lost)
+    })
+  })
+})
