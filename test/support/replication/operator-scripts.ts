@@ -673,7 +673,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
   },
 
   'the vote moves away from a node that runs alone': {
-    plan: DEVICE,
+    plan: { ...DEVICE, commitsInMemory: true },
     *play(operator, [one, two]) {
       giveQuorumToOne(operator, one)
       yield* operator.expectWrites([one])

@@ -237,7 +237,8 @@ export class ConsensusCore implements ReplicaContext {
       waitsFor === 'answers' || (waitsFor === 'disk' && (!isOnDisks || this.followsQuorum)) || memory.isInSync
     const isElecting = this.#election !== undefined && isBrief
     if (others.length > 0 && (!this.isCertain || isElecting)) return 'busy'
-    const isProgressing = waitsFor === 'answers' || waitsFor === 'disk'
+    const isBecomingHolder = this.follows && !group.isHolder(options.self)
+    const isProgressing = waitsFor === 'answers' || waitsFor === 'disk' || isBecomingHolder
     // rule: hand-over-to-new-directories
     if (isProgressing && awaitsNewDirectories(this)) return 'busy'
     // A term that opens while the ring ends may have no holder at all.
