@@ -256,7 +256,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   [
     'a majority that has lost the quorum continues',
     'the vote moves from a minority to the majority',
-    [skip('out-of-sync-needs-all-voters'), skip('out-of-sync-needs-all-directories')],
+    [...skip('out-of-sync-needs-all-voters'), ...skip('out-of-sync-needs-all-directories')],
   ],
   [
     'commits do not need the quorum',
