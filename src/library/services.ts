@@ -20,7 +20,7 @@ import { settledWithin } from './core/wait-options.js'
 
 /** A start waits this long for the services to join their groups. Reading a large directory may take longer. */
 const JOIN_MS = 1000
-/** The same with new directories. The next node of a rolling replacement hands over only to replicas that have joined. */
+/** The same with new directories. The next node to be replaced hands over only to replicas that have joined. */
 const FIRST_JOIN_MS = 15_000
 
 interface Service {

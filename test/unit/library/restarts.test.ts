@@ -1,7 +1,7 @@
 // Deploys and restarts of embedded nodes on the loopback: handover, readiness, directories and lost state.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
@@ -146,16 +146,6 @@ describe('embedded nodes with a state directory', { timeout: 120_000 }, () => {
     await start(1, { stateDir })
     assert.ok((await two!.lock('printer')).fence > fence)
     assert.deepEqual(warnings, [])
-  })
-
-  it('warn once if it cannot be used, and run in memory', async t => {
-    const { startAll, stateDir, warnings } = await site(t, 1)
-    writeFileSync(join(stateDir, 'services-shop-1'), '')
-    const [node] = await startAll({ stateDir })
-    await node!.map('carts').set('bob', 3)
-    assert.equal(warnings.length, 1, warnings.join('\n'))
-    assert.match(warnings[0]!, /in memory only: .*services-shop-1\/.* cannot be used/)
-    assert.match((await node!.serviceStatus())[0]!.memoryOnlyReason!, /services-shop-1/)
   })
 
   it('warn about a missing one only when a service is used', async t => {

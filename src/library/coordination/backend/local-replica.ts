@@ -103,7 +103,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const directory = await storage.open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0)
     const readFacts = (): Promise<StoredStateFacts> => storage.factsOf(service, directory !== undefined)
     const hosts = new HostReports(cluster, await readFacts(), async () => {
-      await storage.host?.reread()
+      await storage.findHost()
       return readFacts()
     })
     awaitsDaemon(true)

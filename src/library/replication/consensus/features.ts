@@ -9,8 +9,8 @@ export const BASE_LEVEL = 1
 /**
  * The highest level that this release supports. Level 2 allows durability for the coordination services, and the
  * commands that depend on it. Level 3 adds the service time, absent owners, and new operations of maps and queues.
- * Level 4 adds fencing and the stop order to the availability manager. A release that changes the effect of any command
- * must raise this number.
+ * Level 4 adds fencing and the stop order to the availability manager. Level 5 adds clock offsets, and token ceilings
+ * that follow the median clock. A release that changes the effect of any command must raise this number.
  */
 export const FEATURE_LEVEL = 5
 /** The first level at which a coordination service can be durable. */

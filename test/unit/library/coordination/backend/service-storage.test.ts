@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { type Cluster, ReplicaFilesError, startNode } from '../../../../../src/index.js'
 import { freeUdpPort } from '../../../../support/processes/free-port.js'
@@ -37,6 +37,25 @@ describe('an embedded node with stored state', () => {
       renameSync(aside, path)
     }
     assert.equal(await run(read), 'paid')
+  })
+
+  it('runs in memory, with one warning, only if the unusable folder is a default without a state', async t => {
+    const { folder } = await nodeWithState(t)
+    const stateDir = dirname(folder)
+    const config = join(stateDir, 'corosync.conf')
+    const totem = `version: 2\ncluster_name: new\ntransport: udpu\ninterface {\nmcastport: ${await freeUdpPort()}\n}`
+    const node = 'node {\nnodeid: 1\nring0_addr: 127.0.0.1\n}'
+    writeFileSync(config, `totem {\n${totem}\n}\nnodelist {\n${node}\n}\nsystem {\nstate_dir: ${stateDir}\n}\n`)
+    writeFileSync(join(stateDir, 'services-new-1'), '')
+    const lines: string[] = []
+    const cluster = await startNode({ config, engine: 'dgram', log: ({ message }) => lines.push(message) })
+    try {
+      await cluster.map('orders').set('first', 'open')
+      assert.equal(lines.filter(line => /in memory only: .*services-new-1\/.* cannot be used/.test(line)).length, 1)
+      assert.match((await cluster.serviceStatus())[0]!.memoryOnlyReason!, /services-new-1/)
+    } finally {
+      await cluster.close()
+    }
   })
 
   it('creates no empty state with memoryOnly', async t => {
