@@ -20,7 +20,7 @@ import { settledWithin } from './core/wait-options.js'
 
 /** A start waits this long for the services to join their groups. Reading a large directory may take longer. */
 const JOIN_MS = 1000
-/** The same with new directories. The next node to be replaced hands over only to replicas that have joined. */
+/** The same with nothing to read. The next node to be replaced hands over only to replicas that have joined. */
 const FIRST_JOIN_MS = 15_000
 
 interface Service {
@@ -83,7 +83,7 @@ export async function runningServices(cluster: ClusterHandle): Promise<readonly 
 /** Starts replicas of the named services, if they are configured. Resolves when they have joined their groups. */
 export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Promise<void> {
   const { path } = storageOf(cluster)
-  const isNew = path !== undefined && names.some(name => !existsSync(join(path, serviceFolderName(name))))
+  const isNew = path === undefined || names.some(name => !existsSync(join(path, serviceFolderName(name))))
   const joins: Promise<void>[] = []
   const hold = async (name: string): Promise<void> => {
     const replica = await serviceReplica(cluster, name)

@@ -84,7 +84,6 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     'a state in memory replaces the durable one',
     'clients start before servers that follow the quorum',
     force('durable-state-outlasts-memory', false),
-    128,
   ],
 
   [

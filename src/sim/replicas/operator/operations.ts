@@ -185,14 +185,12 @@ export function* clientsFirst(operator: Operator): Turns {
     cluster.startDaemon(node)
   }
   const late = prng.pick(cluster.voters)
-  yield* replaceByClients(
-    operator,
-    nodes.filter(node => node !== late),
-  )
-  yield* operator.tryWrites(
-    nodes.filter(node => node !== late),
-    TURNS_PER_SECOND,
-  )
+  const clients = nodes.filter(node => node !== late)
+  yield* replaceByClients(operator, clients)
+  // Their log may become longer than the stored one.
+  for (let rounds = prng.pick([1, 20]); rounds > 0; rounds--) {
+    if (!(yield* operator.tryWrites(clients, TURNS_PER_SECOND))) break
+  }
   yield* operator.start([late])
   yield* operator.pause()
   yield* restoreServers(operator)
