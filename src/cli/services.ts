@@ -5,6 +5,7 @@ import { escapeControls, printableJson } from '../base/printable.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
 import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'
+import { readHostReports } from '../library/coordination/backend/host-reports.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
 import { nodesInWords } from '../library/core/members.js'
 import { isMisspelling } from '../library/core/nearest-option.js'
@@ -200,6 +201,9 @@ async function forceRecovery(cluster: Cluster, terminal: Terminal): Promise<void
   const begun = await cluster.forceRecovery()
   for (const service of begun) terminal.out(`${service}: continuing without the missing nodes`)
   if (begun.length === 0) terminal.out('no service is waiting for missing nodes')
+  if (keepers.size === 0 && [...(await readHostReports(cluster)).values()].some(host => host.hasStoredState)) {
+    terminal.out('no replica is running: start the coordination server first, and repeat this if it still waits')
+  }
 }
 
 /** Returns false if there is nothing to list. */

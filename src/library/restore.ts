@@ -7,7 +7,7 @@ import type { Configuration } from '../engine/config/index.js'
 import { BackupError, checkBackupPath } from './backup/file-system.js'
 import type { RestoreInfo } from './backup/restore.js'
 import { mountPointOf } from './coordination/backend/folder-check.js'
-import { isAbsence, writeMarker } from './coordination/backend/host-marker.js'
+import { isAbsence, readMarker, writeMarker } from './coordination/backend/host-marker.js'
 import { configuredFolderIn } from './coordination/backend/service-directories.js'
 import { checkStart, configuredLevel, type StartOptions, servicesFolder, startConfiguration } from './start.js'
 
@@ -32,10 +32,12 @@ export async function restoreOnHost(path: string, options: StartOptions, mayHave
   const restored = await restoreNode(path, folder, nodeId, configuredLevel(configuration))
   if (mayHaveDaemon && !(await access(configuration.stateDir).catch(isAbsence))) {
     const defaultFolder = configuredFolderIn(configuration.stateDir, configuration)
+    // Other folders stay in the marker: this may be a trial beside the live state.
+    const { folders = [], mounts, wasDurable = false } = (await readMarker(defaultFolder)) ?? {}
     const warning = writeMarker(defaultFolder, {
-      folders: [folder],
-      mounts: { [folder]: await mountPointOf(folder) },
-      wasDurable: false,
+      folders: [...new Set([...folders, folder])],
+      mounts: { ...mounts, [folder]: await mountPointOf(folder) },
+      wasDurable,
     })
     if (warning !== undefined) process.emitWarning(warning)
   }

@@ -9,6 +9,11 @@ const STRAY_NODE = 'a stray node meets a working cluster'
 /** `firstSeed` only saves time, where few timings show the fault. */
 const TABLE: readonly (readonly [words: string, script: string, change: Change, firstSeed?: number])[] = [
   [
+    'two states stay active in one term',
+    'a server starts late after both sides have continued',
+    skip('rival-opening-restarts-election'),
+  ],
+  [
     'a marked host counts as empty',
     'the restored directory is unreadable at first',
     set('marked-host-is-unknown', 'false'),

@@ -45,3 +45,12 @@ export function* soleWriterHasNoServer(operator: Operator, [one]: Nodes): Turns 
   yield* boot(operator, 'wrong directory', 'server', 'server')
   yield* startServers(operator)
 }
+
+export function* lateSoleVoter(operator: Operator, nodes: Nodes): Turns {
+  const { cluster } = operator
+  cluster.judge.excuse('merge')
+  cluster.partition([nodes[0]])
+  cluster.followNetwork()
+  yield* operator.expectWrites(nodes)
+  yield* boot(operator, 'server', 'daemon')
+}

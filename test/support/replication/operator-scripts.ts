@@ -138,6 +138,10 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     plan: { ...DURABLE, ...DAEMONS, setup: 'device' },
     play: founding.soleWriterHasNoServer,
   },
+  'a server starts late after both sides have continued': {
+    plan: { ...BOTH_SIDES, ...DAEMONS },
+    play: founding.lateSoleVoter,
+  },
 
   // Restarts.
 

@@ -44,7 +44,16 @@ describe('the table beside the limit', () => {
   })
 
   it('is summarised in shares of the limit', () => {
-    assert.match(answersTable(pageOf(TABLE), '', 'headlines'), /75 \/ 100 % with 3 \/ 16 nodes; C 50 \/ 25 %/)
+    const cold = wireTable(
+      new Map([
+        [row('start', 3), result(6, 9, 12)],
+        [row('start', 16), result(0.5, 2, 2)],
+      ]),
+    )
+    assert.match(
+      answersTable(pageOf(cold), '', 'headlines'),
+      /75 \/ 100 % with 3 \/ 16 nodes at 100 \/ 20 Mbit\/s; C 50 \/ 25 %/,
+    )
   })
 })
 

@@ -273,7 +273,8 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
       [64, 320, 1600, 8000, 40_000, 200_000, 1_000_000],
     )
     assert.equal(exit, '0')
-    assert.ok(Number(counts[0]![1]) > 0)
+    // On a busy machine, the messages of one interval arrive in a later one.
+    assert.ok(counts.some(([, count]) => Number(count) > 0))
   })
 
   it('evsbench tells of the configuration, and writes', async () => {

@@ -98,6 +98,10 @@ describe('a host with stored state', { skip: !isSupportedPlatform() && 'the daem
       until('the report', WAIT_MS, async () => (await readHostReports(client)).get(7)?.hasStoredState || undefined),
     )
 
+    await daemon.run(SERVICES, 'restore', backup, '--config', config, '--state-dir', join(daemon.folder, 'trial'))
+    assert.match(readFileSync(marker, 'utf8'), /"folders":.*data\/services-shop-7.*trial\/services-shop-7"]/)
+    assert.match((await daemon.run(SERVICES, '--force-recovery')).stdout, /start the coordination server first/)
+
     writeFileSync(marker, '{"fol')
     await run(undefined, async client => {
       await expectBlocked(client)
@@ -121,6 +125,8 @@ describe('a host with stored state', { skip: !isSupportedPlatform() && 'the daem
     rmSync(folder, { recursive: true })
     assert.match((await daemon.run(SERVICES, 'serve', '--state-dir', data)).stderr, /data is not mounted/)
     assert.equal(existsSync(folder), false)
+    rmSync(join(daemon.folder, 'state/services-shop-7'), { recursive: true })
+    await run([], expectBlocked)
   })
 
   it('refuses an unusable folder that was named, and runs in memory with an unusable default', async t => {

@@ -102,7 +102,8 @@ export class HostStorage {
     await this.reread()
     const kept: string[] = []
     for (const known of this.folders) {
-      if ((await isEmpty(known)) && (await this.missingVolume(known)) === undefined) {
+      const names = await readdir(known).catch(() => [])
+      if (names.length === 0 && !(await this.#isOutOfReach(known))) {
         context.log('warning', `The state of this node was in ${known}, which is now empty.`)
         continue
       }
@@ -134,8 +135,19 @@ export class HostStorage {
   async factsOf(service: string, folder: string | undefined): Promise<StoredStateFacts> {
     const wasDurable = this.#marker?.wasDurable ?? false
     if (folder === undefined) return { hasUnreadState: this.#marker !== undefined, wasDurable }
-    const others = this.folders.filter(other => other !== folder).map(other => join(other, serviceFolderName(service)))
-    return { hasUnreadState: (await Promise.all(others.map(mayHoldLog))).includes(true), wasDurable }
+    const mayHaveLog = async (other: string): Promise<boolean> =>
+      (await this.#isOutOfReach(other)) || mayHoldLog(join(other, serviceFolderName(service)))
+    const others = this.folders.filter(other => other !== folder)
+    return { hasUnreadState: (await Promise.all(others.map(mayHaveLog))).includes(true), wasDurable }
+  }
+
+  /** True if the folder cannot be listed, although it may exist. */
+  async #isOutOfReach(folder: string): Promise<boolean> {
+    if ((await this.missingVolume(folder)) !== undefined) return true
+    return readdir(folder).then(
+      () => false,
+      error => mayHide(folder, error),
+    )
   }
 
   #write(marker: HostMarker): boolean {
@@ -144,11 +156,4 @@ export class HostStorage {
     else this.#cluster.context.alert('warning', warning)
     return warning === undefined
   }
-}
-
-function isEmpty(folder: string): Promise<boolean> {
-  return readdir(folder).then(
-    names => names.length === 0,
-    async error => !(await mayHide(folder, error)),
-  )
 }

@@ -108,7 +108,7 @@ export class TimeKeeper implements MachineObserver {
 
   /** True if a downtime could not be measured yet, and another node is about to report its offset. */
   get #lacksReport(): boolean {
-    if (this.#machine.offsets.median !== undefined || !this.#needsWallClocks) return false
+    if (this.#machine.offsets.median !== undefined || this.#machine.level < V0_2_LEVEL) return false
     // rule: commands-wait-for-second-report
     return (
       this.wallClocks.needed > 1 &&

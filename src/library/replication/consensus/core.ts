@@ -578,6 +578,13 @@ export class ConsensusCore implements ReplicaContext {
   #open(sender: ReplicaId, message: OpenMessage): void {
     const { round } = message.term
     const current = this.#ring!.round
+    // A replica that joined after the first OPEN follows its own, which may have the same term and another state.
+    const isRival = this.group.cameLate(sender) && !sameFingerprint(message.stateId, this.memory.log.stateId)
+    // rule: rival-opening-restarts-election
+    if (round === current && this.follows && this.isCertain && isRival) {
+      this.#beginRound({ ...this.#ring!, round: round + 1 })
+      return
+    }
     if (round < current || (round === current && this.#term !== undefined)) return
     const statuses = this.#election?.statuses ?? []
     this.#enter(message.term).open(sender, message, statuses)

@@ -189,7 +189,7 @@ export function* clientsFirst(operator: Operator): Turns {
   yield* replaceByClients(operator, clients)
   // Their log may become longer than the stored one.
   for (let rounds = prng.pick([1, 20]); rounds > 0; rounds--) {
-    if (!(yield* operator.tryWrites(clients, TURNS_PER_SECOND))) break
+    if (!(yield* operator.tryWrites(clients, 3 * TURNS_PER_SECOND))) break
   }
   yield* operator.start([late])
   yield* operator.pause()

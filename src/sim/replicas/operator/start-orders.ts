@@ -84,8 +84,8 @@ export function* powerCutAndAnyOrder(operator: Operator): Turns {
   for (const node of nodes) cluster.cutPower(node)
   cluster.partition()
   // An embedded node has no marker outside its directory. Elsewhere a wrong directory that has received the state is
-  // later abandoned like a lost disk, which follow mode does not survive.
-  yield* startInAnyOrder(operator, !plan.isEmbedded && plan.quorum === undefined)
+  // later abandoned like a lost disk, which needs a majority of other disks that have every write.
+  yield* startInAnyOrder(operator, !plan.isEmbedded && plan.quorum === undefined && voters.length % 2 === 1)
 }
 
 /** Empties all directories, and restores a backup on one node. New hosts have no marker of the old cluster. */
