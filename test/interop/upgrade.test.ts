@@ -1,7 +1,7 @@
 // Upgrades from the previous release, which scripts/build-previous-release.sh builds, and rollbacks to it.
 
 import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { getPriority, setPriority, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { FEATURE_LEVEL } from '../../src/library/replication/consensus/features.js'
@@ -10,6 +10,10 @@ import { loadRelease, previousBuild, THIS_BUILD } from '../support/releases/rele
 import { HELD_LEVEL, UpgradeSite } from '../support/releases/site.js'
 import { writeState } from '../support/releases/write-state.js'
 import { interopSkip } from '../support/testbed/testbed.js'
+
+/** The many process starts must not delay the rings with short timeouts in the file that runs beside this one. */
+const NICENESS = 5
+setPriority(Math.max(getPriority(), NICENESS))
 
 /** `level` is the feature level after the step. The previous release does not report it. */
 const STEPS: readonly [name: string, step: (site: UpgradeSite) => Promise<void>, level?: number][] = [
