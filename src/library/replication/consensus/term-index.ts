@@ -2,7 +2,7 @@
 // index are equal up to it, so this is enough to compare histories whose entries are no longer kept.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { compareTerms, type Fingerprint, readTerm, type Term, writeTerm } from './term.js'
+import { compareTerms, type Fingerprint, readTerm, sameFingerprint, type Term, writeTerm } from './term.js'
 
 /** The number of terms that are remembered. A replica that has missed more is not checked for divergence. */
 export const TERMS_MAX = 1024
@@ -47,10 +47,12 @@ export class TermIndex {
     const trustsUnknown = isSameState || other.#starts.length === TERMS_MAX
     if (oldest === undefined) return trustsUnknown ? length : 0
     let end = length
-    for (const { term, at } of this.#starts.toReversed()) {
+    for (const { term, at, before } of this.#starts.toReversed()) {
       if (at > end) continue
       const match = other.#starts.findIndex(start => start.at === at && compareTerms(start.term, term) === 0)
-      if (match >= 0) return Math.min(end, (other.#starts[match + 1]?.at ?? otherLength + 1) - 1)
+      // Two states may have opened the same term (see `#open` in core.ts).
+      if (match >= 0 && (isSameState || sameFingerprint(other.#starts[match]!.before, before)))
+        return Math.min(end, (other.#starts[match + 1]?.at ?? otherLength + 1) - 1)
       if (at < oldest.at) return trustsUnknown ? Math.min(end, oldest.at - 1) : 0
       end = at - 1
     }
