@@ -207,7 +207,9 @@ function withStateDirAdvice(error: unknown, configuration: Configuration, option
     ? ['does not exist', 'create the directory or mount its volume']
     : ['is not a writable directory', 'check its type, permissions and free space']
   const advice = `${setting} '${stateDirOf(configuration, options)}' ${fault}: ${remedy}, or pass another stateDir`
-  return new EngineError(`${advice}. ${error.message}`, { cause: error })
+  // Why the native engine did not run is irrelevant here.
+  const { message } = error.cause instanceof EngineError ? error.cause : error
+  return new EngineError(`${advice}. ${message}`, { cause: error })
 }
 
 async function startEngine(start: Start, options: StartOptions): Promise<Cluster> {

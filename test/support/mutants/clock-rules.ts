@@ -59,6 +59,9 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
       ['one clock raises the tokens', set('raise-by-median-clock', 'clock(this.#timers)')],
       ['one clock raises the ceiling', skip('ceiling-by-median-clock')],
     ],
+    'over a forced recovery': [
+      ['a stale ceiling is the floor', rewrite('recovery-raises-tokens', 'if ($1) return false')],
+    ],
     'ceiling that is far ahead': [['a restore forgets the lead', skip('restore-keeps-greater-lead')]],
     'below feature level 5': [['a restore allows for no lead', set('restored-tokens-lead', 'restoredAt')]],
     'clock that is hours behind': [['job ids follow the restoring clock', skip('restored-job-ids-lead')]],

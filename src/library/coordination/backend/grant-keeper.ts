@@ -13,6 +13,7 @@ import type { ReplicaDriver } from '../../replication/driver.js'
 import { lowerMedian, upperMedian } from '../state/clock-offsets.js'
 import { gateCommand } from '../state/connections.js'
 import {
+  AHEAD_MICROS,
   type GateCommand,
   type GrantGate,
   GrantsPausedError,
@@ -84,6 +85,8 @@ class GrantKeeper {
   #skewMicros = 0
   /** A time after the tokens have last jumped, by a recovery or a `raise`. */
   #jumpedAtMs = 0
+  /** The pause in which this replica has raised the tokens. */
+  #raisedIn = ''
 
   constructor(cluster: ClusterHandle, gate: GrantGate, driver: ReplicaDriver<unknown>, clocks: WallClocks | undefined) {
     this.#clocks = clocks
@@ -128,17 +131,29 @@ class GrantKeeper {
   }
 
   get #mustRaise(): boolean {
+    if (!this.#gate.canRaise || this.#clocks === undefined) return false
+    // rule: recovery-raises-tokens
+    if (this.#gate.state.reserved > 0) return this.#raisedIn !== this.#pauseKey
     // rule: restored-cluster-raises-tokens
-    return this.#gate.canRaise && this.#driver.status.restoredAt > 0
+    return this.#driver.status.restoredAt > 0
   }
 
   async #raise(): Promise<void> {
-    const { epoch } = this.#gate.state
-    const poll = await this.#clocks!.poll({ isObsolete: () => !this.#gate.canRaise })
-    if (!poll.isConfirmed && poll.silent.length > 0) throw silentClocksError(poll)
+    const gate = this.#gate
+    const key = this.#pauseKey
+    const { epoch, reserved } = gate.state
+    const isRestore = reserved === 0
+    const isObsolete = (): boolean => !gate.canRaise || (isRestore && gate.state.reserved > 0)
+    const poll = await this.#clocks!.poll({ isObsolete })
+    if (isObsolete()) return
+    const clocks = [...poll.readings.values()]
+    const isEnough = isRestore ? poll.isConfirmed : clocks.length >= this.#clocks!.needed
+    if (!isEnough && poll.silent.length > 0) throw silentClocksError(poll)
     // rule: raise-by-median-clock
-    const micros = upperMedian([...poll.readings.values()])
-    await this.#submit({ kind: 'raise', epoch, floor: micros + RESTORE_LEAD_MICROS })
+    const micros = upperMedian(clocks)
+    const floor = isRestore ? micros + RESTORE_LEAD_MICROS : lowerMedian(clocks) + AHEAD_MICROS
+    await this.#submit({ kind: 'raise', epoch, floor })
+    this.#raisedIn = key
     this.#jumpedAtMs = this.#timers.now()
   }
 

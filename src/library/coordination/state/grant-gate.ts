@@ -6,6 +6,7 @@
 //
 // The lead. A backup lacks later ceilings, so a restored cluster continues a fixed time ahead of the clock (`raise`).
 // That is above all earlier tokens because ceilings that are ahead of the clock grow more slowly than it does.
+// After a forced recovery the log may lack later ceilings too, so every recovery continues at the usual lead.
 //
 // The pause. If the lock state is new or was lost, a partitioned client may still believe that it holds a lock.
 // Requests are refused until `resume`, and clients repeat them.
@@ -17,7 +18,7 @@ import { BASE_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 
 const MINUTE_MICROS = 60_000_000
 /** A ceiling is reserved this far ahead of the clock, and renewed halfway. Tokens jump to it after a power cut. */
-const AHEAD_MICROS = 10 * MINUTE_MICROS
+export const AHEAD_MICROS = 10 * MINUTE_MICROS
 /** A command's clock is capped this far below the ceiling. The margin allows further grants while disks stall. */
 const MARGIN = MINUTE_MICROS
 /** The fewest unused tokens below a new ceiling. They last for a second at the highest rate of grants. */
@@ -52,7 +53,7 @@ const COMMAND = variantOf({
   reserve: [1, recordOf({ ceiling: U53 })],
   confirm: [2, recordOf({ epoch: U53, ceiling: U53 })],
   resume: [3, recordOf({ epoch: U53 })],
-  /** From feature level 5 on: the tokens of a restored state continue above `floor`. Only the first one counts. */
+  /** From feature level 5 on: the tokens of a restored or recovered state continue above `floor`. */
   raise: [4, recordOf({ epoch: U53, floor: U53 })],
 })
 export type GateCommand = Decoded<typeof COMMAND>
@@ -108,10 +109,10 @@ export class GrantGate {
     return Math.max(this.#state.reserved, this.#locks.tokens?.highest() ?? 0)
   }
 
-  /** True until the first ceiling of a new or restored state is reserved. */
+  /** True until the first ceiling of a new, restored or recovered state is in force. */
   get canRaise(): boolean {
-    const { isPaused, reserved } = this.#state
-    return this.level >= V0_2_LEVEL && isPaused && reserved === 0 && this.#locks.tokens !== undefined
+    const { isPaused, ceiling } = this.#state
+    return this.level >= V0_2_LEVEL && isPaused && ceiling === 0 && this.#locks.tokens !== undefined
   }
 
   /** The lowest ceiling that can be confirmed. */
@@ -181,7 +182,7 @@ export class GrantGate {
     if (!this.canRaise) return
     this.#locks.recover(floor)
     this.#onRaised()
-    this.state = { ...this.#state, reserved: floor }
+    this.state = { ...this.#state, reserved: Math.max(this.#state.reserved, floor) }
   }
 
   /** True if a ceiling can be confirmed. While none was in force, tokens may have passed the reserved one. */
@@ -198,7 +199,7 @@ export class GrantGate {
     this.state = { epoch: epoch + 1, isPaused: true, reserved, ceiling: 0 }
   }
 
-  /** Continues above the ceiling of a backup, and allows a `raise`. */
+  /** Continues above the ceiling of a backup, and asks for the `raise` of a restore. */
   prepareRestore(): void {
     this.recover()
     this.state = { ...this.#state, reserved: 0 }

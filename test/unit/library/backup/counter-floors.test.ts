@@ -3,8 +3,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { counterFloor } from '../../../../src/library/backup/counter-floors.js'
+import { lockServiceOf } from '../../../../src/library/coordination/locks/api.js'
 import { LockTable } from '../../../../src/library/coordination/locks/state.js'
 import { backUp, restore } from '../../../support/coordination/history/backups.js'
+import type { Host } from '../../../support/coordination/history/deployment.js'
 import { Scene } from '../../../support/coordination/history/scene.js'
 import { IGNORED, ServedMachine } from '../../../support/coordination/served-machine.js'
 
@@ -20,8 +22,8 @@ class TokenScene extends Scene {
   }
 
   /** Each host gets a lock and a leadership, whose tokens must exceed all earlier ones. */
-  async grant(): Promise<void> {
-    for (const host of this.hosts) {
+  async grant(hosts: readonly Host[] = this.hosts): Promise<void> {
+    for (const host of hosts) {
       const [fence, term] = await this.on(host, async cluster => {
         const [lock, lead] = [await cluster.lock('a'), await cluster.elect('b')]
         await Promise.all([lock.release(), lead.resign()])
@@ -77,6 +79,24 @@ describe('fencing tokens', () => {
       })
     })
   }
+
+  it('increase over a forced recovery on a node that has missed restarts', () => {
+    const scene = new TokenScene([1, 2, 3])
+    const [one, two, three] = scene.hosts
+    return scene.play(async () => {
+      await scene.grant()
+      await scene.sleep(1000)
+      for (let i = 0; i < 2; i++) {
+        scene.stopAll()
+        await scene.start([one, two])
+        await scene.grant([one])
+      }
+      scene.stopAll()
+      await scene.stage.deployment.start(three)
+      await scene.on(three, cluster => lockServiceOf(cluster).replica.forceQuorum())
+      await scene.grant([three])
+    })
+  })
 
   it('honour a stored ceiling that is far ahead, in restarts and in restores', () => {
     const scene = new TokenScene([1])
