@@ -70,7 +70,7 @@ export interface NodeOptions {
   readonly random: () => number
   /** The configuration map, which services read and publish their state to. Defaults to an empty map. */
   readonly map?: LiveMap
-  /** What this node reports about its host (base/wire/host-report.ts). If omitted, it reports nothing. */
+  /** This node's host report (base/wire/host-report.ts). If omitted, it reports nothing. */
   readonly hostReport?: string | undefined
   /** Executes administrative commands. If omitted, they are only logged. */
   readonly host?: CfgEnvironment | undefined

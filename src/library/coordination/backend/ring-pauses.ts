@@ -19,7 +19,7 @@ const DEFAULT_TOKEN_MS = 1000
 export interface RingPausesOptions {
   readonly timers: Timers
   readonly cmap: Pick<ConfigurationMap, 'get'>
-  /** Undefined if the ring runs on this thread, and so stands still whenever this process does. */
+  /** Undefined if the ring runs on this thread, and so stops whenever this process does. */
   readonly stats: Pick<ConfigurationMap, 'get'> | undefined
   readonly log: (message: string) => void
 }
@@ -95,7 +95,7 @@ export class RingPauses implements PauseSource {
     const elapsedMs = this.#last.now - last.now
     // Without the engine's record, any long time between its answers counts, even if this process was only busy.
     const stoppedMs = /* rule: engine-reports-pause */ recordedMs ?? /* rule: gap-is-pause */ elapsedMs
-    // Monotonic clocks, the engine's too, stand still while the host is suspended.
+    // Monotonic clocks, the engine's too, stop while the host is suspended.
     // rule: suspend-is-pause
     const suspendedMs = this.#last.timeOfDay - last.timeOfDay - elapsedMs
     if (stoppedMs > this.#tokenMs) this.#paused(`This node was paused for ${Math.round(stoppedMs)} ms`)

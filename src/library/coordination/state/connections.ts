@@ -386,7 +386,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     for (const observer of this.observers) observer.stamped?.(stamp, from, control, hasStarted)
   }
 
-  /** The time continues from the wall clocks. Earlier clocks and offsets are void: a downtime may be missing from it. */
+  /** The time continues from the wall clocks. Earlier clocks and offsets are void: it may lack a downtime. */
   #startEpoch({ micros, timeOfDay }: TimeState, nodeId: number): void {
     // rule: new-epoch-drops-offsets
     this.offsets.reports = []

@@ -1,8 +1,8 @@
 // The commands of feature level 3 that replicas send for themselves, and that no service's state machine gets.
 //
-// Three forms carry the sender's wall clock as their id. Releases before feature level 5 read them and ignore the clock:
-// an `ask` without a stamp polls the wall clocks, a `tell` without a stamp replies to it, and an `ask` whose stamp has a
-// reading reports the sender's offset (clock-offsets.ts).
+// Three forms carry the sender's wall clock as their id. Releases before feature level 5 read them and ignore the
+// clock: an `ask` without a stamp polls the wall clocks, a `tell` without a stamp replies to it, and an `ask` whose
+// stamp has a reading reports the sender's offset (clock-offsets.ts).
 
 import { type Decoded, listOf, recordOf, U53, variantOf } from '../../codecs/codecs.js'
 

@@ -69,7 +69,7 @@ export interface PauseSource {
   refresh(done: () => void): void
 }
 
-/** What a replica knows from the marker of its own host. */
+/** The facts that a replica takes from the marker of its own host. */
 export interface StoredStateFacts {
   /** True if the host may have a stored state that this replica has not read. */
   readonly hasUnreadState: boolean
