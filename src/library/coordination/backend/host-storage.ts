@@ -100,6 +100,12 @@ export class HostStorage {
   async mark(folder: string | undefined): Promise<void> {
     const { context } = this.#cluster
     await this.reread()
+    if (this.#marker?.folders.length === 0) {
+      context.log(
+        'warning',
+        `The marker ${markerPath(this.#defaultFolder)} is unreadable, so the earlier folders of this node are unknown.`,
+      )
+    }
     const kept: string[] = []
     for (const known of this.folders) {
       const names = await readdir(known).catch(() => [])

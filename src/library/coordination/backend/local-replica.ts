@@ -271,7 +271,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   async #afterSettling(time: TimeKeeper, send: () => Promise<unknown>): Promise<unknown> {
     this.#waiting++
     try {
-      await time.settle()
+      // Each step of the synchronization has its own timeout, so a brief majority would double the wait.
+      await this.#settleWithin(time, this.#lease.callSeconds, () => this.driver.algorithm.obstacle !== undefined)
     } catch (error) {
       // The error belongs to the clock synchronization, not to this command, which has not been sent.
       if (this.driver.isClosed) throw this.driver.closeError('no')
@@ -312,22 +313,22 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const time = this.#time
     const calledAt = this.driver.timers.now()
     // Waiting commands are submitted before the read.
-    if (time !== undefined && this.#waiting > 0) await this.#settleRead(time)
+    if (time !== undefined && this.#waiting > 0) await this.#settleWithin(time)
     this.#batches.flush()
     // A client renews its lease by reading until it learns of level 3, so the other replicas must see such reads.
     await (this.#hasLeases ? syncReplica : readReplica)(this.driver)
     if (time === undefined || time.isReady || this.driver.algorithm.index === 0) return
-    await this.#settleRead(time, this.#lease.callSeconds - (this.driver.timers.now() - calledAt) / 1000)
+    await this.#settleWithin(time, this.#lease.callSeconds - (this.driver.timers.now() - calledAt) / 1000)
   }
 
   /** Waits for the service clock. Fails after `seconds`, not counting time in which the event loop is blocked. */
-  #settleRead(time: TimeKeeper, seconds = Number.POSITIVE_INFINITY): Promise<void> {
+  #settleWithin(time: TimeKeeper, seconds = Number.POSITIVE_INFINITY, mayFail = (): boolean => true): Promise<void> {
     return new Promise((resolve, reject) => {
       let timer: Timer | undefined
       const fail = (error: Error): void =>
         reject(this.driver.isClosed ? this.driver.closeError() : this.#noQuorum(error))
       const count = (left: number): void => {
-        if (left <= 0) fail(new Error('timed out'))
+        if (left <= 0 && mayFail()) fail(new Error('timed out'))
         else timer = this.driver.timers.after(1000, () => count(left - 1)).unref()
       }
       count(Math.max(seconds, SETTLE_SECONDS_MIN))
