@@ -46,6 +46,10 @@ describe('replicas under an operator', () => {
     assert.ok(damaged > 0)
   })
 
+  it('report exactly the lost writes after rare takeovers', () => {
+    for (const seed of [701, 6893, 7762]) assert.equal(runOperatorHistory(seed).fault, undefined)
+  })
+
   it('repeat a history from its seed', () => {
     const story = () => {
       const lines: string[] = []

@@ -255,8 +255,12 @@ function memoryVerdict(best: ReplicaStatus, answers: readonly ReplicaStatus[], i
 
 /** Returns a reason for blocking if an entry that was committed in memory may be missing from the best log. */
 function forgetfulMajority(best: ReplicaStatus, answers: readonly ReplicaStatus[]): Obstacle | undefined {
-  const { stateId, voters, votersMayChange } = best.report
+  const { stateId, voters, point } = best.report
   const ofState = answers.filter(({ report }) => sameFingerprint(report.stateId, stateId))
+  // The commit index on disk lags, so another replica with the same log may know that the change is committed.
+  const votersMayChange =
+    best.report.votersMayChange &&
+    !ofState.some(({ report }) => report.remembers && !report.votersMayChange && sameLog(report.point, point))
   // rule: majority-of-voters
   const majority = majorityOf(voters)
   const absent = votersWithout(voters, answers)
