@@ -36,6 +36,9 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
     'follows the first write at once': [
       ['a write precedes the reports', force('commands-wait-for-second-report', false)],
     ],
+    'only replica with a running clock returns': [
+      ['a stale stamp is a clock', set('observed-stamps-are-no-clock', 'true')],
+    ],
     'has seen the time start earlier': [
       ['each replica trusts its own start', skip('unanswered-replicas-share-clocks')],
     ],

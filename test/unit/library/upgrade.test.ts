@@ -14,6 +14,7 @@ import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/featur
 import { restoredImage } from '../../../src/library/replication/majority/restored.js'
 import { writeRestoredDirectory } from '../../../src/library/replication/storage/open.js'
 import { SERVICE_NAMES } from '../../../src/library/services.js'
+import { createTestCluster } from '../../../src/testing.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
 
 async function site(t: TestContext, ids: readonly number[]) {
@@ -138,5 +139,21 @@ describe('a hold on the feature level', { timeout: 120_000, concurrency: true },
       assert.throws(() => allowedLevel(4, { [HOLD_VARIABLE]: value }), /COROSYNC_MAX_FEATURE_LEVEL must be/)
     }
     await assert.rejects((await site(t, [1])).start(1, 3), /quorum.max_feature_level must be .* at least 4, not '3'/)
+  })
+})
+
+describe('a node that was just partitioned', () => {
+  it('refuses to finalize, and does not switch after the merge', async t => {
+    process.env[HOLD_VARIABLE] = '4'
+    t.after(() => delete process.env[HOLD_VARIABLE])
+    const cluster = await createTestCluster({ nodes: 3 })
+    t.after(() => cluster.close())
+    const partition = cluster.partition([1], [2, 3])
+    const refusal = assert.rejects(cluster.node(1).finalizeUpgrade(), /cannot finalize the upgrade/)
+    await partition
+    await cluster.advance(10_000)
+    await cluster.heal()
+    await refusal
+    assert.deepEqual(await levelsOf(cluster.node(2)), [4])
   })
 })

@@ -219,7 +219,11 @@ export class TimeKeeper implements MachineObserver {
       await this.wallClocks.until(isOver, REPLY_MS / 2)
       // The replica was interrupted, so its clock request may be stale or lost. Start again.
       if (!this.#isLive) return this.#settle()
-      if (this.#readings === before && this.#hasClock) {
+      // Stamps that this replica has merely observed may be stale. An estimate starts an epoch, so that the time does
+      // not jump when a replica with a running clock returns.
+      // rule: observed-stamps-are-no-clock
+      const isTrusted = this.#wasKnown || this.#machine.level < V0_2_LEVEL
+      if (this.#readings === before && this.#hasClock && isTrusted) {
         this.#know()
         this.#tell()
       } else if (this.#readings === before) {
@@ -243,7 +247,7 @@ export class TimeKeeper implements MachineObserver {
     const measured = [...poll.readings.values()].map(reading => reading - time.micros)
     const downtime = agreedDowntime(measured, this.wallClocks.needed)
     // rule: silent-clocks-refuse-calls
-    if (downtime === undefined && poll.silent.length > 0) throw silentClocksError(poll)
+    if (downtime === undefined && !poll.hasReply && poll.silent.length > 0) throw silentClocksError(poll)
     const isDoubtful = downtime === undefined || measured.some(each => Math.abs(each - downtime) > WARNING_MICROS)
     if (isDoubtful && time.micros > 0) {
       const seconds = (micros: number): string => `${Math.round(micros / 1e6)} s`

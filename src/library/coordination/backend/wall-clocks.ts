@@ -37,6 +37,8 @@ export interface PollResult {
   readonly readings: ReadonlyMap<number, number>
   /** True if enough nodes agree with this one that no further reply would change the median. */
   readonly isConfirmed: boolean
+  /** True if another node has replied, even one without an offset. */
+  readonly hasReply: boolean
   /** The nodes that hold the state, and have not replied. */
   readonly silent: readonly number[]
 }
@@ -112,7 +114,7 @@ export class WallClocks implements MachineObserver {
     const agreeing = [...readings.values()].filter(each => own !== undefined && Math.abs(each - own) <= LAG_MS * 1000)
     const holders = new Set(driver.algorithm.established.map(({ nodeId }) => nodeId))
     const silent = [...holders].filter(nodeId => !all.has(nodeId))
-    return { readings, isConfirmed: agreeing.length >= majorityOf(this.#voters), silent }
+    return { readings, isConfirmed: agreeing.length >= majorityOf(this.#voters), hasReply: replies.size > 0, silent }
   }
 
   /** Resolves when the condition holds at a `review`, or at the timeout. */

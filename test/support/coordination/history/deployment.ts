@@ -62,7 +62,9 @@ export class Client {
   /** Its node is alone on its ring, and it has had time to notice. */
   isAlone(now: number, noticeMs: number): boolean {
     const { client, daemon } = this.host
-    const hasNoticed = Math.max(this.unserved.last, this.blocked.last) < now - noticeMs && this.cutOff.lasts(noticeMs)
+    const hasNoticed =
+      Math.max(this.unserved.last, this.blocked.last, this.host.ringResizedAt) < now - noticeMs &&
+      this.cutOff.lasts(noticeMs)
     return client === this && daemon!.node.ringMembers.length === 1 && hasNoticed
   }
 
@@ -91,6 +93,7 @@ export class Host implements SimulatedHost {
   /** Until this time, the host's processes may not have noticed that their monotonic clocks were suspended. */
   suspendedUntil = Number.NEGATIVE_INFINITY
   daemon: SimulatedDaemon | undefined
+  ringResizedAt = 0
   /** The nodes of its last ring. A node that has restarted is another one. */
   ringNodes: readonly FakeNode[] = []
   keeper: Keeper | undefined
@@ -140,6 +143,7 @@ export class Deployment {
         const nodes = host.daemon?.node.component.nodes ?? []
         const stayed = nodes.filter(node => host.ringNodes.includes(node))
         if (stayed.length < this.#majority) host.client?.cutOff.set(true)
+        if (nodes.length !== host.ringNodes.length) host.ringResizedAt = scheduler.now
         host.ringNodes = nodes
       }
       this.review()

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { clockOffsetOf } from '../../../../../src/library/coordination/backend/downtime.js'
+import { HOLD_VARIABLE } from '../../../../../src/library/coordination/backend/level-hold.js'
 import { loadedReplicas } from '../../../../../src/library/coordination/backend/service-replica.js'
 import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
 import { ABSENT_REPORTS_MAX } from '../../../../../src/library/coordination/state/clock-offsets.js'
@@ -185,7 +186,9 @@ describe('a downtime', () => {
 })
 
 describe('a new replica whose peers do not reply', () => {
-  it('learns from a peer that has seen the time start earlier', async () => {
+  it('learns from a peer that has seen the time start earlier, at level 4', async t => {
+    process.env[HOLD_VARIABLE] = '4'
+    t.after(() => delete process.env[HOLD_VARIABLE])
     // One of these falls between the start of the time and the first reply of its sender.
     for (let startedMs = 0.5; startedMs < 6; startedMs += 0.5) {
       const scene = new DeadlineScene([1, 2, 3], false)
@@ -197,6 +200,24 @@ describe('a new replica whose peers do not reply', () => {
         scene.block(a, 20_000)
         await blocking
         await Promise.all([scene.set(b), scene.sleep(1000).then(() => scene.block(c, 3000))])
+        await scene.sleep(5000)
+        await scene.assertDeadline(c)
+      })
+    }
+  })
+
+  it('keeps a deadline when the only replica with a running clock returns', async () => {
+    for (let startedMs = 0.5; startedMs < 6; startedMs += 0.5) {
+      const scene = new DeadlineScene([1, 2, 3], false)
+      const [a, b, c] = scene.hosts
+      await scene.play(async () => {
+        const late = [scene.block(b, 5000), scene.block(c, 5000)]
+        scene.on(a, cluster => cluster.map('m').set('first', 1)).catch(() => {})
+        await scene.sleep(startedMs)
+        const away = scene.block(a, 20_000)
+        await Promise.all(late)
+        await scene.set(b)
+        await away
         await scene.sleep(5000)
         await scene.assertDeadline(c)
       })
