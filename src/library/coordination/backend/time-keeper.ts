@@ -3,6 +3,7 @@
 // are used only if no replica has a clock (downtime.ts). In: stamps in the log, commands. Out: stamped commands, and
 // those of ../state/control-commands.ts.
 
+import { ResultUnknownError } from '../../core/errors.js'
 import { includesMember } from '../../core/members.js'
 import type { Timer, Timers } from '../../core/timers.js'
 import { relayCommand, submitCommand, syncReplica } from '../../replication/commands.js'
@@ -171,7 +172,12 @@ export class TimeKeeper implements MachineObserver {
 
   /** Obtains a clock reading from the other replicas, or starts the time. Rejects with the same errors as `sync`. */
   settle(): Promise<void> {
-    this.#settling ??= this.#settle().finally(() => {
+    // A state transfer drops the results of pending commands, which a new attempt does not need.
+    const attempt = (): Promise<void> =>
+      this.#settle().catch(error =>
+        error instanceof ResultUnknownError && error.applied === 'yes' ? attempt() : Promise.reject(error),
+      )
+    this.#settling ??= attempt().finally(() => {
       this.#settling = undefined
     })
     return this.#settling
@@ -195,6 +201,7 @@ export class TimeKeeper implements MachineObserver {
     await syncReplica(this.#driver)
     this.#isLive = true
     if (this.#machine.level < TIMED_LEVEL) return
+    let unansweredEpoch: number | undefined
     for (let questions = 1; !this.clock.isKnown; questions++) {
       if (!this.#machine.time.isRunning && (!this.#isUnused || this.#needsWallClocks)) await this.#estimate()
       if (!this.#isLive) return this.#settle()
@@ -219,10 +226,12 @@ export class TimeKeeper implements MachineObserver {
       await this.wallClocks.until(isOver, REPLY_MS / 2)
       // The replica was interrupted, so its clock request may be stale or lost. Start again.
       if (!this.#isLive) return this.#settle()
+      if (this.#readings === before) unansweredEpoch ??= this.#machine.timeEpoch
       // Stamps that this replica has merely observed may be stale. An estimate starts an epoch, so that the time does
       // not jump when a replica with a running clock returns.
       // rule: observed-stamps-are-no-clock
-      const isTrusted = this.#wasKnown || this.#machine.level < V0_2_LEVEL
+      const isTrusted =
+        this.#wasKnown || unansweredEpoch !== this.#machine.timeEpoch || this.#machine.level < V0_2_LEVEL
       if (this.#readings === before && this.#hasClock && isTrusted) {
         this.#know()
         this.#tell()
