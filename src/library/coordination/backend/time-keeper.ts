@@ -202,6 +202,13 @@ export class TimeKeeper implements MachineObserver {
     this.#isLive = true
     if (this.#machine.level < TIMED_LEVEL) return
     let unansweredEpoch: number | undefined
+    const isTrusted = (): boolean => {
+      const { level, timeEpoch } = this.#machine
+      // Stamps that this replica has merely observed may be stale. An estimate starts an epoch, so that the time does
+      // not jump when a replica with a running clock returns.
+      // rule: observed-stamps-are-no-clock
+      return this.#wasKnown || (unansweredEpoch ?? timeEpoch) !== timeEpoch || level < V0_2_LEVEL
+    }
     for (let questions = 1; !this.clock.isKnown; questions++) {
       if (!this.#machine.time.isRunning && (!this.#isUnused || this.#needsWallClocks)) await this.#estimate()
       if (!this.#isLive) return this.#settle()
@@ -222,17 +229,12 @@ export class TimeKeeper implements MachineObserver {
       await this.wallClocks.until(isOver, REPLY_MS / 2)
       // Other replicas may be about to trust clocks that have started later than this one.
       // rule: unanswered-replicas-share-clocks
-      if (!isOver()) this.#tell()
+      if (!isOver() && isTrusted()) this.#tell()
       await this.wallClocks.until(isOver, REPLY_MS / 2)
       // The replica was interrupted, so its clock request may be stale or lost. Start again.
       if (!this.#isLive) return this.#settle()
       if (this.#readings === before) unansweredEpoch ??= this.#machine.timeEpoch
-      // Stamps that this replica has merely observed may be stale. An estimate starts an epoch, so that the time does
-      // not jump when a replica with a running clock returns.
-      // rule: observed-stamps-are-no-clock
-      const isTrusted =
-        this.#wasKnown || unansweredEpoch !== this.#machine.timeEpoch || this.#machine.level < V0_2_LEVEL
-      if (this.#readings === before && this.#hasClock && isTrusted) {
+      if (this.#readings === before && this.#hasClock && isTrusted()) {
         this.#know()
         this.#tell()
       } else if (this.#readings === before) {

@@ -48,6 +48,8 @@ export class OperatedNode {
   reportsDelayedUntil = 0
   /** True if the node's replica is expected to stop with an error. */
   isUnwelcome = false
+  /** The state that the node's replica has last held. */
+  lastStateId: string | undefined
   /** The node's own configuration, if it differs from that of the cluster. */
   lists: NodeLists | undefined
   changing: ChangingList | undefined
@@ -183,6 +185,7 @@ export class OperatedCluster {
 
   #remove(node: OperatedNode, keepsDaemon: boolean): void {
     const { process, host } = node
+    node.lastStateId = process?.replica.status.stateId ?? node.lastStateId
     node.process = undefined
     node.starting = undefined
     node.stopping = undefined
@@ -360,8 +363,9 @@ export class OperatedCluster {
 
   #failed(node: OperatedNode, { name, failure }: ServiceProcess): void {
     // An old-release non-voter may fail: the cluster raises its feature level without it, and the operator upgrades it
-    // later.
-    const isLeftBehind = node.isOld && !node.isUnwelcome && !this.lists.voters.includes(node.id)
+    // later. So may a voter that missed the creation of the state, at which an unknown version counts as level 4.
+    const hadState = this.processes.some(({ replica }) => replica.status.stateId === (node.lastStateId ?? ''))
+    const isLeftBehind = node.isOld && !node.isUnwelcome && !(hadState && this.lists.voters.includes(node.id))
     if (!node.isUnwelcome && !isLeftBehind) throw new CommitViolation(`${name} stops with an error: ${failure}`)
     this.tell(`${name} is refused: ${failure}`)
     this.judge.sights.add(node.isOld ? 'old replica refused' : 'old cluster refused')
