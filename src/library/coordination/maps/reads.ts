@@ -62,7 +62,8 @@ async function findInCopy(
   const entry = table.find(map, key)
   if (entry === undefined || !maps.isVisible(table, entry, isLocal)) return undefined
   const { value, version, ttlMs, expiresAt, isEphemeral } = entry
-  const now = expiresAt === 0 ? undefined : maps.replica.now()
+  // A replica that has closed since the read has no clock.
+  const now = expiresAt === 0 ? undefined : (maps.replica.now() ?? table.timeMicros)
   const leftMs = now === undefined ? ttlMs : Math.min(ttlMs, Math.ceil((expiresAt - now) / 1000))
   return { value, version, ttlMs: ttlMs === 0 ? undefined : Math.max(1, leftMs), ephemeral: isEphemeral }
 }

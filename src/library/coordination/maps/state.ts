@@ -115,6 +115,11 @@ export class MapTable {
     for (const key of keys.from(first)) yield entries.get(key)!
   }
 
+  /** The service time of the last command. */
+  get timeMicros(): number {
+    return this.#time
+  }
+
   /** True if every later command treats the entry as absent. */
   hasExpired({ expiresAt }: SharedEntry): boolean {
     return expiresAt !== 0 && expiresAt <= this.#time
