@@ -27,6 +27,7 @@ export class SingleDaemon {
     return {
       PATH: process.env.PATH,
       COROSYNC_IPC_PREFIX: this.#prefix,
+      COROSYNC_RUN_DIR: join(this.folder, 'state'),
       COROSYNC_SERVICES_SOCKET: join(this.folder, 'services.sock'),
     }
   }

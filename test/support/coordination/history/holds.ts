@@ -106,8 +106,6 @@ export class Holds {
   #causeOfLoss({ client, ttlMs, ttlStart, askedAt }: Hold): string | undefined {
     const { now } = this.#stage
     if (ttlMs !== undefined && now >= ttlStart.earliest + ttlMs - 1) return 'time to live'
-    // If most clocks were wrong during a stop, a node that had kept running may add the uncounted downtime.
-    if (ttlMs !== undefined && !this.#stage.isTimeExact) return 'several wrong clocks'
     if (client.cutOff.last >= askedAt) return 'partition'
     return client.unreachable.last >= now - SLACK_MS && this.#mayHaveExpired(client, now) ? 'lease' : undefined
   }
