@@ -9,6 +9,11 @@ const STRAY_NODE = 'a stray node meets a working cluster'
 /** `firstSeed` only saves time, where few timings show the fault. */
 const TABLE: readonly (readonly [words: string, script: string, change: Change, firstSeed?: number])[] = [
   [
+    'a new replica never counts one holder',
+    'a replica joins just before the term opens',
+    skip('unheard-holder-counts-later'),
+  ],
+  [
     'two states stay active in one term',
     'a server starts late after both sides have continued',
     skip('rival-opening-restarts-election'),

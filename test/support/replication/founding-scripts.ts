@@ -54,3 +54,24 @@ export function* lateSoleVoter(operator: Operator, nodes: Nodes): Turns {
   yield* operator.expectWrites(nodes)
   yield* boot(operator, 'server', 'daemon')
 }
+
+export function* staggeredStart(operator: Operator, nodes: Nodes): Turns {
+  const { cluster, prng } = operator
+  yield* operator.start(nodes)
+  yield* operator.awaitReady(nodes)
+  cluster.judge.excuse('locks')
+  for (const node of nodes) cluster.kill(node)
+  yield* operator.wait(10)
+  for (const node of prng.shuffled(nodes)) {
+    cluster.start(node)
+    node.diskStalledUntil = cluster.turns + prng.int(25)
+    yield* operator.wait(prng.int(30))
+  }
+  for (let i = 0; i < 6; i++) {
+    cluster.stall(prng.pick(nodes), 18)
+    yield* operator.wait(prng.int(12))
+  }
+  yield* operator.expect('each replica counts all voters', () =>
+    nodes.every(({ process }) => process?.isReady && process.replica.status.missingVoters.length === 0),
+  )
+}

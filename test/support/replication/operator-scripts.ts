@@ -145,6 +145,12 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   // Restarts.
 
+  'a replica joins just before the term opens': {
+    plan: { ...LOCKS, ...DAEMONS },
+    startsNodes: true,
+    play: founding.staggeredStart,
+  },
+
   'a clean rolling restart in memory': { plan: MEMORY, play: operations.cleanRollingRestart },
 
   'the last holder stops while a new replica is slow': {

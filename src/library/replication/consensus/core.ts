@@ -537,6 +537,7 @@ export class ConsensusCore implements ReplicaContext {
     if (next > this.#ring!.round && this.isCertain) this.#beginRound({ ...this.#ring!, round: next })
     if (report.orders) this.#election?.order(report.isTakeover)
     if (this.#term !== undefined) {
+      if (!report.inTerm && this.follows) this.#term.reported(sender)
       if (this.#term.lacksLog(sender, report)) this.group.needs({ replica: sender, report })
       this.#term.review()
       this.#lookForHolders()

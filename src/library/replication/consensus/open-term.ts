@@ -48,6 +48,8 @@ export class OpenTerm {
   /** The incoming transfer has entries instead of a snapshot. */
   #isCatchingUp = false
   readonly #giving: Donor
+  /** The holders that OPEN has named, and from which this replica had received nothing because it had just joined. */
+  #unheardHolders: readonly ReplicaId[] = []
   /** True once this replica has recorded which members may have the term's committed entries. */
   #hasNotedCopies = false
   /** Identifies the last upgrade that this replica has proposed. */
@@ -91,6 +93,15 @@ export class OpenTerm {
     return inTerm || !((hasLog && !group.cameLate(replica)) || group.isHolder(replica))
   }
 
+  /** Counts a named holder, as the other replicas already do, once its report shows that it is still a member. */
+  reported(sender: ReplicaId): void {
+    const others = this.#unheardHolders.filter(holder => !sameReplica(holder, sender))
+    if (others.length === this.#unheardHolders.length) return
+    this.#unheardHolders = others
+    // rule: unheard-holder-counts-later
+    if (!this.#context.group.cameLate(sender)) this.ready(sender)
+  }
+
   /** Handles OPEN. `statuses` are the reports from the election, which members will not repeat. */
   open(sender: ReplicaId, message: OpenMessage, statuses: readonly ReplicaStatus[]): void {
     const { group, journal, memory, options, isCertain, nodes, send } = this.#context
@@ -98,6 +109,7 @@ export class OpenTerm {
     const { isNew, stateId, homes, voters } = message
     const holders = isNew ? [sender] : group.present(message.holders)
     group.setHolders(holders)
+    this.#unheardHolders = message.holders.filter(holder => !holders.includes(holder))
     const isFull = statuses.length === group.members.length && !this.#hasBusyVoters
     this.#hasLostElection = isFull && !winsOverSender(self, sender, statuses)
     // If the state gets a new id, only the named holders start with it.
