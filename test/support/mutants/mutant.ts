@@ -1,13 +1,10 @@
 // Runs a mutant of the engine in its own process, with a timeout.
 
 import { fork } from 'node:child_process'
-import { getPriority } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import type { MutantFinding, MutantTask } from './mutant-worker.js'
 
 const WORKER = fileURLToPath(new URL('./mutant-worker.js', import.meta.url))
-/** CI runs mutants at the lowest priority, where they may wait for a processor for minutes. */
-const TIMEOUT_FACTOR = getPriority() > 0 ? 20 : 1
 
 /** Returns the violations of each run of the task, in order. */
 export async function runMutant(task: MutantTask, timeoutMs: number): Promise<MutantFinding[]> {
@@ -24,8 +21,8 @@ export function askMutant<Answer extends object>(worker: string, task: object, t
     const child = fork(worker, { execArgv: [] })
     const timer = setTimeout(() => {
       child.kill('SIGKILL')
-      reject(new Error(`nothing within ${timeoutMs * TIMEOUT_FACTOR} ms`))
-    }, timeoutMs * TIMEOUT_FACTOR)
+      reject(new Error(`nothing within ${timeoutMs} ms`))
+    }, timeoutMs)
     child.on('message', (answer: Answer | { readonly error: string }) => {
       if ('error' in answer) reject(new Error(answer.error))
       else resolve(answer)
