@@ -4,6 +4,7 @@
 
 import { targetOf, writeTarget } from '../../base/wire/generation3.js'
 import { DropLog } from './drop-log.js'
+import type { PingKind } from './heartbeat.js'
 import { KnetHost, turnsOfAll } from './host.js'
 import { KnetLink } from './link.js'
 import { addTime, clearHandleStats, clearLinkStats, createHandleStats, createLinkStats, isTimed } from './link-stats.js'
@@ -234,7 +235,7 @@ export class KnetEndpoint implements KnetEndpointApi {
   }
 
   ping(now: number, nodeId: number): void {
-    for (const link of this.#hosts.get(nodeId)?.links ?? []) this.#ping(now, link, true)
+    for (const link of this.#hosts.get(nodeId)?.links ?? []) this.#ping(now, link, 'timed')
   }
 
   heardAt(nodeId: number): number {
@@ -242,15 +243,16 @@ export class KnetEndpoint implements KnetEndpointApi {
   }
 
   #pingAll(now: number): void {
-    for (const link of this.#links) if (link !== undefined) this.#ping(now, link, false)
+    for (const link of this.#links) if (link !== undefined) this.#ping(now, link, 'untimed')
   }
 
-  #ping(now: number, link: KnetLink, timed: boolean): void {
+  #ping(now: number, link: KnetLink, kind: PingKind): void {
     link.hurryAt = Number.POSITIVE_INFINITY
-    const stamp = link.heartbeat.pinged(now, timed) + this.#hostClockUs
+    const stamp = link.heartbeat.pinged(now, kind) + this.#hostClockUs
     const at = this.#sender.begin(PING_LENGTH)
     const { output, nodeId } = this.#options
     const { number, compression } = this.#sender
+    const timed = kind !== 'untimed'
     writePing(output.bytes, at, nodeId, link.number, stamp, number, timed, compression?.readsZstd ?? false)
     link.stats.tx_ping_packets++
     link.stats.tx_ping_bytes += this.#sender.end(PING_LENGTH, link.paths, 'ping')
@@ -339,6 +341,8 @@ export class KnetEndpoint implements KnetEndpointApi {
         if (link.heartbeat.ponged(now, pongStamp(buf, off) - this.#hostClockUs)) this.#up(now, host, link)
         host.isLibknet = !pongIsMarked(buf, off)
         this.#hurry(now, host, link)
+        // The ping needs no repeat, so an idle node need not wake up for it.
+        if (now < this.#deadline) this.#deadline = Math.max(now, this.#nextOfAll(now))
         break
       case KnetType.probe:
         if (len < PROBE_HEADER) return
@@ -581,9 +585,10 @@ export class KnetEndpoint implements KnetEndpointApi {
       this.#down(now, host, link, 'no-answer')
     const hurries = now >= link.hurryAt
     if (hurries) link.hurryAt = Number.POSITIVE_INFINITY
-    if (now >= heartbeat.nextPing() || (hurries && this.#mayHurry)) this.#ping(now, link, true)
+    if (now >= heartbeat.nextPing() || (hurries && this.#mayHurry)) this.#ping(now, link, 'timed')
+    else if (now >= heartbeat.nextRepeat()) this.#ping(now, link, 'extra')
     if (discovery.state === 'waiting' && now >= discovery.deadline) {
-      discovery.expired(heartbeat.answeredAt > discovery.askedAt)
+      discovery.expired(heartbeat.confirmedAt > discovery.askedAt)
     }
     this.#discover(now, host, link)
   }
@@ -594,7 +599,7 @@ export class KnetEndpoint implements KnetEndpointApi {
       for (const link of host.links) {
         const { heartbeat, discovery } = link
         const alone = host.isAlone(link) && !link.isOnProbation
-        next = Math.min(next, heartbeat.nextPing(), heartbeat.deadline(now, alone))
+        next = Math.min(next, heartbeat.nextPing(), heartbeat.nextRepeat(), heartbeat.deadline(now, alone))
         next = Math.min(next, discovery.deadline, link.nextDiscovery(), link.hurryAt)
       }
     }
@@ -621,6 +626,7 @@ export class KnetEndpoint implements KnetEndpointApi {
       stats.tx_pmtu_packets++
       stats.tx_pmtu_bytes += discovery.size
     } else if (result === 'failed') stats.tx_pmtu_errors++
+    if (discovery.needsPing) this.#ping(now, link, 'extra')
     discovery.sent(now, result, link.heartbeat.latencyMs)
   }
 

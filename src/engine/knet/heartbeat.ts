@@ -1,7 +1,8 @@
 // The heartbeat of one link: periodic pings and their pongs (spec: knet 6.3, 6.4). In: the time and pongs. Out: when to
 // ping, whether the link is up, and its latency, jitter and loss. It knows nothing about packet formats or other links.
 //
-// Each pong counts once, and only if it answers one of this node's pings within the ping timeout.
+// Each pong counts once, and only if it answers one of this node's pings within the ping timeout. An unanswered ping
+// is repeated many times before that timeout, so packet loss does not take a link down, but a one-way cut does.
 
 import type { KnetLinkParameters, KnetLinkStats } from './types.js'
 
@@ -20,10 +21,24 @@ const PATIENCE_STEP_MS = 1000
 /** Weight of a sample in the mean deviation (RFC 3550, section 6.4.1). */
 const JITTER_WEIGHT = 1 / 16
 
+/** The repeats of an unanswered ping. With 50 % loss in each direction, all of them fail once in a million times. */
+const REPEATS = 48
+/** The first repeat waits for this many repeat intervals, so that a peer that is merely busy gets none. */
+const FIRST_REPEAT_STEPS = 16
+const REPEAT_MIN_MS = 2
+
+/**
+ * A `timed` ping restarts the ping interval, and is repeated until a pong arrives. An `untimed` one announces the
+ * sequence number. An `extra` one only measures; on the wire it is a timed ping.
+ */
+export type PingKind = 'timed' | 'untimed' | 'extra'
+
 const Fate = { none: 0, waiting: 1, answered: 2 } as const
 
 export class Heartbeat {
   connected = false
+  /** The send time of the newest ping that was answered. */
+  confirmedAt = Number.NEGATIVE_INFINITY
   #parameters: KnetLinkParameters
   readonly #stats: KnetLinkStats
   /** The timestamps of recent pings, in microseconds. */
@@ -32,6 +47,8 @@ export class Heartbeat {
   #next = 0
   #nextPing: number
   #lastPong = Number.NEGATIVE_INFINITY
+  #repeatAt = Number.POSITIVE_INFINITY
+  #repeats = 0
   #pongs = 0
   #latencyMs = 0
   #samples = 0
@@ -66,11 +83,6 @@ export class Heartbeat {
     return this.#pongs > 0
   }
 
-  /** The time of the last pong. */
-  get answeredAt(): number {
-    return this.#lastPong
-  }
-
   /** The ping timeout, in ms, if another link can replace this one. */
   get allowanceMs(): number {
     return this.#parameters.pingTimeoutMs + 2 * this.#latencyMs
@@ -78,6 +90,17 @@ export class Heartbeat {
 
   nextPing(): number {
     return this.#nextPing
+  }
+
+  /** Returns when an unanswered ping is repeated, or Infinity. */
+  nextRepeat(): number {
+    return this.connected && this.#repeats < REPEATS ? this.#repeatAt : Number.POSITIVE_INFINITY
+  }
+
+  /** The interval that spreads the repeats over the time between a ping and the link's timeout. */
+  get #repeatMs(): number {
+    const { pingTimeoutMs, pingIntervalMs } = this.#parameters
+    return Math.max(REPEAT_MIN_MS, (pingTimeoutMs - pingIntervalMs) / (FIRST_REPEAT_STEPS + REPEATS))
   }
 
   /** Returns the time at which the link goes down unless a pong arrives, or Infinity if the link is not up. */
@@ -94,8 +117,15 @@ export class Heartbeat {
   }
 
   /** Records an outgoing ping and returns its timestamp in microseconds, which is unique on this link. */
-  pinged(now: number, timed: boolean): number {
-    if (timed) this.#nextPing = now + this.#parameters.pingIntervalMs
+  pinged(now: number, kind: PingKind): number {
+    if (now >= this.#repeatAt) {
+      this.#repeats++
+      this.#repeatAt = now + this.#repeatMs
+    }
+    if (kind === 'timed') {
+      this.#nextPing = now + this.#parameters.pingIntervalMs
+      this.#repeatAt = Math.min(this.#repeatAt, now + FIRST_REPEAT_STEPS * this.#repeatMs + 2 * this.#latencyMs)
+    }
     const before = this.#stamps[(this.#next + PINGS_KEPT - 1) % PINGS_KEPT]!
     const stamp = Math.max(Math.floor(now * 1000), before + 1)
     const place = this.#next
@@ -112,6 +142,9 @@ export class Heartbeat {
     this.#fates[place] = Fate.answered
     const latency = Math.max(0, now - stamp / 1000)
     this.#lastPong = Math.max(this.#lastPong, now)
+    this.confirmedAt = Math.max(this.confirmedAt, stamp / 1000)
+    this.#repeatAt = Number.POSITIVE_INFINITY
+    this.#repeats = 0
     if (latency > this.#parameters.pingTimeoutMs) return false
     this.#measure(latency)
     if (this.connected) return false

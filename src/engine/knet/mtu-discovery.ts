@@ -3,14 +3,20 @@
 // that works. It knows nothing about packet formats or queued data.
 //
 // The kernel usually knows the MTU, and one probe confirms it. If larger packets are dropped silently, a binary search
-// finds the limit. An unanswered probe is retried, because a single packet may be lost by chance.
+// finds the limit. An unanswered probe is retried many times, because packets may be lost by chance.
 
 import type { ProbeResult } from './types.js'
 
 /** The size of the first probe. It is the maximum, so that the kernel rejects it and reports the known path MTU. */
 export const MTU_MAX = 65535
-/** The number of unanswered probes after which a size counts as too large. */
-const TRIES = 3
+/** The first probes of a size wait for the full timeout, which doubles this many times, in case the peer is busy. */
+const SLOW_TRIES = 2
+/**
+ * If the peer answers pings meanwhile, this many probes follow quickly before the size counts as too large. With 30 %
+ * loss in each direction, all of them fail once in ten million times.
+ */
+const QUICK_TRIES = 24
+const QUICK_TRIES_PER_WAIT = 8
 /** The probe timeout: a minimum in milliseconds, and a multiple of the measured latency. */
 const WAIT_MIN_MS = 100
 const WAIT_LATENCIES = 8
@@ -43,6 +49,7 @@ export class MtuDiscovery {
   #good = 0
   #bad = 0
   #tries = 0
+  #quickTries = 0
   /** True while confirming a known MTU. A full search starts only if the confirmation fails. */
   #confirming = false
   #round: (size: number) => number = size => size
@@ -62,6 +69,11 @@ export class MtuDiscovery {
     this.#try(size)
   }
 
+  /** Whether a ping should follow the next probe, to tell a lost probe from a slow or absent peer. */
+  get needsPing(): boolean {
+    return this.#tries > 0 && this.#quickTries === 0
+  }
+
   stop(): void {
     this.state = 'idle'
     this.deadline = Number.POSITIVE_INFINITY
@@ -71,8 +83,7 @@ export class MtuDiscovery {
   sent(now: number, result: ProbeResult, latencyMs: number): void {
     if (result === 'sent' || result === 'failed') {
       this.state = 'waiting'
-      // Double the timeout on each retry, in case the peer is busy.
-      this.deadline = now + Math.max(WAIT_MIN_MS, WAIT_LATENCIES * latencyMs) * 2 ** Math.min(this.#tries, TRIES - 1)
+      this.deadline = now + Math.max(WAIT_MIN_MS, WAIT_LATENCIES * latencyMs) * this.#waitFactor
       if (this.#tries++ === 0) this.askedAt = now
       return
     }
@@ -95,13 +106,19 @@ export class MtuDiscovery {
     else this.#next()
   }
 
-  /** Handles a probe timeout. The probe counts as too large only if the peer has answered pings since `askedAt`. */
+  /** Handles a probe timeout. The probe counts as too large only if the peer answered a ping sent after `askedAt`. */
   expired(pingsAnswered: boolean): void {
-    if (this.#tries < TRIES || !pingsAnswered) this.state = 'probe'
+    if (this.#tries >= SLOW_TRIES && pingsAnswered) this.#quickTries++
+    if (this.#quickTries <= QUICK_TRIES) this.state = 'probe'
     else {
       this.#unansweredSizes++
       this.#tooLarge()
     }
+  }
+
+  get #waitFactor(): number {
+    if (this.#quickTries === 0) return 2 ** Math.min(this.#tries, SLOW_TRIES)
+    return this.#quickTries < QUICK_TRIES ? 1 / QUICK_TRIES_PER_WAIT : 1
   }
 
   #begin(good: number, round: (size: number) => number, confirming: boolean): void {
@@ -146,6 +163,7 @@ export class MtuDiscovery {
   #try(size: number): void {
     this.size = size
     this.#tries = 0
+    this.#quickTries = 0
     this.state = 'probe'
     this.deadline = Number.NEGATIVE_INFINITY
   }

@@ -14,7 +14,7 @@ function answer(beat: Heartbeat, count: number, latency = 1, from = 0): number {
   let now = from
   for (let i = 0; i < count; i++) {
     now = from + i * LINK.pingIntervalMs
-    beat.ponged(now + latency, beat.pinged(now, true))
+    beat.ponged(now + latency, beat.pinged(now, 'timed'))
   }
   return now
 }
@@ -59,21 +59,21 @@ describe('a link', () => {
 describe('an answer', () => {
   it('counts once', () => {
     const { beat } = heartbeat()
-    const stamp = beat.pinged(0, true)
+    const stamp = beat.pinged(0, 'timed')
     for (let i = 0; i < 5; i++) beat.ponged(1, stamp)
     assert.equal(beat.connected, false)
   })
 
   it('to a ping that was never sent counts for nothing', () => {
     const { beat, stats } = heartbeat()
-    beat.pinged(0, true)
+    beat.pinged(0, 'timed')
     for (const stamp of [5000, 17, -1, Number.NaN, Number.POSITIVE_INFINITY]) beat.ponged(10, stamp)
     assert.equal(stats.latency_samples, 0)
   })
 
   it('that comes too late says nothing about the latency', () => {
     const { beat, stats } = heartbeat()
-    beat.ponged(LINK.pingTimeoutMs + 1, beat.pinged(0, true))
+    beat.ponged(LINK.pingTimeoutMs + 1, beat.pinged(0, 'timed'))
     assert.equal(stats.latency_samples, 0)
   })
 })
@@ -83,7 +83,7 @@ describe('what is measured', () => {
     const { beat, stats } = heartbeat()
     for (let i = 0; i <= 100; i++) {
       const now = i * LINK.pingIntervalMs
-      const stamp = beat.pinged(now, true)
+      const stamp = beat.pinged(now, 'timed')
       if (i % 4 !== 0) beat.ponged(now + (i % 2 === 0 ? 1 : 3), stamp)
     }
     beat.expire(60_000)
@@ -110,7 +110,7 @@ describe('what is measured', () => {
     const { beat, stats } = heartbeat()
     for (let i = 0; i < 30; i++) {
       const now = i * LINK.pingIntervalMs
-      const stamp = beat.pinged(now, true)
+      const stamp = beat.pinged(now, 'timed')
       if (i < 5 || i > 20) beat.ponged(now + 1, stamp)
     }
     beat.expire(60_000)

@@ -6,6 +6,7 @@ import { MtuDiscovery } from '../../../../src/engine/knet/mtu-discovery.js'
 const exactly = (size: number) => size
 /** Probes for packets of 54 bytes and more, which are known to work. */
 const PING = 54
+const first = (count: number) => Array.from({ length: count }, (_, i) => i + 1)
 
 interface Path {
   /** The largest packet that the kernel accepts. It reports this limit if `tells` is true. */
@@ -47,8 +48,8 @@ describe('measuring a path', () => {
     assert.deepEqual([size, sizes], [1500, [1500]])
   })
 
-  it('is not led astray by a lost probe', () => {
-    const path = { kernel: 1500, tells: true, carries: 1500, lost: [1, 2] }
+  it('is not led astray by lost probes', () => {
+    const path = { kernel: 1500, tells: true, carries: 1500, lost: first(25) }
     assert.equal(discover(path, it => it.measure(PING, exactly)).size, 1500)
   })
 
@@ -129,10 +130,10 @@ describe('a black hole', () => {
 
   it('takes a second measurement if only one size was unanswered', () => {
     assert.deepEqual(blackHoles({ carries: 1499 }, { carries: 1499 }), [0, 1499])
-    assert.deepEqual(blackHoles({ lost: [1, 2, 3] }, {}), [0, 0])
+    assert.deepEqual(blackHoles({ lost: first(26) }, {}), [0, 0])
   })
 
   it('is not inferred from a measurement with random loss', () => {
-    assert.deepEqual(blackHoles({ lost: [1, 2, 3, 4, 6, 7, 8] }), [0])
+    assert.deepEqual(blackHoles({ lost: first(54).filter(probe => probe !== 28) }), [0])
   })
 })
