@@ -143,7 +143,16 @@ describe('the package, installed from a git URL', () => {
   })
 
   it('runs the programs that it has no bundle of', () => {
-    for (const name of ['corosync-amf', 'corosync-services', 'cpgbench', 'cpgverify', 'evsbench', 'testcpg']) {
+    const tools = ['amf', 'blackbox', 'explain', 'keygen', 'notifyd', 'services'].map(name => `corosync-${name}`)
+    for (const name of [
+      ...tools,
+      'ais-keygen',
+      'openais-instantiate',
+      'cpgbench',
+      'cpgverify',
+      'evsbench',
+      'testcpg',
+    ]) {
       const [packaged, built] = [join(project, 'node_modules/.bin'), join(ROOT, 'bin')].map(bin => {
         const { status, stdout, stderr } = spawnSync(join(bin, name), ['-h'], { encoding: 'utf8' })
         return { status, output: stdout + stderr }
