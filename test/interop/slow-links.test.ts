@@ -10,10 +10,10 @@ import { interopSkip, type RingConfig, type Testbed, until } from '../support/te
 const TIMERS = '  token: 10000\n'
 const MESSAGE_BYTES = 30_000
 
-async function form(t: TestContext, transport: RingConfig['transport'], kinds: readonly PeerKind[]) {
+async function form(t: TestContext, transport: RingConfig['transport'], kinds: readonly PeerKind[], totem = '') {
   const { testbed, peers } = await createCluster(kinds, { record: false })
   t.after(() => testbed.down())
-  testbed.configure({ transport, totem: TIMERS })
+  testbed.configure({ transport, totem: TIMERS + totem })
   for (const peer of peers) peer.start()
   await converged(
     peers,
@@ -63,7 +63,12 @@ describe('a flood', { skip: interopSkip() }, () => {
 
   for (const transport of ['knet', 'udpu'] as const) {
     it(`over ${transport} travels along the ring if the sender's link is the limit`, async t => {
-      const { testbed, peers } = await form(t, transport, ['daemon', 'daemon', 'daemon', 'daemon'])
+      const { testbed, peers } = await form(
+        t,
+        transport,
+        ['daemon', 'daemon', 'daemon', 'daemon'],
+        'ring_forwarding: yes\n',
+      )
       testbed.host(1).network('tc', shaper('eth0', 'rate 20mbit burst 32k limit 4m'))
       const count = 100
       // The ring may first find direct sends faster, if the machine is busy.

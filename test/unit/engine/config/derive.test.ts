@@ -24,17 +24,22 @@ describe('timers', () => {
     assert.deepEqual(parameters('netmtu: 1500', 2), {
       ...DEFAULT_TOTEM_PARAMETERS,
       windowOffer: 300,
-      forwardsBulk: true,
       usesDeathNotices: true,
       removesDeadDaemons: false,
     })
   })
 
-  it('allow forwarding unless the file forbids it, or sets the window and does not ask for it', () => {
-    const lines = ['ring_forwarding: no', 'max_messages: 20', 'max_messages: 20\nring_forwarding: yes']
+  it('allow forwarding only on request, and with auto only if the file does not set the window', () => {
+    const lines = [
+      '',
+      'ring_forwarding: no',
+      'ring_forwarding: auto',
+      'max_messages: 20\nring_forwarding: auto',
+      'max_messages: 20\nring_forwarding: yes',
+    ]
     assert.deepEqual(
       lines.map(line => parameters(line, 3).forwardsBulk),
-      [false, false, true],
+      [false, false, true, false, true],
     )
   })
 
