@@ -12,6 +12,7 @@ import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from '../runtim
 import type { Logger } from '../runtime/log/logger.js'
 import { shortenedRecord } from '../runtime/observe/membership-record.js'
 import type { NodeMonitor } from '../runtime/observe/node-monitor.js'
+import type { CodeLock } from './code-lock.js'
 import { FlightFiles } from './flight-files.js'
 import { writeFlightRecord } from './flight-record.js'
 import type { LiveConfiguration } from './live-configuration.js'
@@ -48,6 +49,7 @@ export interface DaemonParts {
   /** Starts the status server, if it is configured. */
   readonly serveStatus?: ((daemon: MonitoredDaemon) => NodeMonitor) | undefined
   readonly startExecutive: (listener: ExecutiveListener) => ExecutiveHandle
+  readonly codeLock?: CodeLock
   readonly serviceManager: Pick<ServiceManager, 'ready' | 'alive' | 'aliveIntervalMs'>
 }
 
@@ -93,12 +95,14 @@ export class Daemon {
         this.#monitor?.membershipChanged(record)
       },
       synchronized: () => {
+        this.#parts.codeLock?.update()
         this.#parts.serviceManager.ready()
         this.#parts.programs.start()
       },
       ended: end => this.#ended(end),
     })
     this.#executive = executive
+    this.#parts.codeLock?.start()
     // Start the ring first, because reading an earlier daemon's flight data takes time. The recorder buffers new
     // records meanwhile.
     this.#flight.begin()

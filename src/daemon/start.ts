@@ -39,6 +39,7 @@ import { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { TraceFile } from '../runtime/recorder/trace-file.js'
 import { AvailabilityAgent } from './availability-agent.js'
 import { startInBackground } from './background.js'
+import { CodeLock } from './code-lock.js'
 import { Daemon, type DaemonParts, exitWithStatus } from './daemon.js'
 import { absoluteLogFiles, LiveConfiguration, mapRules } from './live-configuration.js'
 import { watchMarker } from './marker-watch.js'
@@ -139,6 +140,7 @@ export async function start({
       watchMarker(servicesFolder, text => executive.reportHost?.(text))
       return executive
     },
+    codeLock: new CodeLock((...line) => logger.log(...line)),
     serviceManager: new ServiceManager(environment, process.pid),
   }).run()
 }
@@ -302,11 +304,6 @@ function announce(configuration: Configuration, logger: Logger): void {
     'notice',
     'TOTEM',
     `Using the wire protocol of corosync ${wire}. wire=${wire} transport=${transport} nodeid=${nodeId}`,
-  )
-  logger.log(
-    'info',
-    'MAIN',
-    'Only the buffers of the ring are locked in memory, because V8 does not support locked pages. MemorySwapMax=0 in the systemd unit prevents swapping of the rest.',
   )
 }
 

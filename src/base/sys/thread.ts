@@ -40,9 +40,13 @@ export function setThreadName(name: string): void {
   native().prctl(PR_SET_NAME, memory.pointer)
 }
 
-/** Lifts the limit on locked memory for this process. */
+/** Lifts this process's limit on locked memory. If that fails, the limit is still raised to the hard limit. */
 export function liftLockedMemoryLimit(): SysError | undefined {
   const limits = new NativeMemory(LAYOUT.rlimit.size)
+  if (native().getrlimit(RLIMIT_MEMLOCK, limits.pointer) === 0) {
+    limits.bytes.copyWithin(0, LAYOUT.rlimit.size / 2, LAYOUT.rlimit.size)
+    native().setrlimit(RLIMIT_MEMLOCK, limits.pointer)
+  }
   limits.bytes.fill(0xff)
   return attempt(native().setrlimit(RLIMIT_MEMLOCK, limits.pointer), 'setrlimit')
 }
