@@ -73,6 +73,7 @@ const TOTEM_READERS = {
   tokenTimeoutMs: number(1, LONGEST_MS),
   tokenWarningMs: time,
   tokenRetransmitMs: number(1, LONGEST_MS),
+  repeatsEarly: flag,
   holdMs: number(1, LONGEST_MS),
   joinMs: number(1, LONGEST_MS),
   consensusMs: number(1, LONGEST_MS),

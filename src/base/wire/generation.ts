@@ -61,7 +61,15 @@ export interface MessageHeader {
   foreign: boolean
 }
 
+/** The largest value of `OrfToken.repeatedBy`, which is one byte. */
+export const REPEATED_BY_MAX = 255
+
 export interface OrfToken {
+  /**
+   * The ring position, from 1, of the member that had to repeat this token in the last rotation, or 0. Only 3.x has it,
+   * in the header's field `encapsulated`, which the C engine passes on unread.
+   */
+  repeatedBy: number
   nodeId: number
   targetNodeId: number
   seq: number
@@ -300,6 +308,7 @@ export function sameRingId(a: RingId, b: RingId): boolean {
 
 export function createOrfToken(): OrfToken {
   return {
+    repeatedBy: 0,
     nodeId: 0,
     targetNodeId: 0,
     seq: 0,

@@ -245,6 +245,7 @@ class Generation3 implements WireGeneration {
     if (count > RETRANSMIT_ENTRIES_MAX || len < TOKEN_RTR_LIST + count * RTR_LENGTH) return false
     into.nodeId = this.header.nodeId
     into.targetNodeId = this.header.targetNodeId
+    into.repeatedBy = this.header.encapsulated
     into.seq = readU32(buf, off + TOKEN_SEQ, little)
     into.tokenSeq = readU32(buf, off + TOKEN_TOKEN_SEQ, little)
     into.aru = readU32(buf, off + TOKEN_ARU, little)
@@ -353,7 +354,7 @@ class Generation3 implements WireGeneration {
   writeToken(token: OrfToken, buf: Uint8Array, off: number): number {
     const little = this.littleEndian
     const count = token.retransmitCount
-    writeHeader(buf, off, MessageType.orfToken, 0, token.nodeId, token.targetNodeId, little)
+    writeHeader(buf, off, MessageType.orfToken, token.repeatedBy, token.nodeId, token.targetNodeId, little)
     writeU32(buf, off + TOKEN_SEQ, token.seq, little)
     writeU32(buf, off + TOKEN_TOKEN_SEQ, token.tokenSeq, little)
     writeU32(buf, off + TOKEN_ARU, token.aru, little)

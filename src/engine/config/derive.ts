@@ -195,6 +195,7 @@ export function totemParameters(timers: TotemTimers, netMtu: number, transport: 
     tokenTimeoutMs: timers.tokenTimeoutMs,
     tokenWarningMs: Math.trunc((timers.tokenTimeoutMs * timers.tokenWarningPercent) / 100),
     tokenRetransmitMs: timers.tokenRetransmitMs,
+    repeatsEarly: true,
     holdMs: timers.holdMs,
     joinMs: timers.joinMs,
     consensusMs: timers.consensusMs,

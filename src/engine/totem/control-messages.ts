@@ -97,14 +97,15 @@ export class ControlMessages {
     return this.#wire.writeMergeDetect(message, this.#bytes, 0)
   }
 
-  /** Asks the representative to pass on the token that it holds. */
-  sendHoldCancel(ring: RingId): void {
+  /** Asks the representative to pass on the token that it holds. All members get the request, unless `onlyTo` is set. */
+  sendHoldCancel(ring: RingId, onlyTo?: Processor): void {
     const cancel = this.#holdCancel
     cancel.nodeId = this.#nodeId
     cancel.targetNodeId = 0
     copyRingId(ring, cancel.ring)
     const length = this.#wire.writeTokenHoldCancel(cancel, this.#bytes, 0)
-    this.#lower.multicast(this.#bytes, 0, length, true)
+    if (onlyTo === undefined) this.#lower.multicast(this.#bytes, 0, length, true)
+    else this.#lower.unicast(this.#wire.nodeIdOf(onlyTo), this.#bytes, 0, length)
     this.#stats.token_hold_cancel_tx++
   }
 }

@@ -99,8 +99,10 @@ export type TotemEvent =
   | { readonly kind: 'forwarding'; readonly verdict: ForwardingVerdict }
   /** The ring is idle: this node, its representative, holds the token for a while. */
   | { readonly kind: 'tokenHeld' }
-  /** The last token was retransmitted, because there is no evidence that the next node received it. */
+  /** The last token was retransmitted, because no new one has arrived within `token_retransmit`. */
   | { readonly kind: 'tokenResent' }
+  /** A token was lost between these node ids, and a repeat replaced it. `delayMs` is the stall, or 0 on an idle ring. */
+  | { readonly kind: 'tokenRecovered'; readonly from: number; readonly to: number; readonly delayMs: number }
   /** The services are synchronised: the transitional phase ends, and ordinary messages are sent again. */
   | { readonly kind: 'synchronised' }
 

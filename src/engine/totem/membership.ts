@@ -103,6 +103,8 @@ export class Membership {
   #failedToReceive = false
   /** True once this node, as the representative, has sent the new ring's first token. */
   #originatedToken = false
+  /** The number of the commit token with which this node entered RECOVERY. */
+  #completeTokenSeq = 0
   readonly #proposal = createCommitToken()
   readonly #firstToken = createOrfToken()
   /**
@@ -239,6 +241,7 @@ export class Membership {
     timers.cancel('token')
     timers.cancel('tokenWarning')
     timers.cancel('tokenRetransmit')
+    timers.cancel('repeat')
     timers.cancel('merge')
     timers.cancel('call')
     timers.cancel('hold')
@@ -491,6 +494,10 @@ export class Membership {
         }
         return
       case 'recovery':
+        // A duplicate from the first rotation does not show that the second one is complete. The ring's first token
+        // would replace the members' copies of the commit token, which they may still have to repeat.
+        // rule: ignore-repeated-commit-token
+        if (this.#ordering.repeats.isEnabled && token.tokenSeq === this.#completeTokenSeq) return
         if (sameRingId(token.ring, this.ring) && this.isRepresentative && !this.#originatedToken) {
           this.#originatedToken = true
           this.#sendFirstToken()
@@ -544,6 +551,11 @@ export class Membership {
     observer?.entered?.('commit', '')
     copy.target = token.members[token.memberIndex % token.members.length] as Processor
     this.#forwardCommitToken(token)
+    this.#ordering.repeats.begin(this.#newMemberIds)
+    // A C representative would mistake a duplicate for the end of the second rotation.
+    if (copy.target !== token.members[0] || !this.#connectivity.cDaemonsHeard().includes(copy.target)) {
+      this.#ordering.repeats.commitTokenSent()
+    }
     timers.startToken()
   }
 
@@ -562,7 +574,9 @@ export class Membership {
   #enterRecovery(token: CommitToken): void {
     const { timers, stats, event, observer, wire, pool } = this.#environment
     const { log, outbox } = this.#ordering
+    this.#completeTokenSeq = token.tokenSeq
     this.#forwardCommitToken(token)
+    this.#ordering.repeats.commitTokenSent()
     this.#recovery.begin()
     this.#lastTokenDueAt = undefined
     this.#recovery.chooseMembers(token, this.#members, this.#oldRing)
@@ -601,6 +615,7 @@ export class Membership {
     this.#recovery.noteInitialFlag(pending)
     copy.write(token)
     copy.send()
+    this.#ordering.repeats.tokenPassed()
     stats.orf_token_tx++
     timers.startToken()
     timers.startTokenRetransmit()

@@ -3,6 +3,7 @@
 // its members are determined in membership.ts.
 
 import type { OrfToken, RingId } from '../../base/wire/generation.js'
+import { EarlyRepeats } from './early-repeats.js'
 import type { RingEnvironment } from './environment.js'
 import { FlowControl, type FlowLimits } from './flow-control.js'
 import { Forwarding } from './forwarding.js'
@@ -26,6 +27,7 @@ export class Ordering {
   /** The last token that was sent, or the one that is being held. */
   readonly copy: TokenCopy
   readonly forwarding: Forwarding
+  readonly repeats: EarlyRepeats
   readonly history = new TokenHistory()
   readonly hold = new TokenHold()
   readonly safe = new SafeLine()
@@ -42,6 +44,7 @@ export class Ordering {
     this.forwarding = new Forwarding(environment, this.log)
     this.outbox = new Outbox(environment, this.log, this.forwarding)
     this.copy = new TokenCopy(environment)
+    this.repeats = new EarlyRepeats(environment, this.copy, this.hold, this.history)
     this.#flow = new FlowControl(timers.parameters)
   }
 
@@ -103,7 +106,7 @@ export class Ordering {
     // place would keep the token circulating at full speed, and a member behind an MTU black hole would reach
     // fail_recv_const within seconds.
     allowed = Math.max(0, allowed - skipped)
-    requestMissing(token, ring, log.queue, log.aru, missCountConst)
+    requestMissing(token, ring, log.queue, log.aru, missCountConst, this.repeats.overdueSeq(token, log.aru))
     if (cancelTokenHoldOnRetransmit && hold.isHeld && (token.retransmitCount > 0 || retransmitted > 0)) hold.end()
     // Do not hold the token while a member is catching up: it would receive only one visit's packets per hold time.
     if (!hold.forwards && token.aruAddr !== 0 && token.aru !== this.history.previousAru) hold.end()

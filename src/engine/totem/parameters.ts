@@ -8,6 +8,8 @@ export interface TotemParameters {
   readonly tokenWarningMs: number
   /** The last token is sent again after this long without progress. */
   readonly tokenRetransmitMs: number
+  /** If true, lost packets are repeated after a measured timeout, on the 3.x wire (see early-repeats.ts). */
+  readonly repeatsEarly: boolean
   /** How long the representative keeps the token of an idle ring. */
   readonly holdMs: number
   readonly joinMs: number
@@ -51,6 +53,7 @@ export const DEFAULT_TOTEM_PARAMETERS: TotemParameters = {
   tokenTimeoutMs: 3000,
   tokenWarningMs: 2250,
   tokenRetransmitMs: 714,
+  repeatsEarly: false,
   holdMs: 561,
   joinMs: 50,
   consensusMs: 3600,

@@ -91,13 +91,14 @@ export function serveRequests(
   return sent
 }
 
-/** Requests the messages that have been missing here for `missCountConst` visits. */
+/** Requests the messages that have been missing here for `missCountConst` visits, and those up to `overdueSeq`. */
 export function requestMissing(
   token: OrfToken,
   ring: RingId,
   queue: SortQueue,
   myAru: number,
   missCountConst: number,
+  overdueSeq: number,
 ): void {
   if (!seqLess(myAru, token.seq)) return
   const span = (token.seq - myAru) >>> 0
@@ -105,7 +106,7 @@ export function requestMissing(
     const seq = (myAru + i) >>> 0
     if (!queue.inRange(seq)) return
     if (queue.has(seq)) continue
-    if (queue.countMiss(seq) < /* rule: miss-count */ missCountConst) continue
+    if (queue.countMiss(seq) < /* rule: miss-count */ missCountConst && seqLess(overdueSeq, seq)) continue
     if (isListed(token, ring, seq)) continue
     // rule: request-names-ring
     copyRingId(ring, token.retransmitRings[token.retransmitCount] as RingId)

@@ -265,8 +265,11 @@ export class SingleRing {
         case 'tokenRetransmit':
           if (state === 'gather') break
           this.#event(TOKEN_RESENT)
-          this.#ordering.copy.send()
+          this.#ordering.repeats.retransmit()
           timers.startTokenRetransmit()
+          break
+        case 'repeat':
+          this.#ordering.repeats.expire(membership.ring, membership.messages)
           break
         case 'hold':
           this.#ordering.forwarding.tokenReleased()
@@ -384,8 +387,9 @@ export class SingleRing {
    * 4.8).
    */
   requestToken(): void {
-    const { hold } = this.#ordering
-    if (!hold.isHeld || !this.#running) return
+    const { hold, repeats } = this.#ordering
+    const isLate = repeats.tokenWanted() && this.state === 'operational'
+    if (!(hold.isHeld || isLate) || !this.#running) return
     hold.isHeld = false
     this.#membership.messages.sendHoldCancel(this.#membership.ring)
   }
@@ -450,11 +454,13 @@ export class SingleRing {
 
   /** Processes one token visit (spec: totem 4.7). */
   #receiveToken(token: OrfToken): void {
-    const { log, history, safe } = this.#ordering
+    const { log, history, safe, repeats } = this.#ordering
     const membership = this.#membership
     this.stats.orf_token_rx++
     if (!this.#isOfThisRing(token)) return
-    this.#noteQuiet(token)
+    // rule: duplicates-are-not-idle-visits
+    if (repeats.isEnabled && history.isOld(token)) this.#ordering.hold.noteDuplicate()
+    else this.#noteQuiet(token)
     // rule: drop-old-token
     if (history.isOld(token)) return
     if (!history.isPlausible(token)) {
@@ -465,6 +471,7 @@ export class SingleRing {
     const { state } = membership
     this.#invariant(log.isRecovering === (state === 'recovery'), 'the marks count for the ring whose token goes round')
     history.beginVisit(token)
+    repeats.tokenAccepted(token)
     this.#detector.tokenCame(this.#timers.now)
     this.#observer?.tokenAccepted?.(this.#wire.nodeIdOf(this.#wire.processorOf(token.ring.rep)), token)
     this.#ordering.hold.decide(membership.isRepresentative, this.#timers.parameters.seqnoUnchangedConst)
@@ -554,7 +561,9 @@ export class SingleRing {
   #failsToReceive(token: OrfToken): boolean {
     const stuckVisits = this.#ordering.history.countStuckVisit(token)
     if (stuckVisits === OVERDUE_VISITS && token.aruAddr === this.#nodeId) this.#event({ kind: 'messageOverdue' })
-    if (stuckVisits <= this.#timers.parameters.failRecvConst || token.aruAddr !== this.#nodeId) return false
+    // rule: grace-visits-do-not-count
+    const counted = stuckVisits - this.#ordering.repeats.graceVisits
+    if (counted <= this.#timers.parameters.failRecvConst || token.aruAddr !== this.#nodeId) return false
     this.#membership.failToReceive()
     return true
   }
@@ -601,6 +610,7 @@ export class SingleRing {
     }
     timers.startToken()
     timers.startTokenRetransmit()
+    this.#ordering.repeats.tokenPassed()
     if (hold.isHeld && this.#membership.isRepresentative) {
       this.#event(TOKEN_HELD)
       timers.startIn('hold', timers.parameters.holdMs)
@@ -611,16 +621,19 @@ export class SingleRing {
 
   /** Handles a hold cancel from a member that wants to send: the representative forwards the token that it holds. */
   #receiveHoldCancel(): void {
-    const { copy, hold } = this.#ordering
+    const { copy, hold, repeats } = this.#ordering
     this.stats.token_hold_cancel_rx++
     if (!sameRingId(this.#holdCancel.ring, this.#membership.ring)) return
     hold.cancel()
-    if (this.#membership.isRepresentative && this.state !== 'gather' && !copy.isEmpty) {
-      hold.isHeld = false
-      this.#ordering.forwarding.tokenReleased()
-      copy.send()
-      this.#timers.startTokenRetransmit()
-    }
+    if (this.state === 'gather' || copy.isEmpty) return
+    repeats.holdCancelled(this.#holdCancel.nodeId)
+    if (!this.#membership.isRepresentative) return
+    hold.isHeld = false
+    // The token has left already, and is being repeated with backoff.
+    if (this.#timers.isRunning('repeat') && !this.#timers.isRunning('hold')) return
+    this.#ordering.forwarding.tokenReleased()
+    copy.send()
+    this.#timers.startTokenRetransmit()
   }
 
   // ---- multicasts ---------------------------------------------------------------------------------------------------

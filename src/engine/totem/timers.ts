@@ -10,6 +10,7 @@ export const TIMER_NAMES = [
   'token',
   'tokenWarning',
   'tokenRetransmit',
+  'repeat',
   'hold',
   'join',
   'sendJoin',

@@ -3,6 +3,7 @@
 
 import {
   type CommitToken,
+  createOrfToken,
   type OrfToken,
   PROCESSOR_COUNT_MAX,
   type Processor,
@@ -15,6 +16,8 @@ import type { TotemLower } from './types.js'
 export class TokenCopy {
   /** The next processor of the ring. */
   target: Processor = 0
+  isCommitToken = false
+  readonly #decoded = createOrfToken()
   readonly #wire: WireGeneration
   readonly #lower: TotemLower
   readonly #bytes: Uint8Array
@@ -33,10 +36,12 @@ export class TokenCopy {
   }
 
   write(token: OrfToken): void {
+    this.isCommitToken = false
     this.#length = this.#wire.writeToken(token, this.#bytes, 0)
   }
 
   writeCommitToken(token: CommitToken): void {
+    this.isCommitToken = true
     this.#length = this.#wire.writeCommitToken(token, this.#bytes, 0)
   }
 
@@ -44,5 +49,17 @@ export class TokenCopy {
   send(): void {
     this.#timers.cancel('hold')
     this.#lower.unicast(this.#wire.nodeIdOf(this.target), this.#bytes, 0, this.#length)
+  }
+
+  /** Sends the token again. `position` becomes its `repeatedBy`. */
+  repeat(position: number): void {
+    const wire = this.#wire
+    if (!this.isCommitToken) {
+      wire.open(this.#bytes, 0, this.#length)
+      wire.readToken(this.#bytes, 0, this.#length, this.#decoded)
+      this.#decoded.repeatedBy = position
+      this.write(this.#decoded)
+    }
+    this.#lower.unicast(wire.nodeIdOf(this.target), this.#bytes, 0, this.#length, true)
   }
 }

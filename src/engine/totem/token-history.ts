@@ -59,6 +59,10 @@ export class TokenHistory {
     return this.#previousAru
   }
 
+  get stuckVisits(): number {
+    return this.#stuckVisits
+  }
+
   /** Starts a visit, for a token that is neither a duplicate nor implausible. */
   beginVisit(token: OrfToken): void {
     this.#previousAru = this.#lastAru

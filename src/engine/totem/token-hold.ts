@@ -8,21 +8,36 @@ export class TokenHold {
   forwards = true
   /** Visits in a row without a new message on the ring. */
   #quietVisits = 0
+  /** Tokens in a row without a new message, including duplicates. Hold cancels do not reset it. */
+  #quietTokens = 0
   #lastSeq = 0
+
+  get quietVisits(): number {
+    return this.#quietVisits
+  }
+
+  /** Whether another member may consider the ring idle: it may be one visit ahead, or have missed a hold cancel. */
+  mayBeHeld(seqnoUnchangedConst: number): boolean {
+    return this.#quietTokens + 1 >= seqnoUnchangedConst
+  }
+
+  /** Counts a duplicate that does not bring this member's hold closer. */
+  noteDuplicate(): void {
+    this.#quietTokens++
+  }
 
   /** Resets the state for a new ring, whose first message follows `firstSeq`. */
   begin(firstSeq: number): void {
     this.#quietVisits = 0
+    this.#quietTokens = 0
     this.#lastSeq = firstSeq
   }
 
-  /**
-   * Counts idle token visits. Call it for every token of the ring, including duplicates. Returns whether any message
-   * was sent since the previous token.
-   */
+  /** Counts idle token visits. Returns whether any message was sent since the previous token. */
   noteSeq(seq: number): boolean {
     const quiet = seq === this.#lastSeq
     this.#quietVisits = quiet ? this.#quietVisits + 1 : 0
+    this.#quietTokens = quiet ? this.#quietTokens + 1 : 0
     this.#lastSeq = seq
     return !quiet
   }

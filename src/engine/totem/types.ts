@@ -73,9 +73,9 @@ export interface QuorumRules {
 export interface TotemLower {
   /**
    * Sends a token or probe to one node, after flushing all earlier multicasts. In a single-node ring, the target is
-   * this node.
+   * this node. `isRepeat` marks a token that was sent before and may have been lost.
    */
-  unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void
+  unicast(nodeId: number, buf: Uint8Array, off: number, len: number, isRepeat?: boolean): void
   /**
    * Sends a datagram to all other processors. With `loopback`, this node also receives it after the current call
    * returns, as joins and hold cancels require (spec: totem 7.6).

@@ -96,6 +96,7 @@ export class MtuWatch implements LoopWorker {
         this.#requested(now, event.seqs)
         break
       case 'tokenResent':
+      case 'tokenRecovered':
         // The token is small, so its loss does not indicate an MTU problem. Restart the count of retransmit requests.
         this.#requests.clear()
         return

@@ -46,6 +46,7 @@ describe('3.x samples', () => {
       targetNodeId: 0x02000000,
       seq: 0xa6,
       tokenSeq: 0x188c,
+      repeatedBy: 0,
       aru: 0xa3,
       aruAddr: 3,
       ring: { rep: 1, seq: 0x3c },

@@ -24,6 +24,7 @@ describe('timers', () => {
     assert.deepEqual(parameters('netmtu: 1500', 2), {
       ...DEFAULT_TOTEM_PARAMETERS,
       windowOffer: 300,
+      repeatsEarly: true,
       usesDeathNotices: true,
       removesDeadDaemons: false,
     })
