@@ -102,7 +102,7 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
     )
     assert.match(second ?? '', /^info {4}\[MAIN {2}\] Corosync built-in features: /)
     assert.match(third ?? '', /^notice {2}\[TOTEM \] .* wire=3 transport=udpu nodeid=7$/)
-    assert.match(fourth ?? '', /^info {4}\[MAIN {2}\] Only the buffers of the ring are locked/)
+    assert.match(fourth ?? '', /executable and its libraries/)
     assert.equal(readFileSync(join(folder, 'pid'), 'utf8'), `${daemon.process.pid}\n`)
     assert.equal(readFileSync(`/proc/${daemon.process.pid}/comm`, 'utf8'), 'corosync\n')
     assert.match(readFileSync(`/proc/${daemon.process.pid}/cmdline`, 'utf8'), /corosync\.conf/)
@@ -135,7 +135,7 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
 
   it('that is ended while it starts ends in order', async () => {
     const daemon = run(['-f', '-c', configuration()])
-    await daemon.until(/Only the buffers of the ring are locked/)
+    await daemon.until(/Using the wire protocol/)
     daemon.kill('SIGTERM')
     const { code, signal } = await daemon.ended
     // Before the handlers are installed, the signal kills the process; afterwards it causes a clean exit.
