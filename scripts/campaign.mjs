@@ -22,6 +22,12 @@ await runNamed(
       args: ['run', '--forwarding', '--resume'],
     },
     {
+      name: 'sick',
+      what: 'rings with lossy, slow or unstable nodes; takes --remove-slow-nodes; resumable',
+      file: SIMULATOR,
+      args: ['run', '--sick', '--resume'],
+    },
+    {
       name: 'votequorum',
       what: 'votequorum against its reference model; resumable',
       file: SIMULATOR,

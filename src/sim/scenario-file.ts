@@ -262,6 +262,7 @@ export function readScenario(value: unknown): Scenario {
       settleChanges: whole(0, U32_MAX),
       rest: object<RestPlan>({ sinceMs: time, withinMs: time, changes: whole(0, U32_MAX) }),
       passive: distinct(list(host, 0, nodes)),
+      keepSlowNodes: distinct(list(host, 0, nodes)),
       clockRates: list(number(SLOWEST_CLOCK, FASTEST_CLOCK), nodes, nodes),
       misconfigured: list(
         object<Misconfiguration>(
@@ -274,6 +275,7 @@ export function readScenario(value: unknown): Scenario {
     },
     {
       passive: undefined,
+      keepSlowNodes: undefined,
       uplinks: undefined,
       clockRates: undefined,
       misconfigured: undefined,

@@ -14,6 +14,7 @@ import { chooseMisconfigurations, type Misconfiguration } from './misconfigurati
 import { type NetworkConditions, QUIET_NETWORK } from './network.js'
 import { Prng } from './prng.js'
 import { chooseRings, faultsOfOneRing, RINGS, type RingsPlan, ringsUpMs } from './rings-plan.js'
+import { SICK_SIZES, SICK_TOKEN_MS, withSickNodes } from './sick-plan.js'
 import type { SimNodeConfig } from './sim-node.js'
 import type { FloodPlan } from './workload/flood.js'
 import { MACHINE_NAMES, type MachineName } from './workload/machines.js'
@@ -104,6 +105,8 @@ export interface Scenario {
   readonly misconfigured?: readonly Misconfiguration[]
   /** Hosts whose nodes send no probes, answer none and do not offer forwarding, like C daemons. */
   readonly passive?: readonly number[]
+  /** Hosts on which `removesSlowNodes` is off, whatever `totem` says. */
+  readonly keepSlowNodes?: readonly number[]
   /** The wire generation of all nodes. Defaults to 3.x. */
   readonly wire?: LegacyName
   /** The knet settings. Without them, nodes use plain datagrams. */
@@ -145,6 +148,10 @@ export interface ScenarioOptions {
   readonly committed?: boolean
   /** If true, adds link rates and a flood, so that the ring forwards. Requires the wire of 3.x. */
   readonly forwarding?: boolean
+  /** If true, the faults are those of sick nodes, and the seed chooses udpu or knet unless `transport` is set. */
+  readonly sick?: boolean
+  /** If true, all or some nodes remove slow nodes. Requires `sick`. */
+  readonly removesSlowNodes?: boolean
   /** Allow hosts of the other byte order. */
   readonly mixedByteOrder?: boolean
   readonly firstSeq?: number
@@ -166,7 +173,10 @@ export const SHORT_TIMERS: TotemParameters = {
 
 /** The daemon's default timers for a nodelist of this size (spec: totem 4.14). */
 export function defaultTimers(nodes: number): TotemParameters {
-  const token = 3000 + Math.max(0, nodes - 2) * 650
+  return timersOf(3000 + Math.max(0, nodes - 2) * 650)
+}
+
+function timersOf(token: number): TotemParameters {
   const retransmit = Math.floor(token / 4.2)
   return {
     ...DEFAULT_TOTEM_PARAMETERS,
@@ -194,13 +204,20 @@ export const NEAR_WRAP = 0xfffffe00
 const CLUSTER_SIZES = [1, 2, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 5, 6, 7, 8, 9, 12, 16]
 
 export function generateScenario(seed: number, options: ScenarioOptions = {}): Scenario {
+  if (!options.sick) return generate(seed, options, SHORT_TIMERS)
+  const transport = options.transport ?? new Prng(seed, 'transport').pick<SimTransport>(['udpu', 'knet'])
+  const healthy = generate(seed, { ...options, transport, faults: [] }, timersOf(SICK_TOKEN_MS))
+  return withSickNodes(healthy, options.removesSlowNodes ?? false)
+}
+
+function generate(seed: number, options: ScenarioOptions, usualTimers: TotemParameters): Scenario {
   const prng = new Prng(seed, 'scenario')
   const nodes = chooseSize(prng, options)
   const engine: Engine = options.engine ?? (prng.chance(0.25) && !options.committed ? 'ring' : 'node')
   // knet and redundant rings use their own random streams.
   const links = new Prng(seed, 'knet')
   let knet = options.transport === 'knet' ? chooseKnet(links, nodes) : undefined
-  if (knet !== undefined && options.forwarding) knet = cheapKnet(links, knet)
+  if (knet !== undefined && (options.forwarding || options.sick)) knet = cheapKnet(links, knet)
   const forRings = new Prng(seed, 'rings')
   const rings = options.transport === 'rings' ? chooseRings(forRings) : undefined
   const wire = options.wire ?? (rings === undefined ? undefined : forRings.pick(LEGACY_NAMES))
@@ -209,7 +226,7 @@ export function generateScenario(seed: number, options: ScenarioOptions = {}): S
   const faults = chooseNames(prng, allowed, known)
   const { passive, ...removes } = chooseDetection(seed, nodes, wire)
   const timers = {
-    ...(prng.chance(0.12) ? defaultTimers(nodes) : SHORT_TIMERS),
+    ...(prng.chance(0.12) ? defaultTimers(nodes) : usualTimers),
     windowOffer: chooseWindowOffer(seed),
     ...removes,
   }
@@ -310,8 +327,8 @@ function chooseDetection(
   return { usesDeathNotices, removesDeadDaemons, removesSilentHosts, passive }
 }
 
-function chooseSize(prng: Prng, { nodes, forwarding }: ScenarioOptions): number {
-  if (nodes === undefined) return prng.pick(forwarding ? FORWARDING_SIZES : CLUSTER_SIZES)
+function chooseSize(prng: Prng, { nodes, forwarding, sick }: ScenarioOptions): number {
+  if (nodes === undefined) return prng.pick(forwarding ? FORWARDING_SIZES : sick ? SICK_SIZES : CLUSTER_SIZES)
   const [least, most] = typeof nodes === 'number' ? [nodes, nodes] : nodes
   return least + prng.int(most - least + 1)
 }
@@ -467,7 +484,14 @@ function chooseSlow(prng: Prng, scale: number): Pick<WorkloadPlan, 'slow'> {
   return { slow }
 }
 
-const PASSIVE = { usesDeathNotices: false, removesDeadDaemons: false, removesSilentHosts: false, forwardsBulk: false }
+const PASSIVE = {
+  repeatsEarly: false,
+  removesSlowNodes: false,
+  usesDeathNotices: false,
+  removesDeadDaemons: false,
+  removesSilentHosts: false,
+  forwardsBulk: false,
+}
 
 /** The configuration of a host's node, including its misconfiguration, if any. */
 export function configurationOf(scenario: Scenario, host: number): Omit<SimNodeConfig, 'wire'> {
@@ -475,7 +499,12 @@ export function configurationOf(scenario: Scenario, host: number): Omit<SimNodeC
   return {
     nodeId: scenario.nodeIds[host]!,
     memberNodeIds: scenario.nodeIds.filter((_, index) => !different?.unlisted?.includes(index)),
-    totem: { ...scenario.totem, ...(scenario.passive?.includes(host) ? PASSIVE : {}), ...different?.totem },
+    totem: {
+      ...scenario.totem,
+      ...(scenario.passive?.includes(host) ? PASSIVE : {}),
+      ...(scenario.keepSlowNodes?.includes(host) ? { removesSlowNodes: false } : {}),
+      ...different?.totem,
+    },
   }
 }
 

@@ -96,6 +96,7 @@ export function* withoutHosts(scenario: Scenario, from: number, to: number): Ite
     stayDown: scenario.stayDown.map(indexOf).filter(host => host !== undefined),
     faults,
     ...(scenario.passive === undefined ? {} : { passive: scenario.passive.flatMap(host => indexOf(host) ?? []) }),
+    ...(scenario.keepSlowNodes && { keepSlowNodes: scenario.keepSlowNodes.flatMap(host => indexOf(host) ?? []) }),
     ...(scenario.uplinks === undefined ? {} : { uplinks: without(scenario.uplinks) }),
     ...(scenario.clockRates === undefined ? {} : { clockRates: without(scenario.clockRates) }),
     ...(scenario.misconfigured === undefined
@@ -234,7 +235,7 @@ function* simplerHosts(scenario: Scenario): Steps {
   const hosts = scenario.nodeIds.map((_, host) => host)
   const allEqual = (current: Scenario): Scenario => ({ ...current, bigEndian: hosts.map(() => false) })
   const inOrder = (current: Scenario): Scenario => ({ ...current, nodeIds: hosts.map(host => host + 1) })
-  const without = (part: 'clockRates' | 'misconfigured' | 'passive') => (current: Scenario) => {
+  const without = (part: 'clockRates' | 'misconfigured' | 'passive' | 'keepSlowNodes') => (current: Scenario) => {
     const { [part]: gone, ...rest } = current
     return gone === undefined ? undefined : rest
   }
@@ -242,6 +243,7 @@ function* simplerHosts(scenario: Scenario): Steps {
     without('clockRates'),
     without('misconfigured'),
     without('passive'),
+    without('keepSlowNodes'),
     current => ({ ...current, totem: { ...current.totem, removesSilentHosts: false } }),
     current => ({ ...current, totem: { ...current.totem, removesDeadDaemons: false } }),
     current => ({ ...current, totem: { ...current.totem, usesDeathNotices: false } }),

@@ -61,10 +61,14 @@ export function readState(file: string): StateFile {
 
 /** The key in the state file. A campaign resumes an earlier one with the same options and first seed. */
 export function campaignKey(options: CampaignOptions): string {
-  const { nodes, faults, engine, committed, forwarding, transport, wire } = options.scenario
+  const { nodes, faults, engine, committed, forwarding, sick, removesSlowNodes, transport, wire } = options.scenario
   const size = nodes === undefined ? 'any' : typeof nodes === 'number' ? `${nodes}` : nodes.join('..')
   const names = faults ?? KNOWN_FAULTS[transport ?? 'udpu']
   const kind = `${committed ? 'committed' : (engine ?? 'any')}${forwarding ? ' forwarding' : ''}`
+  if (sick) {
+    const mode = removesSlowNodes ? 'removed' : 'kept'
+    return `from ${options.firstSeed} nodes ${size} sick ${mode} engine ${kind} transport ${transport ?? 'any'}`
+  }
   const key = `from ${options.firstSeed} nodes ${size} faults ${names.join(',')} engine ${kind}`
   // Default values are omitted, so that keys in older state files still match.
   const spoken = wire === undefined ? key : `${key} wire ${wire}`

@@ -66,6 +66,8 @@ options of run, replay and shrink:
   --engine KIND       node: whole nodes; ring: the single-ring protocol alone (chosen by the seed)
   --committed         whole nodes, each with a replica that acknowledges commands on commit
   --forwarding        slow links and a flood, so that the ring forwards bulk data
+  --sick              lossy, frozen, stuttering, flapping and crash-looping nodes, over udpu or knet
+  --remove-slow-nodes with --sick: totem.remove_slow_nodes on all nodes, or on some
   --transport NAME    transport between the nodes: ${TRANSPORTS.join(', ')} (${TRANSPORTS[0]});
                       rings: two redundant rings, on the wire of 1.4 or 2.4
   --wire GENERATION   wire protocol of the nodes: 3, 2.4 or 1.4 (3)
@@ -207,6 +209,8 @@ function readArguments(argv: readonly string[]) {
         engine: { type: 'string' },
         committed: { type: 'boolean' },
         forwarding: { type: 'boolean' },
+        sick: { type: 'boolean' },
+        'remove-slow-nodes': { type: 'boolean' },
         transport: { type: 'string' },
         wire: { type: 'string' },
         minutes: { type: 'string' },
@@ -248,7 +252,7 @@ function oneScenario(
   }
   if (seeds.length > 0 || Object.keys(options).length > 0) {
     throw new UsageError(
-      '--scenario cannot be combined with a seed, --nodes, --faults, --engine, --committed, --forwarding, --transport or --wire',
+      '--scenario cannot be combined with a seed, --nodes, --faults, --engine, --committed, --forwarding, --sick, --transport or --wire',
     )
   }
   return loadScenario(file)
@@ -264,6 +268,8 @@ function scenarioOptions(values: {
   engine?: string
   committed?: boolean
   forwarding?: boolean
+  sick?: boolean
+  'remove-slow-nodes'?: boolean
   transport?: string
   wire?: string
 }): ScenarioOptions {
@@ -273,6 +279,8 @@ function scenarioOptions(values: {
     engine?: 'node' | 'ring'
     committed?: boolean
     forwarding?: boolean
+    sick?: boolean
+    removesSlowNodes?: boolean
     transport?: SimTransport
     wire?: LegacyName
   } = {}
@@ -313,6 +321,16 @@ function scenarioOptions(values: {
     if (wire !== undefined || options.transport === 'rings')
       throw new UsageError('--forwarding needs the wire of 3, over udpu or knet')
     options.forwarding = true
+  }
+  if (values.sick) {
+    if (wire !== undefined || options.transport === 'rings')
+      throw new UsageError('--sick needs the wire of 3, over udpu or knet')
+    refuse(values, 'a run with --sick', ['faults', 'forwarding'])
+    options.sick = true
+  }
+  if (values['remove-slow-nodes']) {
+    if (!values.sick) throw new UsageError('--remove-slow-nodes needs --sick')
+    options.removesSlowNodes = true
   }
   return options
 }
