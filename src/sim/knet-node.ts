@@ -75,9 +75,9 @@ export class KnetNode implements SimNode {
             heardAt: nodeId => this.#heardAt(nodeId),
             ping: nodeId => this.endpoint.ping(links.now() - this.#began, nodeId),
           },
-          unicast: (nodeId, buf, off, len) => {
+          unicast: (nodeId, buf, off, len, isRepeat) => {
             this.sentPackets++
-            this.endpoint.unicast(links.now() - this.#began, nodeId, buf, off, len)
+            this.endpoint.unicast(links.now() - this.#began, nodeId, buf, off, len, isRepeat)
           },
           forward: (nodeId, buf, off, len) => {
             this.sentPackets++

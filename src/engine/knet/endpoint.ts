@@ -3,6 +3,7 @@
 // paths. Out: datagrams, packets and log lines. It has no sockets and does not interpret the packets.
 
 import { targetOf, writeTarget } from '../../base/wire/generation3.js'
+import { BulkTraffic } from './bulk-traffic.js'
 import { DropLog } from './drop-log.js'
 import type { PingKind } from './heartbeat.js'
 import { KnetHost, turnsOfAll } from './host.js'
@@ -55,6 +56,9 @@ const NUMBERS_PER_PING = 8191
 const STANDSTILL_MS = 50
 /** The ping interval for a peer that is reconnecting. The normal interval grows with the cluster: 5.6 s at 32 nodes. */
 const HURRY_MS = 100
+/** The interval between rounds of pings to one peer (link-selection.ts). It grows if more peers get them at once. */
+const ROUND_MS = 10
+const PEERS_PER_ROUND = 4
 const CONTROL = 0x80
 /** MTU of the loopback link, as status shows it. */
 const LOOPBACK_MTU = 65535
@@ -84,6 +88,7 @@ export class KnetEndpoint implements KnetEndpointApi {
   /** A buffer for a unicast packet with the target node id filled in. */
   readonly #addressed = new Uint8Array(KNET_PACKET_MAX)
   readonly #ownStats = createLinkStats()
+  readonly #bulk = new BulkTraffic()
   readonly #dropLog: DropLog
 
   constructor(options: KnetEndpointOptions) {
@@ -116,7 +121,8 @@ export class KnetEndpoint implements KnetEndpointApi {
     const hosts = new Map<number, KnetHost>()
     const links: (KnetLink | undefined)[] = []
     for (const peer of peers) {
-      const host = this.#hosts.get(peer.nodeId) ?? new KnetHost(peer.nodeId, this.#options.linkMode, this.#options.log)
+      const host =
+        this.#hosts.get(peer.nodeId) ?? new KnetHost(peer.nodeId, this.#options.linkMode, this.#bulk, this.#options.log)
       host.links = peer.paths
         .flatMap(path => {
           const parameters = this.#settings.links[path.link]
@@ -180,10 +186,20 @@ export class KnetEndpoint implements KnetEndpointApi {
 
   // ---- sending ------------------------------------------------------------------------------------------------------
 
-  unicast(now: number, nodeId: number, buf: Uint8Array, off: number, len: number): boolean {
+  unicast(now: number, nodeId: number, buf: Uint8Array, off: number, len: number, isRepeat = false): boolean {
+    const host = this.#hosts.get(nodeId)
+    let paths = host?.nextPaths()
+    if (host === undefined || paths === undefined) return false
+    if (isRepeat) {
+      // A token that overtakes queued data would make the ring retransmit that data into the same queue.
+      // rule: repeat-uses-all-links
+      if (!this.#bulk.mayBeQueued(now)) paths = host.usablePaths
+      host.selection.suspect(now)
+      this.#deadline = Math.min(this.#deadline, host.selection.nextRound())
+    }
     this.#addressed.set(buf.subarray(off, off + len))
     writeTarget(this.#addressed, 0, nodeId)
-    if (!this.forward(now, nodeId, this.#addressed, 0, len)) return false
+    this.#send(now, this.#addressed, 0, len, host, paths)
     this.#options.output.flush()
     return true
   }
@@ -213,6 +229,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     const sender = this.#sender
     if (sender.count() % NUMBERS_PER_PING === 0) this.#pingAll(now)
     sender.send(buf, off, len, to === undefined, this.#mayCompress(to), paths)
+    this.#bulk.add(now, len, paths.length)
     this.#ownStats.tx_data_packets++
     this.#ownStats.tx_data_bytes += len
     for (let i = 0; i < paths.length; i++) {
@@ -235,7 +252,12 @@ export class KnetEndpoint implements KnetEndpointApi {
   }
 
   ping(now: number, nodeId: number): void {
-    for (const link of this.#hosts.get(nodeId)?.links ?? []) this.#ping(now, link, 'timed')
+    const host = this.#hosts.get(nodeId)
+    if (host === undefined) return
+    for (const link of host.links) {
+      // rule: no-early-pings-beside-libknet
+      if (!this.#followsLibknet(host, link)) this.#ping(now, link, 'timed')
+    }
   }
 
   heardAt(nodeId: number): number {
@@ -248,6 +270,7 @@ export class KnetEndpoint implements KnetEndpointApi {
 
   #ping(now: number, link: KnetLink, kind: PingKind): void {
     link.hurryAt = Number.POSITIVE_INFINITY
+    link.pingsSinceOwn = 0
     const stamp = link.heartbeat.pinged(now, kind) + this.#hostClockUs
     const at = this.#sender.begin(PING_LENGTH)
     const { output, nodeId } = this.#options
@@ -333,6 +356,8 @@ export class KnetEndpoint implements KnetEndpointApi {
         stats.tx_pong_packets++
         stats.tx_pong_bytes += this.#answer(link, buf, off, PING_LENGTH, 'pong')
         this.#hurry(now, host, link)
+        host.selection.pinged(now, link)
+        this.#deadline = Math.min(this.#deadline, host.selection.nextRound())
         break
       case KnetType.pong:
         if (len < PING_LENGTH) return
@@ -341,6 +366,7 @@ export class KnetEndpoint implements KnetEndpointApi {
         if (link.heartbeat.ponged(now, pongStamp(buf, off) - this.#hostClockUs)) this.#up(now, host, link)
         host.isLibknet = !pongIsMarked(buf, off)
         this.#hurry(now, host, link)
+        if (host.selection.ponged(now, link)) this.#reselect(now, host)
         // The ping needs no repeat, so an idle node need not wake up for it.
         if (now < this.#deadline) this.#deadline = Math.max(now, this.#nextOfAll(now))
         break
@@ -383,12 +409,18 @@ export class KnetEndpoint implements KnetEndpointApi {
       return
     }
     link.heardAt = now
+    this.#bulk.add(now, len, 1)
     link.stats.rx_data_packets++
     link.stats.rx_data_bytes += len
     if (!host.reachable) {
       // Data from a peer that has answered our pings shows that the link works in both directions, so bring it up
       // early.
-      if (!link.heartbeat.answered || link.heartbeat.connected || link.isFlapping) {
+      if (
+        !link.heartbeat.answered ||
+        link.heartbeat.connected ||
+        link.isFlapping ||
+        /* rule: no-early-up-beside-libknet */ this.#followsLibknet(host, link)
+      ) {
         this.#dropLog.odd(now, `Source host ${host.nodeId} not reachable yet. Discarding packet.`, from)
         return
       }
@@ -479,6 +511,27 @@ export class KnetEndpoint implements KnetEndpointApi {
       if (isLibknet && links.some(({ heartbeat }) => heartbeat.answered)) return false
     }
     return true
+  }
+
+  /**
+   * Whether a failed link must come up no sooner than libknet's would. A ring with a C daemon admits every node that a
+   * member hears, so only this delay keeps out a node that is about to fail again.
+   */
+  #followsLibknet(host: KnetHost, link: KnetLink): boolean {
+    if (host.reachable || !link.hasFailed) return false
+    for (const other of this.#hosts.values()) if (other.isLibknet && other.reachable) return true
+    return false
+  }
+
+  /** Applies a new verdict on a peer's links. The fault may be at this node's end, so it checks the other peers too. */
+  #reselect(now: number, host: KnetHost): void {
+    this.#choose(host)
+    this.#rechoose()
+    const isLossy = host.links.some(link => link.quality.isLossy)
+    for (const { selection } of this.#hosts.values()) {
+      if (isLossy) selection.survey(now)
+      else selection.suspect(now)
+    }
   }
 
   #up(now: number, host: KnetHost, link: KnetLink): void {
@@ -573,8 +626,16 @@ export class KnetEndpoint implements KnetEndpointApi {
         if (late > STANDSTILL_MS) link.heartbeat.forgive(now, late)
         this.#expireLink(now, host, link)
       }
+      if (now >= host.selection.nextRound()) this.#pingRound(now, host)
     }
     this.#deadline = this.#nextOfAll(now)
+  }
+
+  #pingRound(now: number, host: KnetHost): void {
+    let peers = 1
+    for (const other of this.#hosts.values()) if (other !== host && other.selection.isPinging) peers++
+    const intervalMs = ROUND_MS * Math.ceil(peers / PEERS_PER_ROUND)
+    for (const link of host.selection.takeRound(now, now + intervalMs)) this.#ping(now, link, 'extra')
   }
 
   #expireLink(now: number, host: KnetHost, link: KnetLink): void {
@@ -585,8 +646,11 @@ export class KnetEndpoint implements KnetEndpointApi {
       this.#down(now, host, link, 'no-answer')
     const hurries = now >= link.hurryAt
     if (hurries) link.hurryAt = Number.POSITIVE_INFINITY
-    if (now >= heartbeat.nextPing() || (hurries && this.#mayHurry)) this.#ping(now, link, 'timed')
-    else if (now >= heartbeat.nextRepeat()) this.#ping(now, link, 'extra')
+    if (now >= heartbeat.nextPing() || (hurries && this.#mayHurry)) {
+      this.#ping(now, link, 'timed')
+      // rule: ping-at-pace-of-libknet
+      if (this.#followsLibknet(host, link)) heartbeat.postpone(link.libknetLagMs)
+    } else if (now >= heartbeat.nextRepeat()) this.#ping(now, link, 'extra')
     if (discovery.state === 'waiting' && now >= discovery.deadline) {
       discovery.expired(heartbeat.confirmedAt > discovery.askedAt)
     }
@@ -602,6 +666,7 @@ export class KnetEndpoint implements KnetEndpointApi {
         next = Math.min(next, heartbeat.nextPing(), heartbeat.nextRepeat(), heartbeat.deadline(now, alone))
         next = Math.min(next, discovery.deadline, link.nextDiscovery(), link.hurryAt)
       }
+      next = Math.min(next, host.selection.nextRound())
     }
     return next
   }
@@ -652,10 +717,7 @@ export class KnetEndpoint implements KnetEndpointApi {
   }
 
   host(nodeId: number): KnetHostView | undefined {
-    if (nodeId !== this.#options.nodeId) {
-      const host = this.#hosts.get(nodeId)
-      return host && { nodeId, reachable: host.reachable, links: host.links.map(link => this.#view(link)) }
-    }
+    if (nodeId !== this.#options.nodeId) return this.#hosts.get(nodeId)?.view(this.#slots.current)
     const own: KnetLinkView = {
       link: 0,
       enabled: true,
@@ -665,20 +727,6 @@ export class KnetEndpoint implements KnetEndpointApi {
       stats: this.#ownStats,
     }
     return { nodeId, reachable: true, links: [own] }
-  }
-
-  #view(link: KnetLink): KnetLinkView {
-    const { connected } = link.heartbeat
-    return {
-      link: link.number,
-      enabled: true,
-      connected,
-      down: connected ? undefined : link.down,
-      pings: link.pings,
-      mtu: link.shownRoom(this.#slots.current),
-      blackHoleMtu: link.discovery.blackHoleMtu,
-      stats: link.stats,
-    }
   }
 
   clearStats(): void {

@@ -26,6 +26,8 @@ const REPEATS = 48
 /** The first repeat waits for this many repeat intervals, so that a peer that is merely busy gets none. */
 const FIRST_REPEAT_STEPS = 16
 const REPEAT_MIN_MS = 2
+/** A ping is lost once a ping that was sent this much later has been answered. */
+const REORDERING_MS = 50
 
 /**
  * A `timed` ping restarts the ping interval, and is repeated until a pong arrives. An `untimed` one announces the
@@ -39,6 +41,11 @@ export class Heartbeat {
   connected = false
   /** The send time of the newest ping that was answered. */
   confirmedAt = Number.NEGATIVE_INFINITY
+  lastRoundTripMs = 0
+  /** The number of pings that were sent after the newest answered one. */
+  inFlight = 0
+  /** The number of recent pings that `takeOutcomes` has not returned. */
+  #undecided = 0
   #parameters: KnetLinkParameters
   readonly #stats: KnetLinkStats
   /** The timestamps of recent pings, in microseconds. */
@@ -88,6 +95,31 @@ export class Heartbeat {
     return this.#parameters.pingTimeoutMs + 2 * this.#latencyMs
   }
 
+  /** The send time of the oldest ping in flight, or Infinity. */
+  get inFlightSince(): number {
+    return this.inFlight === 0 ? Number.POSITIVE_INFINITY : this.#stamps[this.#recent(this.inFlight)]! / 1000
+  }
+
+  /**
+   * Returns, for each ping whose outcome has become known, whether it was lost. It uses no timeout, so a paused peer or
+   * a long queue loses none.
+   */
+  takeOutcomes(): boolean[] {
+    const outcomes: boolean[] = []
+    for (; this.#undecided > 0; this.#undecided--) {
+      const place = this.#recent(this.#undecided)
+      const isLost = this.#fates[place] === Fate.waiting
+      if (isLost && this.#stamps[place]! / 1000 > this.confirmedAt - REORDERING_MS) break
+      outcomes.push(isLost)
+    }
+    return outcomes
+  }
+
+  /** Delays the next routine ping. */
+  postpone(ms: number): void {
+    this.#nextPing += ms
+  }
+
   nextPing(): number {
     return this.#nextPing
   }
@@ -124,14 +156,17 @@ export class Heartbeat {
     }
     if (kind === 'timed') {
       this.#nextPing = now + this.#parameters.pingIntervalMs
+      // rule: repeat-lost-pings
       this.#repeatAt = Math.min(this.#repeatAt, now + FIRST_REPEAT_STEPS * this.#repeatMs + 2 * this.#latencyMs)
     }
-    const before = this.#stamps[(this.#next + PINGS_KEPT - 1) % PINGS_KEPT]!
+    const before = this.#stamps[this.#recent(1)]!
     const stamp = Math.max(Math.floor(now * 1000), before + 1)
     const place = this.#next
     this.#next = (place + 1) % PINGS_KEPT
     this.#stamps[place] = stamp
     this.#fates[place] = Fate.waiting
+    this.inFlight = Math.min(PINGS_KEPT, this.inFlight + 1)
+    this.#undecided = Math.min(PINGS_KEPT, this.#undecided + 1)
     return stamp
   }
 
@@ -142,6 +177,8 @@ export class Heartbeat {
     this.#fates[place] = Fate.answered
     const latency = Math.max(0, now - stamp / 1000)
     this.#lastPong = Math.max(this.#lastPong, now)
+    this.lastRoundTripMs = latency
+    this.inFlight = Math.min(this.inFlight, (this.#next + PINGS_KEPT - 1 - place) % PINGS_KEPT)
     this.confirmedAt = Math.max(this.confirmedAt, stamp / 1000)
     this.#repeatAt = Number.POSITIVE_INFINITY
     this.#repeats = 0
@@ -158,6 +195,7 @@ export class Heartbeat {
 
   up(now: number): void {
     this.connected = true
+    this.#undecided = 0
     this.#lastPong = now
     this.#stats.up_count++
   }
@@ -177,9 +215,14 @@ export class Heartbeat {
     this.#measureLoss(now)
   }
 
+  /** The index of the `age`th newest ping, counted from 1. */
+  #recent(age: number): number {
+    return (this.#next + PINGS_KEPT - age) % PINGS_KEPT
+  }
+
   #placeOf(stamp: number): number {
     for (let i = 1; i <= PINGS_KEPT; i++) {
-      const place = (this.#next + PINGS_KEPT - i) % PINGS_KEPT
+      const place = this.#recent(i)
       if (this.#stamps[place] === stamp) return this.#fates[place] === Fate.waiting ? place : -1
       if (this.#stamps[place]! < stamp) return -1
     }
@@ -202,14 +245,14 @@ export class Heartbeat {
     stats.latency_ave = Math.round(this.#latencyMs * 1000)
   }
 
-  /** Updates the loss statistics, counting only pings that were answered or have timed out. */
+  /** Updates the loss statistics, counting only pings that were answered or are lost. */
   #measureLoss(now: number): void {
-    const until = (now - this.#parameters.pingTimeoutMs) * 1000
+    const until = Math.max(now - this.#parameters.pingTimeoutMs, this.confirmedAt - REORDERING_MS) * 1000
     let answered = 0
     let lost = 0
     let inRow = 0
     for (let i = LOSS_PINGS; i > 0; i--) {
-      const place = (this.#next + PINGS_KEPT - i) % PINGS_KEPT
+      const place = this.#recent(i)
       if (this.#fates[place] === Fate.answered) {
         // Pings lost before the first pong were sent before the peer was running, so they do not count.
         if (inRow < OUTAGE && answered > 0) lost += inRow
@@ -218,13 +261,13 @@ export class Heartbeat {
       } else if (this.#fates[place] === Fate.waiting && this.#stamps[place]! < until) inRow++
     }
     if (inRow < OUTAGE && answered > 0) lost += inRow
-    const between = share(lost, answered)
+    const between = lossShare(lost, answered)
     this.#stats.loss = this.connected ? between : ALL_LOST
     this.#stats.loss_between_outages = between
   }
 }
 
 /** Returns the loss rate in thousandths. */
-function share(lost: number, answered: number): number {
+export function lossShare(lost: number, answered: number): number {
   return lost === 0 ? 0 : Math.round((ALL_LOST * lost) / (answered + lost))
 }

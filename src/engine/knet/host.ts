@@ -2,10 +2,13 @@
 // state changes. Out: the paths for the next packet. It does not know the packet format or contents.
 
 import type { LogSink } from '../../base/log-types.js'
+import type { BulkTraffic } from './bulk-traffic.js'
 import { Defragmenter, PACKETS_AT_ONCE } from './defragmenter.js'
 import type { KnetLink } from './link.js'
+import { LinkSelection } from './link-selection.js'
+import type { Overheads } from './mtu.js'
 import { isBehind, SequenceWindow } from './sequence-window.js'
-import type { LinkMode } from './types.js'
+import type { KnetHostView, KnetLinkView, LinkMode } from './types.js'
 
 /** Packets sent more than this far apart are assumed not to be reordered, even on different links. */
 const OVERTAKING_US = 50_000
@@ -23,6 +26,10 @@ export class KnetHost {
   isLibknet = false
   /** The sets of paths that successive packets rotate through. Only link mode `rr` has more than one set. */
   turns: readonly (readonly number[])[] = []
+  /** The paths of all usable links, and the links among them that data does not avoid. */
+  usablePaths: readonly number[] = []
+  preferred: readonly KnetLink[] = []
+  readonly selection: LinkSelection
   readonly window = new SequenceWindow()
   readonly defragmenter = new Defragmenter()
   readonly #isNewest = (number: number): boolean => this.window.isWithin(number, PACKETS_AT_ONCE + 1)
@@ -42,7 +49,8 @@ export class KnetHost {
   #markedSent = 0
   #dataSincePing = false
 
-  constructor(nodeId: number, mode: LinkMode, log: LogSink) {
+  constructor(nodeId: number, mode: LinkMode, bulk: BulkTraffic, log: LogSink) {
+    this.selection = new LinkSelection(nodeId, bulk, log)
     this.nodeId = nodeId
     this.#mode = mode
     this.#log = log
@@ -77,8 +85,10 @@ export class KnetHost {
   choose(): boolean {
     const usable = this.links.filter(link => link.usable)
     const before = this.turns
-    this.turns = turnsOf(usable, this.#mode)
-    if (String(before) !== String(this.turns)) this.#tell(usable)
+    this.usablePaths = usable.map(link => link.path)
+    this.preferred = this.#mode === 'active' ? usable : this.selection.select(usable)
+    this.turns = turnsOf(this.preferred, this.#mode)
+    if (String(before) !== String(this.turns)) this.#tell(this.preferred)
     if (usable.length > 0 === this.reachable) return false
     this.reachable = usable.length > 0
     if (!this.reachable) {
@@ -136,6 +146,27 @@ export class KnetHost {
       this.defragmenter.expire(this.defragmenter.isFull ? this.#isNewest : this.#isRecent)
     }
     return this.defragmenter.add(number, fragments, fragment, buf, off, len)
+  }
+
+  view(security: Overheads): KnetHostView {
+    return { nodeId: this.nodeId, reachable: this.reachable, links: this.links.map(link => this.#view(link, security)) }
+  }
+
+  #view(link: KnetLink, security: Overheads): KnetLinkView {
+    const { connected } = link.heartbeat
+    const avoided = link.usable && !this.preferred.includes(link) ? link.quality.verdict : undefined
+    return {
+      link: link.number,
+      enabled: true,
+      connected,
+      down: connected ? undefined : link.down,
+      avoided,
+      avoidedLoss: avoided === 'lossy' ? link.quality.loss : undefined,
+      pings: link.pings,
+      mtu: link.shownRoom(security),
+      blackHoleMtu: link.discovery.blackHoleMtu,
+      stats: link.stats,
+    }
   }
 
   #forget(): void {

@@ -2,6 +2,7 @@
 // link may carry data, and the maximum fragment size. It knows nothing about other links or Totem packets.
 
 import { Heartbeat } from './heartbeat.js'
+import { LinkQuality } from './link-quality.js'
 import { createLinkStats } from './link-stats.js'
 import { failsafeRoom, firstRoom, ipOverhead, type Overheads, probeMtu, roomOfMtu, sealedLength } from './mtu.js'
 import { MtuDiscovery } from './mtu-discovery.js'
@@ -23,6 +24,8 @@ const REFUSAL_MS = 5000
 const HEARD_INTERVALS = 2
 /** A link is flapping if it times out again within this time of its recovery from a timeout. */
 const FLAP_MS = 60_000
+/** Libknet checks its links at this interval, so it rounds the ping interval up to a multiple. */
+const LIBKNET_TICK_MS = 200
 
 export class KnetLink {
   readonly number: number
@@ -33,6 +36,9 @@ export class KnetLink {
   readonly family: 4 | 6
   readonly stats = createLinkStats()
   readonly heartbeat: Heartbeat
+  readonly quality = new LinkQuality()
+  /** The number of pings received since this node last sent one. */
+  pingsSinceOwn = 0
   /** Time of the last packet from the peer. */
   heardAt = Number.NEGATIVE_INFINITY
   /** The time of an early ping to a reconnecting peer, or Infinity if none is scheduled. */
@@ -52,6 +58,7 @@ export class KnetLink {
   /** Whether the link is flapping (see FLAP_MS). It is re-evaluated each time the link goes down. */
   isFlapping = false
   #hasTimedOut = false
+  #wasShortLived = false
   #upAt = 0
   #parameters: KnetLinkParameters
   /** The last error that the kernel reported for this path. */
@@ -79,6 +86,17 @@ export class KnetLink {
   /** True if the link recovered quickly from a timeout. It gets no extended timeout, which would hide flapping. */
   get isOnProbation(): boolean {
     return this.#hasTimedOut && !this.isFlapping
+  }
+
+  /** True if the link is down after a timeout, or after less than FLAP_MS, as in a crash loop. */
+  get hasFailed(): boolean {
+    return !this.heartbeat.connected && (this.#hasTimedOut || this.#wasShortLived)
+  }
+
+  /** How much longer libknet waits between two pings than the configured interval. */
+  get libknetLagMs(): number {
+    const { pingIntervalMs } = this.#parameters
+    return Math.ceil(pingIntervalMs / LIBKNET_TICK_MS) * LIBKNET_TICK_MS - pingIntervalMs
   }
 
   get pingTimeoutMs(): number {
@@ -118,9 +136,11 @@ export class KnetLink {
   }
 
   goDown(now: number, why: LinkDown): void {
-    this.isFlapping = why === 'no-answer' && this.#hasTimedOut && now - this.#upAt < FLAP_MS
+    this.#wasShortLived = now - this.#upAt < FLAP_MS
+    this.isFlapping = why === 'no-answer' && this.#hasTimedOut && this.#wasShortLived
     this.#hasTimedOut = why === 'no-answer'
     this.heartbeat.down(now)
+    this.quality.wentDown()
     this.discovery.stop()
     this.nextMeasure = Number.POSITIVE_INFINITY
     this.nextConfirmation = Number.POSITIVE_INFINITY

@@ -109,6 +109,7 @@ export class MtuDiscovery {
   /** Handles a probe timeout. The probe counts as too large only if the peer answered a ping sent after `askedAt`. */
   expired(pingsAnswered: boolean): void {
     if (this.#tries >= SLOW_TRIES && pingsAnswered) this.#quickTries++
+    // rule: repeat-lost-probes
     if (this.#quickTries <= QUICK_TRIES) this.state = 'probe'
     else {
       this.#unansweredSizes++

@@ -64,6 +64,9 @@ export type ProbeResult =
 /** Why a link is not up: the port is closed, no answers arrive, or there is no route. */
 export type LinkDown = 'unreachable' | 'no-answer' | 'no-route'
 
+/** Why data avoids a link that is up: it loses packets, or has stopped answering but not yet timed out. */
+export type LinkAvoided = 'lossy' | 'silent'
+
 /** The kind of a sent datagram, for statistics. */
 export type SentKind = 'data' | 'ping' | 'pong' | 'pmtu'
 
@@ -245,6 +248,10 @@ export interface KnetLinkView {
   readonly connected: boolean
   /** The reason why the link is down, if it is not connected. */
   readonly down?: LinkDown | undefined
+  /** Set while the link is up, but data avoids it for a better one. */
+  readonly avoided?: LinkAvoided | undefined
+  /** The share of lost pings, in thousandths, of a link that is avoided as lossy. */
+  readonly avoidedLoss?: number | undefined
   /**
    * The number of pings received. Pings with a retired key are not counted: their sender will soon reject this node's
    * packets.
@@ -278,8 +285,11 @@ export interface KnetEndpointApi {
   activateSecurity(now: number): void
   /** Key rotation, phase 3: discard the old key after a few seconds. */
   cleanUpSecurity(now: number): void
-  /** Sends one Totem packet to one peer immediately. Returns false if the peer is unreachable. */
-  unicast(now: number, nodeId: number, buf: Uint8Array, off: number, len: number): boolean
+  /**
+   * Sends one Totem packet to one peer immediately. Returns false if the peer is unreachable. A repeat of a packet that
+   * may have been lost uses all links, unless it could overtake bulk data.
+   */
+  unicast(now: number, nodeId: number, buf: Uint8Array, off: number, len: number, isRepeat?: boolean): boolean
   /** Like `unicast`, for a packet that already names its target. It may be queued. */
   forward(now: number, nodeId: number, buf: Uint8Array, off: number, len: number): boolean
   /** Sends one Totem packet to all reachable peers. */

@@ -20,9 +20,9 @@ export class RingOutput implements TotemLower {
     this.#output = output
   }
 
-  unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+  unicast(nodeId: number, buf: Uint8Array, off: number, len: number, isRepeat?: boolean): void {
     if (nodeId === this.#nodeId) this.#loopback.push(buf, off, len)
-    else this.#network.unicast(nodeId, buf, off, len)
+    else this.#network.unicast(nodeId, buf, off, len, isRepeat)
   }
 
   multicast(buf: Uint8Array, off: number, len: number, loopback: boolean): void {

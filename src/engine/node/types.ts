@@ -24,7 +24,7 @@ export interface NodeConfig {
 /** The network interface that a driver provides to a node. Buffers are valid only during the call. */
 export interface NodeNetwork {
   /** Sends a datagram to one other node, after flushing all earlier multicasts. */
-  unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void
+  unicast(nodeId: number, buf: Uint8Array, off: number, len: number, isRepeat?: boolean): void
   /** Sends a datagram to all other nodes. It may be queued until the next unicast or the end of the loop iteration. */
   multicast(buf: Uint8Array, off: number, len: number): void
   /**

@@ -69,6 +69,8 @@ export class KnetNet {
   readonly sent: Datagram[] = []
   /** Return false to drop the datagram. */
   pass: (datagram: Datagram) => boolean = () => true
+  /** The time that a datagram takes beyond the normal latency. */
+  delayMs: (datagram: Datagram) => number = () => 0
   /** The path MTU that every node's kernel reports. */
   mtu = 1500
   readonly #endpoints = new Map<number, KnetEndpoint>()
@@ -86,7 +88,11 @@ export class KnetNet {
     const send = (length: number, path: number) => {
       const datagram = { from: nodeId, to: path >> 3, link: path & 7, bytes: bytes.slice(0, length) }
       this.sent.push(datagram)
-      if (this.pass(datagram)) this.#underWay.push({ at: this.now + LATENCY_MS, datagram })
+      if (!this.pass(datagram)) return
+      const at = this.now + LATENCY_MS + this.delayMs(datagram)
+      let place = this.#underWay.length
+      while (place > 0 && this.#underWay[place - 1]!.at > at) place--
+      this.#underWay.splice(place, 0, { at, datagram })
     }
     const endpoint = new KnetEndpoint({
       nodeId,

@@ -5,10 +5,11 @@ import { spawnSync } from 'node:child_process'
 import { CLOCK_MUTATIONS } from './clock-rules.js'
 import { DURABILITY_MUTATIONS, type NamedTest, type TestedMutation } from './durability-rules.js'
 import { FORWARDING_MUTATIONS } from './forwarding-rules.js'
+import { LINK_MUTATIONS } from './link-rules.js'
 import type { MutatedModule } from './mutant-hooks.js'
 import { mutate } from './mutate.js'
 
-const MUTATIONS = [...DURABILITY_MUTATIONS, ...FORWARDING_MUTATIONS, ...CLOCK_MUTATIONS]
+const MUTATIONS = [...DURABILITY_MUTATIONS, ...FORWARDING_MUTATIONS, ...LINK_MUTATIONS, ...CLOCK_MUTATIONS]
 /** Longer than the timeouts of the tests themselves. */
 const TIMEOUT_MS = 300_000
 const HOOK = new URL('./mutated-import.js', import.meta.url).href

@@ -16,6 +16,7 @@ import { CLOCK_MUTATIONS } from '../../support/mutants/clock-rules.js'
 import { DURABILITY_MUTATIONS } from '../../support/mutants/durability-rules.js'
 import { type Change, force, moveAfter, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 import { FORWARDING_MUTATIONS } from '../../support/mutants/forwarding-rules.js'
+import { LINK_MUTATIONS } from '../../support/mutants/link-rules.js'
 import { applyChange, mutate } from '../../support/mutants/mutate.js'
 import { fileOfRule, findMarkers, parseModule } from '../../support/mutants/switch-points.js'
 import { BROKEN_RULES as MANAGER_RULES } from '../library/availability/manager/broken-rules.js'
@@ -33,6 +34,7 @@ describe('the switch points in src/', () => {
       TIMED_RULES,
       DURABILITY_MUTATIONS,
       FORWARDING_MUTATIONS,
+      LINK_MUTATIONS,
       CLOCK_MUTATIONS,
     ].flatMap(table => table.map(({ change }) => change)),
   ]
@@ -51,7 +53,7 @@ describe('the switch points in src/', () => {
   })
 
   it('name tests that exist', () => {
-    for (const { test } of [...DURABILITY_MUTATIONS, ...FORWARDING_MUTATIONS, ...CLOCK_MUTATIONS])
+    for (const { test } of [...DURABILITY_MUTATIONS, ...FORWARDING_MUTATIONS, ...LINK_MUTATIONS, ...CLOCK_MUTATIONS])
       assert.ok(readFileSync(test.file, 'utf8').includes(test.name), test.name)
   })
 })

@@ -9,13 +9,15 @@ import type { ListedRefusal, MeasuredLink } from './transport.js'
 export function linkReadings(endpoint: KnetEndpoint, ownNodeId: number): MeasuredLink[] {
   const others = endpoint.hosts().filter(host => host.nodeId !== ownNodeId)
   return others.flatMap(({ nodeId, links }) =>
-    links.map(({ link, connected, down, pings, mtu, blackHoleMtu = 0, stats }) => ({
+    links.map(({ link, connected, down, avoided, avoidedLoss, pings, mtu, blackHoleMtu = 0, stats }) => ({
       nodeId,
       link,
       connected,
       pings,
       pongs: stats.rx_pong_packets,
       down,
+      avoided,
+      avoidedLoss,
       loss: stats.loss_between_outages,
       shownLoss: stats.loss,
       latency: stats.latency_ave,

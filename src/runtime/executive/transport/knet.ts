@@ -166,9 +166,9 @@ export class KnetTransport implements RingTransport {
     return [...this.#transmitter.arenas, this.#receiver.arena]
   }
 
-  unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+  unicast(nodeId: number, buf: Uint8Array, off: number, len: number, isRepeat?: boolean): void {
     this.#transmitter.relay(0)
-    if (!this.endpoint.unicast(this.#host.clock(), nodeId, buf, off, len)) this.stats.unsentLinkDown++
+    if (!this.endpoint.unicast(this.#host.clock(), nodeId, buf, off, len, isRepeat)) this.stats.unsentLinkDown++
   }
 
   forward(nodeId: number, buf: Uint8Array, off: number, len: number, waitMs = 0): void {

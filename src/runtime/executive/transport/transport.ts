@@ -7,6 +7,7 @@ import type { NativeMemory } from '../../../base/sys/native.js'
 import type { Tuning } from '../../../engine/config/tuning.js'
 import type { CryptoConfiguration } from '../../../engine/config/types.js'
 import type { KnetRefusal } from '../../../engine/knet/refusals.js'
+import type { KnetLinkView } from '../../../engine/knet/types.js'
 import type { DrivenNode, NodeNetwork } from '../../../engine/node/types.js'
 import type { LinkStatusSource } from '../../../engine/services/cfg/types.js'
 import type { LiveMap } from '../../../engine/services/cmap/live-map.js'
@@ -46,7 +47,7 @@ export interface ListedRefusal extends KnetRefusal {
 }
 
 /** A link's measurements. `loss` is used to explain membership changes, so it excludes outages. */
-export interface MeasuredLink extends LinkReading {
+export interface MeasuredLink extends LinkReading, Pick<KnetLinkView, 'avoided' | 'avoidedLoss'> {
   /** The ping loss in thousandths, as shown to users and monitoring. It is 1000 while the link is down. */
   readonly shownLoss: number
   /** The link drops IP packets above this size without an ICMP error; 0 or absent if it is not known to. */

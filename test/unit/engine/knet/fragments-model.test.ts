@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { BulkTraffic } from '../../../../src/engine/knet/bulk-traffic.js'
 import { PACKETS_AT_ONCE } from '../../../../src/engine/knet/defragmenter.js'
 import { KnetHost } from '../../../../src/engine/knet/host.js'
 import { Prng } from '../../../../src/sim/prng.js'
@@ -92,7 +93,7 @@ describe('the packets of one peer', () => {
         const prng = new Prng(conditions.seed, 'fragments')
         const { contents, fragments } = sent(prng, 120)
         const came = arrivals(prng, fragments, conditions)
-        const host = new KnetHost(1, 'passive', () => {})
+        const host = new KnetHost(1, 'passive', new BulkTraffic(), () => {})
         const delivered = new Set<number>()
         const deliver = (packet: number, number: number, bytes: Uint8Array) => {
           assert.ok(!delivered.has(packet), `packet ${packet} comes twice`)
@@ -117,7 +118,7 @@ describe('the packets of one peer', () => {
 
 describe('a packet on a slow link', () => {
   it('is reassembled although hundreds have overtaken it on another', () => {
-    const host = new KnetHost(1, 'rr', () => {})
+    const host = new KnetHost(1, 'rr', new BulkTraffic(), () => {})
     const add = (number: number, fragment: number) =>
       host.isNew(number) && host.addFragment(number, 2, fragment, new Uint8Array(8), 0, 8)
     add(1, 1)

@@ -1,0 +1,40 @@
+// The rules for lossy and failed knet links, each broken, and the unit test that then fails.
+// `npm run campaign mutations` runs them (test-campaign.ts).
+
+import { caughtIn, type TestedMutation } from './durability-rules.js'
+import { force, set, skip } from './edits.js'
+
+export const LINK_MUTATIONS: readonly TestedMutation[] = caughtIn('../engine/knet/lossy-links', {
+  'stays up and keeps its MTU': [
+    ['a lost ping is not repeated', skip('repeat-lost-pings')],
+    ['three lost probes lower the MTU', set('repeat-lost-probes', '$1 <= 1')],
+  ],
+  'all carry a repeated token': [['a repeated token uses one link', skip('repeat-uses-all-links')]],
+  'when the peer pauses': [['pings from before a pause prove silence', skip('silence-needs-later-pings')]],
+  'is left within seconds': [['a lossy link keeps its traffic', skip('avoid-lossy-link')]],
+  'has noticed no loss itself': [['each end waits for its own lost ping', skip('join-survey-of-peer')]],
+  'doubles after a relapse': [
+    ['traffic returns at once', set('lossy-link-is-held', '0')],
+    ['a relapse is forgotten', force('lossy-link-is-held', false)],
+  ],
+  'does not alternate': [
+    ['a small difference swaps two lossy links', force('swap-needs-more-loss', false)],
+    ['a few lost pings prove silence', force('loss-explains-silence', false)],
+  ],
+  'is left within 70 ms': [
+    ['a silent link keeps its traffic', skip('avoid-silent-link')],
+    ['one outage makes a link lossy', force('outage-is-not-loss', true)],
+  ],
+  'if the other one goes down': [['an avoided link is never used', set('avoided-link-is-last-resort', '[]')]],
+  'a deep queue overflows': [
+    ['a full queue makes a link lossy', force('queueing-explains-loss', false)],
+    ['a full queue makes a link silent', skip('queueing-explains-silence')],
+    ['a repeated token overtakes bulk data', force('repeat-uses-all-links', true)],
+  ],
+  'a shallow queue overflows': [['congestion is forgotten', skip('congestion-is-remembered')]],
+  'no sooner than by libknet': [
+    ['extra pings bring a failed link up', force('no-early-pings-beside-libknet', true)],
+    ['data brings a failed link up', force('no-early-up-beside-libknet', false)],
+    ['a failed link is pinged more often than by libknet', skip('ping-at-pace-of-libknet')],
+  ],
+})
