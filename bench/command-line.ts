@@ -37,13 +37,36 @@ export function choices<T extends string>(option: string, text: string, known: r
   )
 }
 
+/** Selects by a list of names or their first words; everything if the option is absent. */
+export function byName<T extends { readonly name: string }>(
+  option: string,
+  text: string | undefined,
+  known: readonly T[],
+): readonly T[] {
+  if (text === undefined) return known
+  const selected = itemsOf(text).flatMap(item => {
+    const matches = known.filter(({ name }) => name === item || name.startsWith(`${item}-`))
+    return matches.length > 0 ? matches : refuse(`--${option}: unknown name '${item}'; --help lists the names`)
+  })
+  return known.filter(each => selected.includes(each))
+}
+
+/** Calls `use` if the option is present, and turns its exception into a message. */
+export function usingOption<T>(option: string, text: string | undefined, use: (text: string) => T): T | undefined {
+  try {
+    return text === undefined ? undefined : use(text)
+  } catch (error) {
+    return refuse(`--${option}: ${firstLine(error)}`)
+  }
+}
+
 /** The part of an error that fits into a cell of a table. */
 export function firstLine(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).split('\n')[0]!.replaceAll('|', '/')
 }
 
 /** The line above a table: the command, the method (`how`), the version of C corosync, and the machine. */
-export function methodLine(how: string): string {
+export function methodLine(how: string, command: string = benchCommand()): string {
   const [, version] = /version '(.*)'/.exec(spawnSync('corosync', ['-v'], { encoding: 'utf8' }).stdout) ?? []
-  return `\`${benchCommand()}\`: ${how}; C is corosync ${version}; ${machine()}.`
+  return `\`${command}\`: ${how}; C is corosync ${version}; ${machine()}.`
 }

@@ -56,16 +56,23 @@ function ask(port: number, question: string): Promise<string> {
   })
 }
 
+/** The arguments of etcd member `id`, counted from 1. `peerUrls` has those of all members. */
+export function etcdArguments(id: number, directory: string, clientUrl: string, peerUrls: readonly string[]): string[] {
+  const peerUrl = peerUrls[id - 1]!
+  return [
+    ...['--name', `n${id}`, '--data-dir', `${directory}/${id}`],
+    ...['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl],
+    ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl],
+    ...['--initial-cluster', peerUrls.map((url, i) => `n${i + 1}=${url}`).join()],
+  ]
+}
+
 export function startEtcd(directory: string, port: number): Servers {
   const clients = IDS.map(id => `127.0.0.1:${port + id}`)
-  const peers = IDS.map(id => `n${id}=http://127.0.0.1:${port + 10 + id}`)
-  const processes = IDS.map((id, i) => {
-    const peer = `http://127.0.0.1:${port + 10 + id}`
-    const own = ['--name', `n${id}`, '--data-dir', `${directory}/${id}`, '--log-level', 'error']
-    const client = ['--listen-client-urls', `http://${clients[i]}`, '--advertise-client-urls', `http://${clients[i]}`]
-    const ring = ['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer]
-    return launch(directory, 'etcd', [...own, ...client, ...ring, '--initial-cluster', peers.join(',')])
-  })
+  const peers = IDS.map(id => `http://127.0.0.1:${port + 10 + id}`)
+  const processes = IDS.map((id, i) =>
+    launch(directory, 'etcd', [...etcdArguments(id, directory, `http://${clients[i]}`, peers), '--log-level', 'error']),
+  )
   return {
     processes,
     addresses: clients,

@@ -6,13 +6,12 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { interopObstacle } from '../test/support/testbed/testbed.js'
-import { firstLine, itemsOf, methodLine, parsed, refuse, wholeNumber } from './command-line.js'
-import { DISTURBANCES, type Disturbance } from './comparison/disturbances.js'
+import { byName, methodLine, parsed, refuse, usingOption, wholeNumber } from './command-line.js'
+import { DISTURBANCES } from './comparison/disturbances.js'
 import { comparisonTable, objections, type Row, rowText } from './comparison/table.js'
 import { RING_KINDS, runTrials } from './comparison/trials.js'
-import { MARGINS } from './comparison/verdict.js'
 import { expectQuiet } from './quiet.js'
-import { record } from './record.js'
+import { record, recordedTable } from './record.js'
 
 const USAGE = `Usage: npm run bench compare -- [options]
 
@@ -20,8 +19,9 @@ Runs everyday disturbances on a ring of C daemons, a ring of this program and tw
 
   --only LIST  names of disturbances, or their first words: crash,flood-100 (all)
   --jobs N     disturbances at a time, each with four rings; floods run alone (5)
+  --rounds N   total rounds of a disturbance whose first round was worse than C, or failed (3)
   --logs DIR   keep the logs of the daemons and their clients in this folder
-  --write      record the table in docs/reference/measurements.md; not with --only
+  --write      record the table in docs/reference/measurements.md after each batch; other rows are kept
   --help       print this text
 
 The exit status is 1 if a ring is worse than the C ring, or a measurement failed.
@@ -29,26 +29,24 @@ The exit status is 1 if a ring is worse than the C ring, or a measurement failed
 Disturbances:
 ${DISTURBANCES.map(({ name, title }) => `  ${name.padEnd(28)}${title}`).join('\n')}`
 
-/** The total number of rounds, on all rings, for a disturbance whose first round was worse than C or failed. */
-const ROUNDS_IN_DOUBT = 3
-
-function select(only: string): Disturbance[] {
-  const selected = itemsOf(only).flatMap(item => {
-    const matches = DISTURBANCES.filter(({ name }) => name === item || name.startsWith(`${item}-`))
-    return matches.length > 0 ? matches : refuse(`--only: no disturbance is named '${item}'; --help lists them`)
-  })
-  return DISTURBANCES.filter(disturbance => selected.includes(disturbance))
-}
-
 /** Runs one round of each row; a row may be listed more than once. */
-async function runRounds(rows: readonly Row[], jobs: number, logs: string | undefined): Promise<void> {
-  const idle = rows.filter(({ disturbance }) => !disturbance.floodSeconds)
+async function runRounds(
+  rows: readonly Row[],
+  jobs: number,
+  logs: string | undefined,
+  afterBatch: () => void,
+): Promise<void> {
+  const idle = rows.filter(({ disturbance }) => !disturbance.floodSeconds && !disturbance.isSick)
   // Neighbours in the list go to different batches: restarts at the same time would delay each other.
   const count = Math.ceil(idle.length / jobs)
   const batches = Array.from({ length: count }, (_, batch) => idle.filter((_, i) => i % count === batch))
+  const sick = rows.filter(({ disturbance }) => disturbance.isSick)
+  while (sick.length > 0) batches.push(sick.splice(0, jobs))
   batches.push(...rows.filter(({ disturbance }) => disturbance.floodSeconds).map(row => [row]))
   for (const batch of batches) {
-    const trials = batch.flatMap(({ disturbance }) => RING_KINDS.map(kind => ({ disturbance, kind })))
+    const trials = batch.flatMap(({ disturbance }) =>
+      RING_KINDS.map(kind => ({ disturbance, kind, hasWriter: !disturbance.floodSeconds })),
+    )
     for (const result of await runTrials(trials)) {
       const { disturbance, kind } = result.trial
       const { results } = batch.find(row => row.disturbance === disturbance)!
@@ -57,6 +55,7 @@ async function runRounds(rows: readonly Row[], jobs: number, logs: string | unde
       results.push(result)
     }
     for (const row of new Set(batch)) console.error(rowText(row))
+    afterBatch()
   }
 }
 
@@ -65,6 +64,7 @@ const { values: options } = parsed(() =>
     options: {
       only: { type: 'string' },
       jobs: { type: 'string', default: '5' },
+      rounds: { type: 'string', default: '3' },
       logs: { type: 'string' },
       write: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
@@ -75,33 +75,28 @@ if (options.help) {
   console.log(USAGE)
   process.exit()
 }
-const disturbances = options.only === undefined ? DISTURBANCES : select(options.only)
+const disturbances = byName('only', options.only, DISTURBANCES)
 const jobs = wholeNumber('jobs', options.jobs, 1)
-if (options.write && options.only !== undefined)
-  refuse('--write records the whole table, and cannot be used with --only')
+const rounds = wholeNumber('rounds', options.rounds, 1)
 const obstacle = interopObstacle()
 if (obstacle) refuse(obstacle)
-try {
-  if (options.logs !== undefined) mkdirSync(options.logs, { recursive: true })
-} catch (error) {
-  refuse(`--logs: ${firstLine(error)}`)
-}
+usingOption('logs', options.logs, folder => mkdirSync(folder, { recursive: true }))
 await expectQuiet(options.write)
 
 const rows = disturbances.map((disturbance): Row => ({ disturbance, results: [] }))
 const objected = (): Row[] => rows.filter(row => objections(row).length > 0)
-await runRounds(rows, jobs, options.logs)
-const repeats = objected().flatMap(row => Array<Row>(ROUNDS_IN_DOUBT - 1).fill(row))
-await runRounds(repeats, jobs, options.logs)
-
 const how = `default settings, ${jobs} disturbances at a time and floods alone`
-const names = objected().map(({ disturbance }) => `\`${disturbance.name}\``)
-const summary =
-  names.length === 0
-    ? `No ring is worse than the C ring in any of the ${rows.length} disturbances.`
-    : `**Worse than the C ring, or not measured, in ${names.length} of ${rows.length} disturbances:** ${names.join(', ')}.`
-const legend = `Each cell has the rings ${RING_KINDS.map(({ name }) => name).join(' / ')}, or one figure if all are equal.`
-const text = [methodLine(how), summary, `${legend} ${MARGINS}`, comparisonTable(rows)].join('\n\n')
-console.log(text)
-if (options.write) record('compare', text)
-if (names.length > 0) process.exitCode = 1
+
+function recordRows(): void {
+  if (!options.write) return
+  const kept = DISTURBANCES.length - rows.filter(({ results }) => results.length > 0).length
+  const method = methodLine(kept === 0 ? how : `${how}; ${kept} rows are from earlier runs`, 'npm run bench compare')
+  record('compare', `${method}\n\n${comparisonTable(rows, recordedTable('compare'))}`)
+}
+
+await runRounds(rows, jobs, options.logs, recordRows)
+const repeats = objected().flatMap(row => Array<Row>(rounds - 1).fill(row))
+await runRounds(repeats, jobs, options.logs, recordRows)
+
+console.log(`${methodLine(how)}\n\n${comparisonTable(rows)}`)
+if (objected().length > 0) process.exitCode = 1

@@ -1,4 +1,4 @@
-// Makes the links of a testbed slow or long, and waits for the small C programs that benchmarks run on its hosts.
+// Makes the links of a testbed slow, long or broken, and waits for the small C programs that benchmarks run on its hosts.
 
 import { compileClient } from '../test/support/testbed/clients.js'
 import { type HostProcess, type Testbed, until } from '../test/support/testbed/testbed.js'
@@ -28,6 +28,17 @@ export async function delayCable(testbed: Testbed, host: number, delayMs: number
     `link set ${far} master br0 txqueuelen ${TAP_QUEUE_FRAMES} up`,
   ]
   testbed.switchCommand('ip', ['-batch', '-'], `${commands.join('\n')}\n`)
+}
+
+/** Applies a setting of `ip link set`, such as `down`, to the switch ports of these hosts. */
+export function setPorts(testbed: Testbed, hosts: readonly number[], setting: string, link = 0): Promise<void> {
+  return succeeded(hosts.map(host => testbed.spawnAtSwitch('ip', `link set v${link}-${host} ${setting}`.split(' '))))
+}
+
+/** A synchronous command would block this process, and so prolong the short faults of the other rings. */
+export async function succeeded(commands: readonly HostProcess[]): Promise<void> {
+  for (const command of commands)
+    if ((await command.exited) !== 0) throw new Error(`a network command failed: ${command.stderr}`)
 }
 
 /** The numbers in each complete line of output that starts with `word`. Throws if the program has exited. */

@@ -35,13 +35,21 @@ export function clockMs(): number {
 
 /** Samples CPU utilisation for a second, from 0 to 1. The load average would also include work that has finished. */
 export async function workingShare(): Promise<number> {
+  const share = watchWorkingShare()
+  await sleep(1000)
+  return share()
+}
+
+/** Returns a function that gives the CPU utilisation since this call, from 0 to 1. */
+export function watchWorkingShare(): () => number {
   const read = () => {
     const times = cpus().map(cpu => cpu.times)
     const all = times.flatMap(time => Object.values(time)).reduce((a, b) => a + b, 0)
     return { all, idle: times.reduce((sum, { idle }) => sum + idle, 0) }
   }
   const before = read()
-  await sleep(1000)
-  const after = read()
-  return 1 - (after.idle - before.idle) / (after.all - before.all)
+  return () => {
+    const after = read()
+    return 1 - (after.idle - before.idle) / (after.all - before.all)
+  }
 }

@@ -6,6 +6,7 @@ import { runNamed } from './run-named.mjs'
 /** Benchmarks without a table in docs/reference/measurements.md. Each is the file of its name in bench/. */
 const OTHERS = [
   { name: 'compare', what: 'everyday faults on rings of C daemons, of ours, and mixed' },
+  { name: 'sick', what: 'writes on a healthy node while another is sick, beside C and etcd' },
   { name: 'notice', what: 'how soon a failed node is removed, beside C' },
   { name: 'alarms', what: 'false alarms of the failure detector in a simulated day' },
   { name: 'nodes', what: 'large clusters of real daemons, beside C' },

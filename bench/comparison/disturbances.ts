@@ -5,6 +5,7 @@
 
 import { pause } from '../../test/support/testbed/testbed.js'
 import { HOST_QUEUE_BYTES } from '../network.js'
+import { PARTIAL_CUT_MS, packetLoss, powerOff, SICK_FAULTS, type SickFault } from '../sick/faults.js'
 import type { DisturbedRing, Firewall, Setup } from './disturbed-ring.js'
 
 type Fault = (ring: DisturbedRing) => void | Promise<void>
@@ -15,6 +16,10 @@ export interface Disturbance extends Setup {
   readonly title: string
   /** The node whose removal and notification are timed. */
   readonly victim?: number
+  /** The node of the writer, whose daemon must run throughout. Defaults to 1. */
+  readonly writer?: number
+  /** A fault of the sick-node benchmark. These last longer than the others, and run in batches of their own. */
+  readonly isSick?: true
   /** The duration of the flood, if any. Floods measure throughput, so no other disturbance runs at the same time. */
   readonly floodSeconds?: number
   /**
@@ -39,11 +44,6 @@ const REJECT_ALL: Firewall = { input: 'reject', output: 'reject' }
 const SPARE_LINK_PORT = 5406
 /** A supervisor restarts a crashed daemon after this time. */
 const RESTART_MS = 1000
-/**
- * Long enough for two rounds of the token and consensus timeouts, because a C ring never stabilises under a partial
- * partition.
- */
-const PARTIAL_CUT_MS = 22_000
 /** The buffer of a small router. */
 const ROUTER_QUEUE_BYTES = 65_536
 const FLOOD_SECONDS = 10
@@ -85,6 +85,16 @@ function crashingDuringPause(pauseMs: number): Script {
 
 function except(ring: DisturbedRing, node: number): number[] {
   return ring.nodes.filter(other => other !== node)
+}
+
+/** It names no `victim`: whether and when a sick node is removed is a matter of chance, and later is not worse. */
+function sick({ name, title, seconds, inflict }: SickFault): Disturbance {
+  return {
+    name: `sick-${name}`,
+    title: `for ${seconds} s, node 2 ${title}`,
+    isSick: true,
+    disturb: ring => inflict(ring, 2, AbortSignal.timeout(seconds * 1000)),
+  }
 }
 
 const flood: Script = ring => ring.flood(FLOOD_SECONDS)
@@ -139,6 +149,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
   {
     name: 'restart-rolling',
     title: 'nodes 1 and 2 are stopped and started, one after the other',
+    writer: 3,
     disturb: async ring => {
       for (const node of [1, 2]) {
         await ring.stop(node, 'SIGTERM')
@@ -166,6 +177,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
     title: 'daemon 1 crashes and restarts',
     transport: 'udpu',
     victim: 1,
+    writer: 3,
     disturb: crashing([1], [1]),
   },
   {
@@ -210,9 +222,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
     title: 'node 2 loses power',
     victim: 2,
     disturb: async ring => {
-      // Pull the cable first, so that nothing on the host can report the daemon's exit.
-      await ring.pullCables([2])
-      await ring.stop(2, 'SIGKILL')
+      await powerOff(ring, 2)
       await ring.split(except(ring, 2))
     },
   },
@@ -345,6 +355,12 @@ export const DISTURBANCES: readonly Disturbance[] = [
       await ring.repair(5000)
     },
   },
+  {
+    ...sick({ ...packetLoss(20), name: 'link', title: 'loses 20 % of the packets on its first link', seconds: 20 }),
+    links: 2,
+  },
+  // The failures are `pause-long` and `power-off` above.
+  ...SICK_FAULTS.filter(({ kind }) => kind !== 'failure').map(sick),
   {
     name: 'flood-100',
     title: 'a flood on links of 100 Mbit/s',

@@ -5,11 +5,27 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { compileClient } from '../../test/support/testbed/clients.js'
 import { installCpgload } from '../../test/support/testbed/peers.js'
-import { type Host, type HostProcess, pause, until, type Way } from '../../test/support/testbed/testbed.js'
-import { delayCable, tokenBucket } from '../network.js'
+import {
+  type Host,
+  type HostProcess,
+  pause,
+  type Testbed,
+  until,
+  type Way,
+} from '../../test/support/testbed/testbed.js'
+import { delayCable, setPorts, succeeded, tokenBucket } from '../network.js'
 import { clockMs } from '../readings.js'
+import { type Writer, watchWriter } from '../sick/writer.js'
 import { type Engine, stepLimitMs, type Transport, WatchedRing } from '../watched-ring.js'
-import { type Downtime, type NodeHistory, type Outcome, parseEvents, quorateMembers } from './outcome.js'
+import {
+  type Downtime,
+  type NodeHistory,
+  type Outcome,
+  outcomeOf,
+  type Period,
+  parseEvents,
+  quorateMembers,
+} from './outcome.js'
 
 const FLOOD_MESSAGE_BYTES = 8192
 /** The pause between messages of the client that competes with a flood. */
@@ -42,6 +58,7 @@ interface Member {
 }
 
 let clientPath: string | undefined
+let writerPath: string | undefined
 
 export class DisturbedRing {
   readonly nodes: readonly number[]
@@ -79,6 +96,10 @@ export class DisturbedRing {
         writeFileSync(configFile, readFileSync(configFile, 'utf8').replace(/nodeid: (\d+)/g, withVotes))
     }
     return new DisturbedRing(ring, setup, nodes)
+  }
+
+  get testbed(): Testbed {
+    return this.#ring.testbed
   }
 
   /** The host of corosync-qnetd. */
@@ -130,8 +151,7 @@ export class DisturbedRing {
   }
 
   pullCables(hosts: readonly number[], link = 0): Promise<void> {
-    const set = (state: string): Promise<void> =>
-      succeeded(hosts.map(host => this.#ring.testbed.spawnAtSwitch('ip', ['link', 'set', `v${link}-${host}`, state])))
+    const set = (state: string): Promise<void> => setPorts(this.testbed, hosts, state, link)
     this.#repairs.push(() => set('up'))
     return set('down')
   }
@@ -204,6 +224,13 @@ export class DisturbedRing {
     await Promise.all(this.#repairs.splice(0).map(undo => undo()))
   }
 
+  /** Starts a client that sends one message at a time, and at most one per interval. */
+  startWriter(node: number, intervalMs: number): Promise<Writer> {
+    writerPath ??= compileClient('writer', ['cpg'])
+    const host = this.#host(node)
+    return watchWriter(host, file => host.spawn(writerPath!, [file, `${intervalMs}`]))
+  }
+
   /** Node 1 sends as fast as it can. The last node counts what arrives, and node 2 tries to send single messages. */
   async flood(seconds: number): Promise<void> {
     const receiver = this.#host(this.nodes.length).spawn(this.#cpgload, ['listen', '-t', `${seconds}`])
@@ -244,6 +271,16 @@ export class DisturbedRing {
       'a quorate ring of all running nodes',
       async () => isComplete() && (await this.#delivers(running[0]!)) && isComplete(),
     )
+  }
+
+  /** Throws if a daemon has exited by itself. */
+  expectRunning(): void {
+    this.#ring.expectRunning()
+  }
+
+  lossesSeenBy(node: number, period: Period): Pick<Outcome, 'membersLost' | 'noQuorumMs'> {
+    const { membersLost, noQuorumMs } = outcomeOf(this.histories(), period, undefined, node)
+    return { membersLost, noQuorumMs }
   }
 
   histories(): NodeHistory[] {
@@ -295,10 +332,4 @@ export class DisturbedRing {
     }
     await until(what, stepLimitMs(this.nodes.length), look, undefined, LOOK_MS)
   }
-}
-
-/** A synchronous command would block this process, and so prolong the short faults of the other rings. */
-async function succeeded(commands: readonly HostProcess[]): Promise<void> {
-  for (const command of commands)
-    if ((await command.exited) !== 0) throw new Error(`a network command failed: ${command.stderr}`)
 }

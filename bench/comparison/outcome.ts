@@ -38,6 +38,10 @@ export interface Outcome {
   readonly victimNotifiedMs?: number | undefined
   /** From the start of the disturbance until a client on another node learned that the victim had left. */
   readonly victimRemovedMs?: number | undefined
+  /** The time that a writer on a healthy node spent in stalled writes. */
+  readonly stalledMs?: number | undefined
+  /** From the end of the disturbance until all running nodes were in one quorate ring that delivered a message. */
+  readonly recoveredMs?: number | undefined
   readonly megabytesPerSecond?: number | undefined
   /** During a flood: the longest time that a client on another node took to join a group and send one message. */
   readonly longestWaitMs?: number | undefined
@@ -63,9 +67,14 @@ export function quorateMembers({ events, downtimes }: NodeHistory, atMs: number)
 
 /**
  * Both sides of a partition lose the other side, and one of them has to lose quorum. So lost members and time without
- * quorum are those of the node that fares best, among the nodes whose daemon ran without a break.
+ * quorum are those of the node that fares best, among the nodes whose daemon ran without a break, or of `observer`.
  */
-export function outcomeOf(histories: readonly NodeHistory[], period: Period, victim?: number): Outcome {
+export function outcomeOf(
+  histories: readonly NodeHistory[],
+  period: Period,
+  victim?: number,
+  observer?: number,
+): Outcome {
   const downtimes = (history: NodeHistory): Downtime[] => history.downtimes.filter(down => down.untilMs > period.fromMs)
   const events = (history: NodeHistory): ClientEvent[] =>
     history.events.filter(({ atMs }) => atMs >= period.fromMs && atMs <= period.untilMs)
@@ -74,7 +83,9 @@ export function outcomeOf(histories: readonly NodeHistory[], period: Period, vic
     some.length === 0 ? undefined : Math.min(...some.map(({ atMs }) => atMs)) - period.fromMs
   const totalMs = (holds: (atMs: number) => boolean): number => durationMs(histories, period, holds)
 
-  const witnesses = histories.filter(history => downtimes(history).length === 0)
+  const witnesses = histories.filter(
+    history => downtimes(history).length === 0 && history.node === (observer ?? history.node),
+  )
   if (witnesses.length === 0) throw new Error('a disturbance must leave one daemon running without a break')
   const neverStopped = histories.filter(history => downtimes(history).every(({ kind }) => kind !== 'stopped'))
   const lostBy = (witness: NodeHistory): number =>

@@ -2,13 +2,15 @@
 // In: the results of all trials, repeated ones included. Out: Markdown, and what is wrong with a line.
 
 import { firstLine } from '../command-line.js'
-import { markdownTable } from '../page.js'
-import type { Disturbance } from './disturbances.js'
+import { type MeasuredTable, markdownTable } from '../page.js'
+import { DISTURBANCES, type Disturbance } from './disturbances.js'
 import type { Outcome } from './outcome.js'
 import { RING_KINDS, type RingKind, type TrialResult } from './trials.js'
-import { figureOf, MEASURES, type Measure, worseMeasures } from './verdict.js'
+import { figureOf, MARGINS, MEASURES, type Measure, worseMeasures } from './verdict.js'
 
 const C_RING = RING_KINDS[0]!
+const COLUMNS = ['disturbance', ...MEASURES.map(({ title }) => title), 'verdict']
+const NOT_WORSE = 'not worse'
 
 /** The results of one disturbance, on all rings. */
 export interface Row {
@@ -43,6 +45,10 @@ function cluster({ nodes = 3, transport = 'knet', links, votes, quorum }: Distur
     .join(', ')
 }
 
+function rowTitle(disturbance: Disturbance): string {
+  return `\`${disturbance.name}\`: ${disturbance.title} (${cluster(disturbance)})`
+}
+
 function cell(row: Row, measure: Measure): string {
   const texts = RING_KINDS.map(kind => {
     const figure = figureOf(measure, outcomes(row, kind))
@@ -57,9 +63,9 @@ function cells(row: Row): string[] {
   const rounds = results.length / RING_KINDS.length
   const verdict = objections(row).join('; ')
   return [
-    `\`${disturbance.name}\`: ${disturbance.title} (${cluster(disturbance)})`,
+    rowTitle(disturbance),
     ...MEASURES.map(measure => cell(row, measure)),
-    `${verdict === '' ? 'not worse' : `**${verdict}**`}${rounds > 1 ? ` (${rounds} rounds)` : ''}`,
+    `${verdict === '' ? NOT_WORSE : `**${verdict}**`}${rounds > 1 ? ` (${rounds} rounds)` : ''}`,
   ]
 }
 
@@ -68,6 +74,20 @@ export function rowText(row: Row): string {
   return cells(row).join(' | ')
 }
 
-export function comparisonTable(rows: readonly Row[]): string {
-  return markdownTable(['disturbance', ...MEASURES.map(({ title }) => title), 'verdict'], rows.map(cells))
+/** The summary, the legend and the table. A disturbance without results keeps its line of `recorded`, if it has one. */
+export function comparisonTable(rows: readonly Row[], recorded: MeasuredTable = new Map()): string {
+  const lines = DISTURBANCES.flatMap(disturbance => {
+    const row = rows.find(each => each.disturbance === disturbance && each.results.length > 0)
+    const kept = recorded.get(rowTitle(disturbance))
+    const texts = row ? cells(row) : kept && COLUMNS.map(column => kept.get(column) ?? '-')
+    return texts === undefined ? [] : [{ name: `\`${disturbance.name}\``, texts }]
+  })
+  const names = lines.filter(({ texts }) => !texts.at(-1)!.startsWith(NOT_WORSE)).map(({ name }) => name)
+  const summary =
+    names.length === 0
+      ? `No ring is worse than the C ring in any of the ${lines.length} disturbances.`
+      : `**Worse than the C ring, or not measured, in ${names.length} of ${lines.length} disturbances:** ${names.join(', ')}.`
+  const legend = `Each cell has the rings ${RING_KINDS.map(({ name }) => name).join(' / ')}, or one figure if all are equal.`
+  const body = lines.map(({ texts }) => texts)
+  return [summary, `${legend} ${MARGINS}`, markdownTable(COLUMNS, body)].join('\n\n')
 }

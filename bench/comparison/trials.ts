@@ -3,17 +3,21 @@
 
 import { pause } from '../../test/support/testbed/testbed.js'
 import { clockMs } from '../readings.js'
+import { stallsText } from '../sick/writer.js'
 import { AFTERMATH_MS, type Engine } from '../watched-ring.js'
 import type { Disturbance } from './disturbances.js'
 import { DisturbedRing } from './disturbed-ring.js'
 import { type Outcome, outcomeOf } from './outcome.js'
 
 /** Time for knet to bring up all links and to find the MTU of an intact path. */
-const QUIET_MS = 4000
+export const QUIET_MS = 4000
 /** The faults of a batch begin this far apart, so that its daemons do not all restart at the same moment. */
 const STAGGER_MS = 200
 /** With more concurrent floods, a two-core machine would be the bottleneck instead of the links. */
 const FLOODS_AT_A_TIME = 2
+/** The writer's interval. It leaves a ring idle for most of the time, except where stalls are short and many. */
+const WRITE_INTERVAL_MS = 500
+const SICK_WRITE_INTERVAL_MS = 100
 
 export interface RingKind {
   readonly name: string
@@ -33,6 +37,8 @@ export interface Trial {
   readonly kind: RingKind
   /** Extra lines for the totem section. The comparison benchmark itself uses none. */
   readonly totem?: string
+  /** Runs a writer, to measure stalled time. */
+  readonly hasWriter?: boolean
 }
 
 export interface TrialResult {
@@ -45,7 +51,8 @@ export interface TrialResult {
 interface Run {
   readonly trial: Trial
   ring?: DisturbedRing
-  fromMs?: number
+  /** The first lines of the logs. */
+  notes?: string
   outcome?: Outcome | Error
 }
 
@@ -55,10 +62,10 @@ export async function runTrials(batch: readonly Trial[]): Promise<TrialResult[]>
     for (const run of runs) await attempt(run, create)
     await Promise.all(runs.map(run => attempt(run, form)))
     await Promise.all(runs.map((run, i) => pause(delayMs(run.trial, i)).then(() => attempt(run, measure))))
-    return runs.map(({ trial, ring, fromMs, outcome }) => ({
+    return runs.map(({ trial, ring, notes = '', outcome }) => ({
       trial,
       outcome: outcome!,
-      logs: `The disturbance began at ${fromMs?.toFixed(0)} on the clock of the clients.\n${ring?.logs() ?? ''}`,
+      logs: `${notes}${ring?.logs() ?? ''}`,
     }))
   } finally {
     await Promise.all(runs.map(run => run.ring?.down()))
@@ -95,15 +102,26 @@ async function form(run: Run): Promise<void> {
 }
 
 async function measure(run: Run): Promise<void> {
-  const [ring, { disturbance }] = [run.ring!, run.trial]
+  const [ring, { disturbance, hasWriter }] = [run.ring!, run.trial]
+  const intervalMs = disturbance.isSick ? SICK_WRITE_INTERVAL_MS : WRITE_INTERVAL_MS
+  const writer = hasWriter ? await ring.startWriter(disturbance.writer ?? 1, intervalMs) : undefined
   const fromMs = clockMs()
-  run.fromMs = fromMs
+  run.notes = `The disturbance began at ${new Date().toISOString()}, or ${fromMs.toFixed(0)} for the clients.\n`
   await disturbance.disturb(ring)
   await ring.repair()
+  const repairedMs = clockMs()
   await ring.recovered()
+  const recoveredMs = disturbance.floodSeconds ? undefined : clockMs() - repairedMs
   // A ring can deliver a message and still break afterwards, when a timer started by the fault expires.
   await pause(AFTERMATH_MS)
   await ring.recovered()
   const period = { fromMs, untilMs: clockMs() }
-  run.outcome = { ...outcomeOf(ring.histories(), period, disturbance.victim), ...ring.floodFigures }
+  const stalls = writer?.(period)
+  if (stalls !== undefined) run.notes += stallsText(stalls, fromMs)
+  run.outcome = {
+    ...outcomeOf(ring.histories(), period, disturbance.victim),
+    ...ring.floodFigures,
+    stalledMs: stalls?.stalledMs,
+    recoveredMs,
+  }
 }

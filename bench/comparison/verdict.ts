@@ -19,11 +19,16 @@ const THROUGHPUT_MARGIN = 0.15
  */
 const WAIT_MARGIN = 0.5
 const WAIT_MARGIN_MS = 1000
+/** The noise margin for stalled time, as a fraction of C's, on top of `TIME_MARGIN_MS`. It is a sum of many timeouts. */
+const STALL_MARGIN = 0.1
+/** By design, a node that has failed may be readmitted this much later than by the C daemon. */
+const READMISSION_DELAY_MS = 10_000
 
 export const MARGINS =
   'A ring is worse than C if it loses more members, loses quorum where C does not, has a time that is more than ' +
   `${TIME_MARGIN_MS / 1000} s above C's, delivers more than ${THROUGHPUT_MARGIN * 100} % less, or has a longest wait ` +
-  `above ${1 + WAIT_MARGIN} times C's plus ${WAIT_MARGIN_MS / 1000} s.`
+  `above ${1 + WAIT_MARGIN} times C's plus ${WAIT_MARGIN_MS / 1000} s. Stalled time may be a further ` +
+  `${STALL_MARGIN * 100} % above C's, and recovery a further ${READMISSION_DELAY_MS / 1000} s.`
 
 export interface Measure {
   readonly key: keyof Outcome
@@ -35,7 +40,8 @@ export interface Measure {
 }
 
 const seconds = (ms: number): string => (ms === 0 ? '0' : (ms / 1000).toFixed(1))
-const isLater = (ms: number, ofC: number): boolean => ms > ofC + TIME_MARGIN_MS
+export const isLater = (ms: number, ofC: number): boolean => ms > ofC + TIME_MARGIN_MS
+export const stallsLonger = (ms: number, ofC: number): boolean => isLater(ms, ofC * (1 + STALL_MARGIN))
 /** A lost member or quorum in one round of three is a fault, which a median would hide. */
 const worst = (figures: readonly number[]): number => Math.max(...figures)
 
@@ -52,6 +58,14 @@ export const MEASURES: readonly Measure[] = [
   { key: 'twoQuorateMs', title: 'two quorate sides, s', format: seconds, combine: worst, isWorse: isLater },
   { key: 'victimNotifiedMs', title: 'victim notified, s', format: seconds, combine: median, isWorse: isLater },
   { key: 'victimRemovedMs', title: 'victim removed, s', format: seconds, combine: median, isWorse: isLater },
+  { key: 'stalledMs', title: 'stalled, s', format: seconds, combine: median, isWorse: stallsLonger },
+  {
+    key: 'recoveredMs',
+    title: 'recovered, s',
+    format: seconds,
+    combine: median,
+    isWorse: (ms, ofC) => isLater(ms, ofC + READMISSION_DELAY_MS),
+  },
   {
     key: 'megabytesPerSecond',
     title: 'throughput, MB/s',
