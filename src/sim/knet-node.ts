@@ -75,6 +75,7 @@ export class KnetNode implements SimNode {
             heardAt: nodeId => this.#heardAt(nodeId),
             ping: nodeId => this.endpoint.ping(links.now() - this.#began, nodeId),
           },
+          joinReceived: nodeId => this.endpoint.joinReceived(nodeId),
           unicast: (nodeId, buf, off, len, isRepeat) => {
             this.sentPackets++
             this.endpoint.unicast(links.now() - this.#began, nodeId, buf, off, len, isRepeat)

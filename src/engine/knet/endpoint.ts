@@ -9,6 +9,7 @@ import type { PingKind } from './heartbeat.js'
 import { KnetHost, turnsOfAll } from './host.js'
 import { KnetLink } from './link.js'
 import { addTime, clearHandleStats, clearLinkStats, createHandleStats, createLinkStats, isTimed } from './link-stats.js'
+import { LinkUpPace } from './link-up-pace.js'
 import { failsafeRoom, probeLength } from './mtu.js'
 import {
   DATA_HEADER,
@@ -23,7 +24,8 @@ import {
   pingNumber,
   pingReadsZstd,
   pingSent,
-  pongIsMarked,
+  pongAsksToWait,
+  pongSenderKind,
   pongStamp,
   probeSize,
   readData,
@@ -89,6 +91,9 @@ export class KnetEndpoint implements KnetEndpointApi {
   readonly #addressed = new Uint8Array(KNET_PACKET_MAX)
   readonly #ownStats = createLinkStats()
   readonly #bulk = new BulkTraffic()
+  readonly #pace = new LinkUpPace()
+  /** The sender of the last delivered packet. */
+  #source: KnetHost | undefined
   readonly #dropLog: DropLog
 
   constructor(options: KnetEndpointOptions) {
@@ -135,6 +140,7 @@ export class KnetEndpoint implements KnetEndpointApi {
       hosts.set(peer.nodeId, host)
     }
     this.#hosts = hosts
+    this.#pace.hosts = [...hosts.values()]
     this.#links = links
     for (const host of hosts.values()) this.#choose(host)
     this.#rechoose()
@@ -256,12 +262,24 @@ export class KnetEndpoint implements KnetEndpointApi {
     if (host === undefined) return
     for (const link of host.links) {
       // rule: no-early-pings-beside-libknet
-      if (!this.#followsLibknet(host, link)) this.#ping(now, link, 'timed')
+      if (!this.#pace.followsLibknet(host, link)) this.#ping(now, link, 'timed')
     }
   }
 
   heardAt(nodeId: number): number {
     return Math.max(...(this.#hosts.get(nodeId)?.links ?? []).map(link => link.heardAt))
+  }
+
+  libknetUpAt(nodeId: number): number {
+    return this.#hosts.get(nodeId)?.libknetUpAt ?? Number.NEGATIVE_INFINITY
+  }
+
+  joinReceived(nodeId: number): void {
+    // This node's own joins do not pass through the endpoint.
+    const host = nodeId === 0 ? this.#source : this.#hosts.get(nodeId)
+    if (host === undefined) return
+    host.hasLeft = nodeId === 0
+    host.hasRelapsed = false
   }
 
   #pingAll(now: number): void {
@@ -354,7 +372,7 @@ export class KnetEndpoint implements KnetEndpointApi {
         if (host.pinged(now, link, pingSent(buf, off), pingNumber(buf, off), pingIsTimed(buf, off)))
           host.readsZstd = pingReadsZstd(buf, off)
         stats.tx_pong_packets++
-        stats.tx_pong_bytes += this.#answer(link, buf, off, PING_LENGTH, 'pong')
+        stats.tx_pong_bytes += this.#answer(host, link, buf, off, PING_LENGTH, 'pong')
         this.#hurry(now, host, link)
         host.selection.pinged(now, link)
         this.#deadline = Math.min(this.#deadline, host.selection.nextRound())
@@ -364,7 +382,8 @@ export class KnetEndpoint implements KnetEndpointApi {
         stats.rx_pong_packets++
         stats.rx_pong_bytes += len
         if (link.heartbeat.ponged(now, pongStamp(buf, off) - this.#hostClockUs)) this.#up(now, host, link)
-        host.isLibknet = !pongIsMarked(buf, off)
+        host.kind = pongSenderKind(buf, off)
+        host.asksToWait = pongAsksToWait(buf, off)
         this.#hurry(now, host, link)
         if (host.selection.ponged(now, link)) this.#reselect(now, host)
         // The ping needs no repeat, so an idle node need not wake up for it.
@@ -374,7 +393,7 @@ export class KnetEndpoint implements KnetEndpointApi {
         if (len < PROBE_HEADER) return
         stats.rx_pmtu_packets++
         stats.rx_pmtu_bytes += len
-        this.#answer(link, buf, off, PROBE_HEADER, 'pmtu')
+        this.#answer(host, link, buf, off, PROBE_HEADER, 'pmtu')
         break
       case KnetType.probeReply:
         if (len < PROBE_HEADER) return
@@ -390,10 +409,10 @@ export class KnetEndpoint implements KnetEndpointApi {
    * Replies to a ping or probe at the link's configured address, not the source address. Returns the length on the
    * wire.
    */
-  #answer(link: KnetLink, buf: Uint8Array, off: number, length: number, kind: SentKind): number {
+  #answer(host: KnetHost, link: KnetLink, buf: Uint8Array, off: number, length: number, kind: SentKind): number {
     const at = this.#sender.begin(length)
     writeAnswer(this.#options.output.bytes, at, buf, off, this.#options.nodeId)
-    if (kind === 'pong') markPong(this.#options.output.bytes, at)
+    if (kind === 'pong') markPong(this.#options.output.bytes, at, this.#pace.asksToWait(host))
     return this.#sender.end(length, link.paths, kind)
   }
 
@@ -419,7 +438,7 @@ export class KnetEndpoint implements KnetEndpointApi {
         !link.heartbeat.answered ||
         link.heartbeat.connected ||
         link.isFlapping ||
-        /* rule: no-early-up-beside-libknet */ this.#followsLibknet(host, link)
+        /* rule: no-early-up-beside-libknet */ this.#pace.followsLibknet(host, link)
       ) {
         this.#dropLog.odd(now, `Source host ${host.nodeId} not reachable yet. Discarding packet.`, from)
         return
@@ -440,6 +459,7 @@ export class KnetEndpoint implements KnetEndpointApi {
   /** Decompresses and delivers one complete packet. `#header` holds the header of its last fragment. */
   #deliver(now: number, host: KnetHost, buf: Uint8Array, off: number, len: number, from: string): void {
     const { number, model, toAll } = this.#header
+    this.#source = host
     host.window.delivered(number)
     if (model === 0) {
       this.#handUp(now, buf, off, len, toAll, from)
@@ -500,27 +520,6 @@ export class KnetEndpoint implements KnetEndpointApi {
     if (host.reachable || link.isFlapping) return
     link.hurryAt = Math.min(link.hurryAt, now + HURRY_MS)
     this.#deadline = Math.min(this.#deadline, link.hurryAt)
-  }
-
-  /**
-   * Whether early pings are allowed. A libknet peer keeps its normal interval, and the ring would stall until its links
-   * came up too.
-   */
-  get #mayHurry(): boolean {
-    for (const { isLibknet, links } of this.#hosts.values()) {
-      if (isLibknet && links.some(({ heartbeat }) => heartbeat.answered)) return false
-    }
-    return true
-  }
-
-  /**
-   * Whether a failed link must come up no sooner than libknet's would. A ring with a C daemon admits every node that a
-   * member hears, so only this delay keeps out a node that is about to fail again.
-   */
-  #followsLibknet(host: KnetHost, link: KnetLink): boolean {
-    if (host.reachable || !link.hasFailed) return false
-    for (const other of this.#hosts.values()) if (other.isLibknet && other.reachable) return true
-    return false
   }
 
   /** Applies a new verdict on a peer's links. The fault may be at this node's end, so it checks the other peers too. */
@@ -646,10 +645,10 @@ export class KnetEndpoint implements KnetEndpointApi {
       this.#down(now, host, link, 'no-answer')
     const hurries = now >= link.hurryAt
     if (hurries) link.hurryAt = Number.POSITIVE_INFINITY
-    if (now >= heartbeat.nextPing() || (hurries && this.#mayHurry)) {
+    if (now >= heartbeat.nextPing() || (hurries && this.#pace.mayHurry && !this.#pace.followsLibknet(host, link))) {
       this.#ping(now, link, 'timed')
       // rule: ping-at-pace-of-libknet
-      if (this.#followsLibknet(host, link)) heartbeat.postpone(link.libknetLagMs)
+      if (this.#pace.followsLibknet(host, link)) heartbeat.postpone(link.libknetLagMs)
     } else if (now >= heartbeat.nextRepeat()) this.#ping(now, link, 'extra')
     if (discovery.state === 'waiting' && now >= discovery.deadline) {
       discovery.expired(heartbeat.confirmedAt > discovery.askedAt)

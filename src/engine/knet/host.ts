@@ -7,6 +7,7 @@ import { Defragmenter, PACKETS_AT_ONCE } from './defragmenter.js'
 import type { KnetLink } from './link.js'
 import { LinkSelection } from './link-selection.js'
 import type { Overheads } from './mtu.js'
+import type { PeerKind } from './packets.js'
 import { isBehind, SequenceWindow } from './sequence-window.js'
 import type { KnetHostView, KnetLinkView, LinkMode } from './types.js'
 
@@ -22,8 +23,13 @@ export class KnetHost {
   reachable = false
   /** True if the peer's last ping announced zstd support. Libknet nodes never announce it. */
   readsZstd = false
-  /** True if the peer's last pong came from libknet. */
-  isLibknet = false
+  /** What the peer's last pong said. */
+  kind: PeerKind = 'current'
+  asksToWait = false
+  /** True if the peer's last join was a leave message. */
+  hasLeft = false
+  /** True if the peer's links went down soon after they came up, and it has sent no join since. */
+  hasRelapsed = false
   /** The sets of paths that successive packets rotate through. Only link mode `rr` has more than one set. */
   turns: readonly (readonly number[])[] = []
   /** The paths of all usable links, and the links among them that data does not avoid. */
@@ -66,6 +72,12 @@ export class KnetHost {
     return undefined
   }
 
+  /** See `KnetEndpointApi.libknetUpAt`. */
+  get libknetUpAt(): number {
+    const answering = this.links.filter(({ heartbeat }) => heartbeat.connected || heartbeat.answered)
+    return answering.length === 0 ? Number.NEGATIVE_INFINITY : Math.min(...answering.map(link => link.libknetUpAt))
+  }
+
   /** Whether the peer has no usable link other than this one. */
   isAlone(link: KnetLink): boolean {
     for (let i = 0; i < this.links.length; i++) if (this.links[i] !== link && this.links[i]!.usable) return false
@@ -94,6 +106,7 @@ export class KnetHost {
     if (!this.reachable) {
       this.#forget()
       this.#newestSent = 0
+      this.hasRelapsed = this.links.some(link => link.wasShortLived)
     }
     return true
   }

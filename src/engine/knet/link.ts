@@ -57,8 +57,9 @@ export class KnetLink {
   nextConfirmation = Number.POSITIVE_INFINITY
   /** Whether the link is flapping (see FLAP_MS). It is re-evaluated each time the link goes down. */
   isFlapping = false
+  /** Whether the link had been up for less than FLAP_MS when it last went down. */
+  wasShortLived = false
   #hasTimedOut = false
-  #wasShortLived = false
   #upAt = 0
   #parameters: KnetLinkParameters
   /** The last error that the kernel reported for this path. */
@@ -90,13 +91,19 @@ export class KnetLink {
 
   /** True if the link is down after a timeout, or after less than FLAP_MS, as in a crash loop. */
   get hasFailed(): boolean {
-    return !this.heartbeat.connected && (this.#hasTimedOut || this.#wasShortLived)
+    return !this.heartbeat.connected && (this.#hasTimedOut || this.wasShortLived)
   }
 
   /** How much longer libknet waits between two pings than the configured interval. */
   get libknetLagMs(): number {
     const { pingIntervalMs } = this.#parameters
     return Math.ceil(pingIntervalMs / LIBKNET_TICK_MS) * LIBKNET_TICK_MS - pingIntervalMs
+  }
+
+  /** The latest time at which libknet would have brought this link up after its last outage. */
+  get libknetUpAt(): number {
+    const { pongCount, pingIntervalMs } = this.#parameters
+    return this.heartbeat.resumedAt + (pongCount + 1) * (pingIntervalMs + this.libknetLagMs)
   }
 
   get pingTimeoutMs(): number {
@@ -136,8 +143,8 @@ export class KnetLink {
   }
 
   goDown(now: number, why: LinkDown): void {
-    this.#wasShortLived = now - this.#upAt < FLAP_MS
-    this.isFlapping = why === 'no-answer' && this.#hasTimedOut && this.#wasShortLived
+    this.wasShortLived = now - this.#upAt < FLAP_MS
+    this.isFlapping = why === 'no-answer' && this.#hasTimedOut && this.wasShortLived
     this.#hasTimedOut = why === 'no-answer'
     this.heartbeat.down(now)
     this.quality.wentDown()

@@ -12,7 +12,7 @@
 //
 // The time in a ping is two 64-bit numbers: seconds and nanoseconds. In libknet the upper half of the nanoseconds is
 // always 0 and is echoed unread; corosync-ts uses it to announce zstd support. Libknet also ignores `timed` in a pong;
-// corosync-ts sets its highest bit to identify itself.
+// corosync-ts sets its highest bits to identify itself, and to ask a peer to wait (link-up-pace.ts).
 
 import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from '../../base/wire/cursor.js'
 
@@ -53,6 +53,8 @@ const READS_ZSTD_MARK = 0x6474737a
 const PING_NUMBER = 23
 const TIMED = 25
 const OURS = 0x80
+const CURRENT = 0x40
+const WAIT = 0x20
 
 const BIG = false
 /** The byte order (little-endian) of fields that only their sender interprets. */
@@ -188,13 +190,20 @@ export function pingReadsZstd(buf: Uint8Array, off: number): boolean {
   return readU32(buf, off + READS_ZSTD, OWN) === READS_ZSTD_MARK
 }
 
-export function markPong(buf: Uint8Array, off: number): void {
-  buf[off + TIMED] = buf[off + TIMED]! | OURS
+/** A peer's implementation: libknet, corosync-ts without readmission delays in Totem, or corosync-ts with them. */
+export type PeerKind = 'libknet' | 'earlier' | 'current'
+
+export function markPong(buf: Uint8Array, off: number, asksToWait: boolean): void {
+  buf[off + TIMED] = buf[off + TIMED]! | OURS | CURRENT | (asksToWait ? WAIT : 0)
 }
 
-/** Whether the pong came from corosync-ts rather than libknet. */
-export function pongIsMarked(buf: Uint8Array, off: number): boolean {
-  return (buf[off + TIMED]! & OURS) !== 0
+export function pongSenderKind(buf: Uint8Array, off: number): PeerKind {
+  if ((buf[off + TIMED]! & OURS) === 0) return 'libknet'
+  return (buf[off + TIMED]! & CURRENT) === 0 ? 'earlier' : 'current'
+}
+
+export function pongAsksToWait(buf: Uint8Array, off: number): boolean {
+  return (buf[off + TIMED]! & WAIT) !== 0
 }
 
 /** Returns the `stamp` that a pong echoes, or NaN if this node cannot have sent it. */

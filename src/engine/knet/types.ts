@@ -302,6 +302,13 @@ export interface KnetEndpointApi {
   ping(now: number, nodeId: number): void
   /** Returns the arrival time of a peer's last datagram on any link, or -Infinity if there was none. */
   heardAt(nodeId: number): number
+  /**
+   * Returns the latest time at which libknet would have reached the peer after its last outage, or -Infinity while the
+   * peer does not answer.
+   */
+  libknetUpAt(nodeId: number): number
+  /** Reports that the packet being delivered is a join from this node id, or with 0 a leave message. */
+  joinReceived(nodeId: number): void
   /** Reports an ICMP error for this path: the port is closed, or there is no route. */
   pathRefused(now: number, path: number, why?: Exclude<LinkDown, 'no-answer'>): void
   /** Reports that the kernel lowered this path's MTU to `mtu` bytes, below the size that was sent. */

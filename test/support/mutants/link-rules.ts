@@ -32,6 +32,14 @@ export const LINK_MUTATIONS: readonly TestedMutation[] = caughtIn('../engine/kne
     ['a repeated token overtakes bulk data', force('repeat-uses-all-links', true)],
   ],
   'a shallow queue overflows': [['congestion is forgotten', skip('congestion-is-remembered')]],
+  'waits if an earlier release runs': [
+    ['an earlier release in a crash loop gets early pings', force('older-crash-loop-waits', false)],
+    ['a node in a crash loop is not asked to wait', force('ask-crash-loop-to-wait', false)],
+  ],
+  'does not wait among nodes': [
+    ['a clean restart waits', force('clean-stop-is-no-failure', false)],
+    ['a node that the majority needs waits', force('needed-peer-does-not-wait', true)],
+  ],
   'no sooner than by libknet': [
     ['extra pings bring a failed link up', force('no-early-pings-beside-libknet', true)],
     ['data brings a failed link up', force('no-early-up-beside-libknet', false)],

@@ -176,6 +176,10 @@ export class KnetTransport implements RingTransport {
     if (!this.endpoint.forward(this.#host.clock(), nodeId, buf, off, len)) this.stats.unsentLinkDown++
   }
 
+  joinReceived(nodeId: number): void {
+    this.endpoint.joinReceived(nodeId)
+  }
+
   multicast(buf: Uint8Array, off: number, len: number): void {
     this.#transmitter.relay(0)
     this.endpoint.multicast(this.#host.clock(), buf, off, len)

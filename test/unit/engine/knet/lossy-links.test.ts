@@ -8,6 +8,8 @@ import { Prng } from '../../../../src/sim/prng.js'
 import { type Datagram, KnetNet, LINK, message } from '../../../support/engine/knet-net.js'
 
 const TIMERS = { ...LINK, pingIntervalMs: 912, pingTimeoutMs: 1825 }
+/** The byte of a pong that identifies its sender's implementation. */
+const TIMED = 25
 const TOKEN = message(70)
 const BULK = message(30_000)
 
@@ -220,7 +222,6 @@ describe('a link with bulk traffic', () => {
 
 describe('a failed peer beside a libknet node', () => {
   it('is reached no sooner than by libknet, whatever it sends', () => {
-    const TIMED = 25
     const net = connected(1, 'passive', 3)
     net.pass = ({ from, to, bytes }) => {
       if (from === 3 && to === 1 && bytes[1] === KnetType.pong) bytes[TIMED] = 1
@@ -240,5 +241,54 @@ describe('a failed peer beside a libknet node', () => {
     assert.deepEqual(net.linksUp(1, 2), [false])
     net.run(100)
     assert.deepEqual(net.linksUp(1, 2), [true])
+  })
+})
+
+describe('a peer in a crash loop', () => {
+  /** Restarts node 2, and returns whether it exchanges data with nodes 1 and 3 after `ms`. */
+  function reconnects(earlier: number, ms: number, before?: (net: KnetNet) => void): boolean[] {
+    const net = connected(1, 'passive', 3)
+    net.pass = ({ from, bytes }) => {
+      if (from === earlier && bytes[1] === KnetType.pong) bytes[TIMED] = 0x81
+      return true
+    }
+    before?.(net)
+    net.stop(2)
+    net.run(5000)
+    net.restart(2)
+    net.run(ms)
+    return [1, 3].map(other => net.linksUp(other, 2)[0]! && net.linksUp(2, other)[0]!)
+  }
+
+  for (const [earlier, who] of [
+    [2, 'the peer'],
+    [3, 'another node'],
+  ] as const) {
+    it(`waits if an earlier release runs on ${who}`, () => {
+      assert.deepEqual(reconnects(earlier, 1800), [false, false])
+      assert.deepEqual(reconnects(earlier, 3100), [true, true])
+    })
+  }
+
+  it('does not wait among nodes of this release, after a clean stop, or if the majority needs it', () => {
+    const leave = (net: KnetNet) => {
+      net.multicast(2, TOKEN)
+      net.run(1)
+      net.endpoint(1).joinReceived(0)
+    }
+    assert.deepEqual(reconnects(0, 500), [true, true])
+    assert.deepEqual(reconnects(3, 500, leave), [true, true])
+    assert.ok(reconnects(2, 500, net => net.restart(3).setPeers(net.now, []))[0])
+  })
+
+  it('would be reached by libknet three rounded intervals after its first pong', () => {
+    const net = connected(2)
+    net.stop(2)
+    net.run(5000)
+    assert.equal(net.endpoint(1).libknetUpAt(2), Number.NEGATIVE_INFINITY)
+    net.restart(2)
+    net.endpoint(1).ping(net.now, 2)
+    net.run(1000)
+    assert.ok(Math.abs(net.endpoint(1).libknetUpAt(2) - net.now - 2000) < 1)
   })
 })
