@@ -92,6 +92,8 @@ const TOTEM_READERS = {
   usesDeathNotices: flag,
   removesDeadDaemons: flag,
   removesSilentHosts: flag,
+  removesSlowNodes: flag,
+  delaysReadmission: flag,
   netMtu: whole(SMALLEST_MTU, LARGEST_MTU),
 }
 

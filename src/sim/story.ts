@@ -306,6 +306,7 @@ export function declarationText(event: TotemEvent): string | undefined {
         exited: 'the daemon has exited',
         refused: 'the host refuses packets',
         silent: 'the host answers nothing',
+        slow: 'the node stalls the ring',
       }[event.evidence]
       return `declares ${event.nodeIds.join(' ')} failed at once: ${event.by} has seen that ${why}`
     }

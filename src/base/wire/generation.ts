@@ -109,7 +109,21 @@ export interface McastHeader {
  * node 1 sends node 2 a `relayQuestion` that names 3, and node 2 sends node 3 a `question` that names 1. The answer
  * returns in the same way.
  */
-export const Probe = { routine: 0x10, question: 0x11, answer: 0x12, relayQuestion: 0x13, relayAnswer: 0x14 } as const
+export const Probe = {
+  routine: 0x10,
+  question: 0x11,
+  answer: 0x12,
+  relayQuestion: 0x13,
+  relayAnswer: 0x14,
+  /** Sent to all while the token is late. Its values are pairs of a processor and that processor's state. */
+  stallReport: 0x15,
+  /** Sent to a node that is kept out. Its values are the wait in ms, and 1 if the node was removed as slow. */
+  probation: 0x16,
+  /** Its value is the sender's uptime in ms. */
+  probationAnswer: 0x17,
+  /** Tells the representative that the processor which it names has answered the sender steadily. */
+  probationPassed: 0x18,
+} as const
 export type ProbeKind = (typeof Probe)[keyof typeof Probe]
 
 export interface MergeDetect {
@@ -119,10 +133,15 @@ export interface MergeDetect {
   ring: RingId
   /** The kind of probe. Absent in an ordinary merge detect, which announces a ring. */
   probe?: ProbeKind | undefined
+  /** The u32 values that some kinds of probes append. */
+  values?: readonly number[] | undefined
 }
 
-/** Why a node counts as failed before any timeout: its host sent a death notice, refuses datagrams, or is silent. */
-export const EVIDENCE_KINDS = ['exited', 'refused', 'silent'] as const
+/**
+ * Why a node counts as failed before any timeout: its host sent a death notice, refuses datagrams, or is silent; or a
+ * majority has found that it stalls the ring.
+ */
+export const EVIDENCE_KINDS = ['exited', 'refused', 'silent', 'slow'] as const
 export type Evidence = (typeof EVIDENCE_KINDS)[number]
 
 /** A one-way connectivity failure: packets sent by `from` do not reach `to`. */
@@ -131,8 +150,13 @@ export interface BrokenWay {
   readonly to: Processor
 }
 
+/** The bits of `JoinNotes.features`: the probation of failed nodes, and `remove_slow_nodes`. */
+export const Feature = { probation: 1, slowNodes: 2 } as const
+
 /** Extra data that this engine appends to joins on the 3.x wire. It refers to processors in the join's proc list. */
 export interface JoinNotes {
+  /** The extensions that the sender has enabled; see `Feature`. */
+  readonly features?: number
   readonly evidence: ReadonlyMap<Processor, Evidence>
   /** The processors whose joins do not reach the sender. Absent while it is too early to tell. */
   readonly unheard?: readonly Processor[]

@@ -289,6 +289,7 @@ class Generation3 implements WireGeneration {
     into.targetNodeId = this.header.targetNodeId
     into.systemFrom = readU32(buf, off + MERGE_SYSTEM_FROM, this.#little)
     into.probe = PROBES.find(probe => probe === this.header.encapsulated)
+    if (into.probe !== undefined) into.values = readValues(buf, off + MERGE_LENGTH, len - MERGE_LENGTH, this.#little)
     if (into.systemFrom === NOBODY) return false
     return readRing(buf, off + MERGE_RING, this.#little, into.ring)
   }
@@ -390,7 +391,8 @@ class Generation3 implements WireGeneration {
     writeHeader(buf, off, MessageType.mergeDetect, message.probe ?? 0, message.nodeId, message.targetNodeId, little)
     writeU32(buf, off + MERGE_SYSTEM_FROM, message.systemFrom, little)
     writeRing(buf, off + MERGE_RING, message.ring, little)
-    return MERGE_LENGTH
+    if (message.values === undefined) return MERGE_LENGTH
+    return writeNodeIds(buf, off + MERGE_LENGTH, message.values, little) - off
   }
 
   /**
@@ -486,6 +488,12 @@ function readNodeIds(buf: Uint8Array, off: number, count: number, little: boolea
     into[i] = id
   }
   return true
+}
+
+/** Reads the values behind a probe, at most two for each possible processor. */
+function readValues(buf: Uint8Array, off: number, len: number, little: boolean): number[] | undefined {
+  const length = Math.min(Math.floor(len / NODE_ID_LENGTH), 2 * PROCESSOR_COUNT_MAX)
+  return length === 0 ? undefined : Array.from({ length }, (_, i) => readU32(buf, off + i * NODE_ID_LENGTH, little))
 }
 
 function writeNodeIds(buf: Uint8Array, off: number, ids: readonly Processor[], little: boolean): number {

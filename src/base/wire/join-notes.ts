@@ -5,7 +5,7 @@
 //   | magic | hearing | w ways | n x flags, one for | w x ( from u32 | to u32 ) | optional: hash of the death notice,
 //   | u32   | u8      | u8     | each of proc_list  |                           | 16 bytes, and notified, u8
 //
-// `EMPTY_NOTES` are the magic alone.
+// An optional last byte holds the features. `EMPTY_NOTES` are the magic alone.
 
 import { readU32, writeU32 } from './cursor.js'
 import { DEATH_HASH_LENGTH } from './death-notice.js'
@@ -30,10 +30,19 @@ const WAY_LENGTH = 8
 /** The length of the death notice part: its hash, and one byte that is 1 if the sender knows of an accepted notice. */
 const NOTICE_LENGTH = DEATH_HASH_LENGTH + 1
 
-const Flag = { unheard: 1, lastRing: 2, yieldsTo: 4, refused: 8, silent: 16, withoutNotes: 32, exited: 64 } as const
+const Flag = {
+  unheard: 1,
+  lastRing: 2,
+  yieldsTo: 4,
+  refused: 8,
+  silent: 16,
+  withoutNotes: 32,
+  exited: 64,
+  slow: 128,
+} as const
 
 export function notesLengthMax(procs: number): number {
-  return FLAGS + procs + BROKEN_WAYS_MAX * WAY_LENGTH + NOTICE_LENGTH
+  return FLAGS + procs + BROKEN_WAYS_MAX * WAY_LENGTH + NOTICE_LENGTH + 1
 }
 
 /** Writes the notes of a join. Returns their length. */
@@ -46,7 +55,7 @@ export function writeNotes(
 ): number {
   writeU32(buf, off, MAGIC, little)
   if (notes === EMPTY_NOTES) return MAGIC_LENGTH
-  const { unheard, lastRing, yieldsTo, withoutNotes, evidence, relayed, deathNotice } = notes
+  const { unheard, lastRing, yieldsTo, withoutNotes, evidence, relayed, deathNotice, features } = notes
   const flags = new Map<Processor, number>()
   const mark = (processors: readonly Processor[], flag: number): void => {
     for (const processor of processors) flags.set(processor, (flags.get(processor) ?? 0) | flag)
@@ -65,10 +74,13 @@ export function writeNotes(
     writeU32(buf, at + WAY_TO, to, little)
     at += WAY_LENGTH
   }
-  if (deathNotice === undefined) return at - off
-  buf.set(deathNotice.hash, at)
-  buf[at + DEATH_HASH_LENGTH] = deathNotice.isNotified ? 1 : 0
-  return at + NOTICE_LENGTH - off
+  if (deathNotice !== undefined) {
+    buf.set(deathNotice.hash, at)
+    buf[at + DEATH_HASH_LENGTH] = deathNotice.isNotified ? 1 : 0
+    at += NOTICE_LENGTH
+  }
+  if (features !== undefined) buf[at++] = features
+  return at - off
 }
 
 /**
@@ -100,13 +112,17 @@ export function readNotes(
   const hashAt = waysAt + ways * WAY_LENGTH
   const hash = Uint8Array.from(buf.subarray(hashAt, hashAt + DEATH_HASH_LENGTH))
   const isNotified = buf[hashAt + DEATH_HASH_LENGTH] === 1
+  const hasNotice = hashAt + NOTICE_LENGTH <= off + len
+  const featuresAt = hasNotice ? hashAt + NOTICE_LENGTH : hashAt
+  const hasFeatures = hasNotice ? featuresAt < off + len : featuresAt + 1 === off + len
   const notes = {
     evidence,
     lastRing: marked(Flag.lastRing),
     yieldsTo: marked(Flag.yieldsTo),
     withoutNotes: marked(Flag.withoutNotes),
     relayed,
-    ...(hashAt + NOTICE_LENGTH <= off + len ? { deathNotice: { hash, isNotified } } : {}),
+    ...(hasFeatures ? { features: buf[featuresAt]! } : {}),
+    ...(hasNotice ? { deathNotice: { hash, isNotified } } : {}),
   }
   return buf[off + HEARING] === 0 ? notes : { ...notes, unheard: marked(Flag.unheard) }
 }

@@ -34,6 +34,7 @@ export interface TotemTimers {
   readonly usesDeathNotices: boolean
   readonly removesDeadDaemons: boolean
   readonly removesSilentHosts: boolean
+  readonly removesSlowNodes: boolean
 }
 
 const U32_MAX = 0xffffffff
@@ -87,6 +88,7 @@ export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
     usesDeathNotices: settings.text('totem.remove_dead_daemons') !== 'no',
     removesDeadDaemons: yes('remove_dead_daemons'),
     removesSilentHosts: yes('remove_silent_hosts'),
+    removesSlowNodes: yes('remove_slow_nodes'),
   }
 }
 
@@ -160,6 +162,15 @@ export function warnAboutHeartbeat(settings: Settings, timers: TotemTimers): voi
   )
 }
 
+export function warnAboutSlowNodes(settings: Settings, timers: TotemTimers): void {
+  if (!timers.removesSlowNodes) return
+  settings.warn(
+    'totem.remove_slow_nodes removes a node that pauses for 0.3 s. Do not use it with Pacemaker, DLM, sbd or Proxmox, ' +
+      'which would fence that host.',
+    'totem.remove_slow_nodes',
+  )
+}
+
 /** Returns the netmtu. `isLocal` means that the ring uses loopback addresses, so all its nodes are on this host. */
 export function netMtuOf(settings: Settings, transport: Transport, isLocal: boolean): number {
   const given = settings.givenNumber('totem.netmtu')
@@ -196,6 +207,7 @@ export function totemParameters(timers: TotemTimers, netMtu: number, transport: 
     tokenWarningMs: Math.trunc((timers.tokenTimeoutMs * timers.tokenWarningPercent) / 100),
     tokenRetransmitMs: timers.tokenRetransmitMs,
     repeatsEarly: true,
+    delaysReadmission: true,
     holdMs: timers.holdMs,
     joinMs: timers.joinMs,
     consensusMs: timers.consensusMs,
@@ -216,6 +228,7 @@ export function totemParameters(timers: TotemTimers, netMtu: number, transport: 
     usesDeathNotices: timers.usesDeathNotices,
     removesDeadDaemons: timers.removesDeadDaemons,
     removesSilentHosts: timers.removesSilentHosts,
+    removesSlowNodes: timers.removesSlowNodes,
     netMtu,
   }
 }
@@ -281,6 +294,7 @@ export function publishTimers(settings: Settings, timers: TotemTimers, nodes: nu
   )
   settings.note('totem.ring_forwarding', timers.ringForwarding)
   settings.note('totem.remove_silent_hosts', timers.removesSilentHosts ? 'yes' : 'no')
+  settings.note('totem.remove_slow_nodes', timers.removesSlowNodes ? 'yes' : 'no')
   u32('knet_pmtud_interval', settings.number('totem.knet_pmtud_interval'))
   u32('knet_mtu', settings.number('totem.knet_mtu'))
   u32('knet_compression_threshold', settings.number('totem.knet_compression_threshold'))

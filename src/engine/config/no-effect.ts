@@ -66,7 +66,7 @@ function transportRules(settings: Settings, { wire, transport, usesKey }: Choice
     [/^totem\.block_unlisted_ips$/, isMulticast, 'needs transport knet or udpu'],
     [/^totem\.(rrp_|crypto_type$)/, wire === '3', 'needs totem.wire 1.4 or 2.4'],
     [/^(compatibility|totem\.crypto_accept)$/, wire !== '1.4', 'needs totem.wire 1.4'],
-    [/^totem\.remove_(dead_daemons|silent_hosts)$/, wire !== '3', 'needs totem.wire 3'],
+    [/^totem\.remove_(dead_daemons|silent_hosts|slow_nodes)$/, wire !== '3', 'needs totem.wire 3'],
     [/^totem\.rrp_(?!mode)/, rrpMode === 'none', 'totem.rrp_mode is none'],
     [/^totem\.rrp_token_expired_timeout$/, rrpMode !== 'active', 'needs rrp_mode active'],
     [/^totem\.rrp_problem_count_mcast_threshold$/, rrpMode !== 'passive', 'needs rrp_mode passive'],

@@ -11,6 +11,7 @@ import {
   publishTimers,
   totemParameters,
   warnAboutHeartbeat,
+  warnAboutSlowNodes,
 } from './derive.js'
 import { noteKnet, noteLegacyWire, noteNetwork, noteOthers, noteSystem } from './effective.js'
 import { errorText } from './errors.js'
@@ -80,6 +81,7 @@ export function validate(
   checkTransport(settings, network, crypto)
   if (transport === 'iba') checkIba(settings, network)
   warnAboutHeartbeat(settings, timers)
+  warnAboutSlowNodes(settings, timers)
   warnAboutOldKeys(settings, state.services, environment, wire)
   const memberCount = network.memberAddresses[0]?.length ?? 0
   if (settings.legacy) countVotesForPacemaker(settings, state.services, memberCount)

@@ -19,6 +19,7 @@ export function quorumRulesOf(
     return {
       isQuorate,
       votesOf: nodeId => votequorum.votesOf(nodeId),
+      expectedVotes: () => votequorum.state.highestExpected,
       wouldHaveQuorum: nodeIds => votequorum.state.wouldHaveQuorum(nodeIds, nodeId => votequorum.votesOf(nodeId)),
       tieBreaker: () => votequorum.state.tieBreakerNode,
     }

@@ -11,6 +11,7 @@ const EVIDENCE_TEXTS: Readonly<Record<Evidence, string>> = {
   exited: 'its host sent a death notice',
   refused: 'its host refuses packets',
   silent: 'its host does not answer',
+  slow: 'it stalls the ring',
 }
 
 /** Each cause of rejected datagrams is logged at most once in this interval, so a packet flood cannot flood the log. */

@@ -110,6 +110,10 @@ export class Connectivity {
     this.#evidence.set(processor, evidence)
   }
 
+  get evidence(): ReadonlyMap<Processor, Evidence> {
+    return this.#evidence
+  }
+
   /** Whether a processor was declared failed before any timeout during this membership change. */
   get hasEvidence(): boolean {
     return this.#evidence.size > 0

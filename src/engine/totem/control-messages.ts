@@ -87,8 +87,24 @@ export class ControlMessages {
     this.#lower.unicast(this.#wire.nodeIdOf(to), this.#bytes, 0, this.#writeMergeDetect(ring, 0, probe, systemFrom))
   }
 
-  #writeMergeDetect(ring: RingId, targetNodeId: number, probe?: ProbeKind, systemFrom = this.#self): number {
+  sendProbeWith(ring: RingId, to: Processor, probe: ProbeKind, values: readonly number[]): void {
+    const length = this.#writeMergeDetect(ring, 0, probe, this.#self, values)
+    this.#lower.unicast(this.#wire.nodeIdOf(to), this.#bytes, 0, length)
+  }
+
+  multicastProbe(ring: RingId, probe: ProbeKind, values: readonly number[]): void {
+    this.#lower.multicast(this.#bytes, 0, this.#writeMergeDetect(ring, 0, probe, this.#self, values), false)
+  }
+
+  #writeMergeDetect(
+    ring: RingId,
+    targetNodeId: number,
+    probe?: ProbeKind,
+    systemFrom = this.#self,
+    values?: readonly number[],
+  ): number {
     const message = this.#mergeDetect
+    message.values = values
     message.probe = probe
     message.nodeId = this.#nodeId
     message.targetNodeId = targetNodeId

@@ -18,6 +18,8 @@ export interface RingEnvironment {
   readonly upper: TotemUpper
   /** Returns the quorum rules, or undefined if there is no quorum provider and every ring is quorate. */
   readonly quorumRules: () => QuorumRules | undefined
+  /** Whether the coordination services could commit in a ring of these nodes. */
+  readonly servicesHaveMajority: (nodeIds: readonly number[]) => boolean
   /** Returns a uniform random number in [0, 1). */
   readonly random: () => number
   readonly event: (event: TotemEvent) => void

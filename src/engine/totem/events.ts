@@ -26,8 +26,15 @@ export const GATHER_REASONS = {
   daemonDied: { number: 16, text: 'a host refuses packets' },
   hostSilent: { number: 17, text: 'a host does not answer' },
   daemonExited: { number: 18, text: 'a host sent a death notice' },
+  slowNode: { number: 19, text: 'a node stalls the ring' },
+  daemonRestarted: { number: 20, text: 'a member has crashed and restarted' },
+  readmission: { number: 21, text: 'a failed node is readmitted' },
+  settingChanged: { number: 22, text: 'remove_slow_nodes was changed' },
 } as const
 export type GatherReason = keyof typeof GATHER_REASONS
+
+/** How a node's last failure was detected. `restarted`: a new process joined while the old one was still a member. */
+export type FailureCause = Evidence | 'timeout' | 'restarted'
 
 export type TotemEvent =
   | { readonly kind: 'gatherEntered'; readonly reason: GatherReason }
@@ -89,6 +96,42 @@ export type TotemEvent =
   | { readonly kind: 'deathNoticeAccepted'; readonly nodeId: number; readonly isDeferred: boolean }
   /** A death notice did not match the hash that the node announced. */
   | { readonly kind: 'deathNoticeRejected'; readonly nodeId: number }
+  /**
+   * A ring was installed without a node that had stalled the last one for `stallMs`. `cutFrom` lists the members that
+   * had no connection to it, if other members had one.
+   */
+  | {
+      readonly kind: 'slowNodeRemoved'
+      readonly nodeId: number
+      readonly stallMs: number
+      readonly cutFrom: readonly number[]
+    }
+  /** These nodes stall the ring, but stay members, because the others would lack this. Reported once per stall. */
+  | {
+      readonly kind: 'slowNodeKept'
+      readonly nodeIds: readonly number[]
+      readonly lacking: 'quorum' | 'majority' | 'services'
+    }
+  /** `remove_slow_nodes` has no effect in the new ring, because these members do not set it. */
+  | { readonly kind: 'slowNodesUnsupported'; readonly nodeIds: readonly number[] }
+  /** This node has learned from node `by` that it was removed for stalling the ring. */
+  | { readonly kind: 'removedAsSlow'; readonly by: number }
+  /**
+   * A failed node answers again, and must do so steadily for `waitMs`. Reported again each time that wait restarts.
+   * `failures` counts its recent failures, and `restarts` the starts of its daemon since the last one.
+   */
+  | {
+      readonly kind: 'readmissionDelayed'
+      readonly nodeId: number
+      readonly cause: FailureCause
+      readonly failures: number
+      readonly restarts: number
+      readonly waitMs: number
+    }
+  /** A node whose readmission was delayed is a member again, `absentMs` after its removal. */
+  | { readonly kind: 'readmitted'; readonly nodeId: number; readonly absentMs: number }
+  /** Node `by` delays the readmission of this node, until it has answered steadily for `waitMs`. */
+  | { readonly kind: 'keptOut'; readonly by: number; readonly waitMs: number }
   /** The GATHER round was extended, because this node may have missed joins. */
   | { readonly kind: 'doubtsItself'; readonly cause: DoubtCause; readonly waitMs: number }
   /** This node excludes itself in favour of a fully connected set of nodes, because it cannot hear `nodeIds`. */

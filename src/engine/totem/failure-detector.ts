@@ -1,7 +1,7 @@
 // The opt-in failure detectors `remove_dead_daemons: yes` and `remove_silent_hosts` (docs/reference/membership.md). A
 // host without a daemon refuses datagrams (ICMP port unreachable); a host without power or network does not respond at
 // all. In: refusals, received packets and timers. Out: probes and failure verdicts. By default a node only answers,
-// relays and returns the probes of other nodes.
+// relays and returns the probes of other nodes. `remove_slow_nodes` uses the same probes; see stall-watch.ts.
 //
 // Such evidence only makes a node a suspect. The detector then probes it, directly and through other nodes, and
 // circulates the token. Any packet from the suspect clears the suspicion, leaving only the ring's normal timeouts.
@@ -11,11 +11,14 @@ import type { RingEnvironment } from './environment.js'
 import type { Membership } from './membership.js'
 import { neighboursOf } from './neighbours.js'
 import { Relays } from './relays.js'
+import { StallWatch } from './stall-watch.js'
 import type { TokenSamples } from './token-samples.js'
 import type { LifeSigns } from './types.js'
 
 /** The routine probe interval. An idle ring sends nothing for seconds, so probes are needed to trigger refusals. */
 export const PROBE_MS = 100
+/** A neighbour that has been silent for this long has missed a probe. */
+const PROBE_MISSED_MS = PROBE_MS + 10
 /** The interval at which a suspect is probed and re-evaluated. */
 const EXAMINE_MS = 20
 
@@ -47,6 +50,8 @@ export const SILENT_MS = 1000
 interface Peer {
   /** True if the peer sends probes in this ring. */
   watches: boolean
+  /** The time of the peer's last routine probe. */
+  probedAt: number
   /** The earliest time from which silence is counted; Infinity while the node is not monitored. */
   watchedSince: number
   hostAskedAt: number
@@ -71,6 +76,7 @@ interface Peer {
 }
 
 export class FailureDetector {
+  readonly stalls: StallWatch
   readonly #environment: RingEnvironment
   readonly #membership: Membership
   readonly #samples: TokenSamples
@@ -88,6 +94,7 @@ export class FailureDetector {
     this.#environment = environment
     this.#membership = membership
     this.#samples = samples
+    this.stalls = new StallWatch(environment, membership)
   }
 
   /** Restarts the silence measurement, because hosts may not have been pinged under the old parameters. */
@@ -99,11 +106,14 @@ export class FailureDetector {
   /** Restarts the probe timer, because there may be nodes to monitor again. */
   resume(): void {
     const { timers } = this.#environment
-    if (this.#signs !== undefined && !timers.isRunning('probe')) timers.startIn('probe', PROBE_MS)
+    if ((this.#signs !== undefined || this.stalls.isActive) && !timers.isRunning('probe'))
+      timers.startIn('probe', PROBE_MS)
   }
 
   ringInstalled(): void {
     this.#peers.clear()
+    this.stalls.ringInstalled()
+    this.stalls.measured(this.#samples.currentRotationMs)
     this.#relays.ringInstalled(this.#membership.members)
     this.#environment.timers.cancel('probe')
     this.resume()
@@ -114,18 +124,27 @@ export class FailureDetector {
     this.#lastVisit = now
   }
 
-  receiveProbe({ probe, nodeId, systemFrom, ring }: MergeDetect): void {
+  receiveProbe(message: MergeDetect): void {
+    const { probe, nodeId, systemFrom, ring, values = [] } = message
     const membership = this.#membership
     const { messages } = membership
     const { wire, timers } = this.#environment
     const sender = wire.processorOfNode(nodeId)
+    if (probe === Probe.probation) membership.keptOut.probeCame(message)
+    else if (probe === Probe.probationAnswer) membership.readmission.answerCame(message)
+    else if (probe === Probe.probationPassed) membership.readmission.passCame(sender, systemFrom)
+    else if (probe === Probe.stallReport && !membership.expects(sender)) membership.readmission.keepsOut(sender)
     if (!this.#cooperates || !membership.expects(sender) || !membership.expects(systemFrom)) return
     switch (probe) {
       case Probe.routine:
         if (!sameRingId(ring, membership.ring)) break
         this.#peer(sender).watches = true
+        this.#peer(sender).probedAt = timers.now
         this.#relays.probed(sender)
         if (!timers.isRunning('probe')) timers.startIn('probe', 0)
+        break
+      case Probe.stallReport:
+        this.stalls.reportCame(sender, values)
         break
       case Probe.question:
         if (sender === systemFrom) messages.sendProbe(membership.ring, sender, Probe.answer)
@@ -167,10 +186,13 @@ export class FailureDetector {
     const { state, ring, messages } = this.#membership
     if (!this.#cooperates) return
     // Probe back any member that probes this node, because it treats missing probes as evidence of failure.
-    const watched = this.#watched().filter(processor => this.#isEnabled || this.#peers.get(processor)?.watches)
+    const watched = this.#watched().filter(
+      processor => this.#isEnabled || this.stalls.isActive || this.#peers.get(processor)?.watches,
+    )
     if (state === 'operational') {
       if (watched.length === 0) return
       for (const processor of watched) messages.sendProbe(ring, processor, Probe.routine)
+      if (this.stalls.isActive) this.#examineNeighbours(watched)
     }
     timers.startIn('probe', PROBE_MS)
     if (!timers.isRunning('examine')) this.examine()
@@ -301,7 +323,19 @@ export class FailureDetector {
     return longestMs
   }
 
-  // ---- shared by both detectors -------------------------------------------------------------------------------------
+  // ---- slow nodes ---------------------------------------------------------------------------------------------------
+
+  /** Requests the token if a neighbour has missed a probe, because an idle ring would not notice a stall. */
+  #examineNeighbours(neighbours: readonly Processor[]): void {
+    const since = this.#environment.timers.now - PROBE_MISSED_MS
+    if (this.#lastVisit > since) {
+      this.stalls.measured(Math.max(this.#samples.rotationMs, this.#samples.currentRotationMs))
+    } else if (neighbours.some(neighbour => this.#peer(neighbour).probedAt < since)) {
+      this.#membership.messages.sendHoldCancel(this.#membership.ring)
+    }
+  }
+
+  // ---- shared by the detectors --------------------------------------------------------------------------------------
 
   get #isEnabled(): boolean {
     const { removesDeadDaemons, removesSilentHosts } = this.#environment.timers.parameters
@@ -309,7 +343,7 @@ export class FailureDetector {
   }
 
   get #cooperates(): boolean {
-    return this.#isEnabled || this.#environment.timers.parameters.usesDeathNotices
+    return this.#isEnabled || this.stalls.isActive || this.#environment.timers.parameters.usesDeathNotices
   }
 
   /** The transport's liveness information, or undefined if both detectors are disabled. */
@@ -325,7 +359,11 @@ export class FailureDetector {
     const membership = this.#membership
     if (membership.state === 'gather') return membership.candidates().filter(processor => processor !== self)
     if (membership.state !== 'operational') return []
-    return neighboursOf(self, membership.members, member => this.#peers.get(member)?.watches === true)
+    return neighboursOf(
+      self,
+      membership.members,
+      member => this.stalls.isActive || this.#peers.get(member)?.watches === true,
+    )
   }
 
   #ask(signs: LifeSigns, processor: Processor): void {
@@ -343,6 +381,7 @@ export class FailureDetector {
     if (peer === undefined) {
       peer = {
         watches: false,
+        probedAt: Number.NEGATIVE_INFINITY,
         watchedSince: Number.POSITIVE_INFINITY,
         hostAskedAt: Number.NEGATIVE_INFINITY,
         refusals: 0,

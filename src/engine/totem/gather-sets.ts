@@ -39,6 +39,8 @@ export interface Arbiter {
   mayBeOutvoted(processor: Processor): boolean
   /** Whether the two nodes list each other as failed, and `first` did so first. */
   accusedFirst(first: Processor, second: Processor): boolean
+  /** Whether the sender, though not a member, speaks for a majority when it lists this processor as failed. */
+  isMajorityVerdict?(processor: Processor): boolean
 }
 
 const NO_ARBITER: Arbiter = { largestSet: () => [], mayBeOutvoted: () => false, accusedFirst: () => false }
@@ -260,6 +262,10 @@ export class GatherSets {
         this.#fail(processor, current && processor !== sender ? { kind: 'told', by: sender } : SILENT)
       }
     } else if (!failedWithin) {
+      for (const processor of join.failedList) {
+        // rule: rejoining-node-accepts-verdicts
+        if (arbiter.isMajorityVerdict?.(processor)) this.#fail(processor, SILENT)
+      }
       // With unequal votes, a single non-member can displace a member. The best set then spans two rings, and its nodes
       // agree on the exclusions only if they accept each other's failed lists.
       const largest = arbiter.largestSet()

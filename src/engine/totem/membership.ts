@@ -15,6 +15,7 @@ import {
   createCommitToken,
   createOrfToken,
   createRingId,
+  type Evidence,
   type Join,
   type JoinNotes,
   type McastHeader,
@@ -25,17 +26,22 @@ import {
 } from '../../base/wire/generation.js'
 import { Accusations } from './accusations.js'
 import { fillCommitEntry, isAgreedProposal, isComplete, proposeRing } from './commit-token.js'
-import { Connectivity } from './connectivity.js'
+import { Connectivity, JOINS_BEFORE_NOTES } from './connectivity.js'
 import { ControlMessages } from './control-messages.js'
 import type { RingEnvironment } from './environment.js'
-import { CONTINUOUS_GATHER_MAX, type GatherReason } from './events.js'
+import { CONTINUOUS_GATHER_MAX, type FailureCause, type GatherReason } from './events.js'
 import { GatherSets } from './gather-sets.js'
 import { JoinPace } from './join-pace.js'
+import { KeptOut } from './kept-out.js'
+import { Majority } from './majority.js'
 import type { Ordering } from './ordering.js'
 import { OtherRings } from './other-rings.js'
 import { Outsiders } from './outsiders.js'
 import { PauseDetector } from './pause-detector.js'
+import { PeerFeatures } from './peer-features.js'
+import { Readmission } from './readmission.js'
 import { Recovery } from './recovery.js'
+import { Restarts } from './restarts.js'
 import { RingSequence } from './ring-sequence.js'
 import { seqNext } from './sequence.js'
 import { type ConfigurationChange, ringIdentity, type TotemState } from './types.js'
@@ -64,6 +70,11 @@ export class Membership {
   readonly messages: ControlMessages
   readonly otherRings: OtherRings
   readonly pauses = new PauseDetector()
+  readonly features: PeerFeatures
+  readonly majority: Majority
+  readonly readmission: Readmission
+  readonly keptOut: KeptOut
+  readonly #restarts: Restarts
   readonly #environment: RingEnvironment
   readonly #ordering: Ordering
   readonly #self: Processor
@@ -136,10 +147,16 @@ export class Membership {
       connectivity: this.#connectivity,
       outsiders: this.#outsiders,
       members: () => this.#members,
+      wasKeptOutBy: processor => this.keptOut.wasBy(processor),
       keepsQuorumWith: processors => this.keepsQuorumWith(processors),
     })
     this.messages = new ControlMessages(environment)
     this.otherRings = new OtherRings(environment, this, this.#sets, this.#outsiders)
+    this.features = new PeerFeatures(environment)
+    this.majority = new Majority(environment)
+    this.readmission = new Readmission(environment, this)
+    this.keptOut = new KeptOut(environment, this)
+    this.#restarts = new Restarts(environment, this)
   }
 
   get state(): TotemState {
@@ -168,6 +185,27 @@ export class Membership {
   /** In GATHER, returns the candidate members of the next ring, including this node. */
   candidates(): Processor[] {
     return this.#sets.candidates()
+  }
+
+  /** Returns the candidates, without those whose joins are overdue. */
+  responsiveCandidates(): Processor[] {
+    const isDue = this.#state === 'gather' && this.#connectivity.joinsPassed >= JOINS_BEFORE_NOTES
+    return isDue ? this.#connectivity.heardAmong(this.candidates()) : this.candidates()
+  }
+
+  /** The processors that were declared failed before any timeout in this membership change. */
+  get evidence(): ReadonlyMap<Processor, Evidence> {
+    return this.#connectivity.evidence
+  }
+
+  get installedSequence(): number {
+    return this.#oldRing.seq
+  }
+
+  /** Whether to ignore a non-member, because it is on probation or keeps this node out. */
+  ignores(processor: Processor, invitesThisNode = false): boolean {
+    if (this.#sets.proc.has(processor)) return false
+    return this.readmission.keepsOut(processor) || (!invitesThisNode && this.keptOut.isBy(processor))
   }
 
   /** In GATHER, whether more than half of the consensus timeout has passed. */
@@ -209,6 +247,7 @@ export class Membership {
     this.ring.seq = ringSequence + 1
     this.#ringSeq.adopted(this.ring.seq)
     this.restartPauses()
+    this.keptOut.started()
     this.#connectivity.changeBegan()
     this.enterGather('interfaceChange')
   }
@@ -232,6 +271,8 @@ export class Membership {
       this.#lostRings = (this.#lostRings + 1) % LOST_RINGS_COUNTED
     }
     this.#sets.proc.add(this.#self)
+    // rule: needed-node-joins-next-ring
+    for (const processor of this.readmission.needed()) this.#sets.admit(processor)
     this.#holdNames(false)
     if (announced) this.announceJoin()
     timers.startIn('join', timers.parameters.joinMs)
@@ -271,7 +312,7 @@ export class Membership {
   sendJoin(): void {
     this.#pace.sent()
     const notes = this.#watcher.completeNotes(this.#connectivity.notes(this.#sets.proc, this.#members))
-    this.messages.sendJoin(this.#sets, this.#ringSeq.forJoins(this.ring.seq), notes)
+    this.messages.sendJoin(this.#sets, this.#ringSeq.forJoins(this.ring.seq), this.features.completeNotes(notes))
   }
 
   receiveJoin(join: Join): void {
@@ -279,6 +320,12 @@ export class Membership {
     if (this.#discardAfterPause()) return
     if (join.systemFrom === 0 || join.procList.length + join.failedList.length === 0) return
     this.#ringSeq.heard(join.ringSeq)
+    this.readmission.joinCame(join)
+    if (this.ignores(join.systemFrom, join.procList.includes(this.#self))) return
+    const isRemoved = join.notes?.evidence.get(this.#self) === 'slow' && join.ringSeq >= this.#oldRing.seq
+    if (isRemoved && this.withdraw(join.systemFrom)) return
+    this.features.joinCame(join)
+    if (this.#restarts.rejects(join)) return
     if (this.#sets.proc.has(join.systemFrom)) {
       this.#accusations.joinCame(join)
       this.#connectivity.joinCame(join)
@@ -397,6 +444,40 @@ export class Membership {
   daemonsDied(processors: readonly Processor[], evidence: 'exited' | 'refused'): void {
     this.#verdicts.failDead(processors, evidence)
     this.#announceVerdict(evidence === 'exited' ? 'daemonExited' : 'daemonDied')
+  }
+
+  /** Declares processors failed because a majority has found that they stall the ring. */
+  removeSlow(processors: readonly Processor[]): void {
+    this.#verdicts.failDead(processors, 'slow')
+    this.#announceVerdict('slowNode')
+  }
+
+  removeRestarted(processor: Processor): void {
+    this.#sets.failProved([processor])
+    this.#announceVerdict('daemonRestarted')
+  }
+
+  /**
+   * Forms a ring of this node alone, because node `by` has removed it as slow. It thus gives up its quorum at once, and
+   * sends no join that lists a healthy node as failed. Returns false if `by` is not in this node's ring.
+   */
+  withdraw(by: Processor): boolean {
+    const { timers, event, wire } = this.#environment
+    if (!timers.parameters.removesSlowNodes || !this.expects(by) || this.#failedToReceive) return false
+    event({ kind: 'removedAsSlow', by: wire.nodeIdOf(by) })
+    this.enterGather('slowNode', false)
+    const others = this.candidates().filter(processor => processor !== this.#self)
+    this.keptOut.expect(others)
+    this.#sets.failProved(others)
+    this.#proposeRing()
+    return true
+  }
+
+  /** Starts a ring with these failed nodes. Returns false if all are already known in this round. */
+  readmit(processors: readonly Processor[]): boolean {
+    const added = processors.filter(processor => !this.#sets.proc.has(processor) && this.#sets.admit(processor))
+    if (added.length > 0) this.enterGather('readmission')
+    return added.length > 0
   }
 
   /** Handles hosts that do not respond at all. It is called repeatedly while they stay silent. */
@@ -693,6 +774,11 @@ export class Membership {
     const cDaemons = this.#connectivity.cDaemonsHeard().filter(processor => !this.#announcedLeave.has(processor))
     this.#outsiders.ringInstalled(this.#members, this.#sets.grounds, cDaemons, timers.now, timers.roundMs)
     if (this.#outsiders.someAbsent) timers.startCall()
+    this.majority.ringInstalled(this.#members.length, this.#announcedLeave.size)
+    this.readmission.ringInstalled(this.#failures(left))
+    this.keptOut.ringInstalled(this.#members)
+    this.features.ringInstalled(this.#members)
+    this.#restarts.ringInstalled()
     this.#sets.installed(this.#members, this.ring.seq)
     this.#holdNames(true)
 
@@ -722,6 +808,20 @@ export class Membership {
       unannounced,
     })
     observer?.entered?.('operational', '')
+  }
+
+  /** Returns the members and candidates that have failed in this membership change, and how that was detected. */
+  #failures(left: readonly Processor[]): Map<Processor, FailureCause> {
+    const failures = new Map<Processor, FailureCause>()
+    const heard = this.#connectivity.heardAmong([...this.#sets.failed])
+    for (const processor of [...left, ...this.#sets.failed]) {
+      // A candidate that was running, and only disagreed, has not failed.
+      const timedOut = this.#sets.failed.has(processor) && (left.includes(processor) || !heard.includes(processor))
+      const cause = this.#restarts.has(processor) ? 'restarted' : this.evidence.get(processor)
+      if ((timedOut || cause !== undefined) && !this.#announcedLeave.has(processor))
+        failures.set(processor, cause ?? 'timeout')
+    }
+    return failures
   }
 
   #configured(change: ConfigurationChange): void {

@@ -26,6 +26,7 @@ export class OtherRings {
     const { timers, stats } = this.#environment
     const { state, ring, members } = this.#membership
     const sender = mcast.systemFrom
+    if (this.#membership.ignores(sender)) return
     if (state === 'gather') {
       this.#admitInGather(sender, 'foreignMessageInGather')
     } else if (
@@ -43,7 +44,7 @@ export class OtherRings {
     const { stats, wire, timers } = this.#environment
     const membership = this.#membership
     stats.memb_merge_detect_rx++
-    if (sameRingId(ring, membership.ring)) return
+    if (sameRingId(ring, membership.ring) || membership.ignores(systemFrom)) return
     if (membership.state === 'gather') {
       this.#admitInGather(systemFrom, 'mergeInGather')
     } else if (membership.state === 'operational') {

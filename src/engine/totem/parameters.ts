@@ -44,6 +44,10 @@ export interface TotemParameters {
   readonly removesDeadDaemons: boolean
   /** If true, a node whose host does not respond for one second is declared failed. */
   readonly removesSilentHosts: boolean
+  /** If true on all members, a majority removes a node that stalls the ring. */
+  readonly removesSlowNodes: boolean
+  /** If true on all members, a failed node must answer steadily before it is readmitted (see readmission.ts). */
+  readonly delaysReadmission: boolean
   /** Largest frame that a link carries, in bytes; packing leaves room for the headers (spec: totem 6.3). */
   readonly netMtu: number
 }
@@ -72,5 +76,7 @@ export const DEFAULT_TOTEM_PARAMETERS: TotemParameters = {
   usesDeathNotices: false,
   removesDeadDaemons: false,
   removesSilentHosts: false,
+  removesSlowNodes: false,
+  delaysReadmission: false,
   netMtu: 1500,
 }

@@ -5,6 +5,10 @@
 /** A timer that fires later than this shows that the process did not run. */
 const LATE_MS = 50
 
+/** A single pause is an incident, and is remembered briefly. Repeated pauses describe the host. */
+const SINGLE_PAUSE_KEPT_MS = 3000
+const REPEATED_PAUSE_KEPT_MS = 10_000
+
 export type DoubtCause = 'paused' | 'overflow'
 
 export class SelfDoubt {
@@ -12,6 +16,7 @@ export class SelfDoubt {
   cause: DoubtCause = 'paused'
   readonly #droppedInput: () => number
   #dropped = 0
+  #pauses: readonly { readonly endedAt: number; readonly ms: number }[] = []
   #lastGap = Number.NEGATIVE_INFINITY
 
   /** `droppedInput`: a counter that changes whenever the socket drops a datagram. */
@@ -21,7 +26,16 @@ export class SelfDoubt {
 
   /** Records that a timer fired `lateMs` after its deadline. */
   woke(now: number, lateMs: number): void {
-    if (lateMs > LATE_MS) this.#noteGap(now, 'paused')
+    if (lateMs <= LATE_MS) return
+    this.#noteGap(now, 'paused')
+    const kept = this.#pauses.filter(({ endedAt }) => now - endedAt < REPEATED_PAUSE_KEPT_MS)
+    this.#pauses = [...kept, { endedAt: now, ms: lateMs }].sort((a, b) => b.ms - a.ms)
+  }
+
+  /** Returns the length of this node's own recent pauses, in ms, or 0 if there were none. */
+  recentPauseMs(now: number): number {
+    const [longest, second] = this.#pauses.filter(({ endedAt }) => now - endedAt < REPEATED_PAUSE_KEPT_MS)
+    return longest !== undefined && now - longest.endedAt < SINGLE_PAUSE_KEPT_MS ? longest.ms : (second?.ms ?? 0)
   }
 
   /** Checks for dropped datagrams, which costs a system call. An overflow is dated to the first check that sees it. */

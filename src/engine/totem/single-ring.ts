@@ -64,6 +64,8 @@ export interface SingleRingOptions {
   readonly upper: TotemUpper
   /** Returns the quorum rules. If it is omitted or returns undefined, every ring is quorate. */
   readonly quorumRules?: () => QuorumRules | undefined
+  /** Whether the coordination services could commit in a ring of these nodes. If it is omitted, they always can. */
+  readonly servicesHaveMajority?: (nodeIds: readonly number[]) => boolean
   /** Returns a uniform random number in [0, 1). */
   readonly random: () => number
   readonly event: (event: TotemEvent) => void
@@ -140,6 +142,7 @@ export class SingleRing {
       lower,
       upper,
       quorumRules: options.quorumRules ?? (() => undefined),
+      servicesHaveMajority: options.servicesHaveMajority ?? (() => true),
       random,
       event: this.#event,
       observer,
@@ -154,6 +157,7 @@ export class SingleRing {
     this.#membership = new Membership(environment, this.#ordering, {
       gatherEntered: () => {
         this.#detector.resume()
+        this.#detector.stalls.gatherEntered()
         this.#notices.gatherEntered()
       },
       ringInstalled: () => {
@@ -213,7 +217,7 @@ export class SingleRing {
    */
   setParameters(now: number, parameters: TotemParameters): void {
     this.#timers.now = now
-    const { netMtu, heartbeatMs } = this.#timers.parameters
+    const { netMtu, heartbeatMs, removesSlowNodes } = this.#timers.parameters
     this.#timers.parameters = { ...parameters, netMtu, heartbeatMs }
     this.#ordering.setLimits(parameters)
     if (!this.#running) return
@@ -222,6 +226,9 @@ export class SingleRing {
     // The pause detector ticks five times per token timeout. With a shorter timeout, the time since the last tick at
     // the old rate would look like a pause.
     this.#membership.restartPauses()
+    // The other members learn the setting from this node's joins.
+    if (parameters.removesSlowNodes !== removesSlowNodes && this.#wire.behaviour.hasNotes)
+      this.#membership.enterGather('settingChanged')
   }
 
   get tokenTimeoutMs(): number {
@@ -285,7 +292,8 @@ export class SingleRing {
           if (state === 'gather') membership.sendJoin()
           break
         case 'consensus':
-          if (state === 'gather' && !this.#notices.extendsRound()) membership.consensusTimeout()
+          if (state !== 'gather' || this.#notices.extendsRound() || this.#detector.stalls.extendsRound()) break
+          membership.consensusTimeout()
           break
         case 'merge':
           if (state === 'operational') membership.messages.sendMergeDetect(membership.ring, 0)
@@ -298,6 +306,12 @@ export class SingleRing {
           break
         case 'probe':
           this.#detector.probe()
+          break
+        case 'stall':
+          this.#detector.stalls.examine()
+          break
+        case 'probation':
+          membership.readmission.probe()
           break
         case 'examine':
           this.#detector.examine()
@@ -611,6 +625,7 @@ export class SingleRing {
     timers.startToken()
     timers.startTokenRetransmit()
     this.#ordering.repeats.tokenPassed()
+    this.#detector.stalls.tokenPassed(hold.isHeld)
     if (hold.isHeld && this.#membership.isRepresentative) {
       this.#event(TOKEN_HELD)
       timers.startIn('hold', timers.parameters.holdMs)
@@ -625,6 +640,7 @@ export class SingleRing {
     this.stats.token_hold_cancel_rx++
     if (!sameRingId(this.#holdCancel.ring, this.#membership.ring)) return
     hold.cancel()
+    this.#detector.stalls.tokenRequested()
     if (this.state === 'gather' || copy.isEmpty) return
     repeats.holdCancelled(this.#holdCancel.nodeId)
     if (!this.#membership.isRepresentative) return

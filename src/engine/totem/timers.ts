@@ -21,6 +21,8 @@ export const TIMER_NAMES = [
   'heartbeat',
   'probe',
   'examine',
+  'stall',
+  'probation',
 ] as const
 export type TimerName = (typeof TIMER_NAMES)[number]
 

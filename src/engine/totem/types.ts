@@ -46,6 +46,8 @@ export interface LifeSigns {
   /** Pings the node's host, whose kernel responds even while the daemon is paused. */
   askHost(nodeId: number): void
   hostAnsweredAt(nodeId: number): number
+  /** The latest time at which libknet would have brought up a link to the node, since its last outage. */
+  libknetUpAt?(nodeId: number): number
   /** Whether datagrams are waiting to be read, in which case the times above may be stale. */
   hasUnread(): boolean
 }
@@ -63,6 +65,8 @@ export interface QuorumRules {
   /** Whether this node has quorum now. */
   isQuorate(): boolean
   votesOf(nodeId: number): number
+  /** The votes of the whole cluster, if the provider knows them. */
+  expectedVotes?(): number
   /** Whether a ring of exactly these nodes would have quorum. */
   wouldHaveQuorum(nodeIds: readonly number[]): boolean
   /** The node whose side wins an even split, if there is one. */

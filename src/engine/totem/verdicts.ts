@@ -24,6 +24,8 @@ export interface VerdictParts {
   readonly outsiders: Outsiders
   /** Returns the members of the last installed ring. */
   readonly members: () => readonly Processor[]
+  /** Whether a node has kept this node out of its ring lately. */
+  readonly wasKeptOutBy: (processor: Processor) => boolean
   readonly keepsQuorumWith: (processors: readonly Processor[]) => boolean
 }
 
@@ -65,7 +67,7 @@ export class Verdicts {
   /** Merges a join into the sets. */
   absorb(join: Join): JoinEffect {
     const { self, timers, wire, event } = this.#environment
-    const { sets, accusations, connectivity, outsiders, members } = this.#parts
+    const { sets, accusations, connectivity, outsiders, members, wasKeptOutBy } = this.#parts
     const { failed } = sets
     const known = failed.size
     const sender = join.systemFrom
@@ -76,6 +78,9 @@ export class Verdicts {
       mayBeOutvoted: processor =>
         connectivity.votesDecide(sets.proc) && connectivity.partedFrom(processor, sets.proc).length > 0,
       accusedFirst: (first, second) => accusations.accusedFirst(first, second),
+      isMajorityVerdict: processor =>
+        join.procList.includes(self) &&
+        (join.notes?.evidence.get(processor) === 'slow' || (wasKeptOutBy(sender) && !members().includes(processor))),
     })
     if (!wasFailed && failed.has(sender)) outsiders.refusalBelieved(sender, timers.now, timers.parameters.joinMs)
     if (failed.size === known) return effect
@@ -100,7 +105,7 @@ export class Verdicts {
     this.#environment.event({ kind: 'silentProcessors', nodeIds: this.#nodeIds(this.#parts.sets.failSilent()) })
   }
 
-  /** Marks processors whose daemon has died as failed. Members of the last ring accept this, including C daemons. */
+  /** Marks processors as failed on direct evidence. Members of the last ring accept this, including C daemons. */
   failDead(processors: readonly Processor[], evidence: Evidence): void {
     this.#parts.sets.failProved(processors)
     this.#noteEvidence(processors, evidence, this.#environment.self)

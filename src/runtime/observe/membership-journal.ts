@@ -69,7 +69,12 @@ interface Change {
   state: FormingRing['state']
 }
 
-const EVIDENCE_GROUNDS = { exited: 'deathNotice', refused: 'hostRefuses', silent: 'hostUnanswering' } as const
+const EVIDENCE_GROUNDS = {
+  exited: 'deathNotice',
+  refused: 'hostRefuses',
+  silent: 'hostUnanswering',
+  slow: 'stallsRing',
+} as const
 
 export class MembershipJournal {
   /** The kept records, newest first. */

@@ -31,6 +31,8 @@ export interface Ground {
     | 'hostRefuses'
     /** Node `by` has seen that the hosts of these nodes answer nothing. */
     | 'hostUnanswering'
+    /** Node `by` has seen that these nodes stall the ring. */
+    | 'stallsRing'
     /**
      * This node withdrew from the ring so that the others can stay together, because it receives nothing from the nodes
      * in `nodes`.

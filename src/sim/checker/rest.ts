@@ -59,7 +59,7 @@ export function quietOf(totem: TotemParameters, conditions: NetworkConditions, c
   const merges = times(totem.mergeMs)
   const calls = members * (hosts - members) * times((totem.tokenTimeoutMs + totem.consensusMs) / CALLS_PER_ROUND)
   // Each member is probed by both neighbours. A passive member also gets liveness queries, at a lower rate.
-  const watches = totem.removesDeadDaemons || totem.removesSilentHosts
+  const watches = totem.removesSlowNodes || totem.removesDeadDaemons || totem.removesSilentHosts
   const probes = watches ? 2 * (members + (totem.removesSilentHosts ? passive : 0)) * times(PROBE_MS) : 0
   return {
     safeMs: ROTATIONS_TO_SAFE * rotationMs,

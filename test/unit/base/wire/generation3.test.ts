@@ -446,11 +446,27 @@ describe('3.x records survive encoding and decoding', () => {
 
   it('merge detections', () => {
     const probe = fc.constantFrom(undefined, ...Object.values(Probe))
+    const values = fc.option(fc.array(node, { minLength: 1 }), { nil: undefined })
     fc.assert(
-      fc.property(record({ ...sender, systemFrom: node, ring, probe }), off, wire, (m, at, w) => {
-        const write = (buf: Uint8Array, o: number) => w.writeMergeDetect(m, buf, o)
-        check(2, m, at, 29, write, createMergeDetect, (r, b, o, l, into) => r.readMergeDetect(b, o, l, into), w)
-      }),
+      fc.property(
+        record({ ...sender, systemFrom: node, ring, probe, values }),
+        off,
+        wire,
+        ({ values, ...plain }, at, w) => {
+          const m: ReturnType<typeof createMergeDetect> = plain.probe === undefined ? plain : { ...plain, values }
+          const write = (buf: Uint8Array, o: number) => w.writeMergeDetect(m, buf, o)
+          check(
+            2,
+            m,
+            at,
+            29 + 4 * (m.values?.length ?? 0),
+            write,
+            createMergeDetect,
+            (r, b, o, l, into) => r.readMergeDetect(b, o, l, into),
+            w,
+          )
+        },
+      ),
     )
   })
 

@@ -25,6 +25,7 @@ describe('timers', () => {
       ...DEFAULT_TOTEM_PARAMETERS,
       windowOffer: 300,
       repeatsEarly: true,
+      delaysReadmission: true,
       usesDeathNotices: true,
       removesDeadDaemons: false,
     })

@@ -1,0 +1,88 @@
+// The probation of one failed node: how long it must answer before it is readmitted, and whether it has. In: its
+// answers to probes. Out: whether it has passed. readmission.ts sends the probes, and knows the exceptions.
+
+import type { Processor } from '../../base/wire/generation.js'
+import type { FailureCause } from './events.js'
+
+/** The longest wait by default. With the time to notice the node, it is back within 10 s of when C would admit it. */
+export const WAIT_MAX_MS = 7000
+/** The first wait after a removal by `remove_slow_nodes`. It doubles with each failure. */
+const SLOW_WAIT_MS = 1000
+/** A slow node that has answered for this long is readmitted, even if it never did so steadily. */
+export const SLOW_WAIT_MAX_MS = 58_000
+/** The longest gap between the steady answers of a slow node. It is below the pause that removes a node. */
+const SLOW_GAP_MS = 150
+
+export class Probation {
+  readonly cause: FailureCause
+  readonly beganAt: number
+  readonly waitMs: number
+  /** The longest gap between steady answers. */
+  readonly gapMs: number
+  /** When each other member last reported that the node has passed. Only the representative gets these reports. */
+  readonly passedAt = new Map<Processor, number>()
+  /** When any datagram last arrived from the node. */
+  heardAt: number
+  /** The number of times that the node's daemon was seen to have restarted. */
+  restarts = 0
+  isOver = false
+  #answeredAt = Number.NEGATIVE_INFINITY
+  #steadySince = Number.POSITIVE_INFINITY
+  #answeringSince = Number.POSITIVE_INFINITY
+  readonly #lastSeenAt: number
+  readonly #tokenTimeoutMs: number
+
+  /** `failures` includes the one that starts this probation. `lastSeenAt` is when the node was last known to run. */
+  constructor(now: number, cause: FailureCause, failures: number, tokenTimeoutMs: number, lastSeenAt: number) {
+    this.cause = cause
+    this.beganAt = now
+    this.heardAt = now
+    this.#lastSeenAt = lastSeenAt
+    this.#tokenTimeoutMs = tokenTimeoutMs
+    this.waitMs = Math.round(waitMsOf(cause, /* rule: probation-grows */ failures, tokenTimeoutMs))
+    // By default, a node is as steady as a knet link must be to stay up.
+    this.gapMs = cause === 'slow' ? SLOW_GAP_MS : tokenTimeoutMs / 2
+  }
+
+  get hasAnswered(): boolean {
+    return Number.isFinite(this.#answeredAt)
+  }
+
+  /**
+   * Records an answer. `attentiveMs` is how long this node has been listening without a gap. Returns true if the wait
+   * starts, or starts again.
+   */
+  answered(now: number, uptimeMs: number, attentiveMs: number): boolean {
+    const gapMs = now - this.#answeredAt
+    const hasRestarted = now - uptimeMs > Math.max(this.#lastSeenAt, this.#answeredAt)
+    // rule: probation-needs-steady-answers
+    const isInterrupted = hasRestarted || Math.min(gapMs, attentiveMs) > this.gapMs
+    const starts = isInterrupted || !this.hasAnswered
+    if (hasRestarted) this.restarts++
+    if (gapMs > 2 * this.#tokenTimeoutMs) this.#answeringSince = now
+    if (starts) this.#steadySince = now
+    this.#answeredAt = now
+    this.heardAt = now
+    return starts
+  }
+
+  hasAnsweredSince(time: number): boolean {
+    return this.#answeredAt >= time
+  }
+
+  /** Whether the node has answered steadily for the whole wait, which starts no earlier than `from`. */
+  hasPassed(from: number): boolean {
+    return this.#answeredAt - Math.max(from, this.#steadySince) >= this.waitMs
+  }
+
+  get hasReachedLimit(): boolean {
+    return this.#answeredAt - this.#answeringSince >= SLOW_WAIT_MAX_MS
+  }
+}
+
+function waitMsOf(cause: FailureCause, failures: number, tokenTimeoutMs: number): number {
+  if (cause === 'slow') return Math.min(SLOW_WAIT_MAX_MS, SLOW_WAIT_MS * 2 ** (failures - 1))
+  // A crash that was noticed at once has cost the others little.
+  const steps = cause === 'exited' || cause === 'refused' ? failures - 2 : failures - 1
+  return Math.min(WAIT_MAX_MS, (tokenTimeoutMs / 4) * 3 ** steps)
+}

@@ -1,0 +1,74 @@
+// When a failed node becomes a member again, with default settings and timers.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Fault } from '../../src/sim/faults.js'
+import { defaultTimers } from '../../src/sim/scenario.js'
+import { assertBetween, at, LONG, pause, powerOff, repeat, timesOf, watch } from '../support/sim/sick-cluster.js'
+import { eventsOf } from '../support/sim/watched-cluster.js'
+
+const TOKEN_MS = defaultTimers(3).tokenTimeoutMs
+const leave = (host: number, forMs: number): Fault => ({ kind: 'leave', host, forMs })
+/** Node 3 fails three times, and waits for its readmission from 50 s to 57 s. */
+const OFFENDER = repeat(powerOff(2, 10_000), 3, 20_000)
+
+describe('a failed node', () => {
+  it('waits longer after each failure, but less than 10 s', () => {
+    const seen = watch({ nodes: 3 }, repeat(powerOff(2, 10_000), 4, 20_000), 80_000)
+    assert.deepEqual(
+      timesOf(seen, 'joined', 3).map(ms => Math.round((ms % 10_000) / 1000)),
+      [1, 3, 7, 7],
+    )
+    assert.deepEqual(
+      eventsOf(seen, 'keptOut').map(({ waitMs }) => waitMs),
+      [913, 2738, 7000, 7000],
+    )
+  })
+
+  it('is forgiven after a minute as a member', () => {
+    const seen = watch({ nodes: 3 }, repeat(powerOff(2, 10_000), 2, 80_000), 95_000)
+    assertBetween(timesOf(seen, 'joined', 3)[1], 90_900, 91_400)
+  })
+
+  it('is back no sooner than a link of libknet would be up', () => {
+    for (const fault of [powerOff(2, 10_000), pause(2, 10_000)]) {
+      const [backMs] = timesOf(watch({ nodes: 3, links: 1 }, [fault], 20_000), 'joined', 3)
+      assertBetween(backMs, 10_000 + 0.75 * TOKEN_MS, 15_500)
+    }
+  })
+
+  it('stays out of the ring in a crash loop, even if it restarts before the timeouts', () => {
+    for (const network of [{}, { links: 1 }]) {
+      const seen = watch({ nodes: 3, ...network }, repeat(powerOff(2, 1000), 12, 2500), 29_000)
+      assert.ok(timesOf(seen, 'joined', 3).length <= 1)
+      assert.deepEqual(seen.rings.get(1), [1, 2])
+      assert.ok(eventsOf(seen, 'readmissionDelayed').at(-1)!.restarts >= 8)
+    }
+  })
+
+  it('does not wait after a clean stop', () => {
+    const seen = watch({ nodes: 3 }, [...OFFENDER, at(51_000, leave(2, 500)), at(53_000, leave(2, 500))], 55_000)
+    assertBetween(timesOf(seen, 'joined', 3)[2], 51_500, 52_000)
+    assertBetween(timesOf(seen, 'joined', 3)[3], 53_500, 54_000)
+  })
+
+  it('does not wait if quorum needs it', () => {
+    const seen = watch({ nodes: 3 }, [...OFFENDER, at(49_000, leave(1, LONG))], 55_000)
+    assertBetween(timesOf(seen, 'joined', 3)[2], 50_000, 50_500)
+  })
+
+  it('takes the place of a member that stops or fails, so that quorum is never lost', () => {
+    for (const fault of [leave(1, LONG), powerOff(1), { kind: 'crash', host: 1, forMs: LONG } as const]) {
+      const seen = watch({ nodes: 3 }, [...OFFENDER, at(51_000, fault)], 61_000)
+      assert.deepEqual(seen.rings.get(1), [1, 3], fault.kind)
+      assert.ok(!seen.lostQuorum.includes(1), fault.kind)
+      assertBetween(timesOf(seen, 'left', 2)[0], 51_000, fault.kind === 'leave' ? 51_300 : 59_500)
+    }
+  })
+
+  it('is not kept out of a ring with a C daemon', () => {
+    const seen = watch({ nodes: 3, passive: [1] }, OFFENDER, 55_000)
+    assertBetween(timesOf(seen, 'joined', 3)[2], 50_000, 50_500)
+    assert.deepEqual(eventsOf(seen, 'keptOut'), [])
+  })
+})

@@ -1,0 +1,153 @@
+// `remove_slow_nodes` with the default timers: which nodes are removed, how soon, and when they return.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
+import {
+  assertBetween,
+  at,
+  cut,
+  hosts,
+  LONG,
+  pause,
+  powerOff,
+  repeat,
+  timesOf,
+  watch as watchSick,
+} from '../support/sim/sick-cluster.js'
+import { eventsOf, type Seen, type Setting } from '../support/sim/watched-cluster.js'
+
+const BUSY = { gapMs: 60 }
+
+function watch(setting: Setting, faults: readonly (Fault | ScheduledFault)[], watchMs: number): Seen {
+  return watchSick({ ...setting, totem: { removesSlowNodes: true, ...setting.totem } }, faults, watchMs)
+}
+
+function assertRemoved(seen: Seen, nodes: number, gone: readonly number[], withinMs = 400): void {
+  const others = hosts(nodes).flatMap(host => (gone.includes(host) ? [] : host + 1))
+  for (const nodeId of others) assert.deepEqual(seen.rings.get(nodeId), others, `node ${nodeId}`)
+  for (const host of gone) assertBetween(timesOf(seen, 'left', host + 1, others[0]).at(-1), 200, withinMs)
+  assert.deepEqual(
+    seen.lostQuorum.filter(nodeId => others.includes(nodeId)),
+    [],
+  )
+}
+
+describe('a node that stalls the ring', () => {
+  it('is removed in about 0.3 s, at any size and position', () => {
+    for (const nodes of [3, 5, 24]) {
+      for (const host of nodes > 3 ? [nodes - 2] : hosts(nodes)) {
+        assertRemoved(watch({ nodes, seed: host + 1 }, [pause(host)], 1000), nodes, [host], 450)
+      }
+    }
+    for (const links of [1, 2]) assertRemoved(watch({ nodes: 3, links, ...BUSY }, [powerOff(0)], 1000), 3, [0], 320)
+  })
+
+  it('is removed together with a second one', () => {
+    assertRemoved(watch({ nodes: 5 }, [pause(0), powerOff(1)], 1000), 5, [0, 1], 450)
+  })
+
+  it('is removed if it freezes while a ring is forming', () => {
+    for (const afterMs of [0.3, 0.8, 1.5, 2.5, 4]) {
+      assertRemoved(watch({ nodes: 3 }, [{ kind: 'interface', host: 1 }, at(afterMs, pause(0))], 1000), 3, [0], 450)
+    }
+  })
+
+  it('is removed if it only sends, or only receives', () => {
+    assertRemoved(watch({ nodes: 3, links: 1 }, [cut(1, 0), cut(2, 0)], 9000), 3, [0], 500)
+    assertRemoved(watch({ nodes: 3, links: 1 }, [cut(0, 1), cut(0, 2)], 9000), 3, [0], 500)
+  })
+
+  it('is one end of a cut, which stays out while the cut lasts', () => {
+    for (const [a, b] of [
+      [0, 1],
+      [1, 2],
+      [0, 2],
+    ] as const) {
+      const seen = watch({ nodes: 3, links: 1 }, [cut(a, b), cut(b, a)], 9000)
+      assertRemoved(seen, 3, [b], 500)
+      assert.equal(seen.changes, 1)
+      assert.deepEqual(eventsOf(seen, 'slowNodeRemoved')[0]?.cutFrom, [a + 1])
+    }
+  })
+
+  it('is removed when its short pauses add up', () => {
+    assertRemoved(watch({ nodes: 3, ...BUSY }, repeat(pause(2, 180), 20, 230), 4000), 3, [2], 2000)
+  })
+
+  it('gives up its quorum when it resumes, and is back a second later', () => {
+    const seen = watch({ nodes: 3, links: 1 }, [pause(2, 800)], 3000)
+    assertBetween(timesOf(seen, 'left', 1, 3)[0], 800, 830)
+    assert.deepEqual(seen.lostQuorum, [3])
+    assertBetween(timesOf(seen, 'joined', 3)[0], 1800, 1950)
+  })
+
+  it('stays out while it stutters, for a minute at most', () => {
+    const seen = watch({ nodes: 3 }, repeat(pause(2, 800), 62, 1000), 62_000)
+    assert.equal(timesOf(seen, 'joined', 3).length, 1)
+    assertBetween(timesOf(seen, 'joined', 3)[0], 55_000, 60_500)
+  })
+
+  it('replaces a member that freezes while it is kept out', () => {
+    const seen = watch({ nodes: 3 }, [cut(0, 2, 600), cut(1, 2, 600), at(800, pause(1))], 3000)
+    assertRemoved(seen, 3, [1], 1550)
+  })
+})
+
+describe('no node is removed early', () => {
+  const assertKept = (seen: Seen) => assert.deepEqual([seen.changes, eventsOf(seen, 'failedByEvidence')], [0, []])
+
+  it('for one short pause, or for packet loss', () => {
+    assertKept(watch({ nodes: 3, ...BUSY }, [pause(1, 200)], 1000))
+    assertKept(watch({ nodes: 5, links: 1, loss: 0.1 }, [], 10_000))
+  })
+
+  it('without a strict majority of the votes', () => {
+    assertKept(watch({ nodes: 4 }, [pause(2, 2000), pause(3, 2000)], 1900))
+    const seen = watch({ nodes: 2, quorum: { quorum: { two_node: 1 } } }, [pause(1, 2000)], 3000)
+    assertKept(seen)
+    assert.deepEqual(
+      eventsOf(seen, 'slowNodeKept').map(({ nodeIds, lacking }) => [nodeIds, lacking]),
+      [[[2], 'majority']],
+    )
+  })
+
+  it('if one end of a cut is needed for the majority', () => {
+    const seen = watch({ nodes: 5 }, [powerOff(3), powerOff(4), at(1000, cut(1, 2, 1500))], 4000)
+    assertRemoved(seen, 5, [3, 4], 450)
+    assert.equal(seen.changes, 1)
+  })
+
+  it('if a member lacks the setting', () => {
+    for (const host of [1, 2]) assertKept(watch({ nodes: 5, passive: [2] }, [pause(host, 2000)], 3000))
+  })
+
+  it('if all nodes are slow', () => {
+    const together = hosts(3).map(host => pause(host, 600))
+    const inTurn = hosts(3).flatMap(host => repeat(pause(host, 600), 5, 2100, 1000 + 700 * host))
+    assertKept(watch({ nodes: 3 }, [...together, ...inTurn], 12_000))
+  })
+
+  it('if one of two links fails', () => {
+    const link = { kind: 'link', link: 0, loss: 1, extraMs: 0, forMs: LONG } as const
+    const faults = [
+      { ...link, senders: [2], receivers: [0, 1] },
+      { ...link, senders: [0, 1], receivers: [2] },
+    ]
+    assertKept(watch({ nodes: 3, links: 2 }, faults, 5000))
+  })
+
+  it('for a pause that is short for its network', () => {
+    const far: Fault = {
+      kind: 'link',
+      link: 0,
+      senders: hosts(3),
+      receivers: hosts(3),
+      loss: 0,
+      extraMs: 60,
+      forMs: LONG,
+    }
+    const seen = watch({ nodes: 3, links: 1, gapMs: 300 }, [far, at(5000, pause(2, 600)), at(8000, pause(2))], 12_000)
+    assertBetween(eventsOf(seen, 'failedByEvidence')[0]?.ms, 8500, 9500)
+  })
+})
