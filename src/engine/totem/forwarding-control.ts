@@ -33,6 +33,8 @@ export const VISIT_FRAMES_MAX = 255
 const PAUSE_FACTOR_MIN = 16
 const PAUSE_FACTOR_MAX = 256
 const PAUSE_MAX_MS = 60_000
+/** After a trial has lost frames, the next one waits for at least this many token timeouts of load. */
+const FAILED_TRIAL_PAUSE_TOKENS = 10
 /** A recheck takes at least this many base rotations, so that delay does not hide the rate of the links. */
 const RECHECK_BASE_ROTATIONS = 8
 
@@ -62,6 +64,7 @@ export class ForwardingControl {
   #directRate = 0
   #forwardedRate = 0
   #wasSlow = false
+  #previousPhase: ForwardingPhase = 'direct'
   /** The time with bulk data in this phase, and the time after which the other mode is measured. */
   #phaseMs = 0
   #pauseMs: number
@@ -90,6 +93,14 @@ export class ForwardingControl {
     // rule: loss-ends-forwarding
     if (this.phase !== 'direct') this.#fallBack('loss', SAMPLE_MS)
     else this.#sample = emptySample()
+  }
+
+  /** Forwarded frames are still missing after a further rotation. The next trial would use the same relay. */
+  relayFailed({ tokenTimeoutMs }: TotemParameters): void {
+    this.lost(true)
+    // rule: failed-relay-postpones-trial
+    if (this.#previousPhase === 'trial')
+      this.#pauseMs = Math.max(this.#pauseMs, FAILED_TRIAL_PAUSE_TOKENS * tokenTimeoutMs)
   }
 
   /** There was no bulk data for a long time, and the links may have changed. */
@@ -197,6 +208,7 @@ export class ForwardingControl {
 
   /** `costMs` is the time that it takes to measure the other mode. */
   #enter(phase: ForwardingPhase, costMs: number): void {
+    this.#previousPhase = this.phase
     this.phase = phase
     this.#phaseMs = 0
     this.#phaseBytes = 0

@@ -3,6 +3,7 @@
 // once for each member. Only the route changes: a forwarded frame is an ordinary multicast with the next member as its
 // target, and retransmissions and RECOVERY use direct sends.
 // In: tokens, frames. Out: frames to the successor, and the mode in the token, which forwarding-control.ts chooses.
+// It is opt-in, because a relay cannot recall data from a queue outside its host (docs/reference/network.md).
 
 import type { McastHeader, OrfToken } from '../../base/wire/generation.js'
 import { writeTarget } from '../../base/wire/generation3.js'
@@ -34,8 +35,8 @@ const STALE_MS = 10_000
 const PAUSE_AFTER_TOKEN_LOSS = 30
 /** Another member's frame waits for this node's link for at most this share of the token timeout: a whole rotation. */
 const RELAY_WAIT_TOKENS = 1 / 5
-/** After dropping such frames, this node leaves retransmissions to the others for this many token timeouts. */
-const CONGESTED_TOKENS = 4
+/** A relay leaves retransmissions to the senders for this many visits, enough to request and resend the largest one. */
+const RELAY_REST_VISITS = 24
 
 export class Forwarding {
   /** True if this visit's new frames go to the successor only. */
@@ -54,7 +55,6 @@ export class Forwarding {
   /** When the token started its rotation; undefined while it is held. */
   #startedAt: number | undefined
   #visitedAt = 0
-  #begunAt = 0
   #bulkAt = 0
   #visits = 0
   /** The number of the visit in or after which a frame was last forwarded. */
@@ -62,6 +62,10 @@ export class Forwarding {
   /** The token's seq at the start of the last visit, and of the one before. */
   #lastSeq = 0
   #earlierSeq = 0
+  /** The token's seq after the last rotation that could forward, until all members have received that much. */
+  #inFlightSeq: number | undefined
+  /** True if this rotation waits for those frames: it is direct, and has one frame per visit. */
+  #isWaiting = false
   #pausedUntil = Number.NEGATIVE_INFINITY
 
   constructor(environment: RingEnvironment, log: ReceiveLog) {
@@ -80,11 +84,13 @@ export class Forwarding {
     return this.#visits - this.#forwardedIn <= 1
   }
 
-  /** True if this node's link has been too slow to relay. Sending the same frames to all members would take longer. */
+  /**
+   * True if this node retransmits only its own frames, because its link may be the one that lost the others. This
+   * ends in any case, since a sender may be unable to reach the member that lacks them.
+   */
   get isCongested(): boolean {
-    const { lower, timers } = this.#environment
-    const droppedAt = lower.relayDroppedAt?.() ?? Number.NEGATIVE_INFINITY
-    return droppedAt >= this.#begunAt && timers.now - droppedAt < CONGESTED_TOKENS * timers.parameters.tokenTimeoutMs
+    // rule: relay-does-not-retransmit
+    return this.#visits - this.#forwardedIn <= RELAY_REST_VISITS
   }
 
   /** Starts a new ring. `nodeIds` are its members in ring order if all have offered forwarding, and otherwise empty. */
@@ -98,7 +104,6 @@ export class Forwarding {
     }
     const members = this.#environment.wire.name === '3' ? nodeIds.length : 0
     this.#members = members
-    this.#begunAt = now
     this.#successor = members > 2 ? nodeIds[(nodeIds.indexOf(nodeId) + 1) % members]! : 0
     this.#control =
       members > 2 && nodeIds[0] === nodeId
@@ -110,6 +115,8 @@ export class Forwarding {
     this.#startedAt = undefined
     // rule: parts-end-with-ring
     this.#parts.clear()
+    this.#inFlightSeq = undefined
+    this.#isWaiting = false
     this.#visits = 0
     this.#forwardedIn = Number.NEGATIVE_INFINITY
   }
@@ -205,14 +212,23 @@ export class Forwarding {
     // Members that have not installed the ring yet still use the token's field.
     if (this.#visits >= 2) {
       const isVetoed = (token.retransFlag & VETO_FLAG) !== 0
+      if (control.forwards && !this.#isWaiting) this.#inFlightSeq = token.seq
+      const isInFlight = this.#inFlightSeq !== undefined && seqLess(token.aru, this.#inFlightSeq)
+      if (!isInFlight) this.#inFlightSeq = undefined
       if (isVetoed) control.stop()
-      else if (seqLess(token.aru, this.#earlierSeq)) control.lost(this.wasBusy)
+      else if (this.#isWaiting) {
+        if (isInFlight) control.relayFailed(parameters)
+      } else if (seqLess(token.aru, this.#earlierSeq)) control.lost(this.wasBusy)
       else if (Number.isFinite(rotationMs) && this.#measure(token, rotationMs, control.forwards)) {
         this.#bulkAt = now
         control.add(this.#rotation, parameters)
       }
       if (now - this.#bulkAt >= STALE_MS) control.idle(parameters)
-      token.retransFlag = (control.limit << LIMIT_SHIFT) | (control.forwards ? FORWARDS_FLAG : 0)
+      // Deliveries stall behind a lost frame for several rotations, and a full one can take seconds.
+      // rule: short-rotations-until-arrival
+      this.#isWaiting = isInFlight && control.phase !== 'forwarding'
+      if (this.#isWaiting) token.retransFlag = 1 << LIMIT_SHIFT
+      else token.retransFlag = (control.limit << LIMIT_SHIFT) | (control.forwards ? FORWARDS_FLAG : 0)
     }
     this.#earlierSeq = this.#lastSeq
     this.#lastSeq = token.seq

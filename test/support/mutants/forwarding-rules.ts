@@ -21,8 +21,16 @@ export const FORWARDING_MUTATIONS: readonly TestedMutation[] = [
       ['forwarding continues after a loss', skip('loss-ends-forwarding')],
       ['a retransmission keeps its target', skip('sent-frame-has-no-target')],
     ],
+    'costs less than a rotation': [
+      ['full visits follow a lost frame', force('short-rotations-until-arrival', false)],
+      ['a failed relay is tried again soon', skip('failed-relay-postpones-trial')],
+    ],
+    'keeps retransmissions away': [['a relay retransmits at once', force('relay-does-not-retransmit', false)]],
     'does not join parts': [['parts outlast their ring', skip('parts-end-with-ring')]],
-    'retransmits them to all': [['a received frame keeps its target', skip('stored-frame-has-no-target')]],
+    'retransmits them to all': [
+      ['a relay never retransmits', force('relay-does-not-retransmit', true)],
+      ['a received frame keeps its target', skip('stored-frame-has-no-target')],
+    ],
     'when the token is lost': [['the next ring forwards at once', skip('token-loss-pauses-forwarding')]],
     'vetoes forwarding': [['a reload has no effect', skip('member-vetoes-forwarding')]],
     'if delay limits': [['a trial starts on idle links', force('delay-prevents-forwarding', false)]],

@@ -44,16 +44,15 @@ describe('a ring that forwards', () => {
     assert.ok(ring.visits.every(({ fcc }) => fcc <= windowSize))
   })
 
-  it('leaves retransmissions to the others on a member whose link was too slow to relay', () => {
-    const retransmitters = (isReported: boolean) => {
-      const ring = new ForwardingRing().floodUntilFaster()
-      ring.flood(600)
-      ring.loses = ({ from, isForwarded }) => from === 2 && isForwarded
-      if (isReported) ring.member(2).relayDroppedAt = ring.network.now
-      ring.flood(4000)
-      return [1, 2].filter(nodeId => ring.member(nodeId).ring.stats.mcast_retx > 0)
-    }
-    assert.deepEqual([retransmitters(false), retransmitters(true)], [[1, 2], [1]])
+  it('keeps retransmissions away from a relay that has lost a whole visit', () => {
+    const ring = new ForwardingRing().floodUntilFaster()
+    ring.flood(600)
+    ring.loses = ({ from, isForwarded }) => from === 2 && isForwarded
+    ring.flood(4000)
+    assert.deepEqual(
+      [1, 2].filter(nodeId => ring.member(nodeId).ring.stats.mcast_retx > 0),
+      [1],
+    )
   })
 
   it('sends light traffic directly', () => {
@@ -73,6 +72,23 @@ describe('a ring that forwards', () => {
     const recovered = ring.visits.filter(({ isRecovery }) => isRecovery).map(({ frames }) => frames)
     assert.equal(Math.max(...recovered), Math.floor((256 << 10) / 20_000))
   })
+})
+
+describe('a trial through a relay that loses frames', () => {
+  for (const relay of [2, 3]) {
+    it(`costs less than a rotation, and is not repeated soon (node ${relay})`, () => {
+      const options = { netMtu: 64_000, portOf: () => ({ uplinkMbit: 20 }) }
+      const rotationMs = (3 * maxMessages * options.netMtu) / (20 * 125)
+      const ring = new ForwardingRing(options)
+      ring.loses = ({ from, origin }) => from === relay && origin !== relay
+      ring.floodUntil(() => ring.forwarded.length > 0)
+      const startedAt = ring.network.now
+      ring.floodUntil(() => ring.member(4).story.length > 1)
+      assert.ok(ring.network.now - startedAt < rotationMs, `${ring.network.now - startedAt} ms`)
+      ring.floodUntil(() => ring.forwarded.length > 0 || ring.network.now > startedAt + 8000)
+      assert.ok(ring.network.now > startedAt + 8000)
+    })
+  }
 })
 
 describe('a member that receives frames with a target', () => {
@@ -102,7 +118,7 @@ describe('a member that receives frames with a target', () => {
     ring.member(1).send('text')
     ring.floodUntil(() => ring.hops.length > 0, 0)
     inject(ring, 'text')
-    ring.network.run(2000)
+    ring.network.run(20_000)
     assert.ok(ring.hops.some(({ from }) => from === 4))
     assert.equal(ring.forwarded.length, 0)
   })
