@@ -37,19 +37,19 @@ describe('a node that stalls the ring', () => {
   it('is removed in about 0.3 s, at any size and position', () => {
     for (const nodes of [3, 5, 24]) {
       for (const host of nodes > 3 ? [nodes - 2] : hosts(nodes)) {
-        assertRemoved(watch({ nodes, seed: host + 1 }, [pause(host)], 1000), nodes, [host], 450)
+        assertRemoved(watch({ nodes, seed: host + 1 }, [pause(host)], 1000), nodes, [host])
       }
     }
     for (const links of [1, 2]) assertRemoved(watch({ nodes: 3, links, ...BUSY }, [powerOff(0)], 1000), 3, [0], 320)
   })
 
   it('is removed together with a second one', () => {
-    assertRemoved(watch({ nodes: 5 }, [pause(0), powerOff(1)], 1000), 5, [0, 1], 450)
+    assertRemoved(watch({ nodes: 5 }, [pause(0), powerOff(1)], 1000), 5, [0, 1])
   })
 
   it('is removed if it freezes while a ring is forming', () => {
     for (const afterMs of [0.3, 0.8, 1.5, 2.5, 4]) {
-      assertRemoved(watch({ nodes: 3 }, [{ kind: 'interface', host: 1 }, at(afterMs, pause(0))], 1000), 3, [0], 450)
+      assertRemoved(watch({ nodes: 3 }, [{ kind: 'interface', host: 1 }, at(afterMs, pause(0))], 1000), 3, [0])
     }
   })
 
@@ -90,7 +90,8 @@ describe('a node that stalls the ring', () => {
 
   it('replaces a member that freezes while it is kept out', () => {
     const seen = watch({ nodes: 3 }, [cut(0, 2, 600), cut(1, 2, 600), at(800, pause(1))], 3000)
-    assertRemoved(seen, 3, [1], 1550)
+    assert.deepEqual([seen.rings.get(1), seen.lostQuorum], [[1, 3], [3]])
+    assertBetween(timesOf(seen, 'left', 2)[0], 1000, 1550)
   })
 })
 
@@ -114,7 +115,7 @@ describe('no node is removed early', () => {
 
   it('if one end of a cut is needed for the majority', () => {
     const seen = watch({ nodes: 5 }, [powerOff(3), powerOff(4), at(1000, cut(1, 2, 1500))], 4000)
-    assertRemoved(seen, 5, [3, 4], 450)
+    assertRemoved(seen, 5, [3, 4])
     assert.equal(seen.changes, 1)
   })
 

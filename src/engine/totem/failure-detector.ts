@@ -18,7 +18,7 @@ import type { LifeSigns } from './types.js'
 /** The routine probe interval. An idle ring sends nothing for seconds, so probes are needed to trigger refusals. */
 export const PROBE_MS = 100
 /** A neighbour that has been silent for this long has missed a probe. */
-const PROBE_MISSED_MS = PROBE_MS + 10
+const PROBE_MISSED_MS = PROBE_MS + 25
 /** The interval at which a suspect is probed and re-evaluated. */
 const EXAMINE_MS = 20
 
@@ -141,6 +141,7 @@ export class FailureDetector {
         this.#peer(sender).watches = true
         this.#peer(sender).probedAt = timers.now
         this.#relays.probed(sender)
+        this.examineNeighbours()
         if (!timers.isRunning('probe')) timers.startIn('probe', 0)
         break
       case Probe.stallReport:
@@ -192,7 +193,9 @@ export class FailureDetector {
     if (state === 'operational') {
       if (watched.length === 0) return
       for (const processor of watched) messages.sendProbe(ring, processor, Probe.routine)
-      if (this.stalls.isActive) this.#examineNeighbours(watched)
+      this.examineNeighbours()
+      if (this.stalls.isActive && timers.now - this.#lastVisit < PROBE_MISSED_MS)
+        this.stalls.measured(Math.max(this.#samples.rotationMs, this.#samples.currentRotationMs))
     }
     timers.startIn('probe', PROBE_MS)
     if (!timers.isRunning('examine')) this.examine()
@@ -325,14 +328,18 @@ export class FailureDetector {
 
   // ---- slow nodes ---------------------------------------------------------------------------------------------------
 
-  /** Requests the token if a neighbour has missed a probe, because an idle ring would not notice a stall. */
-  #examineNeighbours(neighbours: readonly Processor[]): void {
-    const since = this.#environment.timers.now - PROBE_MISSED_MS
-    if (this.#lastVisit > since) {
-      this.stalls.measured(Math.max(this.#samples.rotationMs, this.#samples.currentRotationMs))
-    } else if (neighbours.some(neighbour => this.#peer(neighbour).probedAt < since)) {
-      this.#membership.messages.sendHoldCancel(this.#membership.ring)
-    }
+  /**
+   * Requests the token if a neighbour has missed a probe, because an idle ring would not notice a stall. Otherwise it
+   * starts the 'probeMissed' timer, which calls it again.
+   */
+  examineNeighbours(): void {
+    const { timers } = this.#environment
+    const { state, ring, messages } = this.#membership
+    if (!this.stalls.isActive || state !== 'operational') return
+    const probedAt = Math.min(...this.#watched().map(neighbour => this.#peer(neighbour).probedAt))
+    const missedAt = Math.max(probedAt, this.#lastVisit) + PROBE_MISSED_MS
+    if (timers.now < missedAt) timers.start('probeMissed', missedAt)
+    else messages.sendHoldCancel(ring)
   }
 
   // ---- shared by the detectors --------------------------------------------------------------------------------------

@@ -307,6 +307,9 @@ export class SingleRing {
         case 'probe':
           this.#detector.probe()
           break
+        case 'probeMissed':
+          this.#detector.examineNeighbours()
+          break
         case 'stall':
           this.#detector.stalls.examine()
           break

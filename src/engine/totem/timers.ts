@@ -21,6 +21,7 @@ export const TIMER_NAMES = [
   'heartbeat',
   'probe',
   'examine',
+  'probeMissed',
   'stall',
   'probation',
 ] as const
