@@ -38,10 +38,6 @@ export class RingOutput implements TotemLower {
     return this.#network.receiveRoom?.() ?? Number.POSITIVE_INFINITY
   }
 
-  relayDroppedAt(): number {
-    return this.#network.relayDroppedAt?.() ?? Number.NEGATIVE_INFINITY
-  }
-
   lossReported(): void {
     this.#network.lossReported?.()
   }

@@ -36,8 +36,6 @@ export interface NodeNetwork {
   discardInput(): number
   /** Returns the capacity of the receive buffers in bytes. If omitted, the capacity is unlimited. */
   receiveRoom?(): number
-  /** When forwarded data was last dropped because this node's link was too slow. */
-  relayDroppedAt?(): number
   /** Called when a member requests lost messages, before they are retransmitted. */
   lossReported?(): void
   /** Returns the number of datagrams that the receive buffers have dropped. If omitted, none are dropped. */

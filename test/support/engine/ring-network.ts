@@ -39,7 +39,6 @@ export class Member {
   up = true
   /** The amount of unread input that the sockets report. */
   waitingInput = 0
-  relayDroppedAt = Number.NEGATIVE_INFINITY
   /** Called when a token has come, before anything is sent. */
   onToken: () => void = () => {}
   /** Position up to which every member has the messages. */
@@ -98,7 +97,6 @@ export class Member {
             if (other.nodeId !== nodeId || loopback) network.send(nodeId, other.nodeId, buf, off, len)
           }
         },
-        relayDroppedAt: () => this.relayDroppedAt,
         discardInput: () => this.waitingInput,
         persistRingSequence: seq => {
           this.persisted = seq

@@ -104,10 +104,6 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
     this.sender.relayWaitMs = waitMs
   }
 
-  get relayDroppedAt(): number {
-    return this.sender.relayDroppedAt
-  }
-
   /** Shares the encryption of fragmented packets with a second thread. Call this again whenever the key changes. */
   sealInParallel(key: SealKey, security: Sealing): void {
     this.#thread?.use(key, security)

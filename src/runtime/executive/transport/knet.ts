@@ -194,10 +194,6 @@ export class KnetTransport implements RingTransport {
     return 0
   }
 
-  relayDroppedAt(): number {
-    return this.#transmitter.relayDroppedAt
-  }
-
   lossReported(): void {
     this.#transmitter.lossReported()
   }

@@ -47,7 +47,6 @@ export interface QueuedSenderOptions {
 export class QueuedSender {
   /** While this is above 0, data counts as relayed: it is paced, and dropped after waiting for this many ms. */
   relayWaitMs = 0
-  relayDroppedAt = Number.NEGATIVE_INFINITY
   readonly #pace: RelayPace
   readonly #options: QueuedSenderOptions
   readonly #sender: RunSender
@@ -75,9 +74,7 @@ export class QueuedSender {
       },
       dropped: ({ path, bytes, segment, kind, expiresAt }) => {
         failed(path, this.#fullErrno, Math.ceil(bytes.length / segment), kind)
-        if (expiresAt === undefined) return
-        this.relayDroppedAt = options.clock()
-        this.#pace.reset()
+        if (expiresAt !== undefined) this.#pace.reset()
       },
       admits: (now, { path, bytes }) => this.#pace.admits(now, path, bytes.length),
     })

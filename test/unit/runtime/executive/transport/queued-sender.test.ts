@@ -276,7 +276,7 @@ describe('relayed data', () => {
     host.send([1], [4], SMALL)
     assert.deepEqual(host.sent, ['1:3'])
     host.run(1, 0)
-    assert.deepEqual([host.sent, host.failed.length, host.sender.relayDroppedAt], [['1:3', '1:4'], 2, WAIT_MS])
+    assert.deepEqual([host.sent, host.failed.length], [['1:3', '1:4'], 2])
   })
 
   it('gets a longer queue only on a link that empties it quickly', () => {
