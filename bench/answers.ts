@@ -17,7 +17,8 @@ interface Answer {
 
 const ANSWERS: readonly Answer[] = [
   {
-    question: 'How much of a slow link does one sender use in its first 10 s, over encrypted knet?',
+    question:
+      'How much of a slow link does one sender use in its first 10 s, over encrypted knet with opt-in forwarding?',
     section: 'beside-the-limit-of-the-network',
     isHeadline: true,
     answer(page) {

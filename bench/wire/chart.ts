@@ -4,7 +4,8 @@
 import { SHAPED_RINGS, type Throughput, TRANSPORT_TITLES } from './rows.js'
 
 export const CHART_FILE = 'docs/images/throughput.svg'
-export const CHART_TITLE = 'Throughput of one sender by the number of nodes, as a share of the limit'
+export const CHART_TITLE =
+  'Throughput of one sender with opt-in forwarding, by the number of nodes, as a share of the limit'
 
 const PANEL_WIDTH = 400
 const HEIGHT = 390

@@ -31,7 +31,8 @@ type Pair<T> = readonly [c: T, ours: T]
 
 export function method(seconds: number): string {
   return (
-    `shaped links are counted at the last node over ${seconds} s, after a warm-up of ${seconds} s for one sender and ` +
+    `shaped links have opt-in forwarding, and are counted at the last node over ${seconds} s, ` +
+    `after a warm-up of ${seconds} s for one sender and ` +
     `${seconds / 2} s for all (twice that with more than 3 nodes over knet); other floods are medians of ${ROUNDS} runs of ` +
     `${seconds / 10} s after one to warm up; idle daemons are measured for ${seconds} s, after ${4.5 * seconds} s`
   )
@@ -40,7 +41,8 @@ export function method(seconds: number): string {
 export function measureRing(plan: Plan): Promise<void> {
   const { nodes, transport, megabits, offload = false } = plan.ring
   const crypto = transport === 'knet' ? 'aes256/sha256' : 'none'
-  return withRings(['c', 'daemon'], { nodes, transport, offload, crypto }, async ([c, ours]) => {
+  const totem = megabits === undefined ? '' : 'ring_forwarding: yes\n'
+  return withRings(['c', 'daemon'], { nodes, transport, offload, crypto, totem }, async ([c, ours]) => {
     const rings = [c!, ours!] as const
     if (megabits === undefined) return measureUnshaped(rings, plan)
     for (const host of rings.flatMap(hostsOf)) host.network('tc', tokenBucket('eth0', megabits, HOST_QUEUE_BYTES))
