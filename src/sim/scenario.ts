@@ -228,6 +228,7 @@ function generate(seed: number, options: ScenarioOptions, usualTimers: TotemPara
   const timers = {
     ...(prng.chance(0.12) ? defaultTimers(nodes) : usualTimers),
     windowOffer: chooseWindowOffer(seed),
+    repeatsEarly: wire === undefined && new Prng(seed, 'repeats').chance(0.8),
     ...removes,
   }
   const totem = knet === undefined ? timers : { ...timers, netMtu: chooseNetMtu(links, timers) }

@@ -206,6 +206,11 @@ export interface CommitEntry {
 }
 
 export interface CommitToken {
+  /**
+   * The number of members that accept retransmissions in parts, modulo 256. Only 3.x has it, in the header's field
+   * `encapsulated`.
+   */
+  partReaders: number
   nodeId: number
   targetNodeId: number
   tokenSeq: number
@@ -377,6 +382,7 @@ export function createCommitEntry(): CommitEntry {
 
 export function createCommitToken(): CommitToken {
   return {
+    partReaders: 0,
     nodeId: 0,
     targetNodeId: 0,
     tokenSeq: 0,

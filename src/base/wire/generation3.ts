@@ -325,6 +325,7 @@ class Generation3 implements WireGeneration {
     if (index > count) return false
     into.nodeId = this.header.nodeId
     into.targetNodeId = this.header.targetNodeId
+    into.partReaders = this.header.encapsulated
     into.tokenSeq = readU32(buf, off + COMMIT_TOKEN_SEQ, little)
     if (!readRing(buf, off + COMMIT_RING, little, into.ring)) return false
     into.retransFlag = readS32(buf, off + COMMIT_RETRANS_FLAG, little)
@@ -413,7 +414,7 @@ class Generation3 implements WireGeneration {
 
   writeCommitToken(token: CommitToken, buf: Uint8Array, off: number): number {
     const little = this.littleEndian
-    writeHeader(buf, off, MessageType.commitToken, 0, token.nodeId, token.targetNodeId, little)
+    writeHeader(buf, off, MessageType.commitToken, token.partReaders, token.nodeId, token.targetNodeId, little)
     writeU32(buf, off + COMMIT_TOKEN_SEQ, token.tokenSeq, little)
     writeRing(buf, off + COMMIT_RING, token.ring, little)
     writeU32(buf, off + COMMIT_RETRANS_FLAG, token.retransFlag, little)

@@ -14,8 +14,8 @@ const EVIDENCE_TEXTS: Readonly<Record<Evidence, string>> = {
   slow: 'it stalls the ring',
 }
 
-/** Each cause of rejected datagrams is logged at most once in this interval, so a packet flood cannot flood the log. */
-const REFUSAL_INTERVAL_MS = 1000
+/** Retransmit lists, and each cause of rejected datagrams, are logged at most once in this interval. */
+const LIMITED_INTERVAL_MS = 1000
 
 const FORWARDING_TEXTS = {
   faster: 'Bulk data is forwarded along the ring, which is faster than direct sends.',
@@ -27,7 +27,7 @@ export class TotemLog {
   readonly #log: LogSink
   readonly #addressesOf: AddressesOf | undefined
   /** For each cause, the time it was last logged and the number of occurrences suppressed since. */
-  readonly #refusals = new Map<string, { reported: number; suppressed: number }>()
+  readonly #limited = new Map<string, { reported: number; suppressed: number }>()
 
   constructor(log: LogSink, addressesOf?: AddressesOf) {
     this.#addressesOf = addressesOf
@@ -73,7 +73,12 @@ export class TotemLog {
         log('error', 'TOTEM', 'FAILED TO RECEIVE')
         break
       case 'retransmitList':
-        log('notice', 'TOTEM', `Retransmit List: ${event.seqs.map(seq => `${seq.toString(16)} `).join('')}`)
+        this.#logLimited(
+          now,
+          event.kind,
+          `Retransmit List: ${event.seqs.map(seq => `${seq.toString(16)} `).join('')}`,
+          'notice',
+        )
         break
       case 'pauseDetected':
         log(
@@ -100,7 +105,7 @@ export class TotemLog {
         )
         break
       case 'deathNoticeRejected':
-        this.#refuse(now, event.kind, `Ignoring a death notice with a wrong secret. node=${event.nodeId}`)
+        this.#logLimited(now, event.kind, `Ignoring a death notice with a wrong secret. node=${event.nodeId}`)
         break
       case 'doubtsItself': {
         const why = event.cause === 'paused' ? 'This node was paused' : 'The socket of this node overflowed'
@@ -139,11 +144,11 @@ export class TotemLog {
           version: `Message received from ${event.from} has unsupported version... Ignoring`,
           type: `Message received from ${event.from} has wrong type...  ignoring.`,
         }[event.reject]
-        this.#refuse(now, event.reject, text)
+        this.#logLimited(now, event.reject, text)
         break
       }
       case 'messageRejected':
-        this.#refuse(
+        this.#logLimited(
           now,
           event.message,
           `Received ${event.message} message is too short...  ignoring. from=${event.from}`,
@@ -174,15 +179,15 @@ export class TotemLog {
     return pairs.length === 0 ? '' : ` addresses=${pairs.join()}`
   }
 
-  #refuse(now: number, cause: string, text: string): void {
-    const known = this.#refusals.get(cause)
-    if (known !== undefined && now - known.reported < REFUSAL_INTERVAL_MS) {
+  #logLimited(now: number, cause: string, text: string, level: 'warning' | 'notice' = 'warning'): void {
+    const known = this.#limited.get(cause)
+    if (known !== undefined && now - known.reported < LIMITED_INTERVAL_MS) {
       known.suppressed++
       return
     }
     const more = known !== undefined && known.suppressed > 0 ? ` suppressed=${known.suppressed}` : ''
-    this.#refusals.set(cause, { reported: now, suppressed: 0 })
-    this.#log('warning', 'TOTEM', text + more)
+    this.#limited.set(cause, { reported: now, suppressed: 0 })
+    this.#log(level, 'TOTEM', text + more)
   }
 }
 

@@ -19,6 +19,7 @@ export function proposeRing(token: CommitToken, members: Processor[], rep: numbe
   token.ring.seq = ringSeq
   token.tokenSeq = 0
   token.retransFlag = 0
+  token.partReaders = 0
   token.memberIndex = 0
   token.targetNodeId = 0
 }

@@ -9,7 +9,7 @@
 import { type OrfToken, REPEATED_BY_MAX, type RingId } from '../../base/wire/generation.js'
 import type { ControlMessages } from './control-messages.js'
 import type { RingEnvironment } from './environment.js'
-import { CAUTIOUS, type RepeatPace, RepeatTimeout } from './repeat-timeout.js'
+import { CAUTIOUS, LOSSY_MS, type RepeatPace, RepeatTimeout } from './repeat-timeout.js'
 import { seqLess } from './sequence.js'
 import type { TokenCopy } from './token-copy.js'
 import type { TokenHistory } from './token-history.js'
@@ -38,6 +38,7 @@ export class EarlyRepeats {
   #intervalMs = 0
   #backoff = 1
   #wantsToken = false
+  #tokenLostAt = Number.NEGATIVE_INFINITY
   /** True if a member with a lower id has sent a hold cancel since the last repeat. One sender is enough. */
   #heardCancel = false
   /** Messages up to `#missingSeq` were sent before `#missingSince`, which is Infinity while none is missing. */
@@ -63,6 +64,11 @@ export class EarlyRepeats {
   get graceVisits(): number {
     const { failRecvConst } = this.#environment.timers.parameters
     return this.isEnabled ? Math.min(Math.ceil(failRecvConst * GRACE_SHARE), GRACE_VISITS_MAX) : 0
+  }
+
+  /** Whether a token was lost recently. Unlike a lost message, this is rarely caused by a full buffer. */
+  get losesTokens(): boolean {
+    return this.#environment.timers.now - this.#tokenLostAt < LOSSY_MS
   }
 
   get #isActive(): boolean {
@@ -103,6 +109,7 @@ export class EarlyRepeats {
 
   #reportLoss(position: number, rotationMs: number): void {
     const ids = this.#memberIds
+    this.#tokenLostAt = this.#environment.timers.now
     // In a very large ring, two members share a position.
     if (position + REPEATED_BY_MAX <= ids.length) return
     const delayMs = Number.isNaN(rotationMs) ? 0 : Math.max(0, rotationMs - this.#timeout.rotationMs)

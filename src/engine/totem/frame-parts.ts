@@ -10,7 +10,10 @@ import { SORT_QUEUE_SIZE } from './sort-queue.js'
 
 /** Each part costs a header, a short datagram and a system call. */
 const PART_BYTES_MIN = 7000
-const PARTS_MAX = 8
+const FORWARDED_PARTS_MAX = 8
+/** A retransmitted part (resender.ts) of this size fits in one Ethernet packet, with all headers and encryption. */
+export const PACKET_PART_BYTES = 1200
+export const PARTS_MAX = Math.ceil(FRAME_SIZE_MAX / PACKET_PART_BYTES)
 const COUNT_SHIFT = 8
 const INDEX_MASK = 0xff
 /**
@@ -21,7 +24,7 @@ export const INCOMPLETE_FRAMES_MAX = 128
 
 /** The number of parts in which a frame of this length travels through a ring of this size. */
 export function partCount(length: number, members: number): number {
-  return Math.max(1, Math.min(members - 2, PARTS_MAX, Math.floor(length / PART_BYTES_MIN)))
+  return Math.max(1, Math.min(members - 2, FORWARDED_PARTS_MAX, Math.floor(length / PART_BYTES_MIN)))
 }
 
 export function isPart({ targetNodeId, guarantee }: McastHeader): boolean {
@@ -31,8 +34,8 @@ export function isPart({ targetNodeId, guarantee }: McastHeader): boolean {
 interface Slot {
   readonly frame: Frame
   readonly count: number
-  /** One bit for each part that has arrived. */
-  received: number
+  /** The indexes of the parts that have arrived. */
+  readonly received: Set<number>
 }
 
 export class FrameParts {
@@ -69,11 +72,11 @@ export class FrameParts {
     const start = startOf(index, count, total)
     if (len - MCAST_LENGTH !== startOf(index + 1, count, total) - start) return undefined
     const slot = this.#slotOf(seq, count, MCAST_LENGTH + total)
-    if ((slot.received & (1 << index)) !== 0) return undefined
-    slot.received |= 1 << index
+    if (slot.received.has(index)) return undefined
+    slot.received.add(index)
     const { frame } = slot
     frame.buf.set(buf.subarray(off + MCAST_LENGTH, off + len), MCAST_LENGTH + start)
-    if (slot.received === (1 << count) - 1) {
+    if (slot.received.size === count) {
       frame.buf.set(buf.subarray(off, off + MCAST_LENGTH))
       writePartFields(frame.buf, 0, 0, 0)
       this.completed = frame
@@ -97,7 +100,7 @@ export class FrameParts {
       if (slots.size < INCOMPLETE_FRAMES_MAX && Math.abs((seq - oldest) | 0) < SORT_QUEUE_SIZE) break
       slots.delete(oldest)
     }
-    const slot = { frame: this.#spare ?? largestFrame(), count, received: 0 }
+    const slot = { frame: this.#spare ?? largestFrame(), count, received: new Set<number>() }
     this.#spare = undefined
     slot.frame.len = length
     slots.set(seq, slot)

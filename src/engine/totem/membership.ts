@@ -617,6 +617,7 @@ export class Membership {
     )
     offerWindow(token, ownOffer(timers.parameters, lower))
     if (this.#ordering.forwarding.isOffered) offerForwarding(token)
+    if (this.#ordering.repeats.isEnabled) token.partReaders++
     token.memberIndex++
     copyRingId(token.ring, this.ring)
     this.#ringSeq.adopted(this.ring.seq)
@@ -672,6 +673,7 @@ export class Membership {
     )
     const window = agreedWindow(token)
     this.#ordering.begin(this.#oldRing, window, token.members.length)
+    this.#ordering.resender.begin(token)
     this.#ordering.forwarding.begin(isForwardingAgreed(token) ? this.#newMemberIds : [])
     timers.startToken()
     this.#state = 'recovery'

@@ -9,6 +9,7 @@ import { FlowControl, type FlowLimits } from './flow-control.js'
 import { Forwarding } from './forwarding.js'
 import { Outbox } from './outbox.js'
 import { type DeliverFrame, ReceiveLog } from './receive-log.js'
+import { Resender } from './resender.js'
 import { requestMissing, Served, serveRequests } from './retransmission.js'
 import { SafeLine } from './safe-line.js'
 import { TokenCopy } from './token-copy.js'
@@ -28,6 +29,7 @@ export class Ordering {
   readonly copy: TokenCopy
   readonly forwarding: Forwarding
   readonly repeats: EarlyRepeats
+  readonly resender: Resender
   readonly history = new TokenHistory()
   readonly hold = new TokenHold()
   readonly safe = new SafeLine()
@@ -45,6 +47,7 @@ export class Ordering {
     this.outbox = new Outbox(environment, this.log, this.forwarding)
     this.copy = new TokenCopy(environment)
     this.repeats = new EarlyRepeats(environment, this.copy, this.hold, this.history)
+    this.resender = new Resender(environment, this.repeats)
     this.#flow = new FlowControl(timers.parameters)
   }
 
@@ -98,7 +101,7 @@ export class Ordering {
 
     const skipped = this.#served.countRequestedAgain(token)
     const onlyOf = token.retransmitCount > 0 && this.forwarding.isCongested ? this.#environment.nodeId : 0
-    const retransmitted = serveRequests(token, ring, log.queue, allowed, this.#served, lower, onlyOf)
+    const retransmitted = serveRequests(token, ring, log.queue, allowed, this.#served, this.resender, onlyOf)
     stats.mcast_retx += retransmitted
     // rule: count-retransmissions
     allowed -= retransmitted

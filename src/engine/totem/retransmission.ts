@@ -8,9 +8,9 @@ import {
   type RingId,
   sameRingId,
 } from '../../base/wire/generation.js'
+import type { Resender } from './resender.js'
 import { seqLess } from './sequence.js'
 import type { SortQueue } from './sort-queue.js'
-import type { TotemLower } from './types.js'
 
 /**
  * The retransmit requests that this node served at the last token visit. If one is repeated, the path to the requester
@@ -51,7 +51,7 @@ export class Served {
 }
 
 /**
- * Retransmits, byte for byte, the requested messages that this node has. Returns how many were sent, at most `allowed`.
+ * Retransmits the requested messages that this node has. Returns how many were sent, at most `allowed`.
  * Requests that no member can serve are removed, or they would fill the list for as long as the ring exists. These are
  * requests for another ring, for a number that was not sent yet, and for a message that all members have released.
  * Unless `onlyOf` is 0, only the messages of that node are sent.
@@ -62,7 +62,7 @@ export function serveRequests(
   queue: SortQueue,
   allowed: number,
   served: Served,
-  lower: TotemLower,
+  resender: Resender,
   onlyOf: number,
 ): number {
   let sent = 0
@@ -74,7 +74,7 @@ export function serveRequests(
     if (sent < allowed && !served.has(seq)) {
       const frame = queue.get(seq)
       if (frame !== null && (onlyOf === 0 || frame.originNodeId === onlyOf)) {
-        lower.multicast(frame.buf, frame.off, frame.len, false)
+        resender.send(frame)
         served.add(seq)
         sent++
         continue

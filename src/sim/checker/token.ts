@@ -12,7 +12,10 @@ import type { Process, TraceModel } from './model.js'
 
 /** The parameters that the rules depend on. */
 export type TokenLimits = Pick<TotemParameters, 'maxMessages' | 'windowSize' | 'missCountConst'>
-type ConfiguredLimits = TokenLimits & Pick<TotemParameters, 'windowOffer'>
+type ConfiguredLimits = TokenLimits & Pick<TotemParameters, 'windowOffer'> & { readonly repeatsEarly?: boolean }
+
+/** A timeout can replace `miss_count_const`, but it starts at one visit and is checked at a later one. */
+const TIMED_MISS_COUNT = 2
 
 /** Derives the limits from the nodes' configurations. If their window sizes differ, no window limit applies. */
 export function tokenLimits(configured: readonly ConfiguredLimits[]): TokenLimits {
@@ -22,7 +25,11 @@ export function tokenLimits(configured: readonly ConfiguredLimits[]): TokenLimit
       ...configured.map(({ maxMessages, windowOffer }) => Math.max(maxMessages, visitShare(windowOffer))),
     ),
     windowSize: Math.min(...windows) === Math.max(...windows) ? windows[0]! : Number.POSITIVE_INFINITY,
-    missCountConst: Math.min(...configured.map(({ missCountConst }) => missCountConst)),
+    missCountConst: Math.min(
+      ...configured.map(({ missCountConst, repeatsEarly }) =>
+        repeatsEarly ? Math.min(missCountConst, TIMED_MISS_COUNT) : missCountConst,
+      ),
+    ),
   }
 }
 

@@ -171,6 +171,7 @@ describe('3.x samples', () => {
       nodeId: 2,
       targetNodeId: 0,
       tokenSeq: 2,
+      partReaders: 0,
       ring: { rep: 1, seq: 13 },
       retransFlag: 0,
       memberIndex: 2,
@@ -495,6 +496,7 @@ describe('3.x records survive encoding and decoding', () => {
     const token = record({
       ...sender,
       tokenSeq: u32,
+      partReaders: fc.nat(255),
       ring,
       retransFlag: s32,
       memberIndex: fc.nat(),
