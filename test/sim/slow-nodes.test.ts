@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { outvoted, PeerState } from '../../src/engine/totem/stall-reports.js'
 import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
 import {
   assertBetween,
@@ -136,6 +137,16 @@ describe('no node is removed early', () => {
       { ...link, senders: [0, 1], receivers: [2] },
     ]
     assertKept(watch({ nodes: 3, links: 2 }, faults, 5000))
+  })
+
+  it('while it sends bulk data over a slow link', () => {
+    // Node 1 is sending a large message to node 2, and the copies for the others wait behind it.
+    const report = (state: number) => new Map([[1, state]])
+    const reports = new Map([2, 3, 4, 5].map(node => [node, report(PeerState.unheard)]))
+    const verdict = () => outvoted([1, 2, 3, 4, 5], reports, nodes => nodes.length >= 3)
+    assert.deepEqual(verdict(), [1])
+    reports.set(2, report(PeerState.backlogged))
+    assert.deepEqual(verdict(), [])
   })
 
   it('for a pause that is short for its network', () => {

@@ -1,0 +1,27 @@
+// The rules of slow nodes and readmission, each broken, and the test that then fails.
+// `npm run campaign mutations` runs them (test-campaign.ts).
+
+import { caughtIn, type TestedMutation } from './durability-rules.js'
+import { set, skip } from './edits.js'
+
+export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('../../sim/slow-nodes', {
+    'short for its network': [['the limit is fixed', set('slow-limit-follows-network', '0')]],
+    'if all nodes are slow': [['a slow node removes others', set('slow-node-tolerates-pauses', '$1')]],
+    'its short pauses add up': [['each pause counts alone', skip('short-stalls-add-up')]],
+    'is needed for the majority': [['a minority removes a node', set('slow-removal-keeps-majority', 'undefined')]],
+    'stays out while the cut lasts': [['one member readmits', set('slow-node-passes-on-all', 'true')]],
+    'stays out while it stutters': [['gaps do not count', set('probation-needs-steady-answers', '$1')]],
+    'sends bulk data over a slow link': [['a busy sender counts as slow', skip('keep-backlogged-node')]],
+  }),
+  ...caughtIn('../../sim/readmission', {
+    'waits longer after each failure': [['the wait is constant', set('probation-grows', '1')]],
+    'a link of libknet': [['quick pings shorten the wait', set('readmit-no-sooner-than-libknet', '0')]],
+    'a ring with a C daemon': [['some members keep a node out', skip('all-members-keep-out')]],
+    'does not wait if quorum needs it': [['a needed node waits', set('readmit-needed-node', 'true')]],
+    'takes the place of a member': [
+      ['the ring first forms without it', skip('needed-node-joins-next-ring')],
+      ['it waits for the member that has left', skip('rejoining-node-accepts-verdicts')],
+    ],
+  }),
+]
