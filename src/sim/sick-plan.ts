@@ -48,7 +48,13 @@ export function withSickNodes(scenario: Scenario, removesSlowNodes: boolean): Sc
   const { nodeIds, knet, workload } = scenario
   const { slow: _, replicas, ...load } = workload
   const hosts = nodeIds.map((_, host) => host)
-  const totem = { ...scenario.totem, seqnoUnchangedConst: IDLE_ROTATIONS, repeatsEarly: true, removesSlowNodes }
+  const totem = {
+    ...scenario.totem,
+    seqnoUnchangedConst: IDLE_ROTATIONS,
+    repeatsEarly: true,
+    delaysReadmission: true,
+    removesSlowNodes,
+  }
   const links = knet === undefined ? [0] : knet.priorities.map((_, link) => link)
   const sinceMs = (knet === undefined ? 0 : linksUpMs(totem)) + prng.between(500, 1200)
   const faultMs = prng.between(1, 6) * totem.tokenTimeoutMs

@@ -15,6 +15,7 @@ import { NoticeBound } from './checker/notice.js'
 import { ReplicaChecker } from './checker/replicas.js'
 import { quietOf } from './checker/rest.js'
 import { SafeChecker } from './checker/safe.js'
+import { SlowRemovalChecker } from './checker/slow-removal.js'
 import { TokenChecker, tokenLimits } from './checker/token.js'
 import { EventSchedule } from './event-schedule.js'
 import { carryOut, type Fault, type FaultTarget, type ScheduledFault } from './faults.js'
@@ -110,6 +111,7 @@ export class Simulation implements FaultTarget, HostEvents {
   readonly #eventLimit: number
   readonly #stateEntries: Record<TotemState, number> = { operational: 0, gather: 0, commit: 0, recovery: 0 }
   readonly #notice: NoticeBound
+  readonly #slowRemovals: SlowRemovalChecker
   #waiting: ScheduledFault[] = []
   #events = 0
   #packetsDelivered = 0
@@ -147,6 +149,7 @@ export class Simulation implements FaultTarget, HostEvents {
     this.network.limitsRefusals = scenario.totem.removesDeadDaemons || scenario.totem.usesDeathNotices
     this.network.refuses = scenario.knet !== undefined || this.network.limitsRefusals
     this.#notice = new NoticeBound(scenario, this.network)
+    this.#slowRemovals = new SlowRemovalChecker(scenario)
     this.groups = new GroupChecker(this.checker.model)
     this.replicas = new ReplicaChecker(this.checker.model)
     this.tokens = new TokenChecker(
@@ -480,6 +483,7 @@ export class Simulation implements FaultTarget, HostEvents {
   // ---- events from hosts ----
 
   started(host: SimHost): void {
+    this.#slowRemovals.runs(host.nodeId)
     host.process = this.checker.start(host.nodeId)
     this.#notice.disturbances++
     this.hash.add(host.index)
@@ -493,6 +497,7 @@ export class Simulation implements FaultTarget, HostEvents {
   }
 
   ended(host: SimHost, how: 'crashed' | 'left'): void {
+    this.#slowRemovals.stopped(this.now, host.nodeId)
     this.checker.end(host.process)
     this.hash.add(host.index)
     this.hash.addText(how)
@@ -513,10 +518,12 @@ export class Simulation implements FaultTarget, HostEvents {
   }
 
   paused(host: SimHost): void {
+    this.#slowRemovals.stopped(this.now, host.nodeId)
     this.#emit(this.now, host.nodeId, { kind: 'paused' })
   }
 
   resumed(host: SimHost): void {
+    this.#slowRemovals.runs(host.nodeId)
     this.#emit(host.now, host.nodeId, { kind: 'resumed' })
   }
 
@@ -576,9 +583,11 @@ export class Simulation implements FaultTarget, HostEvents {
         this.#watch?.event?.(event)
         this.#emit(host.now, host.nodeId, { kind: 'totem', event })
         if (event.kind === 'deathNoticeAccepted' && event.isDeferred) this.#notice.disturbances++
-        if (event.kind === 'failedByEvidence' && event.evidence === 'exited' && event.by === host.nodeId) {
-          this.#checkExited(host, event.nodeIds)
-        }
+        if (event.kind !== 'failedByEvidence' || event.by !== host.nodeId) return
+        if (event.evidence === 'exited') this.#checkExited(host, event.nodeIds)
+        if (event.evidence !== 'slow') return
+        const violation = this.#slowRemovals.check(this.now, this.#process(host), event.nodeIds)
+        if (violation !== undefined) this.#fail('L7', host.nodeId, violation)
       },
     }
   }
