@@ -45,6 +45,34 @@ groups:
           summary: The network from {{ $labels.instance }} to node {{ $labels.node_id }} keeps failing.
           description: See /explain/membership on both nodes. With knet, the label `link` names the link.
 
+      # All members name the same node, so their reports are merged.
+      - alert: CorosyncNodeSick
+        expr: max by (job, namespace, cluster_name, node_id, reason) (corosync_node_sick) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.node_id }} slows its cluster down or keeps failing: {{ $labels.reason }}."
+          description: /explain on another node shows its loss, the stall that it caused, and whether it is kept out.
+
+      - alert: CorosyncPathSick
+        expr: max by (job, namespace, cluster_name, from_node_id, node_id, reason) (corosync_path_sick) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The ring is slow from node {{ $labels.from_node_id }} to node {{ $labels.node_id }}: {{ $labels.reason }}."
+          description: The fault is at one of these nodes, or between them. See /explain on both.
+
+      - alert: CorosyncLinkAvoided
+        expr: corosync_link_avoided == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Link {{ $labels.link }} from {{ $labels.instance }} to node {{ $labels.node_id }} loses packets.
+          description: Traffic uses another link. /explain shows the loss.
+
       - alert: CorosyncReplicaDiskError
         expr: max without (name) (corosync_replica_disk_error) == 1
         for: 1m

@@ -132,6 +132,15 @@ export type TotemEvent =
   | { readonly kind: 'readmitted'; readonly nodeId: number; readonly absentMs: number }
   /** Node `by` delays the readmission of this node, until it has answered steadily for `waitMs`. */
   | { readonly kind: 'keptOut'; readonly by: number; readonly waitMs: number }
+  /** A member's join comes from a new process, although the old one has not left the ring. */
+  | { readonly kind: 'memberRestarted'; readonly nodeId: number }
+  /** A token has arrived `stallMs` late. Meanwhile, the `silent` members did not respond, and `responsive` others did. */
+  | {
+      readonly kind: 'tokenStalled'
+      readonly silent: readonly number[]
+      readonly responsive: number
+      readonly stallMs: number
+    }
   /** The GATHER round was extended, because this node may have missed joins. */
   | { readonly kind: 'doubtsItself'; readonly cause: DoubtCause; readonly waitMs: number }
   /** This node excludes itself in favour of a fully connected set of nodes, because it cannot hear `nodeIds`. */

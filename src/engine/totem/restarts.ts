@@ -42,7 +42,8 @@ export class Restarts {
 
   /** Called for each join. Returns true if the join must be ignored. */
   rejects({ systemFrom: sender, notes }: Join): boolean {
-    const { now, parameters } = this.#environment.timers
+    const { timers, event, wire } = this.#environment
+    const { now, parameters } = timers
     const membership = this.#membership
     const { state, members, readmission, features } = membership
     const id = notes?.deathNotice?.hash.join()
@@ -51,6 +52,7 @@ export class Restarts {
     if (id === undefined || before === undefined || id === before || !members.includes(sender)) return false
     // An operational ring is interrupted by the join itself, unless that is a delayed one of an earlier run.
     if (state !== 'gather') return false
+    if (!this.has(sender)) event({ kind: 'memberRestarted', nodeId: wire.nodeIdOf(sender) })
     const noticedAt = this.#noticedAt.get(sender) ?? now
     this.#noticedAt.set(sender, noticedAt)
     if (!membership.expects(sender) || !features.has(sender, Feature.probation)) return false

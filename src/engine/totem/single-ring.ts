@@ -26,6 +26,7 @@ import { Membership } from './membership.js'
 import { Ordering } from './ordering.js'
 import type { TotemParameters } from './parameters.js'
 import { WRAPPER } from './receive-log.js'
+import { RollCall } from './roll-call.js'
 import { SelfDoubt } from './self-doubt.js'
 import { seqLess, seqNext } from './sequence.js'
 import { RingTimers } from './timers.js'
@@ -101,6 +102,7 @@ export class SingleRing {
   readonly #membership: Membership
   readonly #detector: FailureDetector
   readonly #notices: DeathNotices
+  readonly #rollCall: RollCall
   readonly #doubt: SelfDoubt
   readonly #samples = new TokenSamples()
   readonly #headersPerFrame: number
@@ -159,6 +161,7 @@ export class SingleRing {
         this.#detector.resume()
         this.#detector.stalls.gatherEntered()
         this.#notices.gatherEntered()
+        this.#rollCall.cancel()
       },
       ringInstalled: () => {
         this.#detector.ringInstalled()
@@ -167,6 +170,7 @@ export class SingleRing {
       completeNotes: notes => this.#notices.completeNotes(notes),
     })
     this.#notices = new DeathNotices(environment, this.#membership)
+    this.#rollCall = new RollCall(environment, this.#membership)
     this.#detector = new FailureDetector(environment, this.#membership, this.#samples)
   }
 
@@ -275,7 +279,11 @@ export class SingleRing {
           this.#ordering.repeats.retransmit()
           timers.startTokenRetransmit()
           break
+        case 'rollCall':
+          this.#rollCall.probe()
+          break
         case 'repeat':
+          this.#rollCall.tokenRepeated()
           this.#ordering.repeats.expire(membership.ring, membership.messages)
           break
         case 'hold':
@@ -489,6 +497,7 @@ export class SingleRing {
     this.#invariant(log.isRecovering === (state === 'recovery'), 'the marks count for the ring whose token goes round')
     history.beginVisit(token)
     repeats.tokenAccepted(token)
+    this.#rollCall.tokenCame()
     this.#detector.tokenCame(this.#timers.now)
     this.#observer?.tokenAccepted?.(this.#wire.nodeIdOf(this.#wire.processorOf(token.ring.rep)), token)
     this.#ordering.hold.decide(membership.isRepresentative, this.#timers.parameters.seqnoUnchangedConst)

@@ -24,6 +24,7 @@ export const TIMER_NAMES = [
   'probeMissed',
   'stall',
   'probation',
+  'rollCall',
 ] as const
 export type TimerName = (typeof TIMER_NAMES)[number]
 

@@ -72,7 +72,7 @@ export class InlineMonitor {
       // This engine has no thread of its own. The delay of the main thread is a metric already.
       delays: new IntervalHistogram(),
       programs: 0,
-      forming: this.#explanations.forming(),
+      explanations: this.#explanations,
       time: Date.now(),
     })
   }

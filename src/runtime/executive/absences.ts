@@ -10,6 +10,7 @@ import type { MtuReport } from '../observe/explain-mtu.js'
 import { unresolvedKey } from '../observe/keys.js'
 import type { Refusal } from '../observe/membership-record.js'
 import { refusalsOf } from '../observe/refused-packets.js'
+import type { SickReport } from '../observe/sickness.js'
 import type { LostHost } from './explanations.js'
 import { listedNames } from './listed-names.js'
 import type { LoopWorker } from './loop.js'
@@ -29,6 +30,7 @@ export interface AbsencesOptions {
   readonly map: Pick<LiveMap, 'get' | 'getString' | 'keys'>
   readonly members: () => readonly number[]
   readonly mtu: () => MtuReport
+  readonly sickness?: () => SickReport
   readonly log: LogSink
   /** Asks the main thread to probe whether these hosts respond. The result comes back through `hostsAnswered`. */
   readonly hostsWanted: (hosts: readonly LostHost[]) => void
@@ -122,6 +124,7 @@ export class Absences implements LoopWorker {
       transport: transportInForce(map.getString('totem.transport'), map.getString('runtime.totem.wire')),
       hostAnswers: true,
       mtu,
+      sickness: this.#options.sickness?.(),
     })
     const told = this.#absent.get(nodeId)?.told
     if (told === undefined || told.has(summary)) return

@@ -104,6 +104,7 @@ export class Executive {
       map,
       members: () => this.#node.ring.members,
       mtu: () => this.#mtu.report(),
+      sickness: () => this.#explanations.sickness(),
       log: log.log,
       hostsWanted: hosts => main.tell({ type: 'hostsWanted', record: NO_RECORD, hosts }),
     })
@@ -371,7 +372,7 @@ export class Executive {
       intervals: this.#intervals,
       delays: this.#delays,
       programs: this.#programs?.count ?? 0,
-      forming: this.#explanations.forming(),
+      explanations: this.#explanations,
       time: Date.now(),
     })
     this.#main.tell({ type: 'snapshot', snapshot })

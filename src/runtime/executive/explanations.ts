@@ -6,8 +6,16 @@ import type { StatsMap } from '../../engine/services/cmap/stats-map.js'
 import type { TotemEvent } from '../../engine/totem/events.js'
 import type { SingleRing } from '../../engine/totem/single-ring.js'
 import { departureOf } from '../observe/departure.js'
+import type { AvoidedLink } from '../observe/explain-links.js'
 import { membershipSentence } from '../observe/explain-membership.js'
-import { EXPLAIN_FORMING, EXPLAIN_MEMBERSHIP, EXPLAIN_REFUSALS, EXPLAIN_ROTATION } from '../observe/keys.js'
+import {
+  EXPLAIN_AVOIDED,
+  EXPLAIN_FORMING,
+  EXPLAIN_MEMBERSHIP,
+  EXPLAIN_REFUSALS,
+  EXPLAIN_ROTATION,
+  EXPLAIN_SICK,
+} from '../observe/keys.js'
 import { MembershipJournal } from '../observe/membership-journal.js'
 import {
   type FormingRing,
@@ -16,7 +24,12 @@ import {
   type Refusal,
   shortenedRecord,
 } from '../observe/membership-record.js'
+import { SickNodes } from '../observe/sick-nodes.js'
+import type { SickReport } from '../observe/sickness.js'
 import type { RingTransport } from './transport/transport.js'
+
+/** The length of a list in the statistics map, whose values are limited in size. */
+const LISTED_MAX = 64
 
 export interface ExplanationsOptions {
   readonly nodeId: number
@@ -39,6 +52,7 @@ export interface LostHost {
 
 export class Explanations {
   readonly #journal: MembershipJournal
+  readonly #sick: SickNodes
   readonly #options: ExplanationsOptions
   /** Membership changes not yet reported, oldest first. A change is not ready while its lost hosts are being probed. */
   readonly #untold: { record: MembershipRecord; ready: boolean }[] = []
@@ -46,6 +60,11 @@ export class Explanations {
 
   constructor(options: ExplanationsOptions) {
     this.#options = options
+    this.#sick = new SickNodes({
+      nodeId: options.nodeId,
+      rotations: () => options.ring().stats.orf_token_tx,
+      log: options.log,
+    })
     this.#journal = new MembershipJournal({
       nodeId: options.nodeId,
       timeOfDay: options.timeOfDay,
@@ -55,6 +74,7 @@ export class Explanations {
       },
       links: () => options.transport.readings(),
       refusals: () => this.#refusals(),
+      countFailures: (now, record) => this.#sick.changed(now, record),
       recorded: record => this.#recorded(record),
     })
   }
@@ -62,6 +82,7 @@ export class Explanations {
   take(now: number, event: TotemEvent): void {
     if (event.kind === 'headerRejected' && event.reject !== 'short') this.#options.transport.foreign(now, event.from)
     this.#journal.take(now, event)
+    this.#sick.take(now, event)
   }
 
   ordered(order: Order): void {
@@ -77,6 +98,14 @@ export class Explanations {
     return this.#journal.forming(this.#options.now())
   }
 
+  sickness(): SickReport {
+    return this.#sick.report(this.#options.now())
+  }
+
+  stallMsOf(nodeId: number): number {
+    return Math.round(this.#sick.stallMsOf(this.#options.now(), nodeId))
+  }
+
   defineStats(stats: StatsMap): void {
     this.#stats = stats
     stats.define(EXPLAIN_REFUSALS, () => text(JSON.stringify(this.#refusals())))
@@ -85,6 +114,19 @@ export class Explanations {
       value: Math.round(this.#options.ring().tokenRotationMs * 1000),
     }))
     stats.define(EXPLAIN_FORMING, () => text(JSON.stringify(this.forming() ?? null)))
+    stats.defineUnlisted(EXPLAIN_SICK, () => {
+      const { localNodeId, sick, keptOut } = this.sickness()
+      return text(JSON.stringify({ localNodeId, sick: sick.slice(-LISTED_MAX), keptOut: keptOut.slice(-LISTED_MAX) }))
+    })
+    stats.defineUnlisted(EXPLAIN_AVOIDED, () => text(JSON.stringify(this.#avoidedLinks().slice(0, LISTED_MAX))))
+  }
+
+  #avoidedLinks(): AvoidedLink[] {
+    return this.#options.transport
+      .readings()
+      .flatMap(({ nodeId, link, avoided, avoidedLoss }) =>
+        avoided === undefined ? [] : { nodeId, link, loss: avoidedLoss },
+      )
   }
 
   #refusals(): Refusal[] {

@@ -13,8 +13,8 @@ import { whyClearText } from '../../engine/config/clear-text.js'
 import type { ClusterNode } from '../../engine/node/node.js'
 import { CpgIteration } from '../../engine/services/cpg/iteration.js'
 import type { IntervalHistogram } from '../observe/interval-histogram.js'
-import type { FormingRing } from '../observe/membership-record.js'
 import type { NodeSnapshot } from '../observe/snapshot.js'
+import type { Explanations } from './explanations.js'
 import type { RingTransport } from './transport/transport.js'
 
 export interface SnapshotSources {
@@ -24,7 +24,7 @@ export interface SnapshotSources {
   readonly delays: IntervalHistogram
   /** The number of connected client processes on this host. */
   readonly programs: number
-  readonly forming: FormingRing | undefined
+  readonly explanations: Pick<Explanations, 'forming' | 'sickness' | 'stallMsOf'>
   /** Time of day, ms. */
   readonly time: number
 }
@@ -35,7 +35,7 @@ export function takeSnapshot({
   intervals,
   delays,
   programs,
-  forming,
+  explanations,
   time,
 }: SnapshotSources): NodeSnapshot {
   const { ring, map, membership, quorum, votequorum } = node
@@ -49,7 +49,8 @@ export function takeSnapshot({
     ring: { nodeId: membership.ring.nodeId, seq: membership.ring.seq },
     state: ring.state,
     synchronised: ring.state === 'operational' && membership.synchronised,
-    forming,
+    forming: explanations.forming(),
+    sickness: explanations.sickness(),
     members: [...membership.members],
     nodes: listedNodes(node).map(({ nodeId, name, sharedState }) => ({
       nodeId,
@@ -58,6 +59,7 @@ export function takeSnapshot({
       addresses: [...transport.addressesOf(nodeId)],
       member: membership.members.includes(nodeId),
       votes: votesOf(nodeId),
+      stallMs: explanations.stallMsOf(nodeId),
     })),
     totem: { ...ring.stats },
     token: {

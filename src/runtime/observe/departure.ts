@@ -14,6 +14,12 @@ export type Departure =
   | 'dismissed'
   /** The node's host responds, but the daemon's port is closed. */
   | 'ended'
+  /** The node's daemon crashed, and a new one has started before that was noticed. */
+  | 'restarted'
+  /** A majority removed the node, because it stalled the ring. */
+  | 'slow'
+  /** A majority removed this node, because it stalled the ring. */
+  | 'ownSlow'
   /** The node's host responds, but its daemon sends nothing. */
   | 'frozen'
   /** Neither the node's daemon nor its host responds. */
@@ -69,6 +75,9 @@ export function departureOf(record: MembershipRecord, nodeId: number): Departure
   const proves = (kind: Ground['kind']) =>
     grounds.some(ground => ground.kind === kind && ground.nodes?.includes(nodeId))
   if (proves('deathNotice') || proves('hostRefuses') || own.some(link => link.down === 'unreachable')) return 'ended'
+  if (proves('restarted')) return 'restarted'
+  if (grounds.some(ground => ground.kind === 'removedAsSlow')) return 'ownSlow'
+  if (proves('stallsRing')) return 'slow'
   if (proves('hostUnanswering') && !isCut(record, nodeId)) return 'silent'
   if (pausedTooLong(record)) return 'pause'
   if (record.unlisted) return 'dismissed'
@@ -91,6 +100,13 @@ export function departureOf(record: MembershipRecord, nodeId: number): Departure
   if (hostsAnswering?.includes(nodeId) !== true) return 'silent'
   if (own.length > 0) return 'frozen'
   return doubleOf(record, nodeId) === undefined ? 'gone' : 'doubled'
+}
+
+/** The members whose daemons were replaced during the change, except those that left cleanly. */
+export function restartedNodes({ grounds }: MembershipRecord): number[] {
+  const named = (kind: Ground['kind']): number[] =>
+    grounds.flatMap(ground => (ground.kind === kind && ground.nodes) || [])
+  return named('restarted').filter(nodeId => !named('leaves').includes(nodeId))
 }
 
 /** Whether the node is at either end of a one-way connectivity failure. */
@@ -121,10 +137,12 @@ export interface Loss {
   readonly own: boolean
 }
 
-export function lossOf({ links, before, after, localNodeId }: MembershipRecord): Loss {
+export function lossOf({ links, before, after, localNodeId, crashLooping = [] }: MembershipRecord): Loss {
   const others = new Set([...(before?.members ?? []), ...after.members].filter(nodeId => nodeId !== localNodeId))
   const least = new Map<number, number>()
   for (const { nodeId, loss } of links) least.set(nodeId, Math.min(loss, least.get(nodeId) ?? Number.POSITIVE_INFINITY))
+  // Pings to a node in a crash loop are lost because its daemon is not running.
+  for (const nodeId of crashLooping) least.delete(nodeId)
   const nodes = [...others].filter(nodeId => (least.get(nodeId) ?? 0) >= LOSS_BLAMED)
   return {
     nodes,

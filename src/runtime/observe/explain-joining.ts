@@ -6,6 +6,7 @@ import { MTU_MIN, type MtuReport } from './explain-mtu.js'
 import type { Explanation } from './explain-quorum.js'
 import type { Refusal } from './membership-record.js'
 import { refusalLine, refusalReason, refusalsOf } from './refused-packets.js'
+import { type SickReport, sickAbsence } from './sickness.js'
 import { named, sentence } from './words.js'
 
 export interface JoiningFacts {
@@ -39,6 +40,7 @@ export interface JoiningFacts {
   readonly cuts?: readonly string[]
   /** The MTU findings; undefined if the daemon does not report them. */
   readonly mtu?: MtuReport | undefined
+  readonly sickness?: SickReport | undefined
 }
 
 export function explainAbsence(facts: JoiningFacts): Explanation {
@@ -66,6 +68,8 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
   const tooSmall = mtu === undefined ? undefined : mtuReason(facts, mtu)
   if (tooSmall !== undefined) return tooSmall
   if (departure === 'parted' && cuts !== undefined) return `was lost to a cut in the network: ${cuts.join('; ')}`
+  const sick = facts.sickness && sickAbsence(facts.sickness, nodeId)
+  if (sick !== undefined) return sick
   if (links.some(link => link.connected)) {
     if (departure === 'refused')
       return `was declared failed by node ${refusedBy}: the network between those two nodes is cut`

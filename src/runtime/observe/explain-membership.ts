@@ -10,10 +10,12 @@ import {
   orderOf,
   pausedTooLong,
   refusalOf,
+  restartedNodes,
   tokenLost,
 } from './departure.js'
 import type { FormingRing, Ground, LinkFacts, MembershipRecord } from './membership-record.js'
 import { refusalLine, refusalReason, refusalsOf } from './refused-packets.js'
+import { nodes, seconds } from './words.js'
 
 /** From this share of lost pings, in thousandths, a link is reported. */
 export const LOSS_WORTH_TELLING = 50
@@ -28,7 +30,16 @@ const WORDS: Readonly<
   Record<
     Exclude<
       Departure,
-      'killed' | 'doubled' | 'dismissed' | 'pause' | 'ownLoss' | 'lossy' | 'refused' | 'unreceived' | 'barred'
+      | 'killed'
+      | 'doubled'
+      | 'dismissed'
+      | 'pause'
+      | 'ownSlow'
+      | 'ownLoss'
+      | 'lossy'
+      | 'refused'
+      | 'unreceived'
+      | 'barred'
     >,
     readonly [string, string]
   >
@@ -39,6 +50,8 @@ const WORDS: Readonly<
     'stopped without leaving the ring: its host reports that the daemon is no longer running',
     'stopped without leaving the ring: their hosts report that the daemons are no longer running',
   ],
+  restarted: ['crashed and restarted', 'crashed and restarted'],
+  slow: ['was removed, because it stalled the ring', 'were removed, because they stalled the ring'],
   frozen: [
     'stopped sending, but its host answers: its daemon is frozen, or the network drops its packets',
     'stopped sending, but their hosts answer: their daemons are frozen, or the network drops their packets',
@@ -89,6 +102,10 @@ export function membershipSentence(record: MembershipRecord): string {
   const fresh = joined.filter(nodeId => !left.includes(nodeId))
   if (back.length > 0) parts.push(`${nodes(back)} ${back.length === 1 ? 'is' : 'are'} back in the ring`)
   if (fresh.length > 0) parts.push(`${nodes(fresh)} ${fresh.length === 1 ? 'has' : 'have'} joined`)
+  const restarted = restartedNodes(record).filter(nodeId => !left.includes(nodeId))
+  if (restarted.length > 0) parts.push(departed(record, 'restarted', restarted))
+  const looping = record.crashLooping?.filter(nodeId => left.includes(nodeId) || restarted.includes(nodeId)) ?? []
+  if (looping.length > 0) parts.push(`${nodes(looping)} ${looping.length === 1 ? 'is' : 'are'} in a crash loop`)
   const cuts = cutLines(record)
   if (parts.length === 0) {
     parts.push(`the ring was formed again with the same members${cuts.length === 0 ? `: ${noChange(record)}` : ''}`)
@@ -120,6 +137,8 @@ function departed(record: MembershipRecord, how: Departure, who: readonly number
     }
     case 'pause':
       return `this node was paused for ${seconds(record.standstillMs)} and lost ${nodes(who)}`
+    case 'ownSlow':
+      return `this node lost ${nodes(who)}: it was removed, because it stalled the ring`
     case 'unreceived':
       return `this node left ${nodes(who)}: it received the token, but not their messages; ${LARGE_PACKETS}`
     case 'ownLoss':
@@ -233,6 +252,8 @@ const GROUNDS: Readonly<Record<MembershipRecord['grounds'][number]['kind'], stri
   daemonRestarted: 'a member has crashed and restarted',
   readmission: 'a failed node is readmitted',
   settingChanged: 'remove_slow_nodes was changed',
+  restarted: 'a join came from a new process of',
+  removedAsSlow: 'this node was removed, because it stalled the ring',
   hostRefuses: 'packets are refused by the host of',
   hostUnanswering: 'no answer for a second from the host of',
   yielded: 'this node left the ring to the others, because it does not hear',
@@ -254,12 +275,4 @@ function linkLine(
   if (loss >= LOSS_WORTH_TELLING) facts.push(`lost ${Math.round(loss / 10)} % of pings`)
   if (latency > 0) facts.push(`latency ${latency} us`)
   return `link ${link} to node ${nodeId} was ${facts.join(', ')}`
-}
-
-function nodes(ids: readonly number[]): string {
-  return `${ids.length === 1 ? 'node' : 'nodes'} ${ids.join(', ')}`
-}
-
-function seconds(ms: number): string {
-  return ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`
 }

@@ -16,6 +16,10 @@ export const EXPLAIN_FILE_TOTEM = 'stats.explain.file_totem'
 export const EXPLAIN_RINGS = 'stats.explain.rings'
 /** The key for MTU findings. Its value is an MtuReport. */
 export const EXPLAIN_MTU = 'stats.explain.mtu'
+/** A SickReport. */
+export const EXPLAIN_SICK = 'stats.explain.sick'
+/** The AvoidedLinks of knet. */
+export const EXPLAIN_AVOIDED = 'stats.explain.avoided_links'
 /** A FormingRing, or null if no ring is forming. */
 export const EXPLAIN_FORMING = 'stats.explain.forming'
 

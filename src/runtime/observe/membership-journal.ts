@@ -54,6 +54,8 @@ export interface JournalOptions {
   /** Empty if the transport does not measure links. */
   readonly links: () => readonly LinkReading[]
   readonly refusals: () => readonly Refusal[]
+  /** Called once for each change. Returns the nodes that are in a crash loop. */
+  readonly countFailures?: (now: number, record: MembershipRecord) => readonly number[]
   readonly recorded: (record: MembershipRecord) => void
 }
 
@@ -131,6 +133,12 @@ export class MembershipJournal {
         if (nodes.length > 0) this.#add(now, { kind, nodes, by: event.by }, EVIDENCE_MAX)
         break
       }
+      case 'memberRestarted':
+        this.#add(now, { kind: 'restarted', nodes: [event.nodeId] }, EVIDENCE_MAX)
+        break
+      case 'removedAsSlow':
+        this.#add(now, { kind: 'removedAsSlow', by: event.by }, EVIDENCE_MAX)
+        break
       case 'doubtsItself':
         this.#add(now, {
           kind: event.cause === 'paused' ? 'waitedAfterPause' : 'waitedAfterOverflow',
@@ -239,7 +247,7 @@ export class MembershipJournal {
     // Only a pause that ended within one token timeout before the change was noticed can have caused the token loss.
     const near = change.noticedAt - tokenTimeoutMs
     const time = timeOfDay()
-    const record: MembershipRecord = {
+    const facts: MembershipRecord = {
       schema: MEMBERSHIP_SCHEMA,
       number: ++this.#count,
       time: Math.round(time),
@@ -261,6 +269,8 @@ export class MembershipJournal {
       ...(orders.length === 0 ? {} : { orders }),
       ...(now - this.#unlistedAt <= WINDOW_MS ? { unlisted: true as const } : {}),
     }
+    const crashLooping = this.#options.countFailures?.(now, facts) ?? []
+    const record = crashLooping.length === 0 ? facts : { ...facts, crashLooping }
     this.#ring = after
     this.#change = undefined
     this.records.unshift(record)

@@ -33,6 +33,10 @@ export interface Ground {
     | 'hostUnanswering'
     /** Node `by` has seen that these nodes stall the ring. */
     | 'stallsRing'
+    /** Node `by` has removed this node, because it stalled the ring. */
+    | 'removedAsSlow'
+    /** These members have restarted without leaving the ring. */
+    | 'restarted'
     /**
      * This node withdrew from the ring so that the others can stay together, because it receives nothing from the nodes
      * in `nodes`.
@@ -156,6 +160,8 @@ export interface MembershipRecord {
   readonly refusals: readonly Refusal[]
   /** Connectivity failures that keep a running node out of the ring; absent if none is known. */
   readonly brokenWays?: readonly CutWay[]
+  /** The nodes that have crashed repeatedly, up to and including this change; absent if there are none. */
+  readonly crashLooping?: readonly number[]
   /** Administrative commands that concern the nodes of `left`; absent if there are none. */
   readonly orders?: readonly Order[]
   /** In the minute before, a reload did not find this host in its own nodelist. The old nodelist remains in use. */
@@ -169,6 +175,15 @@ export interface MembershipRecord {
 /** Maximum length of a record as text: it is a value of the map and an entry of the flight recorder. */
 const TEXT_MAX = 16_000
 
+const DECISIVE: readonly Ground['kind'][] = [
+  'deathNotice',
+  'hostRefuses',
+  'hostUnanswering',
+  'stallsRing',
+  'removedAsSlow',
+  'restarted',
+]
+
 /** In a large cluster, leaves out the evidence that takes up most room. */
 export function shortenedRecord(record: MembershipRecord): MembershipRecord {
   const fits = (shorter: MembershipRecord) => JSON.stringify(shorter).length <= TEXT_MAX
@@ -176,9 +191,7 @@ export function shortenedRecord(record: MembershipRecord): MembershipRecord {
   // Keep only the links to nodes that left unannounced, because they show why those nodes were lost.
   const links = record.links.filter(({ nodeId }) => record.unannounced.includes(nodeId))
   const refusals = record.unannounced.flatMap(nodeId => refusalsOf(nodeId, record.refusals))
-  const grounds = record.grounds.filter(
-    ({ kind }, place) => place < 4 || kind === 'deathNotice' || kind === 'hostRefuses' || kind === 'hostUnanswering',
-  )
+  const grounds = record.grounds.filter(({ kind }, place) => place < 4 || DECISIVE.includes(kind))
   const ways = record.brokenWays === undefined ? {} : { brokenWays: record.brokenWays.slice(0, 48) }
   const shorter = { ...record, links, refusals, grounds, ...ways }
   return fits(shorter) ? shorter : { ...shorter, links: links.slice(0, 48), refusals: refusals.slice(0, 48) }

@@ -5,6 +5,7 @@
 import { departureOf, tokenLost } from './departure.js'
 import { INTERVAL_EDGES_MS } from './interval-histogram.js'
 import type { MembershipRecord } from './membership-record.js'
+import { SICK_REASONS, type Sickness, type SickReason } from './sickness.js'
 import type { NodeSnapshot } from './snapshot.js'
 
 export type MetricsFormat = 'openmetrics' | 'text'
@@ -198,6 +199,7 @@ function engineMetrics(out: Writer, { node, main }: EngineFacts): void {
   out.gauge('corosync_ipc_programs', 'Client programs connected to this daemon.', node.programs)
   sharedMetrics(out, node)
   departureMetrics(out, node, main)
+  sicknessMetrics(out, node)
   out.family(
     'corosync_membership_changes',
     'counter',
@@ -231,6 +233,53 @@ function departureMetrics(out: Writer, { nodes, nodeId }: NodeSnapshot, { depart
       .map(node => [{ node_id: node.nodeId }, departures.get(node.nodeId)?.[kind] ?? 0])
   out.family('corosync_node_stops', 'counter', 'Times that this peer shut down or its process died.', counts('stopped'))
   out.family('corosync_node_losses', 'counter', 'Times that this peer was lost in another way.', counts('lost'))
+}
+
+function sicknessMetrics(out: Writer, { nodes, clusterName, sickness }: NodeSnapshot): void {
+  const { sick = [], keptOut = [] } = sickness ?? {}
+  const node = (nodeId: number): Labels => ({ cluster_name: clusterName, node_id: nodeId })
+  const path = ({ nodeId, from = 0 }: Sickness): Labels => ({ ...node(nodeId), from_node_id: from })
+  const paths = sick.filter(({ from }) => from !== undefined)
+  const find = (nodeId: number, reason: SickReason): Sickness | undefined =>
+    sick.find(one => one.nodeId === nodeId && one.reason === reason && one.from === undefined)
+  out.family(
+    'corosync_node_sick',
+    'gauge',
+    '1 when this node slows the ring down or keeps failing, by reason.',
+    nodes.flatMap(({ nodeId }) =>
+      SICK_REASONS.map((reason): Sample => [{ ...node(nodeId), reason }, find(nodeId, reason) ? 1 : 0]),
+    ),
+  )
+  out.family(
+    'corosync_node_packet_loss_ratio',
+    'gauge',
+    'Share of packets that this node loses, in one direction.',
+    nodes.map(({ nodeId }) => [node(nodeId), find(nodeId, 'packet_loss')?.loss ?? 0]),
+  )
+  out.family(
+    'corosync_node_stall_seconds',
+    'counter',
+    'Time for which this node has stalled the ring.',
+    nodes.map(({ nodeId, stallMs = 0 }) => [node(nodeId), stallMs / 1000]),
+  )
+  out.family(
+    'corosync_node_kept_out',
+    'gauge',
+    '1 while the readmission of this node is delayed, by reason.',
+    keptOut.map(({ nodeId, cause }) => [{ ...node(nodeId), reason: cause }, 1]),
+  )
+  out.family(
+    'corosync_path_sick',
+    'gauge',
+    '1 when the ring is slowed down between two nodes, and either may be at fault.',
+    paths.map(one => [{ ...path(one), reason: one.reason }, 1]),
+  )
+  out.family(
+    'corosync_path_packet_loss_ratio',
+    'gauge',
+    'Share of packets that such a path loses.',
+    paths.flatMap((one): Sample[] => (one.loss === undefined ? [] : [[path(one), one.loss]])),
+  )
 }
 
 function ringMetrics(
@@ -295,6 +344,9 @@ function linkMetrics(out: Writer, { links }: NodeSnapshot): void {
       links.map(link => [{ node_id: link.nodeId, link: link.link }, value(link)]),
     )
   family('corosync_link_up', '1 when the link is up.', link => (link.connected ? 1 : 0))
+  family('corosync_link_avoided', '1 when traffic avoids the link, because it is lossy or silent.', link =>
+    link.avoided ? 1 : 0,
+  )
   family('corosync_link_latency_seconds', 'Average round-trip time.', link => link.latency / 1e6)
   family('corosync_link_loss_ratio', 'Share of pings without an answer.', link => link.loss / 1000)
   family('corosync_link_mtu_bytes', 'Maximum number of data bytes in one fragment.', link => link.mtu)

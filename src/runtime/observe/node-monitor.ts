@@ -85,7 +85,7 @@ export class NodeMonitor {
   #countDeparture(record: MembershipRecord, nodeId: number): void {
     const departures = this.#departures
     const counts = departures.get(nodeId) ?? { stopped: 0, lost: 0 }
-    const hasStopped = ['left', 'ended', 'killed', 'removed'].includes(departureOf(record, nodeId))
+    const hasStopped = ['left', 'ended', 'restarted', 'killed', 'removed'].includes(departureOf(record, nodeId))
     counts[hasStopped ? 'stopped' : 'lost']++
     departures.delete(nodeId)
     departures.set(nodeId, counts)

@@ -2,9 +2,11 @@
 // status page. Taken on request, at most a few times per second.
 
 import type { SharedCounts } from '../../base/wire/shared-counts.js'
+import type { LinkAvoided } from '../../engine/knet/types.js'
 import type { TotemStats } from '../../engine/totem/events.js'
 import type { LinkReading } from './membership-journal.js'
 import type { FormingRing } from './membership-record.js'
+import type { SickReport } from './sickness.js'
 
 /** One of this node's rings. */
 export interface RingReading {
@@ -29,6 +31,7 @@ export interface NodeSnapshot {
   readonly synchronised: boolean
   /** The ring being formed; undefined while the ring is operational. */
   readonly forming?: FormingRing | undefined
+  readonly sickness?: SickReport | undefined
   readonly members: readonly number[]
   readonly nodes: readonly {
     readonly nodeId: number
@@ -38,6 +41,8 @@ export interface NodeSnapshot {
     readonly votes: number
     /** False for a node with `shared_state: no`. */
     readonly sharedState: boolean
+    /** How long the node has stalled the ring since this node started. */
+    readonly stallMs?: number
   }[]
   readonly totem: Readonly<TotemStats>
   readonly token: {
@@ -55,7 +60,7 @@ export interface NodeSnapshot {
   readonly queueFree: number
   readonly transport: { readonly receivedBytes: number; readonly sentBytes: number; readonly sendFailures: number }
   /** `failures`: how often the link has gone down. */
-  readonly links: readonly (LinkReading & { readonly failures: number })[]
+  readonly links: readonly (LinkReading & { readonly failures: number; readonly avoided?: LinkAvoided | undefined })[]
   /** Redundant rings of the generations 1.4 and 2.4; undefined with 3.x. */
   readonly rings?: readonly RingReading[] | undefined
   readonly quorum: {

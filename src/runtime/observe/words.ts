@@ -5,6 +5,14 @@ export function named({ nodeId, name }: { readonly nodeId: number; readonly name
   return name === '' ? `node ${nodeId}` : `node ${nodeId} (${name})`
 }
 
+export function nodes(ids: readonly number[]): string {
+  return `${ids.length === 1 ? 'node' : 'nodes'} ${ids.join(', ')}`
+}
+
+export function seconds(ms: number): string {
+  return ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`
+}
+
 /** Capitalizes the text and appends a full stop. */
 export function sentence(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`

@@ -63,6 +63,7 @@ export async function explainAbsences(
   const mtu = await readJsonStat<MtuReport>(session.stats, EXPLAIN_MTU)
   const unresolved = await Promise.all(missing.map(node => session.cmap.get(unresolvedKey(node.nodeId))))
   const lostAddresses = await lostOwnAddresses(session)
+  const sickness = await session.sickness()
   const explanations = missing.map((node, i) => {
     const went = records.find(({ left }) => left.includes(node.nodeId))
     const facts: JoiningFacts = {
@@ -75,6 +76,7 @@ export async function explainAbsences(
       links: links.get(node.nodeId) ?? [],
       hostAnswers: answers[i] === true,
       mtu,
+      sickness,
       ...(went && {
         departure: departureOf(went, node.nodeId),
         refusedBy: refusalOf(went, node.nodeId),

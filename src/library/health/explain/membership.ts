@@ -2,7 +2,7 @@
 // and JSON. The sentences come from runtime/observe/.
 
 import { CsError } from '../../../base/cs-errors.js'
-import { explainLinks } from '../../../runtime/observe/explain-links.js'
+import { type AvoidedLink, explainLinks, type MemberLinks } from '../../../runtime/observe/explain-links.js'
 import {
   formingSentence,
   groundLine,
@@ -11,8 +11,9 @@ import {
 } from '../../../runtime/observe/explain-membership.js'
 import { explainMtu, type MtuReport } from '../../../runtime/observe/explain-mtu.js'
 import { explainRings } from '../../../runtime/observe/explain-rings.js'
-import { EXPLAIN_FORMING, EXPLAIN_MTU, EXPLAIN_RINGS } from '../../../runtime/observe/keys.js'
+import { EXPLAIN_AVOIDED, EXPLAIN_FORMING, EXPLAIN_MTU, EXPLAIN_RINGS } from '../../../runtime/observe/keys.js'
 import type { FormingRing, MembershipRecord } from '../../../runtime/observe/membership-record.js'
+import { sicknessSentence } from '../../../runtime/observe/sickness.js'
 import type { RingReading } from '../../../runtime/observe/snapshot.js'
 import { sentence } from '../../../runtime/observe/words.js'
 import { explainAbsences } from './absences.js'
@@ -48,7 +49,14 @@ export async function explainMembership(session: ExplainSession, count: number):
   const absences = await explainAbsences(session, undefined, members)
   const { absent, strangers = [] } = absences.json
   const trouble = [...links, ...(absent.length + strangers.length === 0 ? [] : [absences])]
-  return joinParts(...stalls, explainRecords(records.slice(0, count)), ...trouble)
+  return joinParts(...stalls, ...(await explainSickNodes(session)), explainRecords(records.slice(0, count)), ...trouble)
+}
+
+async function explainSickNodes(session: ExplainSession): Promise<Explained[]> {
+  const report = await session.sickness()
+  if (report === undefined || report.sick.length === 0) return []
+  const sick = report.sick.map(one => ({ summary: sentence(sicknessSentence(one, report.localNodeId)), ...one }))
+  return [{ json: { sick }, text: sick.map(({ summary }) => summary).join('\n') }]
 }
 
 export async function explainLargePackets({ stats }: ExplainSession): Promise<Explained[]> {
@@ -77,12 +85,17 @@ async function explainFaultyRings({ cmap, cfg }: ExplainSession): Promise<Explai
 
 async function explainTroubledLinks(session: ExplainSession, others: readonly number[]): Promise<Explained[]> {
   const listed = await session.nodes()
+  const { sick = [] } = (await session.sickness()) ?? {}
+  // A node in a crash loop misses pings because its daemon is not running.
+  const looping = sick.flatMap(({ reason, nodeId }) => (reason === 'crash_loop' ? nodeId : []))
+  const linksOf = async (nodeId: number): Promise<MemberLinks['links']> =>
+    (await linksTo(session, nodeId)).map(link => (looping.includes(nodeId) ? { ...link, loss: 0 } : link))
   const linked = await Promise.all(
     listed
       .filter(({ nodeId }) => others.includes(nodeId))
-      .map(async ({ nodeId, name = '' }) => ({ nodeId, name, links: await linksTo(session, nodeId) })),
+      .map(async ({ nodeId, name = '' }) => ({ nodeId, name, links: await linksOf(nodeId) })),
   )
-  const explanation = explainLinks(linked)
+  const explanation = explainLinks(linked, await readJsonStat<AvoidedLink[]>(session.stats, EXPLAIN_AVOIDED))
   return explanation === undefined ? [] : [explainedPart('links', explanation)]
 }
 

@@ -3,8 +3,9 @@
 
 import type { JoiningFacts } from '../../../runtime/observe/explain-joining.js'
 import type { Explanation } from '../../../runtime/observe/explain-quorum.js'
-import { EXPLAIN_MEMBERSHIP, EXPLAIN_REFUSALS } from '../../../runtime/observe/keys.js'
+import { EXPLAIN_MEMBERSHIP, EXPLAIN_REFUSALS, EXPLAIN_SICK } from '../../../runtime/observe/keys.js'
 import type { MembershipRecord, Refusal } from '../../../runtime/observe/membership-record.js'
+import type { SickReport } from '../../../runtime/observe/sickness.js'
 import type { ConfigurationMap } from '../../core/cmap.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -19,6 +20,8 @@ export interface ExplainSession extends NodeClients {
   readonly nodes: () => Promise<readonly NodelistEntry[]>
   /** Membership changes, newest first. Empty with a C daemon. */
   readonly records: () => Promise<readonly MembershipRecord[]>
+  /** Undefined if the daemon does not report sick nodes. */
+  readonly sickness: () => Promise<SickReport | undefined>
 }
 
 export interface Explained {
@@ -33,7 +36,8 @@ export class ExplainError extends ClusterError {}
 
 export function explainSession({ cmap, stats, cfg, quorum, votequorum }: NodeClients, prefix = ''): ExplainSession {
   const nodes = once(() => listedNodes(cmap))
-  return { cmap, stats, cfg, quorum, votequorum, prefix, nodes, records: once(() => recordsOf(stats)) }
+  const sickness = once(() => readJsonStat<SickReport>(stats, EXPLAIN_SICK))
+  return { cmap, stats, cfg, quorum, votequorum, prefix, nodes, sickness, records: once(() => recordsOf(stats)) }
 }
 
 /** Caches a read, so that data which several topics need is fetched once, on first use. */

@@ -1,0 +1,94 @@
+// What is known about sick nodes, as plain data and as sentences. sick-nodes.ts writes it; the log, the metrics and
+// `corosync-explain` read it. Clients read it as JSON, so fields may be added, but never change their meaning.
+
+import type { FailureCause } from '../../engine/totem/events.js'
+import { nodes, seconds } from './words.js'
+
+export const SICK_REASONS = ['packet_loss', 'unresponsive', 'flapping', 'crash_loop'] as const
+export type SickReason = (typeof SICK_REASONS)[number]
+
+export interface Suspect {
+  readonly nodeId: number
+  /** Set if the fault may be at either end of the path from this node to `nodeId`. */
+  readonly from?: number | undefined
+}
+
+export interface Sickness extends Suspect {
+  readonly reason: SickReason
+  /** The number of stalls, failures, crashes or lost tokens. */
+  readonly count: number
+  /** How long they have stalled the ring in all. */
+  readonly stallMs: number
+  /** The share of lost packets, from 0 to 1. */
+  readonly loss?: number | undefined
+}
+
+/** A node that must answer steadily for `waitMs` before it is readmitted. */
+export interface KeptOutNode {
+  readonly nodeId: number
+  /** `unknown` is for the local node, which is not told why. */
+  readonly cause: FailureCause | 'crash_loop' | 'unknown'
+  readonly waitMs: number
+}
+
+export interface SickReport {
+  readonly localNodeId: number
+  readonly sick: readonly Sickness[]
+  readonly keptOut: readonly KeptOutNode[]
+}
+
+const CAUSES: Readonly<Record<KeptOutNode['cause'], string>> = {
+  crash_loop: 'it is in a crash loop',
+  exited: 'its daemon crashed',
+  refused: 'its daemon crashed',
+  restarted: 'its daemon crashed',
+  silent: 'its host stopped answering',
+  timeout: 'it stopped answering',
+  slow: 'it stalled the ring',
+  unknown: 'it has failed recently',
+}
+
+/** Describes a sickness, without a full stop. */
+export function sicknessSentence(sickness: Sickness, localNodeId: number): string {
+  const { stallMs } = sickness
+  return `${symptom(sickness, localNodeId)}${stallMs < 1 ? '' : `; this has stalled the ring for ${seconds(stallMs)}`}`
+}
+
+function symptom({ nodeId, from, reason, count, loss = 0 }: Sickness, localNodeId: number): string {
+  const who = subject(nodeId, localNodeId)
+  const times = count === 1 ? 'once' : `${count} times`
+  switch (reason) {
+    case 'packet_loss':
+      return `${from === undefined ? who : `the path from node ${from} to node ${nodeId}`} loses ${Math.round(100 * loss)} % of its packets`
+    case 'unresponsive':
+      if (from !== undefined)
+        return `${who} did not respond to node ${from} ${times}: it pauses, or the network between them fails`
+      if (nodeId === localNodeId) return `${who} lost contact with the other members ${times}: check its network`
+      return `${who} stopped responding ${times}: its process pauses, or its network fails`
+    case 'flapping':
+      return `${who} is flapping: it has dropped out of the ring ${times}`
+    case 'crash_loop':
+      return `${who} is in a crash loop: its daemon has crashed ${times}`
+  }
+}
+
+export function keptOutSentence(node: KeptOutNode, localNodeId: number): string {
+  return `${subject(node.nodeId, localNodeId)} ${keptOutWords(node)}`
+}
+
+/** Why a configured node is absent, if a sickness explains it. The text follows the name of that node. */
+export function sickAbsence({ sick, keptOut, localNodeId }: SickReport, nodeId: number): string | undefined {
+  const kept = keptOut.find(node => node.nodeId === nodeId)
+  if (kept !== undefined) return keptOutWords(kept)
+  if (sick.some(one => one.nodeId === nodeId && one.reason === 'crash_loop')) return 'is in a crash loop: see its log'
+  const own = keptOut.find(node => node.nodeId === localNodeId)
+  return own && `is not in this ring: this node ${keptOutWords(own)}`
+}
+
+function keptOutWords({ cause, waitMs }: KeptOutNode): string {
+  return `is kept out until it has answered steadily for ${seconds(waitMs)}, because ${CAUSES[cause]}`
+}
+
+function subject(nodeId: number, localNodeId: number): string {
+  return `${nodes([nodeId])}${nodeId === localNodeId ? ' (this node)' : ''}`
+}
