@@ -32,6 +32,12 @@ export interface SharedStateSetup {
 export type ServiceKind = 'coordination' | 'sa data' | 'sa locks' | 'availability'
 export type CommitRule = 'majority' | 'quorum'
 
+export function serviceKindOf(service: string): ServiceKind {
+  if (service === 'amf') return 'availability'
+  if (service === 'sa locks') return service
+  return service.startsWith('sa ') ? 'sa data' : 'coordination'
+}
+
 function setting({ map }: SharedStateSetup, key: string): MapValue['value'] | undefined {
   return map.get(key)?.value
 }

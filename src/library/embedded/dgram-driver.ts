@@ -2,6 +2,7 @@
 // and keeps the deadlines by the same rules as the native loop; its transport, knet or udpu, owns the sockets. An
 // interface that goes down shows up as failed sends, which the protocol tolerates.
 
+import type { LifeSigns } from '../../engine/totem/types.js'
 import { isDeathNotice } from '../../base/wire/death-notice.js'
 import { isSideDatagram } from '../../base/wire/side-datagram.js'
 import { parseIp } from '../../engine/config/ip.js'
@@ -23,6 +24,8 @@ const QUEUE_MAX = 8192
 const SOURCES_MAX = 512
 /** The maximum number of timer expirations per turn, so that socket input is not starved. */
 const EXPIRATIONS_PER_TURN = 16
+/** libuv reads at most this many datagrams from a socket in one turn of the event loop. */
+const READS_PER_TURN = 32
 /** The longest delay that setTimeout accepts. */
 const TIMER_MAX_MS = 0x7fffffff
 
@@ -44,6 +47,7 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
   /** For reading addresses and link states. Change it only through the driver. */
   readonly transport: DgramTransport
   readonly cutsAreMutual: boolean
+  readonly signs: LifeSigns
   readonly #options: DgramDriverOptions
   readonly #clock: () => number
   /** A cache of the canonical text of each source address. */
@@ -56,6 +60,7 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
   #peers: PeerListener | undefined
   #timer: NodeJS.Timeout | undefined
   #timerAt = Number.POSITIVE_INFINITY
+  #mayHaveUnread = false
   #turnPending = false
   #dropping = false
   #droppedLately = false
@@ -78,6 +83,13 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
     this.transport =
       config.transport === 'knet' ? new DgramKnet(config, environment) : new DgramUdpu(config, environment)
     this.cutsAreMutual = this.transport.cutsAreMutual
+    this.signs = {
+      ...this.transport.signs,
+      // node:dgram cannot send echo requests, so no host counts as silent.
+      askHost: () => {},
+      hostAnsweredAt: () => this.#clock(),
+      hasUnread: () => this.#mayHaveUnread || this.#queue.length > this.#handing + 1,
+    }
     this.output = {
       network: this,
       persistRingSequence: seq => options.ringId.write(seq),
@@ -235,6 +247,7 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
 
   #read(node: DrivenNode): void {
     const now = this.#clock()
+    this.#mayHaveUnread = this.#queue.length >= READS_PER_TURN
     for (this.#handing = 0; this.#handing < this.#queue.length; this.#handing++) {
       const { bytes, from } = this.#queue[this.#handing]!
       // Death notices bypass knet, because the process that sends them has no encryption key.
@@ -269,7 +282,8 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
     this.#timer = setTimeout(
       () => {
         this.#timerAt = Number.POSITIVE_INFINITY
-        this.#turn()
+        // The application may have blocked the event loop. Read the sockets first, or healthy nodes would seem silent.
+        this.#turnSoon()
       },
       Math.min(Math.ceil(wait), TIMER_MAX_MS),
     )

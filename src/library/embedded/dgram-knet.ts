@@ -33,6 +33,10 @@ export const LOOPBACK_MTU_MAX = 9000
 
 export class DgramKnet implements DgramTransport {
   readonly cutsAreMutual = true
+  readonly signs: DgramTransport['signs'] = {
+    heardAt: nodeId => this.#endpoint.heardAt(nodeId),
+    ping: nodeId => this.#endpoint.ping(this.#environment.clock(), nodeId),
+  }
   readonly ports: readonly number[]
   readonly #config: KnetTransportConfig
   readonly #environment: DgramEnvironment

@@ -11,10 +11,12 @@ import type { DgramEnvironment, DgramTransport } from './dgram-transport.js'
 
 export class DgramUdpu implements DgramTransport {
   readonly cutsAreMutual = false
+  readonly signs: DgramTransport['signs'] = { heardAt: nodeId => this.#heardAt.get(nodeId) ?? Number.NEGATIVE_INFINITY }
   readonly ports: readonly number[]
   readonly #config: PlainTransportConfig
   readonly #environment: DgramEnvironment
   readonly #rejections: RateLimitedLog
+  readonly #heardAt = new Map<number, number>()
   #members: readonly TransportMember[] = []
   /** The canonical address of each peer that has one. */
   #peers: ReadonlyMap<number, string> = new Map()
@@ -70,6 +72,8 @@ export class DgramUdpu implements DgramTransport {
   }
 
   receive(now: number, bytes: Uint8Array, from: string): void {
+    const nodeId = this.#nodeAt.get(from)
+    if (nodeId !== undefined) this.#heardAt.set(nodeId, now)
     this.#environment.deliver(now, bytes, 0, bytes.length, from)
   }
 
@@ -89,6 +93,7 @@ export class DgramUdpu implements DgramTransport {
       const address = parseIp(addresses[0] ?? '')
       if (address !== undefined && nodeId !== this.#config.nodeId) peers.set(nodeId, address.text)
     }
+    for (const nodeId of this.#heardAt.keys()) if (!peers.has(nodeId)) this.#heardAt.delete(nodeId)
     this.#members = members
     this.#peers = peers
     this.#nodeAt = new Map([...peers].map(([nodeId, address]) => [address, nodeId]))

@@ -34,6 +34,11 @@ export interface NodeDescription {
    * nodes the same value.
    */
   readonly continueAfterMs?: number
+  /**
+   * Sets `totem.remove_slow_nodes`: a majority continues without a stalled node after about 0.3 s. That node keeps its
+   * locks for a lease, but its groups and channels miss messages. Give all nodes the same value. Default: false.
+   */
+  readonly removeSlowNodes?: boolean
   readonly clusterName?: string
   /** More keys of the totem section, with their names in corosync.conf. */
   readonly totem?: Readonly<Record<string, string | number>>
@@ -58,6 +63,7 @@ export function configurationText(description: NodeDescription): string {
     version: 2,
     transport: 'udpu',
     ...timers(description),
+    ...slowNodeRemoval(description),
     ...(description.clusterName === undefined ? {} : { cluster_name: description.clusterName }),
     ...description.totem,
   }
@@ -92,9 +98,17 @@ function timers({ token, continueAfterMs, totem }: NodeDescription): Record<stri
   return { token: tokenMs, token_coefficient: 0, consensus: continueAfterMs - tokenMs }
 }
 
+function slowNodeRemoval({ removeSlowNodes, totem }: NodeDescription): Record<string, string> {
+  if (removeSlowNodes === undefined) return {}
+  if (totem?.remove_slow_nodes !== undefined) {
+    throw new ClusterError(CsError.INVALID_PARAM, 'removeSlowNodes sets totem.remove_slow_nodes: leave that out')
+  }
+  return { remove_slow_nodes: removeSlowNodes ? 'yes' : 'no' }
+}
+
 /** Checks only the types of the fields. The rules of corosync.conf cover the rest. */
 export function checkDescription(description: NodeDescription): void {
-  const { nodeId, nodes, clusterName, continueAfterMs } = description
+  const { nodeId, nodes, clusterName, continueAfterMs, removeSlowNodes } = description
   checkWhole('config.nodeId', nodeId, 1, U32_MAX)
   if (!Array.isArray(nodes)) throw wrongArgument('config.nodes', 'an array', nodes)
   for (const [i, node] of (nodes as NodeDescription['nodes']).entries()) {
@@ -104,6 +118,7 @@ export function checkDescription(description: NodeDescription): void {
     if (node.name !== undefined) checkText(`config.nodes[${i}].name`, node.name)
     if (node.sharedState !== undefined) checkBoolean(`config.nodes[${i}].sharedState`, node.sharedState)
   }
+  if (removeSlowNodes !== undefined) checkBoolean('config.removeSlowNodes', removeSlowNodes)
   if (clusterName !== undefined) checkText('config.clusterName', clusterName)
   if (continueAfterMs !== undefined && continueAfterMs !== null) {
     checkWhole('config.continueAfterMs', continueAfterMs, CONTINUE_MIN_MS, CONTINUE_MAX_MS)

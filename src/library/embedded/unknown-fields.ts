@@ -14,6 +14,7 @@ const DESCRIPTION_FIELDS = Object.keys({
   port: true,
   token: true,
   continueAfterMs: true,
+  removeSlowNodes: true,
   clusterName: true,
   totem: true,
   quorum: true,

@@ -89,7 +89,9 @@ export class ReplicaDriver<Result> implements Leaver {
     this.front = options.create(this.#output(cluster))
     this.#timeouts = new ReplicaTimeouts(this.front, {
       timers: cluster.context.timers,
-      quorumTimeoutMs: options.quorumTimeoutMs ?? QUORUM_TIMEOUT_MS,
+      get quorumTimeoutMs(): number {
+return options.quorumTimeoutMs ?? QUORUM_TIMEOUT_MS
+},
       isInUse: options.isInUse,
       replicas: () => this.presence.members,
       report: (level, text) => cluster.context.log(level, `The replicas '${name}' ${text}.`),

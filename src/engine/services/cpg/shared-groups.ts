@@ -1,5 +1,10 @@
 // The names of the process groups that the library uses for its built-in services.
 
 export const SHARED_GROUP_PREFIX = 'corosync-ts '
+/** The replicated services. Their names are part of group names and paths, so they cannot change. */
+export const SERVICE_NAMES = [
+  ...['locks', 'maps', 'queues', 'events', 'amf'],
+  ...['sa checkpoints', 'sa events', 'sa locks', 'sa messages'],
+] as const
 /** The name prefix of the groups that carry channels, which have no replicated state. */
 export const CHANNEL_GROUP_PREFIX = `${SHARED_GROUP_PREFIX}channel `

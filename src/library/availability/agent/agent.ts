@@ -45,7 +45,7 @@ export class AmfAgent {
   readonly #timers = new ManagerTimers(command => this.submit(command))
   readonly #listener: AmfListener = {
     changed: () => this.#review(),
-    activeChanged: isActive => this.#activeChanged(isActive),
+    activeChanged: (isActive, keepsOwnership) => this.#activeChanged(isActive, keepsOwnership),
   }
   readonly #lease = new NodeLease(randomUUID(), {
     times: () => this.#times,
@@ -151,15 +151,17 @@ export class AmfAgent {
     }
   }
 
-  #activeChanged(isActive: boolean): void {
+  #activeChanged(isActive: boolean, keepsOwnership: boolean): void {
     this.#isActive = isActive
-    if (this.#ringChange.quorum === 'majority') {
+    // rule: removed-agent-keeps-running
+    const keepsWork = (isActive || keepsOwnership) && this.manager.leaseMsOf(this.#service.self) !== undefined
+    if (this.#ringChange.quorum === 'majority' && !keepsWork) {
       // The agent must rejoin, because the manager may not know that all components have stopped here.
       this.#hasJoined = false
       if (!isActive) this.#endAll()
     } else if (!isActive) {
-      // A quorum device may be deciding in favour of this node, so the components run until the lease expires. A merge
-      // may bring the state of the other side, whose timers have the same numbers.
+      // This node may be readmitted, or a quorum device may decide in its favour, so the components run until the lease
+      // expires. A merge may bring the state of the other side, whose timers have the same numbers.
       this.#timers.close()
     }
     if (isActive) this.#review()
@@ -173,7 +175,9 @@ export class AmfAgent {
 
   get #facts(): AgentFacts {
     const hasWatchdog = this.#watchdog.timeoutMs !== undefined
-    return { endsWithinMs: this.#times.endsWithinMs, quorum: this.#ringChange.quorum, hasWatchdog, bootId: BOOT_ID }
+    const { endsWithinMs, leaseMs } = this.#times
+    const { quorum, removesSlowNodes } = this.#ringChange
+    return { endsWithinMs, quorum, hasWatchdog, bootId: BOOT_ID, ...(removesSlowNodes && { leaseMs }) }
   }
 
   async #renew(endsWithinMs: number): Promise<boolean> {

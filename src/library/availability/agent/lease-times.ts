@@ -8,7 +8,7 @@
 
 import { serviceVoters } from '../../coordination/backend/service-voters.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { DEFAULT_RING_CHANGE_MS, RING_TIMER_KEYS, readRingChangeMs } from '../../core/ring-change-time.js'
+import { DEFAULT_RING_CHANGE_MS, RING_TIMER_KEYS, readRemovesSlowNodes, readRingChangeMs, SLOW_NODES_KEY } from '../../core/ring-change-time.js'
 import type { QuorumRule } from '../manager/state.js'
 
 export interface LeaseTimes {
@@ -61,6 +61,7 @@ export class RingChangeTime {
   /** The time in which a quorum device decides about a new ring; see `leaseTimesOf`. */
   decisionMs: number | undefined
   quorum: QuorumRule = 'majority'
+  removesSlowNodes = false
   #following: Promise<void> | undefined
 
   constructor(cluster: ClusterHandle) {
@@ -83,7 +84,7 @@ export class RingChangeTime {
   }
 
   async #follow(): Promise<void> {
-    const tracking = [RING_TIMER_KEYS, QUORUM_KEYS].map(keys =>
+    const tracking = [RING_TIMER_KEYS, QUORUM_KEYS, SLOW_NODES_KEY].map(keys =>
       this.#cluster.cmap.track(keys, { prefix: true }).catch(() => []),
     )
     const all = await Promise.all(tracking)
@@ -97,6 +98,7 @@ export class RingChangeTime {
   async #load(): Promise<void> {
     const cluster = this.#cluster
     this.ms = (await readRingChangeMs(cluster)) ?? this.ms
+    this.removesSlowNodes = await readRemovesSlowNodes(cluster)
     const { followsQuorum, canSplit } = await serviceVoters(cluster, 'amf')
     // A replica that follows the quorum keeps doing so until it restarts.
     if (followsQuorum || this.quorum !== 'majority') this.quorum = canSplit ? 'split' : 'follow'

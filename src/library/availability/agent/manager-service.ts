@@ -18,8 +18,8 @@ const AGAIN_MS = 1000
 export interface AmfListener {
   /** The manager's state has changed, or this replica has just received it. */
   changed(): void
-  /** `isActive` is false while other nodes may commit commands without this node. */
-  activeChanged(isActive: boolean): void
+  /** `isActive` is false while other nodes may commit commands without this node; see `StateListener`. */
+  activeChanged(isActive: boolean, keepsOwnership: boolean): void
 }
 
 export class AmfService {
@@ -38,9 +38,9 @@ export class AmfService {
     }
     this.replica = new ServiceReplica(cluster, SERVICE, () => new AmfManager(changed), {
       replaced: changed,
-      activeChanged: isActive => {
+      activeChanged: (isActive, _reason, keepsOwnership) => {
         this.#isActive = isActive
-        for (const listener of this.#listeners) listener.activeChanged(isActive)
+        for (const listener of this.#listeners) listener.activeChanged(isActive, keepsOwnership)
       },
       // Listeners have already been notified through `activeChanged`.
       closed: () => {},
@@ -49,7 +49,7 @@ export class AmfService {
 
   listen(listener: AmfListener): void {
     this.#listeners.add(listener)
-    if (this.#isActive) listener.activeChanged(true)
+    if (this.#isActive) listener.activeChanged(true, false)
   }
 
   unlisten(listener: AmfListener): void {

@@ -76,7 +76,7 @@ export function doubtfulUnit(scene: Scene, { units }: CatalogGroup): CatalogUnit
   const mayHaveDecided = quorumRuleOf(scene) !== 'majority'
   return units.find(
     unit =>
-      (mayHaveDecided && isLost(scene, unit.nodeDn)) ||
+      (mayHaveDecided && (isLost(scene, unit.nodeDn) || scene.node(unit).isAbsent)) ||
       unit.components.some(component => scene.component(component).isStray),
   )
 }

@@ -5,10 +5,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
 import type { AmfModel, Component, ComponentServiceInstance, ErrorRecovery } from '../../../engine/config/amf/model.js'
+import type { Stake } from '../../coordination/state/tickets.js'
+import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { Administration, type AmfOperation, type AmfRefusal, OPERATION_OBSTACLES } from './administration.js'
 import { Catalog, nodeDnOf } from './catalog.js'
 import { waitsForDependents } from './dependencies.js'
-import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost } from './fencing.js'
+import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost, quorumRuleOf } from './fencing.js'
 import { Handover } from './handover.js'
 import { causesOf, recordHistory } from './history.js'
 import { Lifecycle } from './lifecycle.js'
@@ -40,6 +42,8 @@ export type AmfCommand =
   | ({ readonly do: 'join' } & JoinRequest)
   /** The heartbeat of an agent. `isBusy`: its node has active work, so its side should win a merge. */
   | ({ readonly do: 'alive'; readonly isBusy?: boolean } & AgentFacts)
+  /** Never submitted: it is applied in the name of an agent that has left the group, and keeps its lease. */
+  | { readonly do: 'absent' }
   /** Claims the right to run the fence agent for that node. The result has the claim's number. */
   | { readonly do: 'fence'; readonly node: string }
   | { readonly do: 'fenced'; readonly number: number; readonly isDone: boolean; readonly reason?: string }
@@ -121,6 +125,7 @@ export class AmfManager {
   }
   #scene: Scene | undefined
   #hasFailoverRules = false
+  #keepsAbsentAgents = false
   #lastCommand: AmfCommand['do'] | undefined
   readonly #decided: () => void
 
@@ -149,6 +154,10 @@ export class AmfManager {
     this.#lastCommand = command.do
     // Reject these commands as a replica of an older release would.
     if (!this.#hasFailoverRules && FAILOVER_COMMANDS.includes(command.do)) throw unknownCommand(command)
+    if (!this.#keepsAbsentAgents && command.do === 'absent') throw unknownCommand(command)
+    if (!this.#keepsAbsentAgents) Reflect.deleteProperty(command, 'leaseMs')
+    // Clients of version 0.1.0 do not know this command, and cannot compute what follows from it.
+    if (command.do === 'absent') this.legacy.level = V0_2_LEVEL
     const causes = this.#scene === undefined ? [] : causesOf(this.#scene, command, owner)
     const answer = this.#perform(command, owner)
     // Heartbeats are frequent and change no decision, so skip the decision step.
@@ -169,10 +178,28 @@ export class AmfManager {
 
   featureLevelChanged(level: number): void {
     this.#hasFailoverRules = level >= FAILOVER_LEVEL
+    this.#keepsAbsentAgents = level >= V0_2_LEVEL
     if (this.#scene !== undefined) this.#scene.hasFailoverRules = this.#hasFailoverRules
   }
 
-  /** Called when these processes have left the group. */
+  /** @internal */
+  leaseMsOf(owner: AmfOwner): number | undefined {
+    return this.#scene && new NodeAgents(this.#scene).leaseMsOf(owner)
+  }
+
+  /** @internal */
+  stakeOf(owner: AmfOwner): Stake {
+    // rule: removed-agent-keeps-its-node
+    return this.leaseMsOf(owner) === undefined ? 'none' : 'leased'
+  }
+
+  /** @internal */
+  commandAtAbsence(owner: AmfOwner): Uint8Array | undefined {
+    const isNeeded = this.stakeOf(owner) !== 'none' && quorumRuleOf(this.#scene!) !== 'majority'
+    return isNeeded ? amfCommand({ do: 'absent' }) : undefined
+  }
+
+  /** Called when these processes have left the group, and any lease that they kept has ended. */
   left(owners: readonly AmfOwner[]): void {
     const scene = this.#scene
     this.#lastCommand = undefined
@@ -211,6 +238,7 @@ export class AmfManager {
         return answerOf(new NodeAgents(scene).join(command, owner))
       case 'alive':
         return new NodeAgents(scene).alive(command, owner) ? DONE : refused('this program is the agent of no node')
+      case 'absent':
       case 'withdraw':
       case 'leave':
         new NodeAgents(scene)[command.do](owner)
@@ -444,6 +472,7 @@ export class AmfManager {
   restore(snapshot: Uint8Array): void {
     const state = snapshot.length === 0 ? undefined : readAmfState(new TextDecoder().decode(snapshot))
     this.#scene = state === undefined ? undefined : new Scene(new Catalog(state.model), state, this.#hasFailoverRules)
+    if ([...(state?.nodes.values() ?? [])].some(({ isAbsent }) => isAbsent)) this.legacy.level = V0_2_LEVEL
   }
 }
 

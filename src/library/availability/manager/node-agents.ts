@@ -18,6 +18,8 @@ export interface AgentFacts {
   readonly hasWatchdog?: boolean
   /** The host's boot id, which changes when it reboots. */
   readonly bootId?: string
+  /** Set with `totem.remove_slow_nodes`: the agent keeps its work for this lease, even without a majority. */
+  readonly leaseMs?: number | undefined
 }
 
 export interface JoinRequest extends AgentFacts {
@@ -90,10 +92,11 @@ export class NodeAgents {
     for (const [nodeDn, { isUnconfirmed }] of this.#scene.state.nodes) if (isUnconfirmed) this.leaseExpired(nodeDn)
   }
 
-  #note(node: AmfNodeState, { endsWithinMs, quorum, hasWatchdog, bootId }: AgentFacts): void {
+  #note(node: AmfNodeState, { endsWithinMs, quorum, hasWatchdog, bootId, leaseMs }: AgentFacts): void {
+    delete node.isAbsent
     node.endsWithinMs = endsWithinMs ?? node.endsWithinMs
     if (!this.#scene.hasFailoverRules) return
-    for (const [key, value] of Object.entries({ quorum, hasWatchdog, bootId })) {
+    for (const [key, value] of Object.entries({ quorum, hasWatchdog, bootId, leaseMs })) {
       if (value === undefined) Reflect.deleteProperty(node, key)
       else Object.assign(node, { [key]: value })
     }
@@ -124,6 +127,22 @@ export class NodeAgents {
     for (const [nodeDn] of this.#nodesOf(owner)) this.stopped(nodeDn)
   }
 
+  /** The lease for which this agent stays the owner of its nodes after it has left the group, if it does. */
+  leaseMsOf(owner: AmfOwner): number | undefined {
+    // If both sides can be quorate, the lease does not end, and the order of the fences decides.
+    return quorumRuleOf(this.#scene) === 'split' ? undefined : this.#nodesOf(owner)[0]?.[1].leaseMs
+  }
+
+  /** Called when such an agent has left the group, and may have renewed its lease on the other side. */
+  absent(owner: AmfOwner): void {
+    for (const [nodeDn, node] of this.#nodesOf(owner)) {
+      node.isAbsent = true
+      // rule: follower-counts-from-absence
+      this.#scene.stopTimer(lostTimer(nodeDn))
+      this.#scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
+    }
+  }
+
   /** Called when these processes have left the group, or their nodes have left the ring. */
   left(owners: readonly AmfOwner[]): void {
     const scene = this.#scene
@@ -133,7 +152,7 @@ export class NodeAgents {
       node.owner = undefined
       // Without majority quorum, the departed node may have renewed its lease on the other side, so restart its timer.
       // rule: follower-counts-from-departure
-      if (quorumRuleOf(scene) !== 'majority') scene.stopTimer(lostTimer(nodeDn))
+      if (quorumRuleOf(scene) !== 'majority' && !node.isAbsent) scene.stopTimer(lostTimer(nodeDn))
       // If the timer is already running, it keeps counting from the node's last heartbeat.
       // rule: wait-for-lost-node
       scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
@@ -161,6 +180,7 @@ export class NodeAgents {
     const scene = this.#scene
     const node = scene.state.nodes.get(nodeDn)!
     node.isLeaving = false
+    delete node.isAbsent
     delete node.isUnconfirmed
     delete node.fenceFailure
     dropClaim(scene, nodeDn)

@@ -60,6 +60,10 @@ export interface AmfNodeState {
   quorum?: QuorumRule
   hasWatchdog?: boolean
   bootId?: string
+  /** From feature level 5 on: the lease for which the agent keeps its work if its node is removed from the ring. */
+  leaseMs?: number
+  /** Set while such an agent is away, if the manager follows the quorum. */
+  isAbsent?: true
   /** Set if the lease has expired, and takeover waits for a fence, the node's return, or an administrator. */
   isUnconfirmed?: true
   /** Set if the node has never joined, and is known to be down. */

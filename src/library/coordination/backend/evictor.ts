@@ -12,7 +12,7 @@ import type { ReplicaDriver } from '../../replication/driver.js'
 import type { Absence } from '../state/absences.js'
 import { type ConnectedMachine, controlCommand, type MachineObserver } from '../state/connections.js'
 import { type Owner, ownerKey } from '../state/tickets.js'
-import { LEASE_MARGIN_MS, LeaseLength } from './lease.js'
+import { LEASE_MARGIN_MS, LEASE_REST_MS, LeaseLength } from './lease.js'
 
 /** The delay before a failed command or message is retried. */
 const RETRY_MS = 200
@@ -20,6 +20,8 @@ const RETRY_MS = 200
 const DEPARTURES_MAX = 1024
 
 export class Evictor implements MachineObserver {
+  /** Increases whenever this node is in a minority, in which the other replicas may evict this one. */
+  minorityCount = 0
   readonly #cluster: ClusterHandle
   readonly #machine: ConnectedMachine<unknown>
   readonly #driver: ReplicaDriver<unknown>
@@ -30,6 +32,8 @@ export class Evictor implements MachineObserver {
   #restoredAt: number
   /** How each process left the group. An entry is removed when the process rejoins. */
   readonly #departures = new Map<string, 'exited' | 'with its node'>()
+  /** When this replica learned of each absence, by its number. */
+  #absentSince: ReadonlyMap<number, number> = new Map()
   #wasInMinority = false
   #run: 'idle' | 'running' | 'again' = 'idle'
   #timer: Timer | undefined
@@ -60,6 +64,9 @@ export class Evictor implements MachineObserver {
       this.#restoredAt = this.#driver.timers.now()
       this.#departures.clear()
     }
+    const now = this.#driver.timers.now()
+    const known = joined === undefined ? undefined : this.#absentSince
+    this.#absentSince = new Map(this.#machine.absences.list.map(({ number }) => [number, known?.get(number) ?? now]))
     // rule: return-forgets-exit
     for (const replica of joined ?? []) this.#departures.delete(ownerKey(replica))
     this.review()
@@ -73,6 +80,7 @@ export class Evictor implements MachineObserver {
     // Restart the lease wait after being in a minority: a majority elsewhere may have confirmed leases meanwhile.
     if (this.#wasInMinority) this.#restoredAt = this.#driver.timers.now()
     this.#wasInMinority = !this.#hasMajority
+    if (this.#wasInMinority) this.minorityCount++
     if (event.type === 'membership') {
       for (const member of event.left) {
         this.#departures.set(ownerKey(member), member.reason === 'nodedown' ? 'with its node' : 'exited')
@@ -138,12 +146,21 @@ export class Evictor implements MachineObserver {
     // The process has exited, or its node has notified it that it is disconnected.
     // rule: exit-frees-at-once
     if (departure === 'exited' || nodes.includes(absence.nodeId)) return 0
-    if (this.#machine.stakeOf(absence) !== 'leased') return 0
     if (departure !== undefined && (await this.#hasExited(absence.nodeId))) return 0
-    const leaseMs = await LeaseLength.of(this.#cluster).read()
+    const length = LeaseLength.of(this.#cluster)
+    const ownLeaseMs = this.#machine.leaseMsOf(absence)
+    const leaseMs = ownLeaseMs ?? (await length.read())
+    const stake = this.#machine.stakeOf(absence)
+    if (stake === 'none') return 0
+    const now = this.#driver.timers.now()
+    // Waiters and owners of ephemeral entries send no heartbeats, so their time counts from the removal.
+    const keptUntil = (this.#absentSince.get(absence.number) ?? this.#restoredAt) + (stake === 'kept' ? leaseMs : LEASE_REST_MS)
+    // rule: removed-owner-gets-a-lease
+    const keptMs = length.coversRemovals && ownLeaseMs === undefined ? Math.ceil(keptUntil - now) : 0
+    if (stake === 'kept') return keptMs
     const since = Math.max(this.#restoredAt, this.#heardAt.get(absence.nodeId) ?? this.#restoredAt)
     // rule: wait-out-the-lease
-    return Math.max(0, Math.ceil(since + leaseMs + LEASE_MARGIN_MS - this.#driver.timers.now()))
+    return Math.max(keptMs, Math.ceil(since + leaseMs + LEASE_MARGIN_MS - now))
   }
 
   /** True if the node's daemon is known to have exited. C daemons and older releases do not report this. */

@@ -3,8 +3,9 @@
 // of its node (evictor.ts), so a holder that runs is notified first. In: confirmations. Out: heartbeats, the expiry.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { NoQuorumError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { DEFAULT_RING_CHANGE_MS, readRingChangeMs } from '../../core/ring-change-time.js'
+import { DEFAULT_RING_CHANGE_MS, readRemovesSlowNodes, readRingChangeMs } from '../../core/ring-change-time.js'
 import type { Timer, Timers } from '../../core/timers.js'
 
 /** Lease time beyond a membership change. It covers the last heartbeat and an election that excludes a busy replica. */
@@ -13,6 +14,8 @@ const SLACK_MS = 5000
 export const LEASE_MARGIN_MS = 1000
 const HEARTBEAT_MS = 1000
 const TICK_MS = 500
+/** A holder that sends heartbeats has at least this much of its lease left after a membership change. */
+export const LEASE_REST_MS = SLACK_MS - HEARTBEAT_MS - TICK_MS
 /** A timer that is later than this shows that the event loop was blocked. */
 const STALL_MS = 250
 /** A healthy node replies to a heartbeat within this many ticks, however long they take. */
@@ -29,6 +32,7 @@ export class LeaseLength {
   #ms = SLACK_MS
   #readAt = Number.NEGATIVE_INFINITY
   #isGiven = false
+  #coversRemovals = false
   /** The lease duration before it was last shortened, and the time until which a holder may still rely on it. */
   #former = { ms: 0, until: 0 }
 
@@ -40,13 +44,9 @@ export class LeaseLength {
     this.#cluster = cluster
   }
 
-  /** The lease duration as last read. A failed read is repeated after a tick. */
+  /** The lease duration as last read. */
   get ms(): number {
-    if (!this.#isGiven && this.#cluster.context.timers.now() - this.#readAt >= REREAD_MS) {
-      this.read().catch(() => {
-        this.#readAt = this.#cluster.context.timers.now() - REREAD_MS + TICK_MS
-      })
-    }
+    this.#refresh()
     return this.#ms
   }
 
@@ -54,6 +54,21 @@ export class LeaseLength {
   set ms(ms: number) {
     this.#ms = ms
     this.#isGiven = true
+  }
+
+  /** True if ownership outlasts a ring without a majority, because this node may only have been removed as slow. */
+  get coversRemovals(): boolean {
+    this.#refresh()
+    return this.#coversRemovals
+  }
+
+  /** A failed read is repeated after a tick. */
+  #refresh(): void {
+    if (!this.#isGiven && this.#cluster.context.timers.now() - this.#readAt >= REREAD_MS) {
+      this.read().catch(() => {
+        this.#readAt = this.#cluster.context.timers.now() - REREAD_MS + TICK_MS
+      })
+    }
   }
 
   /** After this many seconds without a commit, calls fail. A membership change alone must not take that long. */
@@ -65,7 +80,8 @@ export class LeaseLength {
   async read(): Promise<number> {
     this.#readAt = this.#cluster.context.timers.now()
     this.#isGiven = false
-    const changeMs = await readRingChangeMs(this.#cluster)
+    const [changeMs, removes] = await Promise.all([readRingChangeMs(this.#cluster), readRemovesSlowNodes(this.#cluster)])
+    this.#coversRemovals = removes
     const before = this.#ms
     const now = this.#cluster.context.timers.now()
     if (changeMs !== undefined || before === SLACK_MS) this.#ms = (changeMs ?? DEFAULT_RING_CHANGE_MS) + SLACK_MS
@@ -170,8 +186,19 @@ export class Lease {
     }
     if (this.#renewing !== undefined) this.#unansweredTicks++
     // rule: holder-sends-heartbeats
-    if (now - this.#confirmedAt >= HEARTBEAT_MS) this.renew().catch(() => {})
+    if (now - this.#confirmedAt >= HEARTBEAT_MS) this.renew().catch(error => this.#refused(error))
     this.keep()
+    this.#expireIfDue(now)
+  }
+
+  #refused(error: unknown): void {
+    // rule: minority-ends-grace
+    if (!(error instanceof NoQuorumError)) return
+    this.#graceUntil = Number.NEGATIVE_INFINITY
+    this.#expireIfDue(this.#timers.now())
+  }
+
+  #expireIfDue(now: number): void {
     // rule: lease-expires
     if (!this.isValid || now < Math.max(this.end, this.#graceUntil)) return
     this.isValid = false

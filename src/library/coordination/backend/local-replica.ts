@@ -77,6 +77,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   /** The heartbeat that has not been sent yet, which all callers share. */
   #nextHeartbeat: Promise<void> | undefined
   #lastHeartbeat: Promise<unknown> = Promise.resolve()
+  /** The evictor's `minorityCount` at the last heartbeat that went through the log. */
+  #syncedMinorityCount = 0
 
   /** Resolves when the join is delivered. The state may arrive later. */
   static async start<Result>(
@@ -108,8 +110,9 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     })
     awaitsDaemon(true)
     const { isBookkeeping, ...paused } = withBackupPause(machine, isActive)
-    const { keepsAbsentOwners } = machine
-    const stallSeconds = (): number => LeaseLength.of(cluster).callSeconds
+    const lease = LeaseLength.of(cluster)
+    const keepsAbsentOwners = (): boolean => machine.keepsAbsentOwners && (!machine.hasOwnLeases || lease.coversRemovals)
+    const stallSeconds = (): number => lease.callSeconds
     let replica: LocalReplica<Result> | undefined
     const running = (): readonly Member[] | undefined => replica?.driver.presence.members
     const { followsQuorum, majorityUpToLevel } = voters
@@ -141,6 +144,9 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         create: output => createAlgorithm(cluster, setup, output),
         commitsInMemory,
         survivesOverflow: true,
+        get quorumTimeoutMs(): number | undefined {
+          return lease.coversRemovals ? lease.callSeconds * 1000 : undefined
+        },
         onChange: (state, members) => {
           hosts.refresh(driver)
           storage.noteDurability(driver)
@@ -204,6 +210,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   get keepsOwnership(): boolean {
     const { control, state } = this.driver.algorithm
     if (this.#evictor === undefined || this.#machine.level < TIMED_LEVEL || state === 'closed') return false
+    // rule: removal-keeps-ownership
+    if (this.#lease.coversRemovals || this.#machine.hasOwnLeases) return true
     // rule: partition-ends-ownership
     return control?.isPartitioned === false
   }
@@ -288,7 +296,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     return new NoQuorumError(0, 0, this.driver.algorithm.obstacle?.text ?? 'the other replicas have not replied')
   }
 
-  /** Sends a heartbeat. It needs only the ring, so state transfers and busy replicas cannot delay it. */
+  /** Sends a heartbeat. It usually needs only the ring, so state transfers and busy replicas cannot delay it. */
   heartbeat(): Promise<void> {
     if (this.#evictor === undefined || this.#machine.level < TIMED_LEVEL) return syncReplica(this.driver)
     if (this.#nextHeartbeat === undefined) {
@@ -307,6 +315,12 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const { voters = [] } = this.driver.algorithm
     const present = voters.filter(voter => presence.nodes.includes(voter)).length
     if (!hasReturned || present < majorityOf(voters)) throw new NoQuorumError(present, majorityOf(voters))
+    const { minorityCount } = this.#evictor!
+    if (!this.#lease.coversRemovals || minorityCount === this.#syncedMinorityCount) return
+    // Only the log shows whether this replica was evicted while its node was away.
+    // rule: heartbeat-after-removal-reads-log
+    await syncReplica(this.driver)
+    this.#syncedMinorityCount = minorityCount
   }
 
   async sync(): Promise<void> {

@@ -44,7 +44,7 @@ export interface StateListener {
   ticketChanged?(number: number): void
   /**
    * Whether commands are committed on this node. If not, the other nodes may decide without it; `reason` says why.
-   * With `keepsOwnership`, the replica is only catching up or waiting for others, and this process keeps what it owns.
+   * With `keepsOwnership`, this process keeps what it owns until its lease ends, as while the replica catches up.
    * A second call without it may follow. It is never true for a state machine without `stakeOf`.
    */
   activeChanged(isActive: boolean, reason: string, keepsOwnership: boolean): void

@@ -9,7 +9,7 @@ import {
   listsVoters,
   lossText,
   refusalText,
-  type ServiceKind,
+  serviceKindOf,
   type SharedStateSetup,
   splitCause,
 } from '../../../engine/config/shared-state.js'
@@ -34,12 +34,6 @@ export interface ServiceVoters {
   readonly canSplit?: boolean
 }
 
-function kindOf(service: string): ServiceKind {
-  if (service === 'amf') return 'availability'
-  if (service === 'sa locks') return service
-  return service.startsWith('sa ') ? 'sa data' : 'coordination'
-}
-
 /** Rejects with INVALID_PARAM if the configuration does not allow the service. */
 export async function serviceVoters(cluster: ClusterHandle, service: string): Promise<ServiceVoters> {
   const configured = await configuredVoters(cluster, true)
@@ -48,7 +42,7 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
     checkNodelist(cluster, `the service '${service}' needs`)
     return { configured, followsQuorum: false }
   }
-  const kind = kindOf(service)
+  const kind = serviceKindOf(service)
   const rule = commitRule(setup, kind)
   if (rule === undefined) {
     const message = `the service '${service}' cannot start: ${refusalText(setup)}`
@@ -68,7 +62,7 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
 /** False if the configuration does not provide for the service, such as maps with an old multicast file. */
 export async function isServiceConfigured(cluster: ClusterHandle, service: string): Promise<boolean> {
   const setup = await readSetup(cluster, await ConfiguredNodes.of(cluster))
-  return setup?.list !== 'none' || commitRule(setup, kindOf(service)) !== undefined
+  return setup?.list !== 'none' || commitRule(setup, serviceKindOf(service)) !== undefined
 }
 
 /**

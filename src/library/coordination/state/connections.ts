@@ -92,6 +92,10 @@ export interface OwnedMachine<Result> {
    * evicted (feature level 3 on).
    */
   stakeOf?(owner: Owner): Stake
+  /**
+   * With `stakeOf`, for a service whose owners renew leases of their own by commands: the length of this owner's lease.
+   */
+  leaseMsOf?(owner: Owner): number | undefined
   /** With `stakeOf`: a command that is applied in the owner's name when its replica leaves. It must not throw. */
   commandAtAbsence?(owner: Owner): Uint8Array | undefined
   /** The view of the state for older clients. Present if feature level 3 or 4 changes commands or snapshots. */
@@ -288,6 +292,16 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   stakeOf(replica: Owner): Stake {
     const stakes = this.#ownersOf(replica).map(owner => this.#machine.stakeOf?.(owner))
     return stakes.includes('leased') ? 'leased' : stakes.includes('kept') ? 'kept' : 'none'
+  }
+
+  get hasOwnLeases(): boolean {
+    return this.#machine.leaseMsOf !== undefined
+  }
+
+  /** With `hasOwnLeases`: the longest lease among the replica and its clients. */
+  leaseMsOf(replica: Owner): number | undefined {
+    const lengths = this.#ownersOf(replica).flatMap(owner => this.#machine.leaseMsOf?.(owner) ?? [])
+    return lengths.length === 0 ? undefined : Math.max(...lengths)
   }
 
   isBookkeeping(bytes: Uint8Array): boolean {

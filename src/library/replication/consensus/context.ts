@@ -106,7 +106,7 @@ export interface ServiceOptions {
    * From feature level 3 on, a replica that leaves the group keeps its resources, so its pending commands stay valid
    * when it returns.
    */
-  readonly keepsAbsentOwners?: boolean | undefined
+  readonly keepsAbsentOwners?: (() => boolean) | undefined
   /** Calls fail if nothing is committed for this many seconds, even though the replica seems to have a quorum. */
   readonly stallSeconds?: (() => number) | undefined
   /** Returns the processes on this ring that run a replica, including those excluded from the view. */

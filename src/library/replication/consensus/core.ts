@@ -204,7 +204,7 @@ export class ConsensusCore implements ReplicaContext {
     const { log } = this.memory
     const { service, self } = this.options
     // rule: absent-owner-keeps-its-commands
-    return service?.keepsAbsentOwners && log.features.level >= TIMED_LEVEL ? 0 : log.departuresOf(self)
+    return service?.keepsAbsentOwners?.() && log.features.level >= TIMED_LEVEL ? 0 : log.departuresOf(self)
   }
 
   get mayCommit(): boolean {

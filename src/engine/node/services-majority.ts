@@ -1,0 +1,50 @@
+// Tells the membership protocol whether the coordination services can do without some nodes. In: the process groups of
+// their replicas, and the configuration map. Out: a prediction for a set of nodes. It has no side effects.
+
+import { textBytes } from '../../base/wire/text.js'
+import { commitRule, type SharedStateSetup, serviceKindOf, splitCause } from '../config/shared-state.js'
+import type { LiveMap } from '../services/cmap/live-map.js'
+import type { CpgService } from '../services/cpg/service.js'
+import { SERVICE_NAMES, SHARED_GROUP_PREFIX } from '../services/cpg/shared-groups.js'
+
+const NODE_LIST = 'nodelist.node.'
+const SERVICES = SERVICE_NAMES.map(name => ({
+  kind: serviceKindOf(name),
+  group: textBytes(`replicas of ${SHARED_GROUP_PREFIX}${name}`),
+}))
+
+/** True if every service that has a replica in the ring could commit in a ring of exactly `nodeIds`. */
+export function servicesHaveMajority(
+  cpg: Pick<CpgService, 'members'>,
+  map: LiveMap,
+  nodeIds: readonly number[],
+): boolean {
+  const running = SERVICES.filter(({ group }) => cpg.members(group).length > 0)
+  if (running.length === 0) return true
+  const voters = votersOf(map)
+  const setup: SharedStateSetup = { list: 'nodelist', voters: voters.length, map }
+  return running.every(({ kind, group }) => {
+    const replicas = cpg.members(group).map(({ nodeId }) => nodeId)
+    // rule: majority-counts-running-voters
+    const present = nodeIds.filter(id => voters.includes(id) && replicas.includes(id))
+    if (2 * present.length <= voters.length) return false
+    if (commitRule(setup, kind) !== 'quorum') return true
+    // A removed node cannot tell that the others have continued. It must not get quorum without one of their voters,
+    // because it would take over without their writes.
+    // rule: removed-follower-cannot-take-over
+    return present.length === nodeIds.length && !letsMinorityContinue(setup)
+  })
+}
+
+/** Without a nodelist the voters are unknown, and no set of nodes has a majority of them. */
+function votersOf(map: LiveMap): readonly number[] {
+  return map
+    .keys(NODE_LIST)
+    .filter(key => key.endsWith('.nodeid') && map.getString(key.replace(/nodeid$/, 'shared_state')) !== 'no')
+    .map(key => Number(map.get(key)?.value))
+}
+
+function letsMinorityContinue(setup: SharedStateSetup): boolean {
+  const device = (key: string): unknown => setup.map.get(`quorum.device.${key}`)?.value
+  return splitCause(setup) !== undefined || device('net.algorithm') === 'lms' || Number(device('votes')) > 1
+}
