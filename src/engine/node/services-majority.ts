@@ -1,5 +1,5 @@
 // Tells the membership protocol whether the coordination services can do without some nodes. In: the process groups of
-// their replicas, and the configuration map. Out: a prediction for a set of nodes. It has no side effects.
+// their replicas, and the configuration map. Out: a prediction for a set of nodes.
 
 import { textBytes } from '../../base/wire/text.js'
 import { commitRule, type SharedStateSetup, serviceKindOf, splitCause } from '../config/shared-state.js'
@@ -8,32 +8,55 @@ import type { CpgService } from '../services/cpg/service.js'
 import { SERVICE_NAMES, SHARED_GROUP_PREFIX } from '../services/cpg/shared-groups.js'
 
 const NODE_LIST = 'nodelist.node.'
-const SERVICES = SERVICE_NAMES.map(name => ({
-  kind: serviceKindOf(name),
-  group: textBytes(`replicas of ${SHARED_GROUP_PREFIX}${name}`),
-}))
 
-/** True if every service that has a replica in the ring could commit in a ring of exactly `nodeIds`. */
-export function servicesHaveMajority(
-  cpg: Pick<CpgService, 'members'>,
-  map: LiveMap,
-  nodeIds: readonly number[],
-): boolean {
-  const running = SERVICES.filter(({ group }) => cpg.members(group).length > 0)
-  if (running.length === 0) return true
-  const voters = votersOf(map)
-  const setup: SharedStateSetup = { list: 'nodelist', voters: voters.length, map }
-  return running.every(({ kind, group }) => {
-    const replicas = cpg.members(group).map(({ nodeId }) => nodeId)
-    // rule: majority-counts-running-voters
-    const present = nodeIds.filter(id => voters.includes(id) && replicas.includes(id))
-    if (2 * present.length <= voters.length) return false
-    if (commitRule(setup, kind) !== 'quorum') return true
-    // A removed node cannot tell that the others have continued. It must not get quorum without one of their voters,
-    // because it would take over without their writes.
-    // rule: removed-follower-cannot-take-over
-    return present.length === nodeIds.length && !letsMinorityContinue(setup)
-  })
+export class ServicesMajority {
+  readonly #cpg: Pick<CpgService, 'members'>
+  readonly #map: LiveMap
+  readonly #services = SERVICE_NAMES.map(name => ({
+    kind: serviceKindOf(name),
+    group: textBytes(`replicas of ${SHARED_GROUP_PREFIX}${name}`),
+    /** The voters that had a replica when they left the ring. */
+    departed: new Set<number>(),
+  }))
+
+  constructor(cpg: Pick<CpgService, 'members'>, map: LiveMap) {
+    this.#cpg = cpg
+    this.#map = map
+  }
+
+  /** Call it for each new ring, before the synchronisation removes the departed nodes from the groups. */
+  ringChanged(members: readonly number[]): void {
+    for (const service of this.#services) {
+      const away = [...service.departed, ...this.#nodesOf(service.group)].filter(id => !members.includes(id))
+      service.departed = new Set(away.length === 0 ? [] : votersOf(this.#map).filter(id => away.includes(id)))
+    }
+  }
+
+  /**
+   * True if every service that has a replica in the ring could commit in a ring of exactly `nodeIds`. A node outside
+   * the ring counts as it was when it left.
+   */
+  remainsWith(nodeIds: readonly number[]): boolean {
+    const running = this.#services.filter(({ group }) => this.#nodesOf(group).length > 0)
+    if (running.length === 0) return true
+    const voters = votersOf(this.#map)
+    const setup: SharedStateSetup = { list: 'nodelist', voters: voters.length, map: this.#map }
+    return running.every(({ kind, group, departed }) => {
+      const replicas = [...departed, ...this.#nodesOf(group)]
+      // rule: majority-counts-running-voters
+      const present = nodeIds.filter(id => voters.includes(id) && replicas.includes(id))
+      if (2 * present.length <= voters.length) return false
+      if (commitRule(setup, kind) !== 'quorum') return true
+      // A removed node cannot tell that the others have continued. It must not get quorum without one of their voters,
+      // because it would take over without their writes.
+      // rule: removed-follower-cannot-take-over
+      return present.length === nodeIds.length && !letsMinorityContinue(setup)
+    })
+  }
+
+  #nodesOf(group: Uint8Array): readonly number[] {
+    return this.#cpg.members(group).map(({ nodeId }) => nodeId)
+  }
 }
 
 /** Without a nodelist the voters are unknown, and no set of nodes has a majority of them. */

@@ -32,8 +32,8 @@ export class ListedNodesMap {
     for (const tell of this.#followers) tell()
   }
 
-  /** From now on, the cluster handle reads this map. `numbers` are further keys. */
-  serve(cluster: Cluster, numbers: Readonly<Record<string, number>> = {}): void {
+  /** From now on, the cluster handle reads this map. `settings` are further keys. */
+  serve(cluster: Cluster, settings: Readonly<Record<string, number | string>> = {}): void {
     const map = this
     const cmap = {
       async *entries(prefix: string): AsyncGenerator<readonly [string, MapValue]> {
@@ -44,7 +44,8 @@ export class ListedNodesMap {
         }
       },
       async get(key: string): Promise<MapValue | undefined> {
-        const value = numbers[key]
+        const value = settings[key]
+        if (typeof value === 'string') return { type: 'str', value }
         return value === undefined ? undefined : { type: 'u32', value }
       },
       async trackInternally(): Promise<AsyncIterable<unknown>> {

@@ -8,10 +8,12 @@ import type { Scheduler } from './scheduler.js'
 /** Multiples of a power of two, so that sums of times are exact. */
 const ROTATION_MS = [0.25, 0.5, 1, 2] as const
 const MERGE_MS = 300
+const REMOVAL_MS = 250
 
 export interface RingOptions extends Omit<DaemonOptions, 'wake'> {
   readonly tokenMs: number
   readonly consensusMs: number
+  readonly removesSlowNodes: boolean
   /** New rings have formed. */
   readonly formed: (rings: readonly (readonly number[])[]) => void
 }
@@ -71,7 +73,8 @@ export class SimulatedRing {
   }
 
   #timeoutMs(): number {
-    const { prng, tokenMs, consensusMs } = this.#options
+    const { prng, tokenMs, consensusMs, removesSlowNodes } = this.#options
+    if (removesSlowNodes && prng.chance(0.8)) return REMOVAL_MS
     return tokenMs + prng.pick([0, consensusMs])
   }
 
@@ -81,7 +84,8 @@ export class SimulatedRing {
 
   /** Some messages of the old rings reach only some nodes. A node that is left alone may notice that later. */
   #form(): void {
-    const { prng, consensusMs, formed } = this.#options
+    const { prng, tokenMs, consensusMs, removesSlowNodes, formed } = this.#options
+    const noticeMs = consensusMs + (removesSlowNodes ? tokenMs : 0)
     const bySide = new Map<number | undefined, number[]>()
     for (const { id } of this.#cpg.alive) {
       const side = this.#daemons.get(id)!.isFrozen ? -id : this.#sides.get(id)
@@ -92,7 +96,7 @@ export class SimulatedRing {
       const { id, component } = daemon.node
       daemon.isLagging = component.nodes.length > 1 && rings.some(ring => `${ring}` === `${id}`) && prng.chance(0.5)
       if (!daemon.isLagging) continue
-      this.#scheduler.after(1 + prng.int(consensusMs), undefined, () => {
+      this.#scheduler.after(1 + prng.int(noticeMs), undefined, () => {
         daemon.isLagging = false
         this.#rotateSoon()
       })

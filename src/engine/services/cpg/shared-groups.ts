@@ -6,5 +6,6 @@ export const SERVICE_NAMES = [
   ...['locks', 'maps', 'queues', 'events', 'amf'],
   ...['sa checkpoints', 'sa events', 'sa locks', 'sa messages'],
 ] as const
+export type ServiceName = (typeof SERVICE_NAMES)[number]
 /** The name prefix of the groups that carry channels, which have no replicated state. */
 export const CHANNEL_GROUP_PREFIX = `${SHARED_GROUP_PREFIX}channel `

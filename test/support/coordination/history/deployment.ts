@@ -7,7 +7,7 @@ import { COORDINATION_CALLS } from '../../../../src/library/coordination/calls/t
 import { CoordinationServer } from '../../../../src/library/coordination/server.js'
 import { HAND_OVER_MS } from '../../../../src/library/core/departure.js'
 import { ClusterError } from '../../../../src/library/core/errors.js'
-import { RING_TIMER_KEYS } from '../../../../src/library/core/ring-change-time.js'
+import { RING_TIMER_KEYS, SLOW_NODES_KEY } from '../../../../src/library/core/ring-change-time.js'
 import { FIRST_WITNESS } from '../../../../src/library/replication/consensus/replica-id.js'
 import { ReplicaDirectory } from '../../../../src/library/replication/storage/directory.js'
 import { keepReplica } from '../../../../src/library/services.js'
@@ -22,6 +22,8 @@ import { SimulatedSockets } from '../../simulation/sockets.js'
 import { Periods } from './periods.js'
 import type { Setup } from './setup.js'
 
+/** A holder renews its lease about once a second. */
+export const RENEWAL_MS = 2000
 const RETRY_MS = 100
 const START_OF_TIME = Date.UTC(2026, 0, 1)
 
@@ -31,6 +33,8 @@ export class Client {
   readonly cluster: Cluster
   /** Periods in which the client's ring lacks a majority, or its daemon, its server or its known state is gone. */
   readonly cutOff: Periods
+  /** The part of `cutOff` that a stop or a restart has caused. */
+  readonly interrupted: Periods
   /** Periods in which its commands cannot be committed, for a cause other than its own event loop. */
   readonly stalled: Periods
   /** Periods in which its daemon or its coordination server is frozen. */
@@ -52,11 +56,19 @@ export class Client {
     this.process = scheduler.current!
     this.cluster = cluster
     this.cutOff = new Periods(scheduler)
+    this.interrupted = new Periods(scheduler)
     this.stalled = new Periods(scheduler)
     this.serverBlocked = new Periods(scheduler)
     this.unserved = new Periods(scheduler)
     this.unreachable = new Periods(scheduler)
     this.blocked = new Periods(scheduler)
+  }
+
+  /** True if it was cut off since that time, and that may cost what it owns. A short removal does not. */
+  mayHaveLost(since: number, { removesSlowNodes, leaseMs }: Setup): boolean {
+    if (this.cutOff.last < since) return false
+    if (!removesSlowNodes || this.isEnding || this.interrupted.last >= since) return true
+    return this.stalled.msSince(since - RENEWAL_MS) + this.blocked.msSince(since - RENEWAL_MS) >= leaseMs - RENEWAL_MS
   }
 
   /** Its node is alone on its ring, and it has had time to notice. */
@@ -179,11 +191,11 @@ export class Deployment {
   }
 
   #spawn(host: Host, pid: number | undefined, main: (cluster: Cluster) => void): Promise<void> {
-    const { tokenMs, consensusMs } = this.#setup
+    const { tokenMs, consensusMs, removesSlowNodes } = this.#setup
     const process = new SimulatedProcess(pid ?? ++this.#lastPid, host, this.#scheduler.now)
     return this.runIn(process, () => {
       const cluster = host.daemon!.connect()
-      host.listed.serve(cluster, { [`${RING_TIMER_KEYS}token`]: tokenMs, [`${RING_TIMER_KEYS}consensus`]: consensusMs })
+      host.listed.serve(cluster, { [`${RING_TIMER_KEYS}token`]: tokenMs, [`${RING_TIMER_KEYS}consensus`]: consensusMs, [SLOW_NODES_KEY]: removesSlowNodes ? 'yes' : 'no' })
       cluster.context.logger = ({ message }) => this.#options.tell(`process ${process.pid} logs: ${message}`)
       cluster.context.departure.handOverMs = HAND_OVER_MS
       main(cluster)
@@ -313,6 +325,7 @@ export class Deployment {
   // Tracking the faults that affect clients.
 
   markCutOff(client: Client | undefined): void {
+    client?.interrupted.set(true)
     client?.cutOff.set(true)
     client?.stalled.set(true)
     this.review()
@@ -338,6 +351,7 @@ export class Deployment {
       // Locks on disk are dropped when too many nodes of a ring have restarted.
       const knowing = this.hosts.filter(({ nodeId, keeper }) => ring.includes(nodeId) && keeper?.isSettled)
       const mayDropLocks = this.#setup.isDurable && knowing.length < majority
+      client.interrupted.set(mayDropLocks && !this.isSettled)
       client.cutOff.set(client.isEnding || ring.length < majority || mayDropLocks)
       client.stalled.set(!isServed || working.length < majority || this.ring.isStalled(daemon.node))
     }

@@ -3,14 +3,12 @@
 // before the abort while the holder's event loop runs.
 
 import assert, { AssertionError } from 'node:assert/strict'
-import type { Client } from './deployment.js'
+import { type Client, RENEWAL_MS } from './deployment.js'
 import type { Periods } from './periods.js'
 import type { Stage } from './stage.js'
 
 /** Tolerance for messages in flight. */
 const SLACK_MS = 100
-/** A holder renews its lease about once a second. */
-const RENEWAL_MS = 2000
 
 export interface Grant {
   readonly client: Client
@@ -68,6 +66,7 @@ export class Holds {
   end(hold: Hold): void {
     if (!this.#holds.has(hold)) return
     this.checkStillValid(hold)
+    if (hold.client.cutOff.last > hold.grantedAt && this.#stage.setup.removesSlowNodes) this.#stage.count('holds across a removal')
     this.#holds.delete(hold)
     this.#stage.tell(`${hold.client.name} releases ${hold.name}`)
   }
@@ -79,7 +78,7 @@ export class Holds {
     if (!this.#holds.has(hold) || client.blocked.last > now - SLACK_MS) return
     const heldMs = now - ttlStart.latest
     assert.ok(heldMs <= (ttlMs ?? heldMs) + SLACK_MS, `${client.name} still holds ${name} after its time to live`)
-    const isAlone = client.isAlone(now, setup.consensusMs + SLACK_MS)
+    const isAlone = client.isAlone(now, (setup.removesSlowNodes ? setup.leaseMs : setup.consensusMs) + SLACK_MS)
     assert.ok(!isAlone, `${client.name} is partitioned, and believes that it holds ${name}`)
   }
 
@@ -104,9 +103,9 @@ export class Holds {
 
   /** The documented causes. A blocked event loop is none of them. */
   #causeOfLoss({ client, ttlMs, ttlStart, askedAt }: Hold): string | undefined {
-    const { now } = this.#stage
+    const { now, setup } = this.#stage
     if (ttlMs !== undefined && now >= ttlStart.earliest + ttlMs - 1) return 'time to live'
-    if (client.cutOff.last >= askedAt) return 'partition'
+    if (client.mayHaveLost(askedAt, setup)) return 'partition'
     return client.unreachable.last >= now - SLACK_MS && this.#mayHaveExpired(client, now) ? 'lease' : undefined
   }
 

@@ -111,7 +111,7 @@ export class LockWorkload implements Workload {
     if (this.#followed.has(client)) {
       const leaseMs = setup.leaseMs + AT_ONCE_MS
       const isFrozen = client.unserved.lasts(leaseMs) && client.blocked.last < now - 2 * leaseMs
-      if (!isFrozen && !client.isAlone(now, setup.consensusMs + AT_ONCE_MS)) return
+      if (!isFrozen && !client.isAlone(now, setup.removesSlowNodes ? leaseMs : setup.consensusMs + AT_ONCE_MS)) return
       assert.equal(this.#followed.get(client)?.leader, undefined, `${client.name} knows a leader without a majority`)
       this.#stage.count('followers without a majority')
       return

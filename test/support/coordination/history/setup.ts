@@ -26,6 +26,8 @@ export interface Setup {
   readonly wrongClockNode: number | undefined
   /** As in a container, a replica that restarts has the same process id. */
   readonly reusesPids: boolean
+  /** `totem.remove_slow_nodes` is set. */
+  readonly removesSlowNodes: boolean
   readonly tokenMs: number
   readonly consensusMs: number
   /** The documented lease duration. */
@@ -53,6 +55,7 @@ export function chooseSetup(prng: Prng, focus: Focus = {}): Setup {
     hasWrongClocks: prng.chance(0.3),
     wrongClockNode: prng.chance(0.7) ? prng.pick(nodes) : undefined,
     reusesPids: prng.chance(0.3),
+    removesSlowNodes: false,
     tokenMs,
     consensusMs,
     leaseMs: tokenMs + consensusMs + 5000,
