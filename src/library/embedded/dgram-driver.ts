@@ -2,11 +2,11 @@
 // and keeps the deadlines by the same rules as the native loop; its transport, knet or udpu, owns the sockets. An
 // interface that goes down shows up as failed sends, which the protocol tolerates.
 
-import type { LifeSigns } from '../../engine/totem/types.js'
 import { isDeathNotice } from '../../base/wire/death-notice.js'
 import { isSideDatagram } from '../../base/wire/side-datagram.js'
 import { parseIp } from '../../engine/config/ip.js'
 import type { DrivenNode, NodeNetwork, NodeOutput } from '../../engine/node/types.js'
+import type { LifeSigns } from '../../engine/totem/types.js'
 import type { TransportTuning } from '../../runtime/executive/transport/transport.js'
 import type { DriverOptions } from '../../runtime/net/driver.js'
 import { OPEN_ATTEMPTS_MAX, OPEN_PAUSE_MS } from '../../runtime/net/link-state.js'

@@ -76,9 +76,9 @@ export function encryptedDescription(
       )
     }
   }
-  const { nodeId, nodes, port, token, continueAfterMs, clusterName, quorum } = config
+  const { nodeId, nodes, port, token, continueAfterMs, removeSlowNodes, clusterName, quorum } = config
   // The fields may be inherited, which a spread would lose.
-  const fields = { nodeId, nodes, port, token, continueAfterMs, clusterName, quorum }
+  const fields = { nodeId, nodes, port, token, continueAfterMs, removeSlowNodes, clusterName, quorum }
   return { ...fields, totem: { ...config.totem, ...added } } as NodeDescription
 }
 

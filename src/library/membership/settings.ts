@@ -11,6 +11,7 @@ export function settingsOf({
   port,
   token,
   continueAfterMs,
+  removeSlowNodes,
   clusterName,
   totem,
   quorum,
@@ -18,7 +19,15 @@ export function settingsOf({
   const shared = Object.entries(totem ?? {}).filter(([name]) => !KEY_SETTINGS.includes(name))
   // JSON drops the fields that are undefined.
   return JSON.parse(
-    JSON.stringify({ port, token, continueAfterMs, clusterName, totem: Object.fromEntries(shared), quorum }),
+    JSON.stringify({
+      port,
+      token,
+      continueAfterMs,
+      removeSlowNodes,
+      clusterName,
+      totem: Object.fromEntries(shared),
+      quorum,
+    }),
   )
 }
 

@@ -90,8 +90,8 @@ export class ReplicaDriver<Result> implements Leaver {
     this.#timeouts = new ReplicaTimeouts(this.front, {
       timers: cluster.context.timers,
       get quorumTimeoutMs(): number {
-return options.quorumTimeoutMs ?? QUORUM_TIMEOUT_MS
-},
+        return options.quorumTimeoutMs ?? QUORUM_TIMEOUT_MS
+      },
       isInUse: options.isInUse,
       replicas: () => this.presence.members,
       report: (level, text) => cluster.context.log(level, `The replicas '${name}' ${text}.`),

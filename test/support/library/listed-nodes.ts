@@ -51,6 +51,7 @@ export class ListedNodesMap {
       async trackInternally(): Promise<AsyncIterable<unknown>> {
         return map.#changes()
       },
+      track: async (): Promise<AsyncIterable<unknown>> => map.#changes(),
       close(): void {},
     }
     Object.defineProperty(cluster, 'cmap', { value: cmap })

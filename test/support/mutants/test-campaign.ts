@@ -8,8 +8,15 @@ import { FORWARDING_MUTATIONS } from './forwarding-rules.js'
 import { LINK_MUTATIONS } from './link-rules.js'
 import type { MutatedModule } from './mutant-hooks.js'
 import { mutate } from './mutate.js'
+import { REMOVAL_MUTATIONS } from './removal-rules.js'
 
-const MUTATIONS = [...DURABILITY_MUTATIONS, ...FORWARDING_MUTATIONS, ...LINK_MUTATIONS, ...CLOCK_MUTATIONS]
+const MUTATIONS = [
+  ...DURABILITY_MUTATIONS,
+  ...FORWARDING_MUTATIONS,
+  ...LINK_MUTATIONS,
+  ...CLOCK_MUTATIONS,
+  ...REMOVAL_MUTATIONS,
+]
 /** Longer than the timeouts of the tests themselves. */
 const TIMEOUT_MS = 300_000
 const HOOK = new URL('./mutated-import.js', import.meta.url).href

@@ -18,6 +18,7 @@ import { type Change, force, moveAfter, rewrite, set, skip, unfiltered } from '.
 import { FORWARDING_MUTATIONS } from '../../support/mutants/forwarding-rules.js'
 import { LINK_MUTATIONS } from '../../support/mutants/link-rules.js'
 import { applyChange, mutate } from '../../support/mutants/mutate.js'
+import { REMOVAL_MUTATIONS } from '../../support/mutants/removal-rules.js'
 import { fileOfRule, findMarkers, parseModule } from '../../support/mutants/switch-points.js'
 import { BROKEN_RULES as MANAGER_RULES } from '../library/availability/manager/broken-rules.js'
 import { BROKEN_RULES as COORDINATION_RULES } from '../library/coordination/broken-rules.js'
@@ -36,6 +37,7 @@ describe('the switch points in src/', () => {
       FORWARDING_MUTATIONS,
       LINK_MUTATIONS,
       CLOCK_MUTATIONS,
+      REMOVAL_MUTATIONS,
     ].flatMap(table => table.map(({ change }) => change)),
   ]
 
@@ -53,7 +55,13 @@ describe('the switch points in src/', () => {
   })
 
   it('name tests that exist', () => {
-    for (const { test } of [...DURABILITY_MUTATIONS, ...FORWARDING_MUTATIONS, ...LINK_MUTATIONS, ...CLOCK_MUTATIONS])
+    for (const { test } of [
+      ...DURABILITY_MUTATIONS,
+      ...FORWARDING_MUTATIONS,
+      ...LINK_MUTATIONS,
+      ...CLOCK_MUTATIONS,
+      ...REMOVAL_MUTATIONS,
+    ])
       assert.ok(readFileSync(test.file, 'utf8').includes(test.name), test.name)
   })
 })

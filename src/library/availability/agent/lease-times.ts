@@ -8,7 +8,13 @@
 
 import { serviceVoters } from '../../coordination/backend/service-voters.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { DEFAULT_RING_CHANGE_MS, RING_TIMER_KEYS, readRemovesSlowNodes, readRingChangeMs, SLOW_NODES_KEY } from '../../core/ring-change-time.js'
+import {
+  DEFAULT_RING_CHANGE_MS,
+  RING_TIMER_KEYS,
+  readRemovesSlowNodes,
+  readRingChangeMs,
+  SLOW_NODES_KEY,
+} from '../../core/ring-change-time.js'
 import type { QuorumRule } from '../manager/state.js'
 
 export interface LeaseTimes {

@@ -154,7 +154,8 @@ export class Evictor implements MachineObserver {
     if (stake === 'none') return 0
     const now = this.#driver.timers.now()
     // Waiters and owners of ephemeral entries send no heartbeats, so their time counts from the removal.
-    const keptUntil = (this.#absentSince.get(absence.number) ?? this.#restoredAt) + (stake === 'kept' ? leaseMs : LEASE_REST_MS)
+    const keptUntil =
+      (this.#absentSince.get(absence.number) ?? this.#restoredAt) + (stake === 'kept' ? leaseMs : LEASE_REST_MS)
     // rule: removed-owner-gets-a-lease
     const keptMs = length.coversRemovals && ownLeaseMs === undefined ? Math.ceil(keptUntil - now) : 0
     if (stake === 'kept') return keptMs

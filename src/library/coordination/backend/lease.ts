@@ -80,7 +80,10 @@ export class LeaseLength {
   async read(): Promise<number> {
     this.#readAt = this.#cluster.context.timers.now()
     this.#isGiven = false
-    const [changeMs, removes] = await Promise.all([readRingChangeMs(this.#cluster), readRemovesSlowNodes(this.#cluster)])
+    const [changeMs, removes] = await Promise.all([
+      readRingChangeMs(this.#cluster),
+      readRemovesSlowNodes(this.#cluster),
+    ])
     this.#coversRemovals = removes
     const before = this.#ms
     const now = this.#cluster.context.timers.now()

@@ -111,7 +111,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     awaitsDaemon(true)
     const { isBookkeeping, ...paused } = withBackupPause(machine, isActive)
     const lease = LeaseLength.of(cluster)
-    const keepsAbsentOwners = (): boolean => machine.keepsAbsentOwners && (!machine.hasOwnLeases || lease.coversRemovals)
+    const keepsAbsentOwners = (): boolean =>
+      machine.keepsAbsentOwners && (!machine.hasOwnLeases || lease.coversRemovals)
     const stallSeconds = (): number => lease.callSeconds
     let replica: LocalReplica<Result> | undefined
     const running = (): readonly Member[] | undefined => replica?.driver.presence.members

@@ -38,7 +38,7 @@ export const FINALIZE_QUERY = '?finalize'
  * A client appends `?` and its feature level to the name of a service. An older server replies that it has no such
  * service, and the client asks again with the next of these levels, and finally without one.
  */
-export const CLIENT_LEVELS: readonly number[] = [4, 3]
+export const CLIENT_LEVELS: readonly number[] = [5, 4, 3]
 /** A snapshot may be as large as 1 GiB. */
 export const SERVER_FRAME_BYTES_MAX = 2 ** 30 + 2 ** 20
 export const CLIENT_FRAME_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES + 1024

@@ -9,8 +9,8 @@ import {
   listsVoters,
   lossText,
   refusalText,
-  serviceKindOf,
   type SharedStateSetup,
+  serviceKindOf,
   splitCause,
 } from '../../../engine/config/shared-state.js'
 import { ConfiguredNodes, type NodeLists } from '../../core/configured-nodes.js'

@@ -14,6 +14,7 @@
 import { decodeWith, encodeWith, listOf, recordOf, U32, U53, VIEW } from '../../codecs/codecs.js'
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { pooledBytes } from '../../codecs/pooled-bytes.js'
+import { CommandOutdatedError } from '../../core/errors.js'
 import { TIMED_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaId } from '../../replication/consensus/replica-id.js'
 import type { ReplicasChange, StateMachine } from '../../replication/machine/types.js'
@@ -386,7 +387,9 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const { reading } = stamp
     // rule: earlier-epoch-is-no-reading
     if (reading > 0 && stamp.epoch !== this.#timeEpoch) {
-      this.#stampOfEarlierEpoch(stamp)
+      // The sender has missed the start of this epoch. Its reading would shorten the deadlines of others, and the last
+      // stamp may be too old for its own.
+      if (control === undefined) throw new CommandOutdatedError()
       return
     }
     const time = stampedTime(this.#time, stamp)
@@ -407,16 +410,6 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     if (this.#level < V0_2_LEVEL) return
     if (this.#time.micros > 0) this.#timeEpoch++
     else this.offsets.add({ nodeId, reading: micros, timeOfDay })
-  }
-
-  /** The reading of a replica that has missed the start of this epoch counts only as far as the wall clocks agree. */
-  #stampOfEarlierEpoch({ reading, timeOfDay }: TimeStamp): void {
-    const { median } = this.offsets
-    if (median === undefined) return
-    const micros = Math.min(reading, timeOfDay - median)
-    if (micros <= this.#time.micros) return
-    this.#time = { ...this.#time, micros, timeOfDay }
-    this.#advance(micros)
   }
 
   #advance(micros: number): void {

@@ -195,7 +195,11 @@ export class Deployment {
     const process = new SimulatedProcess(pid ?? ++this.#lastPid, host, this.#scheduler.now)
     return this.runIn(process, () => {
       const cluster = host.daemon!.connect()
-      host.listed.serve(cluster, { [`${RING_TIMER_KEYS}token`]: tokenMs, [`${RING_TIMER_KEYS}consensus`]: consensusMs, [SLOW_NODES_KEY]: removesSlowNodes ? 'yes' : 'no' })
+      host.listed.serve(cluster, {
+        [`${RING_TIMER_KEYS}token`]: tokenMs,
+        [`${RING_TIMER_KEYS}consensus`]: consensusMs,
+        [SLOW_NODES_KEY]: removesSlowNodes ? 'yes' : 'no',
+      })
       cluster.context.logger = ({ message }) => this.#options.tell(`process ${process.pid} logs: ${message}`)
       cluster.context.departure.handOverMs = HAND_OVER_MS
       main(cluster)

@@ -66,7 +66,8 @@ export class Holds {
   end(hold: Hold): void {
     if (!this.#holds.has(hold)) return
     this.checkStillValid(hold)
-    if (hold.client.cutOff.last > hold.grantedAt && this.#stage.setup.removesSlowNodes) this.#stage.count('holds across a removal')
+    if (hold.client.cutOff.last > hold.grantedAt && this.#stage.setup.removesSlowNodes)
+      this.#stage.count('holds across a removal')
     this.#holds.delete(hold)
     this.#stage.tell(`${hold.client.name} releases ${hold.name}`)
   }

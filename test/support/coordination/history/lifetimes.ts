@@ -79,7 +79,10 @@ export class Lifetimes {
     const announcedAt = this.#announcedAt.get(client)
     if (announcedAt !== undefined) {
       if (await map.has(`${number}`)) return
-      assert.ok(client.mayHaveLost(announcedAt, this.#stage.setup), `${client.name} loses its ephemeral entry without a cause`)
+      assert.ok(
+        client.mayHaveLost(announcedAt, this.#stage.setup),
+        `${client.name} loses its ephemeral entry without a cause`,
+      )
       this.#announcedAt.delete(client)
     }
     await map.set(`${number}`, number, { ephemeral: true })

@@ -1,0 +1,25 @@
+// The rules of the services for a node that is removed as slow, each broken, and the unit test that then fails.
+// `npm run campaign mutations` runs them (test-campaign.ts).
+
+import { caughtIn, type TestedMutation } from './durability-rules.js'
+import { force, set, skip } from './edits.js'
+
+export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('coordination/backend/short-removals', {
+    'keeps a lock until': [['a removal ends ownership', skip('removal-keeps-ownership')]],
+    'keeps its place': [['a waiter is evicted at once', set('removed-owner-gets-a-lease', '0')]],
+    'gives up at once': [['a pause extends the lease in a minority', force('minority-ends-grace', true)]],
+    'renews no lease': [['an evicted holder renews its lease', skip('heartbeat-after-removal-reads-log')]],
+    'is fenced only when': [
+      ['a removed node is fenced at once', set('removed-agent-keeps-its-node', "'none'")],
+      ['an old heartbeat counts', skip('follower-counts-from-absence')],
+    ],
+  }),
+  ...caughtIn('availability/agent/short-removals', {
+    'keeps its component': [['a removal stops the components', force('removed-agent-keeps-running', false)]],
+  }),
+  ...caughtIn('../engine/node/services-majority', {
+    'counts only voters': [['every node counts', set('majority-counts-running-voters', 'nodeIds')]],
+    'could take over': [['a pause splits the services', force('removed-follower-cannot-take-over', true)]],
+  }),
+]
