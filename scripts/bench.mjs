@@ -14,6 +14,7 @@ const OTHERS = [
   { name: 'cuts', what: 'one-way network failures, beside C' },
   { name: 'crowd', what: '200 clients of one daemon, some killed at random' },
   { name: 'pulls', what: 'replicated state under pulled cables, kills and freezes' },
+  { name: 'removals', what: 'locks and writes with remove_slow_nodes, beside CPU hogs' },
   { name: 'failover', what: 'failover time of a service, beside Pacemaker' },
   { name: 'crypto', what: 'encryption and decryption of a packet', usage: '' },
   { name: 'threads', what: 'the encrypted send path of one node, with and without totem.threads' },

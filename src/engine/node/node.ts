@@ -31,6 +31,7 @@ import { ExitedNodes } from './exited-nodes.js'
 import { Loopback } from './loopback.js'
 import { quorumRulesOf } from './quorum-rules.js'
 import { RingOutput } from './ring-output.js'
+import { ServicesMajority } from './services-majority.js'
 import { TotemLog } from './totem-log.js'
 import type { NodeMembership, NodeOptions } from './types.js'
 
@@ -54,6 +55,7 @@ export class ClusterNode {
   readonly #received: (buf: Uint8Array, len: number) => void
   readonly #scheduleMisses: ScheduleMisses | undefined
   readonly #quorumRules: QuorumRules | undefined
+  readonly #servicesMajority: ServicesMajority
   #now = 0
   /** True if a new membership round must start once the current call returns. */
   #gatherWanted = false
@@ -82,6 +84,7 @@ export class ClusterNode {
           lower: new RingOutput(config.nodeId, output, this.#loopback),
           upper,
           quorumRules: () => this.#quorumRules,
+          servicesHaveMajority: nodeIds => this.#servicesMajority.remainsWith(nodeIds),
           random: options.random,
           event: event => {
             totemLog.write(this.#now, event, guess)
@@ -124,6 +127,7 @@ export class ClusterNode {
     })
     this.cfg = new CfgService({ port, map, log, host: options.host })
     this.cpg = new CpgService({ port, log })
+    this.#servicesMajority = new ServicesMajority(this.cpg, map)
     // Register in the same order as the C daemon, because some services log when they are created.
     layer.register(this.cmap)
     layer.register(this.cfg)
@@ -297,6 +301,7 @@ export class ClusterNode {
 
   #announceMembership(): void {
     const { membership } = this
+    this.#servicesMajority.ringChanged(membership.members)
     for (const callback of this.#membershipCallbacks) callback(membership)
   }
 }

@@ -19,7 +19,13 @@ import type { StoredStateFacts } from '../../replication/consensus/context.js'
 import { majorityOf } from '../../replication/consensus/voters.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
-import { type ConnectedMachine, connectionCommand, directCommand, TIMED_LEVEL } from '../state/connections.js'
+import {
+  type ConnectedMachine,
+  connectionCommand,
+  directCommand,
+  OutdatedStampError,
+  TIMED_LEVEL,
+} from '../state/connections.js'
 import { withBackupPause } from './backup-pause.js'
 import { BATCHED_BYTES_MAX, CommandBatches } from './command-batches.js'
 import { Evictor } from './evictor.js'
@@ -74,6 +80,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly #evictor: Evictor | undefined
   /** Commands that wait for the feature level or for the clock. */
   #waiting = 0
+  /** Commands that need a new stamp. They were submitted before all others that wait. */
+  readonly #repeats = new Set<() => void>()
   /** The heartbeat that has not been sent yet, which all callers share. */
   #nextHeartbeat: Promise<void> | undefined
   #lastHeartbeat: Promise<unknown> = Promise.resolve()
@@ -193,8 +201,9 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     this.#hasLeases = isLockService(service) || service === 'queues'
     this.#limit = commandLimitOf(cluster)
     this.#batches = new CommandBatches((batch, resolve, reject) => {
+      const failed = (error: unknown): unknown => this.#repeat(batch, error).then(resolve, reject)
       // The service time is still known: it was when the commands were batched, in this same turn of the event loop.
-      submitWithCallbacks(driver, this.#time!.stamp(batch, this.#time!.clock.lowerBound()), resolve, reject)
+      submitWithCallbacks(driver, this.#time!.stamp(batch, this.#time!.clock.lowerBound()), resolve, failed)
     })
     const self = { nodeId: cluster.nodeId, pid: process.pid }
     const warn = (message: string): void => cluster.context.log('warning', message)
@@ -239,12 +248,14 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     }
     const send = (): Promise<unknown> => {
       const own = typeof command === 'function' ? command(this.#machine.level) : command
-      if (connection !== undefined)
-        return relayCommand(this.driver, this.#nextEntry(connectionCommand(connection, 0, own)))
+      if (connection !== undefined) return this.#relayNow(connectionCommand(connection, 0, own))
       if (pending > 0 && placed === undefined && own.length <= BATCHED_BYTES_MAX && this.#canBatch) {
         return this.#batches.add(own)
       }
-      return submitCommand(this.driver, this.#nextEntry(directCommand(own)), placed, max)
+      const direct = directCommand(own)
+      return submitCommand(this.driver, this.#nextEntry(direct), placed, max).catch(error =>
+        this.#repeat(direct, error),
+      )
     }
     // The cast is safe: only the command that reports a closed connection has no result.
     return this.#whenReady(send) as Promise<Result>
@@ -252,7 +263,26 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
 
   /** Submits a command of ../state/connections.ts that does not count against the limit of this process. */
   relay(command: Uint8Array): Promise<unknown> {
-    return this.#whenReady(() => relayCommand(this.driver, this.#nextEntry(command)))
+    return this.#whenReady(() => this.#relayNow(command))
+  }
+
+  #relayNow(command: Uint8Array): Promise<unknown> {
+    return relayCommand(this.driver, this.#nextEntry(command)).catch(error => this.#repeat(command, error))
+  }
+
+  /** Sends a command again if its stamp was refused, once the clock is known. Rejects with any other error. */
+  #repeat(command: Uint8Array, error: unknown): Promise<unknown> {
+    if (!(error instanceof OutdatedStampError)) return Promise.reject(error)
+    return new Promise((resolve, reject) => {
+      const send = (): void => resolve(this.#relayNow(command))
+      this.#repeats.add(send)
+      this.#afterSettling(this.#time!, async () => {}).catch(cause => this.#repeats.delete(send) && reject(cause))
+    })
+  }
+
+  #sendRepeats(): void {
+    for (const send of this.#repeats) send()
+    this.#repeats.clear()
   }
 
   get #canBatch(): boolean {
@@ -289,6 +319,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     } finally {
       this.#waiting--
     }
+    this.#sendRepeats()
     return send()
   }
 
@@ -328,7 +359,10 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const time = this.#time
     const calledAt = this.driver.timers.now()
     // Waiting commands are submitted before the read.
-    if (time !== undefined && this.#waiting > 0) await this.#settleWithin(time)
+    if (time !== undefined && this.#waiting > 0) {
+      await this.#settleWithin(time)
+      this.#sendRepeats()
+    }
     this.#batches.flush()
     // A client renews its lease by reading until it learns of level 3, so the other replicas must see such reads.
     await (this.#hasLeases ? syncReplica : readReplica)(this.driver)

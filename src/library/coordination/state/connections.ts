@@ -161,6 +161,9 @@ export function batchCommand(commands: readonly Uint8Array[]): Uint8Array {
   return fields.finish()
 }
 
+/** The stamp of a command belongs to an earlier epoch. Its sender repeats the command with a new one. */
+export class OutdatedStampError extends CommandOutdatedError {}
+
 /** The error of one command of a batch. */
 export class BatchFailure {
   readonly error: unknown
@@ -389,7 +392,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     if (reading > 0 && stamp.epoch !== this.#timeEpoch) {
       // The sender has missed the start of this epoch. Its reading would shorten the deadlines of others, and the last
       // stamp may be too old for its own.
-      if (control === undefined) throw new CommandOutdatedError()
+      if (control === undefined) throw new OutdatedStampError()
       return
     }
     const time = stampedTime(this.#time, stamp)

@@ -120,11 +120,9 @@ describe('a removed node', () => {
     return scene.play(async () => {
       await scene.lock(a)
       await scene.remove(2 * LEASE_MS)
-      const resumedAt = scene.stage.now + SHORT_MS
-      for (const host of [b, c]) scene.block(host, SHORT_MS)
+      for (const host of [b, c]) scene.block(host, 3 * LEASE_MS)
       await scene.readmit(1000)
-      await scene.on(a, cluster => lockServiceOf(cluster).lease.renew())
-      assert.ok(scene.stage.now >= resumedAt)
+      await scene.on(a, cluster => assert.rejects(lockServiceOf(cluster).lease.renew(), /do not answer/))
     })
   })
 
@@ -145,7 +143,7 @@ describe('a removed node', () => {
         assert.equal(isFenced(), false)
         const atRemoval = timer()
         assert.equal(atRemoval !== atHeartbeat, quorum === 'follow')
-        await scene.sleep(1200)
+        await scene.sleep(SHORT_MS)
         assert.deepEqual([isFenced(), timer()], [true, atRemoval])
       })
     })
