@@ -30,7 +30,10 @@ const server = createServer((request, response) => handle(request, response)).li
 
 const member = founders.map(pod => pod.address)
 const cluster = await (self.nodeId <= founders.length
-  ? startNode({ ...options, config: { nodeId: self.nodeId, nodes: founders, clusterName: 'app' } })
+  ? startNode({
+      ...options,
+      config: { nodeId: self.nodeId, nodes: founders, clusterName: 'app', removeSlowNodes: true },
+    })
   : joinCluster({ ...options, ...self, member, rejoin: !existsSync(removedMark), waitMs: 300_000 }))
 const values = cluster.map<string>('values')
 

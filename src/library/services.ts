@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { CsError } from '../base/cs-errors.js'
-import { type ServiceName, SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
+import { type ReplicatedService, SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
 import { serviceFolderName } from './coordination/backend/service-directories.js'
 import { type AnyServiceReplica, loadedReplicas } from './coordination/backend/service-replica.js'
 import { storageOf } from './coordination/backend/service-storage.js'
@@ -39,7 +39,7 @@ const MODULES = {
   msg: () => import('./saforum/msg/replica.js'),
 }
 
-const SERVICES: ReadonlyMap<string, LoadService> = new Map<ServiceName, LoadService>([
+const SERVICES: ReadonlyMap<string, LoadService> = new Map<ReplicatedService, LoadService>([
   ['locks', lockServiceOf],
   ['maps', mapServiceOf],
   ['queues', jobsOf],

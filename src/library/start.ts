@@ -6,6 +6,7 @@ import { CsError } from '../base/cs-errors.js'
 import { LOG_LEVELS, type LogLevel } from '../base/log-types.js'
 import { native } from '../base/sys/native.js'
 import { asksForEncryption, whyClearText } from '../engine/config/clear-text.js'
+import { SLOW_NODES_WARNING } from '../engine/config/derive.js'
 import { type ConfigProblem, type Configuration, type LoadResult, loadConfiguration } from '../engine/config/index.js'
 import { parseIp } from '../engine/config/ip.js'
 import type { HostInfo } from '../engine/config/localnode.js'
@@ -392,7 +393,10 @@ export async function startConfiguration(
       prefersLiveNames: true,
     })
   const result = await loadWithOwnAddress(load, warn)
-  const warnings = (result.ok ? result.configuration : result).warnings.map(({ message }) => message)
+  const warnings = (result.ok ? result.configuration : result).warnings
+    .map(({ message }) => message)
+    // No resource manager can connect to an embedded node.
+    .filter(message => message !== SLOW_NODES_WARNING)
   for (const message of warnings) log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   const misplaced = findMisplacedEncryption(options, result.ok ? result.configuration : undefined)
   const problems = [

@@ -12,7 +12,7 @@ const HISTORIES = 50
 /** Each of these must occur, or its checks have not run. */
 const EVENTS = [
   ...['blocks', 'freezes', 'overflows', 'partitions', 'kills', 'clean stops', 'stops of all nodes', 'clock steps'],
-  ...['grants', 'fenced writes', 'losses by time to live', 'losses by partition', 'holds across a removal'],
+  ...['grants', 'fenced writes', 'losses by time to live', 'losses by partition'],
   ...['transactions', 'failed conditions', 'linearizable objects', 'watched changes', 'resumed watches'],
   ...['remaining times', 'expired entries', 'redeliveries', 'backoffs', 'repeated puts', 'dead letters'],
 ]

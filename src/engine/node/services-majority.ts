@@ -5,14 +5,14 @@ import { textBytes } from '../../base/wire/text.js'
 import { commitRule, type SharedStateSetup, serviceKindOf, splitCause } from '../config/shared-state.js'
 import type { LiveMap } from '../services/cmap/live-map.js'
 import type { CpgService } from '../services/cpg/service.js'
-import { SERVICE_NAMES, SHARED_GROUP_PREFIX } from '../services/cpg/shared-groups.js'
+import { REPLICATED_SERVICES, SHARED_GROUP_PREFIX } from '../services/cpg/shared-groups.js'
 
 const NODE_LIST = 'nodelist.node.'
 
 export class ServicesMajority {
   readonly #cpg: Pick<CpgService, 'members'>
   readonly #map: LiveMap
-  readonly #services = SERVICE_NAMES.map(name => ({
+  readonly #services = REPLICATED_SERVICES.map(name => ({
     kind: serviceKindOf(name),
     group: textBytes(`replicas of ${SHARED_GROUP_PREFIX}${name}`),
     /** The voters that had a replica when they left the ring. */

@@ -6,7 +6,6 @@ import { isDeathNotice } from '../../base/wire/death-notice.js'
 import { isSideDatagram } from '../../base/wire/side-datagram.js'
 import { parseIp } from '../../engine/config/ip.js'
 import type { DrivenNode, NodeNetwork, NodeOutput } from '../../engine/node/types.js'
-import type { LifeSigns } from '../../engine/totem/types.js'
 import type { TransportTuning } from '../../runtime/executive/transport/transport.js'
 import type { DriverOptions } from '../../runtime/net/driver.js'
 import { OPEN_ATTEMPTS_MAX, OPEN_PAUSE_MS } from '../../runtime/net/link-state.js'
@@ -47,7 +46,7 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
   /** For reading addresses and link states. Change it only through the driver. */
   readonly transport: DgramTransport
   readonly cutsAreMutual: boolean
-  readonly signs: LifeSigns
+  readonly signs: NonNullable<NodeNetwork['signs']>
   readonly #options: DgramDriverOptions
   readonly #clock: () => number
   /** A cache of the canonical text of each source address. */

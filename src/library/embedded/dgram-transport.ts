@@ -1,9 +1,9 @@
 // The interface between the portable engine's driver and a transport: the driver queues input and keeps the timers, and
 // a transport owns the sockets and the peers. There is one for udpu and one for knet.
 
+import type { NodeNetwork } from '../../engine/node/types.js'
 import type { LinkStatusSource } from '../../engine/services/cfg/types.js'
 import type { StatsMap } from '../../engine/services/cmap/stats-map.js'
-import type { LifeSigns } from '../../engine/totem/types.js'
 import type { ListedRefusal, MeasuredLink, TransportTuning } from '../../runtime/executive/transport/transport.js'
 import type { PeerListener } from '../../runtime/net/peer-transport.js'
 import type { TransportMember } from '../../runtime/net/transport.js'
@@ -20,7 +20,7 @@ export interface DgramEnvironment extends SocketEnvironment {
 export interface DgramTransport {
   /** See NodeNetwork. */
   readonly cutsAreMutual: boolean
-  readonly signs: Pick<LifeSigns, 'heardAt' | 'ping'>
+  readonly signs: Pick<NonNullable<NodeNetwork['signs']>, 'heardAt' | 'ping'>
   /** The UDP port of each link, by link number. */
   readonly ports: readonly number[]
   /** Binds the sockets. Rejects with TransportError, after which it may be called again. */

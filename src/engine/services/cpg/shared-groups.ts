@@ -2,10 +2,10 @@
 
 export const SHARED_GROUP_PREFIX = 'corosync-ts '
 /** The replicated services. Their names are part of group names and paths, so they cannot change. */
-export const SERVICE_NAMES = [
+export const REPLICATED_SERVICES = [
   ...['locks', 'maps', 'queues', 'events', 'amf'],
   ...['sa checkpoints', 'sa events', 'sa locks', 'sa messages'],
 ] as const
-export type ServiceName = (typeof SERVICE_NAMES)[number]
+export type ReplicatedService = (typeof REPLICATED_SERVICES)[number]
 /** The name prefix of the groups that carry channels, which have no replicated state. */
 export const CHANNEL_GROUP_PREFIX = `${SHARED_GROUP_PREFIX}channel `

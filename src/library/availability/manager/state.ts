@@ -34,6 +34,8 @@ export function isSameOwner(owner: AmfOwner, other: AmfOwner | undefined): boole
  * level on.
  */
 export const FAILOVER_LEVEL = 4
+/** The feature level from which an agent can keep its work while its node is removed from the ring. */
+export const ABSENCE_LEVEL = 5
 
 /**
  * The rule under which a side of a partition may commit. `follow`: the cluster's quorum, which only one side has.
@@ -60,7 +62,7 @@ export interface AmfNodeState {
   quorum?: QuorumRule
   hasWatchdog?: boolean
   bootId?: string
-  /** From feature level 5 on: the lease for which the agent keeps its work if its node is removed from the ring. */
+  /** The lease for which the agent keeps its work if its node is removed from the ring. */
   leaseMs?: number
   /** Set while such an agent is away, if the manager follows the quorum. */
   isAbsent?: true
