@@ -36,7 +36,7 @@ function inCell(all: readonly Result[], system: string, fault: string, nodes: nu
   return all.filter(result => result.system === system && result.fault === fault && result.nodes === nodes)
 }
 
-/** What is wrong with a result. A goal relative to C applies to daemons, once `all` has a result of C for that cell. */
+/** The goals that a result misses. A goal relative to C applies to daemons, once `all` has C's result in that row. */
 export function misses(result: Result, all: readonly Result[]): string[] {
   const { outcome } = result
   if (typeof outcome === 'string') return [`failed: ${outcome}`]

@@ -74,7 +74,7 @@ export function planPasses(
 function loadOf({ system, fault, nodes }: Trial): number {
   const isMostlyStalled = fault.kind === 'failure' ? system.goals !== 'key' : system.name === 'c'
   const writes = (10 / INTERVAL_MS[fault.kind]) * (isMostlyStalled || system.isEtcd ? 0.4 : 1)
-  const restarts = fault.name === 'crash-loop' && system.goals !== undefined ? 0.15 : 0
+  const restarts = fault.name === 'crash-loop' && system.goals !== undefined ? 0.3 : 0
   return (writes * nodes) / 3 + restarts
 }
 
