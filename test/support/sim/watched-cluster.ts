@@ -101,7 +101,7 @@ export function eventsOf<K extends TotemEvent['kind']>({ events }: Seen, kind: K
   return events.flatMap(({ event, ...more }) => (event.kind === kind ? [{ ...more, ...event } as Timed<K>] : []))
 }
 
-function scenarioOf(
+export function scenarioOf(
   setting: Setting,
   faults: readonly (Fault | ScheduledFault)[],
   watchMs: number,

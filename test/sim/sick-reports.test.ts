@@ -1,0 +1,127 @@
+// What each node of a simulated cluster reports while one is sick.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { ClusterNode } from '../../src/engine/node/node.js'
+import { Explanations } from '../../src/runtime/executive/explanations.js'
+import type { SickReport } from '../../src/runtime/observe/sickness.js'
+import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
+import { factoryFor, runScenario } from '../../src/sim/run.js'
+import { hosts, LONG, pause, powerOff, repeat } from '../support/sim/sick-cluster.js'
+import { type Setting, scenarioOf } from '../support/sim/watched-cluster.js'
+
+/** Returns each node's log, and its report when the faults end. */
+function observe(setting: Setting, faults: readonly (Fault | ScheduledFault)[], forMs: number) {
+  const totem = { repeatsEarly: true, delaysReadmission: true, seqnoUnchangedConst: 4, ...setting.totem }
+  const { scenario } = scenarioOf({ gapMs: 300, ...setting, totem }, faults, forMs)
+  const logs = hosts(setting.nodes).map(() => '')
+  const observers: Explanations[] = []
+  const factory = factoryFor(scenario, (config, { output, random, observer, links }) => {
+    const { nodeId } = config
+    const explanations: Explanations = new Explanations({
+      nodeId,
+      transport: { readings: () => [], refusals: () => [], addressesOf: () => [], foreign() {} },
+      ring: () => node.ring,
+      log: (_level, _subsystem, line) => {
+        logs[nodeId - 1] += `${line}\n`
+      },
+      now: links.now,
+      timeOfDay: links.now,
+      hostsWanted: record => explanations.hostsAnswered(record, []),
+      recorded() {},
+    })
+    const node = new ClusterNode({ config, output, random, observer, totemEvent: explanations.take.bind(explanations) })
+    observers[nodeId - 1] = explanations
+    return node
+  })
+  let reports: SickReport[] = []
+  const { violations } = runScenario(
+    { ...scenario, settleMs: 120_000 },
+    {
+      factory,
+      observe: ({ kind }) => {
+        if (kind === 'faultsEnd') reports = observers.map(each => each.sickness())
+      },
+    },
+  )
+  assert.deepEqual(violations, [])
+  const named = reports.map(({ sick }) =>
+    sick.map(({ from, nodeId, reason }) => `${from ? `${from}>` : ''}${nodeId} ${reason}`).join(),
+  )
+  return { logs, reports, named }
+}
+
+const lose = (senders: number[], receivers: number[]): Fault => ({
+  kind: 'link',
+  link: 0,
+  senders,
+  receivers,
+  loss: 0.1,
+  extraMs: 0,
+  forMs: LONG,
+})
+
+describe('a lossy node', () => {
+  it('is named once by all nodes, itself included, with its loss', () => {
+    const { named, reports, logs } = observe({ nodes: 3 }, [lose([1], [0, 2]), lose([0, 2], [1])], 15_000)
+    assert.deepEqual(named, Array(3).fill('2 packet_loss'))
+    assert.ok(Math.abs(reports[0]!.sick[0]!.loss! - 0.1) < 0.05)
+    assert.equal(logs[0]!.match(/^Node 2 loses \d+ % of its packets; this has stalled the ring for/gm)?.length, 1)
+    assert.match(logs[1]!, /^Node 2 \(this node\) loses/m)
+  })
+})
+
+describe('a node that stalls the ring without leaving it', () => {
+  for (const setting of [{ nodes: 3 }, { nodes: 3, links: 1, passive: [1] }]) {
+    it(`is named when it stutters: ${JSON.stringify(setting)}`, () => {
+      const { named, reports } = observe(setting, repeat(pause(1, 800), 6, 1000), 6000)
+      assert.deepEqual(named, ['2 unresponsive', '', '2 unresponsive'])
+      const { stallMs } = reports[0]!.sick[0]!
+      assert.ok(stallMs > 2500 && stallMs <= 4800, `${stallMs}`)
+    })
+  }
+
+  it('names itself when its port flaps', () => {
+    const down: Fault = { kind: 'partition', sides: [[2], [0, 1]], forMs: 700 }
+    assert.deepEqual(observe({ nodes: 3 }, repeat(down, 6, 1500), 9000).named, Array(3).fill('3 unresponsive'))
+  })
+
+  it('is not confused with a C daemon that answers no probes', () => {
+    const { named } = observe({ nodes: 4, passive: [3] }, repeat(pause(1, 800), 5, 1000), 5000)
+    assert.equal(named[0], '2 unresponsive')
+  })
+})
+
+describe('a crash loop', () => {
+  for (const [how, faults] of [
+    ['with death notices', repeat({ kind: 'crash', host: 1, forMs: 1000 }, 5, 2000)],
+    ['that is faster than the timeouts', repeat(powerOff(1, 1000), 5, 2000)],
+  ] as const) {
+    it(`is called a crash loop, ${how}`, () => {
+      const { named, logs } = observe({ nodes: 3, gapMs: 3000 }, faults, 10_000)
+      assert.deepEqual(named, ['2 crash_loop', '', '2 crash_loop'])
+      assert.match(logs[0]!, /^Node 2 is kept out .*, because it is in a crash loop/m)
+    })
+  }
+
+  it('is not a series of clean restarts', () => {
+    const { named } = observe({ nodes: 3, gapMs: 3000 }, repeat({ kind: 'leave', host: 1, forMs: 1 }, 5, 2000), 10_000)
+    assert.deepEqual(named, ['', '', ''])
+  })
+})
+
+describe('a removal by remove_slow_nodes', () => {
+  it('is explained on both sides', () => {
+    const { logs, reports } = observe(
+      { nodes: 3, totem: { removesSlowNodes: true } },
+      repeat(pause(1, 800), 4, 1000),
+      4000,
+    )
+    assert.match(logs[0]!, /^Node 2 was removed, because it stalled the ring for \d+ ms.*^Node 2 was readmitted/ms)
+    assert.deepEqual(
+      reports.map(({ keptOut }) => keptOut.map(({ nodeId }) => nodeId)),
+      [[2], [2], [2]],
+    )
+    assert.match(logs[1]!, /this node lost nodes 1, 3: it was removed, because it stalled the ring/)
+  })
+})
