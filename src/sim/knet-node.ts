@@ -73,6 +73,7 @@ export class KnetNode implements SimNode {
           signs: signs && {
             ...signs,
             heardAt: nodeId => this.#heardAt(nodeId),
+            libknetUpAt: nodeId => this.endpoint.libknetUpAt(nodeId) + this.#began,
             ping: nodeId => this.endpoint.ping(links.now() - this.#began, nodeId),
           },
           joinReceived: nodeId => this.endpoint.joinReceived(nodeId),

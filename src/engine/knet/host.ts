@@ -23,7 +23,7 @@ export class KnetHost {
   reachable = false
   /** True if the peer's last ping announced zstd support. Libknet nodes never announce it. */
   readsZstd = false
-  /** What the peer's last pong said. */
+  /** The marks in the peer's last pong. */
   kind: PeerKind = 'current'
   asksToWait = false
   /** True if the peer's last join was a leave message. */

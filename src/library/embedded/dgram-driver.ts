@@ -157,8 +157,12 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
     return this.transport.receiveRoom()
   }
 
-  unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
-    this.transport.unicast(nodeId, buf, off, len)
+  unicast(nodeId: number, buf: Uint8Array, off: number, len: number, isRepeat?: boolean): void {
+    this.transport.unicast(nodeId, buf, off, len, isRepeat)
+  }
+
+  joinReceived(nodeId: number): void {
+    this.transport.joinReceived?.(nodeId)
   }
 
   multicast(buf: Uint8Array, off: number, len: number): void {

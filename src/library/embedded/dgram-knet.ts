@@ -35,6 +35,7 @@ export class DgramKnet implements DgramTransport {
   readonly cutsAreMutual = true
   readonly signs: DgramTransport['signs'] = {
     heardAt: nodeId => this.#endpoint.heardAt(nodeId),
+    libknetUpAt: nodeId => this.#endpoint.libknetUpAt(nodeId),
     ping: nodeId => this.#endpoint.ping(this.#environment.clock(), nodeId),
   }
   readonly ports: readonly number[]
@@ -89,9 +90,13 @@ export class DgramKnet implements DgramTransport {
     return this.#sockets.close()
   }
 
-  unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+  unicast(nodeId: number, buf: Uint8Array, off: number, len: number, isRepeat?: boolean): void {
     const { clock, stats } = this.#environment
-    if (!this.#endpoint.unicast(clock(), nodeId, buf, off, len)) stats.unsentLinkDown++
+    if (!this.#endpoint.unicast(clock(), nodeId, buf, off, len, isRepeat)) stats.unsentLinkDown++
+  }
+
+  joinReceived(nodeId: number): void {
+    this.#endpoint.joinReceived(nodeId)
   }
 
   multicast(buf: Uint8Array, off: number, len: number): void {

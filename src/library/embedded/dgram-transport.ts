@@ -20,7 +20,7 @@ export interface DgramEnvironment extends SocketEnvironment {
 export interface DgramTransport {
   /** See NodeNetwork. */
   readonly cutsAreMutual: boolean
-  readonly signs: Pick<NonNullable<NodeNetwork['signs']>, 'heardAt' | 'ping'>
+  readonly signs: Pick<NonNullable<NodeNetwork['signs']>, 'heardAt' | 'ping' | 'libknetUpAt'>
   /** The UDP port of each link, by link number. */
   readonly ports: readonly number[]
   /** Binds the sockets. Rejects with TransportError, after which it may be called again. */
@@ -28,7 +28,8 @@ export interface DgramTransport {
   /** Closes the sockets once the queued datagrams have been sent. */
   close(): Promise<void>
 
-  unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void
+  unicast(nodeId: number, buf: Uint8Array, off: number, len: number, isRepeat?: boolean): void
+  joinReceived?(nodeId: number): void
   multicast(buf: Uint8Array, off: number, len: number): void
   /** Sends a datagram as it is, from the socket of link 0. */
   sendSide(address: string, port: number, bytes: Uint8Array): void

@@ -50,6 +50,7 @@ export class KnetTransport implements RingTransport {
   readonly endpoint: KnetEndpoint
   readonly signs: LifeSigns = {
     heardAt: nodeId => this.endpoint.heardAt(nodeId),
+    libknetUpAt: nodeId => this.endpoint.libknetUpAt(nodeId),
     ping: nodeId => this.endpoint.ping(this.#host.clock(), nodeId),
     askHost: nodeId => this.#echo.ask(nodeId),
     hostAnsweredAt: nodeId => this.#echo.answeredAt(nodeId),
