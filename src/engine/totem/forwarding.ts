@@ -88,7 +88,7 @@ export class Forwarding {
    * True if this node retransmits only its own frames, because its link may be the one that lost the others. This
    * ends in any case, since a sender may be unable to reach the member that lacks them.
    */
-  get isCongested(): boolean {
+  get hasRelayed(): boolean {
     // rule: relay-does-not-retransmit
     return this.#visits - this.#forwardedIn <= RELAY_REST_VISITS
   }

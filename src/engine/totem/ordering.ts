@@ -100,7 +100,7 @@ export class Ordering {
     }
 
     const skipped = this.#served.countRequestedAgain(token)
-    const onlyOf = token.retransmitCount > 0 && this.forwarding.isCongested ? this.#environment.nodeId : 0
+    const onlyOf = token.retransmitCount > 0 && this.forwarding.hasRelayed ? this.#environment.nodeId : 0
     const retransmitted = serveRequests(token, ring, log.queue, allowed, this.#served, this.resender, onlyOf)
     stats.mcast_retx += retransmitted
     // rule: count-retransmissions
