@@ -486,6 +486,7 @@ function chooseSlow(prng: Prng, scale: number): Pick<WorkloadPlan, 'slow'> {
 }
 
 const PASSIVE = {
+  delaysReadmission: false,
   repeatsEarly: false,
   removesSlowNodes: false,
   usesDeathNotices: false,

@@ -18,6 +18,8 @@ import type { TokenHold } from './token-hold.js'
 /** See `graceVisits`: its share of `fail_recv_const`, and its limit. */
 const GRACE_SHARE = 0.1
 const GRACE_VISITS_MAX = 250
+/** A message that a member has lacked for this many visits was lost, not just overtaken by the token. */
+const LOSS_VISITS = 2
 /** The least time allowed per member for a commit token, which grows with the ring and waits for each member's disk. */
 const COMMIT_MS_PER_MEMBER = 2
 
@@ -98,7 +100,8 @@ export class EarlyRepeats {
     const rotationMs = now - this.#sentAt
     this.#wantsToken = false
     if (token.repeatedBy > this.#memberIds.length) token.repeatedBy = 0
-    if (token.repeatedBy !== 0 || token.retransmitCount > 0) this.#timeout.noteLoss(now)
+    // Older releases clear `repeatedBy`, so missing messages are evidence, too.
+    if (token.repeatedBy !== 0 || this.#history.stuckVisits >= LOSS_VISITS) this.#timeout.noteLoss(now)
     if (token.repeatedBy !== 0) this.#reportLoss(token.repeatedBy, rotationMs)
     else if (!Number.isNaN(rotationMs)) this.#timeout.addRotation(rotationMs)
     // rule: no-hold-while-repairing

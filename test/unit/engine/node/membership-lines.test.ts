@@ -14,6 +14,15 @@ function linesOf(events: readonly TotemEvent[], addresses: Record<number, string
   return lines
 }
 
+describe('retransmit lists', () => {
+  it('are logged once per second, with the number of omitted lines', () => {
+    const lines: string[] = []
+    const log = new TotemLog((level, _subsystem, line) => lines.push(`${level} ${line}`))
+    for (const now of [0, 1, 999, 1000]) log.write(now, { kind: 'retransmitList', seqs: [10, 11] }, () => '')
+    assert.deepEqual(lines, ['notice Retransmit List: a b ', 'notice Retransmit List: a b  suppressed=2'])
+  })
+})
+
 describe('the lines of a membership change', () => {
   it('name the address of a generated node id, in any byte order, and not that of a configured one', () => {
     const addresses = {
