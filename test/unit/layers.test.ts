@@ -26,7 +26,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'engine/knet':          '',
   'engine/config':        'engine/totem',
   'engine/services':      'engine/totem engine/pg engine/sync engine/config',
-  'engine/node':          'engine/totem engine/services',
+  'engine/node':          'engine/totem engine/config engine/services',
   'runtime/log':          'engine/config',
   'runtime/crypto':       'engine/knet',
   'runtime/net':          'engine/knet engine/config',
