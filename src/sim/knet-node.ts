@@ -72,7 +72,7 @@ export class KnetNode implements SimNode {
           cutsAreMutual: true,
           signs: signs && {
             ...signs,
-            heardAt: nodeId => this.#heardAt(nodeId),
+            heardAt: (nodeId, only) => this.#heardAt(nodeId, only),
             libknetUpAt: nodeId => this.endpoint.libknetUpAt(nodeId) + this.#began,
             ping: nodeId => this.endpoint.ping(links.now() - this.#began, nodeId),
           },
@@ -149,8 +149,8 @@ export class KnetNode implements SimNode {
   }
 
   /** The time at which the peer was last heard from, on the host's clock. */
-  #heardAt(nodeId: number): number {
-    return this.endpoint.heardAt(nodeId) + this.#began
+  #heardAt(nodeId: number, only?: 'exceptPings'): number {
+    return this.endpoint.heardAt(nodeId, only) + this.#began
   }
 
   #pathTo(peer: number, link: number): number {

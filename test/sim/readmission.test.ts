@@ -46,6 +46,11 @@ describe('a failed node', () => {
     }
   })
 
+  it('is readmitted despite pauses that would not remove a member', () => {
+    const seen = watch({ nodes: 3, links: 1 }, [...OFFENDER, ...repeat(pause(2, 2000), 2, 8000, 54_000)], 66_000)
+    assertBetween(timesOf(seen, 'joined', 3).at(-1), 57_000, 62_000)
+  })
+
   it('does not wait after a clean stop', () => {
     const seen = watch({ nodes: 3 }, [...OFFENDER, at(51_000, leave(2, 500)), at(53_000, leave(2, 500))], 55_000)
     assertBetween(timesOf(seen, 'joined', 3)[2], 51_500, 52_000)

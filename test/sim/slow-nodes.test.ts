@@ -76,6 +76,32 @@ describe('a node that stalls the ring', () => {
     assertRemoved(watch({ nodes: 3, ...BUSY }, repeat(pause(2, 180), 20, 230), 4000), 3, [2], 2000)
   })
 
+  it('is removed if it loses most of its packets, in either direction', () => {
+    const link = { kind: 'link', link: 0, loss: 0.85, extraMs: 0, forMs: LONG } as const
+    for (const way of [
+      { senders: [0], receivers: [1, 2] },
+      { senders: [1, 2], receivers: [0] },
+    ]) {
+      const seen = watch({ nodes: 3, ...BUSY }, [{ ...link, ...way }], 6000)
+      assertRemoved(seen, 3, [0], 6000)
+    }
+  })
+
+  it('is removed again at once if a one-way cut outlasts its minute', () => {
+    const seen = watch({ nodes: 3, links: 1 }, [cut(1, 2)], 65_000)
+    assert.deepEqual(
+      eventsOf(seen, 'slowNodeRemoved').filter(({ stallMs }) => stallMs > 500),
+      [],
+    )
+    assert.deepEqual(seen.rings.get(1), [1, 2])
+    assertBetween(seen.lastChangeMs, 55_000, 60_000)
+  })
+
+  it('is back soon if it was keeping out another node', () => {
+    const seen = watch({ nodes: 3, links: 1 }, [cut(1, 2, 700), at(1519, cut(1, 0, 700))], 6000)
+    assert.deepEqual(seen.rings.get(1), [1, 2, 3])
+  })
+
   it('gives up its quorum when it resumes, and is back a second later', () => {
     const seen = watch({ nodes: 3, links: 1 }, [pause(2, 800)], 3000)
     assertBetween(timesOf(seen, 'left', 1, 3)[0], 800, 830)
@@ -92,7 +118,7 @@ describe('a node that stalls the ring', () => {
   it('replaces a member that freezes while it is kept out', () => {
     const seen = watch({ nodes: 3 }, [cut(0, 2, 600), cut(1, 2, 600), at(800, pause(1))], 3000)
     assert.deepEqual([seen.rings.get(1), seen.lostQuorum], [[1, 3], [3]])
-    assertBetween(timesOf(seen, 'left', 2)[0], 1000, 1550)
+    assertBetween(timesOf(seen, 'left', 2)[0], 1000, 2100)
   })
 })
 
@@ -128,6 +154,26 @@ describe('no node is removed early', () => {
     const together = hosts(3).map(host => pause(host, 600))
     const inTurn = hosts(3).flatMap(host => repeat(pause(host, 600), 5, 2100, 1000 + 700 * host))
     assertKept(watch({ nodes: 3 }, [...together, ...inTurn], 12_000))
+  })
+
+  it('if the network suddenly delays all packets', () => {
+    for (const extraMs of [250, 400]) {
+      const slow: Fault = {
+        kind: 'link',
+        link: 0,
+        senders: hosts(3),
+        receivers: hosts(3),
+        loss: 0,
+        extraMs,
+        forMs: 4000,
+      }
+      assertKept(watch({ nodes: 3, links: 1 }, [slow], 6000))
+    }
+  })
+
+  it('on reports that have waited in the socket of a paused node', () => {
+    const seen = watch({ nodes: 3, links: 1 }, [pause(2, 600), at(220, powerOff(1))], 4000)
+    assert.deepEqual([seen.rings.get(1), seen.lostQuorum], [[1, 3], []])
   })
 
   it('if one of two links fails', () => {

@@ -115,7 +115,7 @@ export const Probe = {
   answer: 0x12,
   relayQuestion: 0x13,
   relayAnswer: 0x14,
-  /** Sent to all while the token is late. Its values are pairs of a processor and that processor's state. */
+  /** Sent to all while the token is late. Its values are a counter, then pairs of a processor and its state. */
   stallReport: 0x15,
   /** Sent to a node that is kept out. Its values are the wait in ms, and 1 if the node was removed as slow. */
   probation: 0x16,

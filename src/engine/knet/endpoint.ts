@@ -266,8 +266,8 @@ export class KnetEndpoint implements KnetEndpointApi {
     }
   }
 
-  heardAt(nodeId: number): number {
-    return Math.max(...(this.#hosts.get(nodeId)?.links ?? []).map(link => link.heardAt))
+  heardAt(nodeId: number, only?: 'exceptPings'): number {
+    return Math.max(...(this.#hosts.get(nodeId)?.links ?? []).map(link => (only ? link.dataOrPongAt : link.heardAt)))
   }
 
   libknetUpAt(nodeId: number): number {
@@ -379,6 +379,7 @@ export class KnetEndpoint implements KnetEndpointApi {
         break
       case KnetType.pong:
         if (len < PING_LENGTH) return
+        link.dataOrPongAt = now
         stats.rx_pong_packets++
         stats.rx_pong_bytes += len
         if (link.heartbeat.ponged(now, pongStamp(buf, off) - this.#hostClockUs)) this.#up(now, host, link)
@@ -429,6 +430,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     }
     link.heardAt = now
     this.#bulk.add(now, len, 1)
+    link.dataOrPongAt = now
     link.stats.rx_data_packets++
     link.stats.rx_data_bytes += len
     if (!host.reachable) {

@@ -41,6 +41,8 @@ export class KnetLink {
   pingsSinceOwn = 0
   /** Time of the last packet from the peer. */
   heardAt = Number.NEGATIVE_INFINITY
+  /** Time of the last data packet or pong from the peer. */
+  dataOrPongAt = Number.NEGATIVE_INFINITY
   /** The time of an early ping to a reconnecting peer, or Infinity if none is scheduled. */
   hurryAt = Number.POSITIVE_INFINITY
   /** The number of pings received; see KnetLinkView. */

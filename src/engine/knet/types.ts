@@ -301,7 +301,7 @@ export interface KnetEndpointApi {
   /** Pings a peer on each of its links immediately, outside the normal interval. */
   ping(now: number, nodeId: number): void
   /** Returns the arrival time of a peer's last datagram on any link, or -Infinity if there was none. */
-  heardAt(nodeId: number): number
+  heardAt(nodeId: number, only?: 'exceptPings'): number
   /**
    * Returns the latest time at which libknet would have reached the peer after its last outage, or -Infinity while the
    * peer does not answer.

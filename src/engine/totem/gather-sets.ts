@@ -264,7 +264,8 @@ export class GatherSets {
     } else if (!failedWithin) {
       for (const processor of join.failedList) {
         // rule: rejoining-node-accepts-verdicts
-        if (arbiter.isMajorityVerdict?.(processor)) this.#fail(processor, SILENT)
+        if (arbiter.isMajorityVerdict?.(processor))
+          this.#fail(processor, current && join.procList.includes(processor) ? { kind: 'told', by: sender } : SILENT)
       }
       // With unequal votes, a single non-member can displace a member. The best set then spans two rings, and its nodes
       // agree on the exclusions only if they accept each other's failed lists.

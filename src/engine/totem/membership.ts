@@ -465,6 +465,7 @@ export class Membership {
     const { timers, event, wire } = this.#environment
     if (!timers.parameters.removesSlowNodes || !this.expects(by) || this.#failedToReceive) return false
     event({ kind: 'removedAsSlow', by: wire.nodeIdOf(by) })
+    this.readmission.withdrew()
     this.enterGather('slowNode', false)
     const others = this.candidates().filter(processor => processor !== this.#self)
     this.keptOut.expect(others)

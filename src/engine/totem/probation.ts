@@ -27,6 +27,8 @@ export class Probation {
   restarts = 0
   isOver = false
   #answeredAt = Number.NEGATIVE_INFINITY
+  /** When the links to the node count as up. Once that time has come, only a new wait moves it. */
+  #linkUpAt = Number.POSITIVE_INFINITY
   #steadySince = Number.POSITIVE_INFINITY
   #answeringSince = Number.POSITIVE_INFINITY
   readonly #lastSeenAt: number
@@ -40,8 +42,8 @@ export class Probation {
     this.#lastSeenAt = lastSeenAt
     this.#tokenTimeoutMs = tokenTimeoutMs
     this.waitMs = Math.round(waitMsOf(cause, /* rule: probation-grows */ failures, tokenTimeoutMs))
-    // By default, a node is as steady as a knet link must be to stay up.
-    this.gapMs = cause === 'slow' ? SLOW_GAP_MS : tokenTimeoutMs / 2
+    // By default, only a gap that would remove a member counts.
+    this.gapMs = cause === 'slow' ? SLOW_GAP_MS : tokenTimeoutMs
   }
 
   get hasAnswered(): boolean {
@@ -52,7 +54,7 @@ export class Probation {
    * Records an answer. `attentiveMs` is how long this node has been listening without a gap. Returns true if the wait
    * starts, or starts again.
    */
-  answered(now: number, uptimeMs: number, attentiveMs: number): boolean {
+  answered(now: number, uptimeMs: number, attentiveMs: number, linkUpAt: number): boolean {
     const gapMs = now - this.#answeredAt
     const hasRestarted = now - uptimeMs > Math.max(this.#lastSeenAt, this.#answeredAt)
     // rule: probation-needs-steady-answers
@@ -61,6 +63,7 @@ export class Probation {
     if (hasRestarted) this.restarts++
     if (gapMs > 2 * this.#tokenTimeoutMs) this.#answeringSince = now
     if (starts) this.#steadySince = now
+    if (starts || this.#answeredAt < this.#linkUpAt) this.#linkUpAt = linkUpAt
     this.#answeredAt = now
     this.heardAt = now
     return starts
@@ -70,9 +73,15 @@ export class Probation {
     return this.#answeredAt >= time
   }
 
-  /** Whether the node has answered steadily for the whole wait, which starts no earlier than `from`. */
-  hasPassed(from: number): boolean {
-    return this.#answeredAt - Math.max(from, this.#steadySince) >= this.waitMs
+  /** Whether the node has answered steadily for the whole wait. */
+  get hasPassed(): boolean {
+    return this.#answeredAt - Math.max(this.#linkUpAt, this.#steadySince) >= this.waitMs
+  }
+
+  /** Starts the wait again, for the case that an attempt to readmit the node fails. */
+  restart(): void {
+    this.#steadySince = this.#answeredAt
+    this.#answeringSince = this.#answeredAt
   }
 
   get hasReachedLimit(): boolean {

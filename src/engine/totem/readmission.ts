@@ -99,6 +99,11 @@ export class Readmission {
     this.#probations.delete(systemFrom)
   }
 
+  /** Ends all probations, because this node has been removed itself. */
+  withdrew(): void {
+    for (const probation of this.#probations.values()) probation.isOver = true
+  }
+
   /** Called for a datagram from a node that is neither member nor candidate. Returns true if it must be ignored. */
   keepsOut(processor: Processor): boolean {
     const { timers } = this.#environment
@@ -149,17 +154,18 @@ export class Readmission {
     const { cause, waitMs } = probation
     // rule: readmit-no-sooner-than-libknet
     const from = (cause === 'timeout' || cause === 'restarted' ? lower.signs?.libknetUpAt?.(nodeId) : 0) ?? 0
-    if (probation.answered(now, values?.[0] ?? 0, doubt.attentiveMs(now))) {
+    if (probation.answered(now, values?.[0] ?? 0, doubt.attentiveMs(now), from)) {
       const facts = { nodeId, cause, failures: this.failuresOf(processor), restarts: probation.restarts }
       event({ kind: 'readmissionDelayed', ...facts, waitMs: Math.round(waitMs + Math.max(0, from - now)) })
     }
     if (membership.state !== 'operational') return
     if (cause === 'slow') {
       // After the limit, one member's word is enough.
-      if (probation.hasReachedLimit || (probation.hasPassed(from) && this.#hasPassedOnAll(processor, probation))) {
-        probation.isOver = membership.readmit([processor])
+      if (probation.hasReachedLimit || (probation.hasPassed && this.#hasPassedOnAll(processor, probation))) {
+        probation.restart()
+        membership.readmit([processor])
       }
-    } else if (probation.hasPassed(from)) {
+    } else if (probation.hasPassed) {
       probation.isOver = true
       membership.messages.sendProbeWith(membership.ring, processor, Probe.probation, [0])
       membership.otherRings.receiveMergeDetect(answer)

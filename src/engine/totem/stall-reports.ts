@@ -7,19 +7,19 @@
 import type { Processor } from '../../base/wire/generation.js'
 import { largestSet, type Votes } from './largest-set.js'
 
-/** The state of a peer whose reports do not arrive. The numbers are sent on the wire. */
+/** The state of a peer whose reports do not arrive steadily. The numbers are sent on the wire. */
 export const PeerState = {
   /** It is too early to tell. */
   quiet: 1,
   /** Other packets arrive, so its reports are queued behind data, or are sent on a failed link. */
   backlogged: 2,
-  /** It has often been quiet lately, and is again. */
+  /** It has often been quiet lately and is again, or most of its reports are lost. */
   intermittent: 3,
   /** Nothing has arrived for the whole timeout. */
   unheard: 4,
 } as const
 
-/** One node's view. Peers whose reports arrive are omitted. */
+/** One node's view. Peers whose reports arrive steadily are omitted. */
 export type Report = ReadonlyMap<Processor, number>
 export type Reports = ReadonlyMap<Processor, Report>
 

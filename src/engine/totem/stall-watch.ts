@@ -31,6 +31,11 @@ const REPORT_ROTATIONS = 3
 /** A peer is intermittent when its quiet time adds up to this. One ms is forgiven for every FORGIVE_MS that pass. */
 const INTERMITTENT_MS = 240
 const FORGIVE_MS = 50
+/** A peer is intermittent, too, when this many more of its reports were lost than received. */
+const LOSSY_BALANCE = 12
+/** One gap counts as this many lost reports at most, so that an outage does not look like loss. */
+const GAP_REPORTS_MAX = 4
+const BALANCE_KEPT_MS = 5000
 /** A cut must be reported this many times in a row. When an outage ends, the last reports look like a cut. */
 const CUT_REPORTS = 4
 
@@ -46,11 +51,16 @@ interface Stall {
   cut: string
   cutReports: number
   isLogged: boolean
+  /** When this node last had the reports of a majority. */
+  majorityAt: number
 }
 
 interface Peer {
   report: Report | undefined
   reportAt: number
+  reportNumber: number
+  /** The peer's lost reports, less those received. It is never negative. */
+  lossBalance: number
   /** When the peer's quiet time will be forgiven. */
   forgivenAt: number
   cutFrom: readonly Processor[]
@@ -63,6 +73,10 @@ export class StallWatch {
   readonly #membership: Membership
   readonly #peers = new Map<Processor, Peer>()
   #rotationMs = 0
+  /** The number of reports that this node has sent. */
+  #reportNumber = 0
+  /** Until then this node gives no verdict, because the reports that it receives may be outdated. */
+  #abstainsUntil = 0
   /** The time from which the token should be moving. It is in the future while the token is held. */
   #dueAt = Number.POSITIVE_INFINITY
   /** When the last ring stopped; undefined while it is operational. */
@@ -132,10 +146,15 @@ export class StallWatch {
     return true
   }
 
-  reportCame(sender: Processor, values: readonly number[]): void {
+  reportCame(sender: Processor, [number = 0, ...values]: readonly number[]): void {
+    const { now } = this.#environment.timers
     const peer = this.#peer(sender)
+    const lost = Math.max(0, Math.min(GAP_REPORTS_MAX, number - peer.reportNumber - 1))
+    // rule: lost-reports-add-up
+    peer.lossBalance = Math.max(0, Math.min(2 * LOSSY_BALANCE, lossBalanceOf(peer, now) + lost - 1))
+    peer.reportNumber = number
     peer.report = decodeReport(values)
-    peer.reportAt = this.#environment.timers.now
+    peer.reportAt = now
     this.tokenRequested()
   }
 
@@ -149,15 +168,29 @@ export class StallWatch {
     if (!nodes.includes(self) || membership.features.without(nodes, Feature.slowNodes).length > 0) return
     if (this.#stall === undefined) {
       const expectedSince = new Map(membership.members.map(member => [member, this.#dueAt]))
-      this.#stall = { expectedSince, cut: '', cutReports: 0, isLogged: false }
+      this.#stall = { expectedSince, cut: '', cutReports: 0, isLogged: false, majorityAt: this.#dueAt }
       // The request for the token may have come from a member that is cut from the representative.
       if (membership.state === 'operational') messages.sendHoldCancel(ring)
     }
     doubt.checkSocket(timers.now)
     const reports = this.#collect(this.#stall, nodes)
-    messages.multicastProbe(ring, Probe.stallReport, encodeReport(reports.get(self) as Report))
+    messages.multicastProbe(ring, Probe.stallReport, [
+      ++this.#reportNumber,
+      ...encodeReport(reports.get(self) as Report),
+    ])
+    this.#noteIsolation(this.#stall, reports)
     // Of two rings that merge, at most one decides.
     if (membership.majority.isHeldBy(membership.members)) this.#judge(this.#stall, nodes, reports)
+  }
+
+  /** If the reports of a majority are missing, the network may be delaying all packets. They then arrive outdated. */
+  #noteIsolation(stall: Stall, reports: Reports): void {
+    const { now, parameters } = this.#environment.timers
+    if (this.#membership.majority.isHeldBy([...reports.keys()])) stall.majorityAt = now
+    const gapMs = now - stall.majorityAt
+    if (gapMs <= this.#lateMs + QUIET_MS) return
+    // rule: isolated-node-abstains
+    this.#abstainsUntil = Math.max(this.#abstainsUntil, now + Math.min(2 * gapMs, parameters.tokenTimeoutMs / 2))
   }
 
   #expectToken(dueAt: number): void {
@@ -191,7 +224,7 @@ export class StallWatch {
     for (const node of nodes.filter(other => !reports.has(other))) {
       const peer = this.#peer(node)
       const since = Math.max(peer.reportAt, expectedSince.get(node) as number)
-      const heardAt = Math.max(since, lower.signs?.heardAt(wire.nodeIdOf(node)) ?? since)
+      const heardAt = Math.max(since, lower.signs?.heardAt(wire.nodeIdOf(node), 'exceptPings') ?? since)
       const silentMs = Math.min(now - heardAt, doubt.attentiveMs(now))
       // A reply on a spare link shows that only one link has failed.
       if (now - since >= quietMs) lower.signs?.ping?.(wire.nodeIdOf(node))
@@ -205,25 +238,36 @@ export class StallWatch {
         own.set(node, PeerState.quiet)
       }
     }
+    for (const node of nodes.filter(other => own.get(other) !== PeerState.unheard)) {
+      const balance = lossBalanceOf(this.#peer(node), now)
+      if (balance >= LOSSY_BALANCE) own.set(node, PeerState.intermittent)
+      else if (balance >= GAP_REPORTS_MAX - 1 && !own.has(node)) own.set(node, PeerState.quiet)
+    }
     return reports
   }
 
   #judge(stall: Stall, nodes: readonly Processor[], reports: Reports): void {
-    const { self, event } = this.#environment
+    const { self, event, timers, doubt } = this.#environment
     const membership = this.#membership
     const { majority } = membership
+    // After a pause, this node reads reports that have been waiting in its socket.
+    // rule: paused-node-abstains
+    if (doubt.attentiveMs(timers.now) < 2 * QUIET_MS + REPORT_ROTATIONS * this.#rotationMs) return
     const cut = this.#examineCut(stall, nodes, reports)
     const slow = outvoted(nodes, reports, witnesses => majority.isHeldBy(witnesses))
     const verdict = slow.length > 0 ? slow : cut
     const suspects = verdict.length > 0 ? verdict : nodes.filter(node => accuses(reports.get(self), node))
     if (suspects.length === 0 || suspects.includes(self)) return
-    // Count only the nodes that are known to be running.
-    const rest = nodes.filter(node => !suspects.includes(node) && (verdict.length === 0 || reports.has(node)))
+    const rest = nodes.filter(node => !suspects.includes(node))
+    const healthy = rest.filter(node => !reports.get(self)?.has(node))
     // rule: slow-removal-keeps-majority
+    const canContinue = majority.lackOf(healthy) === undefined
+    if (canContinue) {
+      if (verdict.length > 0 && timers.now >= this.#abstainsUntil) membership.removeSlow(verdict)
+      return
+    }
     const lacking = majority.lackOf(rest)
-    if (lacking === undefined) {
-      if (verdict.length > 0) membership.removeSlow(verdict)
-    } else if (!membership.readmission.admitAnswering() && !stall.isLogged) {
+    if (lacking !== undefined && !membership.readmission.admitAnswering() && !stall.isLogged) {
       stall.isLogged = true
       event({ kind: 'slowNodeKept', nodeIds: membership.nodeIds(suspects), lacking })
     }
@@ -250,9 +294,20 @@ export class StallWatch {
   #peer(processor: Processor): Peer {
     let peer = this.#peers.get(processor)
     if (peer === undefined) {
-      peer = { report: undefined, reportAt: Number.NEGATIVE_INFINITY, forgivenAt: 0, cutFrom: [] }
+      peer = {
+        report: undefined,
+        reportAt: Number.NEGATIVE_INFINITY,
+        reportNumber: 0,
+        lossBalance: 0,
+        forgivenAt: 0,
+        cutFrom: [],
+      }
       this.#peers.set(processor, peer)
     }
     return peer
   }
+}
+
+function lossBalanceOf({ lossBalance, reportAt }: Peer, now: number): number {
+  return now - reportAt < BALANCE_KEPT_MS ? lossBalance : 0
 }

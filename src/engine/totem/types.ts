@@ -39,8 +39,11 @@ export interface ConfigurationChange {
 
 /** The transport's liveness information about other nodes. Times use the ring's clock, and -Infinity means never. */
 export interface LifeSigns {
-  /** Returns the arrival time of the last datagram from the node's daemon. */
-  heardAt(nodeId: number): number
+  /**
+   * Returns the arrival time of the last datagram from the node's daemon. Its pings arrive even when a
+   * knet link is down, because of a one-way cut; `exceptPings` leaves them out.
+   */
+  heardAt(nodeId: number, only?: 'exceptPings'): number
   /** Pings the node's daemon on every link. Omitted by transports on which C daemons do not answer pings. */
   ping?(nodeId: number): void
   /** Pings the node's host, whose kernel responds even while the daemon is paused. */

@@ -34,7 +34,7 @@ export const LOOPBACK_MTU_MAX = 9000
 export class DgramKnet implements DgramTransport {
   readonly cutsAreMutual = true
   readonly signs: DgramTransport['signs'] = {
-    heardAt: nodeId => this.#endpoint.heardAt(nodeId),
+    heardAt: (nodeId, only) => this.#endpoint.heardAt(nodeId, only),
     libknetUpAt: nodeId => this.#endpoint.libknetUpAt(nodeId),
     ping: nodeId => this.#endpoint.ping(this.#environment.clock(), nodeId),
   }

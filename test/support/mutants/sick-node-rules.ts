@@ -9,9 +9,12 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
     'short for its network': [['the limit is fixed', set('slow-limit-follows-network', '0')]],
     'if all nodes are slow': [['a slow node removes others', set('slow-node-tolerates-pauses', '$1')]],
     'its short pauses add up': [['each pause counts alone', skip('short-stalls-add-up')]],
-    'is needed for the majority': [['a minority removes a node', set('slow-removal-keeps-majority', 'undefined')]],
+    'is needed for the majority': [['a minority removes a node', set('slow-removal-keeps-majority', 'true')]],
     'stays out while the cut lasts': [['one member readmits', set('slow-node-passes-on-all', 'true')]],
     'stays out while it stutters': [['gaps do not count', set('probation-needs-steady-answers', '$1')]],
+    'loses most of its packets': [['lost reports do not count', skip('lost-reports-add-up')]],
+    'reports that have waited': [['a resumed node decides at once', skip('paused-node-abstains')]],
+    'delays all packets': [['delayed reports count', skip('isolated-node-abstains')]],
     'sends bulk data over a slow link': [['a busy sender counts as slow', skip('keep-backlogged-node')]],
   }),
   ...caughtIn('../../sim/readmission', {

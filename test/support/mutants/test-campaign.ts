@@ -9,12 +9,14 @@ import { LINK_MUTATIONS } from './link-rules.js'
 import type { MutatedModule } from './mutant-hooks.js'
 import { mutate } from './mutate.js'
 import { REMOVAL_MUTATIONS } from './removal-rules.js'
+import { SICK_NODE_MUTATIONS } from './sick-node-rules.js'
 
 const MUTATIONS = [
   ...DURABILITY_MUTATIONS,
   ...FORWARDING_MUTATIONS,
   ...LINK_MUTATIONS,
   ...CLOCK_MUTATIONS,
+  ...SICK_NODE_MUTATIONS,
   ...REMOVAL_MUTATIONS,
 ]
 /** Longer than the timeouts of the tests themselves. */

@@ -19,6 +19,7 @@ import { FORWARDING_MUTATIONS } from '../../support/mutants/forwarding-rules.js'
 import { LINK_MUTATIONS } from '../../support/mutants/link-rules.js'
 import { applyChange, mutate } from '../../support/mutants/mutate.js'
 import { REMOVAL_MUTATIONS } from '../../support/mutants/removal-rules.js'
+import { SICK_NODE_MUTATIONS } from '../../support/mutants/sick-node-rules.js'
 import { fileOfRule, findMarkers, parseModule } from '../../support/mutants/switch-points.js'
 import { BROKEN_RULES as MANAGER_RULES } from '../library/availability/manager/broken-rules.js'
 import { BROKEN_RULES as COORDINATION_RULES } from '../library/coordination/broken-rules.js'
@@ -37,6 +38,7 @@ describe('the switch points in src/', () => {
       FORWARDING_MUTATIONS,
       LINK_MUTATIONS,
       CLOCK_MUTATIONS,
+      SICK_NODE_MUTATIONS,
       REMOVAL_MUTATIONS,
     ].flatMap(table => table.map(({ change }) => change)),
   ]
@@ -60,6 +62,7 @@ describe('the switch points in src/', () => {
       ...FORWARDING_MUTATIONS,
       ...LINK_MUTATIONS,
       ...CLOCK_MUTATIONS,
+      ...SICK_NODE_MUTATIONS,
       ...REMOVAL_MUTATIONS,
     ])
       assert.ok(readFileSync(test.file, 'utf8').includes(test.name), test.name)

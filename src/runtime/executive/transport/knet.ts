@@ -49,7 +49,7 @@ export class KnetTransport implements RingTransport {
   readonly cutsAreMutual = true
   readonly endpoint: KnetEndpoint
   readonly signs: LifeSigns = {
-    heardAt: nodeId => this.endpoint.heardAt(nodeId),
+    heardAt: (nodeId, only) => this.endpoint.heardAt(nodeId, only),
     libknetUpAt: nodeId => this.endpoint.libknetUpAt(nodeId),
     ping: nodeId => this.endpoint.ping(this.#host.clock(), nodeId),
     askHost: nodeId => this.#echo.ask(nodeId),
