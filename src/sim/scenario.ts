@@ -14,7 +14,7 @@ import { chooseMisconfigurations, type Misconfiguration } from './misconfigurati
 import { type NetworkConditions, QUIET_NETWORK } from './network.js'
 import { Prng } from './prng.js'
 import { chooseRings, faultsOfOneRing, RINGS, type RingsPlan, ringsUpMs } from './rings-plan.js'
-import { SICK_SIZES, SICK_TOKEN_MS, withSickNodes } from './sick-plan.js'
+import { SICK_DEFAULT_TIMER_RUNS, SICK_KNET_RUNS, SICK_SIZES, SICK_TOKEN_MS, withSickNodes } from './sick-plan.js'
 import type { SimNodeConfig } from './sim-node.js'
 import type { FloodPlan } from './workload/flood.js'
 import { MACHINE_NAMES, type MachineName } from './workload/machines.js'
@@ -205,7 +205,7 @@ const CLUSTER_SIZES = [1, 2, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 5, 6, 7, 8, 9, 
 
 export function generateScenario(seed: number, options: ScenarioOptions = {}): Scenario {
   if (!options.sick) return generate(seed, options, SHORT_TIMERS)
-  const transport = options.transport ?? new Prng(seed, 'transport').pick<SimTransport>(['udpu', 'knet'])
+  const transport = options.transport ?? (new Prng(seed, 'transport').chance(SICK_KNET_RUNS) ? 'knet' : 'udpu')
   const healthy = generate(seed, { ...options, transport, faults: [] }, timersOf(SICK_TOKEN_MS))
   return withSickNodes(healthy, options.removesSlowNodes ?? false)
 }
@@ -226,7 +226,7 @@ function generate(seed: number, options: ScenarioOptions, usualTimers: TotemPara
   const faults = chooseNames(prng, allowed, known)
   const { passive, ...removes } = chooseDetection(seed, nodes, wire)
   const timers = {
-    ...(prng.chance(0.12) ? defaultTimers(nodes) : usualTimers),
+    ...(prng.chance(options.sick ? SICK_DEFAULT_TIMER_RUNS : 0.12) ? defaultTimers(nodes) : usualTimers),
     windowOffer: chooseWindowOffer(seed),
     repeatsEarly: wire === undefined && new Prng(seed, 'repeats').chance(0.8),
     ...removes,

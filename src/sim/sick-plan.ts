@@ -6,11 +6,17 @@ import { linksUpMs } from './knet-plan.js'
 import { Prng } from './prng.js'
 import type { Scenario } from './scenario.js'
 
-/** Even sizes can split into halves, of which neither may remove the other. */
-export const SICK_SIZES = [2, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 7]
+/** Cluster sizes by weight. Large ones cost most; even ones can split into halves, which must not remove each other. */
+export const SICK_SIZES = Object.entries({ 2: 4, 3: 35, 4: 5, 5: 5, 7: 1 }).flatMap(([size, weight]) =>
+  Array<number>(weight).fill(Number(size)),
+)
 /** The token timeout of most runs. It is short, but leaves room for an early removal. */
 export const SICK_TOKEN_MS = 1000
-const IDLE_ROTATIONS = 2
+/** With fewer idle rotations, the token would be held during RECOVERY. */
+const IDLE_ROTATIONS = 4
+/** The shares of runs with knet, and with the default timers. Both cost several times as much as the others. */
+export const SICK_KNET_RUNS = 0.35
+export const SICK_DEFAULT_TIMER_RUNS = 0.03
 const LOSS_RATES = [0.02, 0.05, 0.1, 0.2, 0.3, 0.5]
 /** The longest delay of a readmission, by default and with `remove_slow_nodes`. */
 const READMISSION_MS = 10_000
@@ -57,9 +63,9 @@ export function withSickNodes(scenario: Scenario, removesSlowNodes: boolean): Sc
   }
   const links = knet === undefined ? [0] : knet.priorities.map((_, link) => link)
   const sinceMs = (knet === undefined ? 0 : linksUpMs(totem)) + prng.between(500, 1200)
-  const faultMs = prng.between(1, 6) * totem.tokenTimeoutMs
+  const faultMs = prng.between(0.5, prng.pick([2, 4, 6])) * totem.tokenTimeoutMs
   const faults = hosts.length < 2 ? [] : chooseFaults(prng, hosts, links, sinceMs, faultMs)
-  const gapMs = prng.pick([0.1, 0.3, 0.3, 1]) * totem.tokenTimeoutMs * hosts.length
+  const gapMs = prng.pick([0.15, 0.5, 0.5, 1.5]) * totem.tokenTimeoutMs * hosts.length
   return {
     ...rest,
     ...(passive !== undefined && prng.chance(0.4) ? { passive } : {}),
