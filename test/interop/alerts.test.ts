@@ -71,6 +71,23 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
       .verify()
   })
 
+  it('name a sick node or path once, however many nodes report it, and an avoided link', async () => {
+    const a = `corosync_node_sick{node_id="1",reason="crash_loop"} 0
+corosync_node_sick{node_id="2",reason="crash_loop"} 1
+corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
+    const sick = { a, b: `${a}\ncorosync_link_avoided{node_id="3",link="1"} 1` }
+    await new AlertTimeline()
+      .hold(2, sick)
+      .expect()
+      .hold(1, sick)
+      .expect(
+        'CorosyncNodeSick node_id="2"',
+        'CorosyncPathSick node_id="3"',
+        'CorosyncLinkAvoided instance="b" node_id="3" link="1"',
+      )
+      .verify()
+  })
+
   it('are checked by a harness that can fail', async () => {
     const lost = () => new AlertTimeline().hold(5, { a: view('shop', 0, 1) })
     await assert.rejects(lost().expect().verify(), /CorosyncQuorumLost/)
@@ -168,7 +185,9 @@ class Site {
         return patterns.every(pattern => pattern.test(text)) ? text : undefined
       }
       const seen = () => text.replace(/^(#|.*_bucket).*\n/gm, '')
-      scrapes[`n${node}`] = await until(`${patterns.join(' ')} on node ${node}`, WAIT_MS, read, seen, 100)
+      await until(`${patterns.join(' ')} on node ${node}`, WAIT_MS, read, seen, 100)
+      // These gauges expire in real time, so they must not be held for minutes of virtual time.
+      scrapes[`n${node}`] = text.replace(/^corosync_(node_sick|path_sick|link_avoided)\{.*\n/gm, '')
     }
     return scrapes
   }
@@ -236,6 +255,7 @@ async function flap(site: Site, timeline: AlertTimeline, kind: Kind): Promise<vo
       '/metrics',
       /^(?!.*^corosync_node_losses_total\{node_id="3"\} [0-3]$).*^corosync_node_losses_total\S+ ([4-9]|\d\d)$/ms,
     )
+  if (kind !== 'daemon') await site.wait([1, 2], '/metrics', /^corosync_node_sick\S+"3",reason="flapping"\} 1$/m)
   const ways =
     kind === 'daemon'
       ? [

@@ -155,8 +155,12 @@ export class SickNodes {
       this.#absentCrashes.set(nodeId, restarts)
       this.#count(now, 'crash_loop', { nodeId, stallMs: 0 })
     }
-    const isLooping = this.#has(now, 'crash_loop', nodeId)
-    this.#keepOut(now, { nodeId, cause: isLooping ? 'crash_loop' : cause, waitMs }, `failures=${failures}`)
+    const why = this.#has(now, 'crash_loop', nodeId)
+      ? 'crash_loop'
+      : restarts > 0 && cause === 'timeout'
+        ? 'restarted'
+        : cause
+    this.#keepOut(now, { nodeId, cause: why, waitMs }, `failures=${failures}`)
   }
 
   #keepOut(now: number, node: KeptOutNode, facts: string): void {

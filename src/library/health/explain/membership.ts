@@ -85,11 +85,16 @@ async function explainFaultyRings({ cmap, cfg }: ExplainSession): Promise<Explai
 
 async function explainTroubledLinks(session: ExplainSession, others: readonly number[]): Promise<Explained[]> {
   const listed = await session.nodes()
-  const { sick = [] } = (await session.sickness()) ?? {}
-  // A node in a crash loop misses pings because its daemon is not running.
-  const looping = sick.flatMap(({ reason, nodeId }) => (reason === 'crash_loop' ? nodeId : []))
+  const { sick = [], localNodeId } = (await session.sickness()) ?? {}
+  // Lost pings say nothing about a link if the peer is in a crash loop, or if this node loses packets.
+  const isExplained = (peer: number): boolean =>
+    sick.some(({ reason, nodeId, from }) =>
+      reason === 'crash_loop'
+        ? nodeId === peer
+        : reason === 'packet_loss' && from === undefined && nodeId === localNodeId,
+    )
   const linksOf = async (nodeId: number): Promise<MemberLinks['links']> =>
-    (await linksTo(session, nodeId)).map(link => (looping.includes(nodeId) ? { ...link, loss: 0 } : link))
+    (await linksTo(session, nodeId)).map(link => (isExplained(nodeId) ? { ...link, loss: 0 } : link))
   const linked = await Promise.all(
     listed
       .filter(({ nodeId }) => others.includes(nodeId))

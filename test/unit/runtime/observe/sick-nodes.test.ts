@@ -1,0 +1,109 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { standingOf } from '../../../../src/library/health/standing.js'
+import { explainLinks } from '../../../../src/runtime/observe/explain-links.js'
+import { metricsText } from '../../../../src/runtime/observe/metrics.js'
+import { RECENT_MAX, Recent } from '../../../../src/runtime/observe/recent.js'
+import { LOG_INTERVAL_MS, SickNodes } from '../../../../src/runtime/observe/sick-nodes.js'
+import { sickAbsence } from '../../../../src/runtime/observe/sickness.js'
+import { LOSSES_NEEDED } from '../../../../src/runtime/observe/token-losses.js'
+import { SNAPSHOT } from '../../../support/tools/snapshot.js'
+
+/** Node 1, after each hop such as '12' has lost one token a second. */
+function afterLosses(hops: string, seconds = LOSSES_NEEDED, rotationsPerSecond = 10) {
+  const lines: string[] = []
+  let second = 0
+  const sick = new SickNodes({
+    nodeId: 1,
+    rotations: () => second * rotationsPerSecond,
+    log: (_level, _subsystem, line) => void lines.push(line),
+  })
+  for (; second < seconds; second++) {
+    for (const [from, to] of hops.split(' '))
+      sick.take(1000 * second, { kind: 'tokenRecovered', from: Number(from), to: Number(to), delayMs: 5 })
+  }
+  const now = 1000 * seconds
+  return {
+    sick,
+    lines,
+    now,
+    named: sick
+      .report(now)
+      .sick.map(({ from = '', nodeId }) => `${from}${nodeId}`)
+      .join(' '),
+  }
+}
+
+describe('lost tokens', () => {
+  it('name the node between exactly two lossy hops', () => {
+    assert.equal(afterLosses('12 23').named, '2')
+    assert.equal(afterLosses('12 23 45 56').named, '2 5')
+  })
+
+  it('name only paths if a healthy node could be blamed', () => {
+    for (const hops of ['12', '12 21', '12 23 31', '12 23 34 45']) assert.equal(afterLosses(hops).named, hops)
+  })
+
+  it('are not reported if they are few or rare', () => {
+    assert.equal(afterLosses('12 23', LOSSES_NEEDED - 1).named, '')
+    assert.equal(afterLosses('12 23', 100, 1000).named, '')
+  })
+
+  it('are logged once a minute, and forgotten except for their stall', () => {
+    const { sick, lines, now } = afterLosses('12 23', (5 * LOG_INTERVAL_MS) / 1000)
+    assert.equal(lines.length, 5)
+    assert.match(lines[4]!, /^Node 2 loses 10 % /)
+    assert.deepEqual(sick.report(now + 60_000).sick, [])
+    assert.ok(Math.abs(sick.stallMsOf(now + 60_000, 2) - 3000) < 10)
+  })
+})
+
+describe('a report of sick nodes', () => {
+  const { sick, now } = afterLosses('12 23 45')
+  for (const restarts of [1, 2, 3])
+    sick.take(now, { kind: 'readmissionDelayed', nodeId: 3, cause: 'timeout', failures: 1, restarts, waitMs: 2000 })
+
+  it('explains an absence, also between two starts of a crash loop', () => {
+    assert.match(sickAbsence(sick.report(now), 3)!, /^is kept out .* 2.0 s, because it is in a crash loop/)
+    assert.match(sickAbsence(sick.report(now + 300_000), 3)!, /^is in a crash loop/)
+    assert.equal(sickAbsence(sick.report(now), 2), undefined)
+  })
+
+  it('is exported as metrics', () => {
+    const node = { ...SNAPSHOT, sickness: sick.report(now) }
+    const main = {
+      residentBytes: 0,
+      loopDelayP99: 0,
+      stalls: 0,
+      changes: new Map(),
+      departures: new Map(),
+      startedAt: 0,
+    }
+    const text = metricsText(
+      { ring: standingOf(node), hasMajority: true, isReady: true, replicas: [] },
+      { node, main },
+      'text',
+    )
+    assert.deepEqual(text.replace(/cluster_name=.*?,node/g, 'node').match(/^corosync_\w+_(sick|kept_out)\S+ 1$/gm), [
+      'corosync_node_sick{node_id="2",reason="packet_loss"} 1',
+      'corosync_node_sick{node_id="3",reason="crash_loop"} 1',
+      'corosync_node_kept_out{node_id="3",reason="crash_loop"} 1',
+      'corosync_path_sick{node_id="5",from_node_id="4",reason="packet_loss"} 1',
+    ])
+  })
+
+  it('has a bounded memory', () => {
+    const recent = new Recent<number, number>()
+    for (let i = 0; i <= RECENT_MAX; i++) recent.set(i, i)
+    assert.deepEqual([recent.values(0).length, recent.get(0, 0)], [RECENT_MAX, undefined])
+  })
+})
+
+describe('an avoided link', () => {
+  it('is explained with its loss', () => {
+    const peer = { nodeId: 3, name: '', links: [0, 1].map(link => ({ link, connected: true, loss: 0 })) }
+    assert.deepEqual(explainLinks([peer], [{ nodeId: 3, link: 0, loss: 360 }])?.details, [
+      'link 0 to node 3 loses 36 % of pings, so traffic uses another link',
+    ])
+  })
+})
