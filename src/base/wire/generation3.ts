@@ -111,7 +111,8 @@ export function announcerOf(buf: Uint8Array, off: number, len: number): number {
   if ((type !== MessageType.join && type !== MessageType.mergeDetect) || len < MERGE_LENGTH) return 0
   const little = buf[off] === MAGIC_LOW
   const isTotem = buf[little ? off + 1 : off] === MAGIC_HIGH && buf[little ? off : off + 1] === MAGIC_LOW
-  return isTotem ? readU32(buf, off + JOIN_SYSTEM_FROM, little) : 0
+  // A probe is a merge detect too, and its system_from may name the node that it is about.
+  return isTotem ? readU32(buf, off + (type === MessageType.join ? JOIN_SYSTEM_FROM : HDR_NODEID), little) : 0
 }
 
 // memb_commit_token (4):

@@ -16,7 +16,7 @@ const SHORT_MS = 4000
 
 class Removals extends Scene {
   constructor(service: Setup['services'][number], kind: Setup['kind'] = 'daemon') {
-    super(service, { removesSlowNodes: true, tokenMs: 1000, kind })
+    super(service, { removesSlowNodes: true, tokenMs: 1000, kind, isDurable: kind === 'embedded' })
   }
 
   /** Resolves when node 1 has been away for that time. */
@@ -45,6 +45,22 @@ for (const kind of ['embedded', 'daemon', 'server'] as const) {
         await scene.remove(0)
         const { grantedAt } = await next
         assert.ok(lostAt() <= end && lostAt() < grantedAt && grantedAt <= end + 1100, `${[lostAt(), end, grantedAt]}`)
+      })
+    })
+
+    it('delays the writes of the others by no timer', () => {
+      const scene = new Removals('maps', kind)
+      const [, b] = scene.hosts
+      const write = () => scene.on(b, cluster => cluster.map('m').increment('n'))
+      return scene.play(async () => {
+        await write()
+        for (const size of [2, 3]) {
+          await (size === 2 ? scene.remove(0) : scene.readmit(0))
+          while (b.ringNodes.length !== size) await write()
+          await write()
+          const ms = scene.stage.now - b.ringResizedAt
+          assert.ok(ms < 80, `${ms} ms after the ring of ${size}`)
+        }
       })
     })
 
