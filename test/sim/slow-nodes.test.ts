@@ -110,9 +110,10 @@ describe('a node that stalls the ring', () => {
   })
 
   it('stays out while it stutters, for a minute at most', () => {
-    const seen = watch({ nodes: 3 }, repeat(pause(2, 800), 62, 1000), 62_000)
-    assert.equal(timesOf(seen, 'joined', 3).length, 1)
-    assertBetween(timesOf(seen, 'joined', 3)[0], 55_000, 60_500)
+    const seen = watch({ nodes: 3 }, repeat(pause(2, 800), 160, 1000), 160_000)
+    const left = timesOf(seen, 'left', 3)
+    const absences = timesOf(seen, 'joined', 3).map((ms, i) => ms - left[i]!)
+    for (const [i, ms] of [6000, 12_000, 24_000, 48_000, 58_000].entries()) assertBetween(absences[i], ms, ms + 2000)
   })
 
   it('replaces a member that freezes while it is kept out', () => {

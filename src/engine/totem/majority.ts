@@ -9,8 +9,8 @@ export type Lack = 'quorum' | 'majority' | 'services'
 export class Majority {
   readonly #environment: RingEnvironment
   /**
-   * The largest ring so far, less the members that have left cleanly. It stands in for the expected votes where no
-   * quorum provider knows them, so that five nodes do not shrink to three and then to two.
+   * The largest ring so far. It stands in for the expected votes where no quorum provider knows them,
+   * so that five nodes do not shrink to three and then to two.
    */
   #clusterSize = 0
 
@@ -18,8 +18,8 @@ export class Majority {
     this.#environment = environment
   }
 
-  ringInstalled(members: number, leftCleanly: number): void {
-    this.#clusterSize = Math.max(members, this.#clusterSize - leftCleanly)
+  ringInstalled(members: number): void {
+    this.#clusterSize = Math.max(members, this.#clusterSize)
   }
 
   /** Whether the nodes have more than half of the votes. Quorum can be less, as with `two_node` or a tie-breaker. */

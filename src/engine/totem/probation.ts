@@ -5,11 +5,16 @@ import type { Processor } from '../../base/wire/generation.js'
 import type { FailureCause } from './events.js'
 
 /** The longest wait by default. With the time to notice the node, it is back within 10 s of when C would admit it. */
-export const WAIT_MAX_MS = 7000
+const WAIT_MAX_MS = 7000
 /** The first wait after a removal by `remove_slow_nodes`. It doubles with each failure. */
 const SLOW_WAIT_MS = 1000
-/** A slow node that has answered for this long is readmitted, even if it never did so steadily. */
-export const SLOW_WAIT_MAX_MS = 58_000
+/**
+ * A slow node whose answers have gaps is readmitted after this many waits. A busy host is thus back from its first
+ * removal before its leases end.
+ */
+const UNSTEADY_WAITS = 6
+/** A slow node that has answered one member for this long is readmitted in any case. */
+const SLOW_WAIT_MAX_MS = 58_000
 /** The longest gap between the steady answers of a slow node. It is below the pause that removes a node. */
 const SLOW_GAP_MS = 150
 
@@ -85,7 +90,8 @@ export class Probation {
   }
 
   get hasReachedLimit(): boolean {
-    return this.#answeredAt - this.#answeringSince >= SLOW_WAIT_MAX_MS
+    const limitMs = this.hasPassed ? SLOW_WAIT_MAX_MS : Math.min(SLOW_WAIT_MAX_MS, UNSTEADY_WAITS * this.waitMs)
+    return this.#answeredAt - this.#answeringSince >= limitMs
   }
 }
 
