@@ -1,9 +1,9 @@
 // Decides how quickly the links to an unreachable peer may come up. In: the peers' states and implementations. Out:
 // whether early pings are allowed, and whether a link must wait as long as libknet's would.
 //
-// Among nodes of this release, links come up quickly, and Totem keeps a failed node out. A C daemon or an earlier release
-// admits every node that it hears, so there only libknet's pace keeps out a node that is about to fail again. A node
-// that only some members hear stalls the ring, so all its links must keep the same pace.
+// Among nodes of this release, links come up quickly, and Totem keeps a failed node out. A C daemon or an earlier
+// release admits every node that it hears, so there only libknet's pace keeps out a node that is about to fail again. A
+// node that only some members hear stalls the ring, so all its links must keep the same pace.
 
 import type { KnetHost } from './host.js'
 import type { KnetLink } from './link.js'
