@@ -9,11 +9,13 @@ import { LINK_MUTATIONS } from './link-rules.js'
 import type { MutatedModule } from './mutant-hooks.js'
 import { mutate } from './mutate.js'
 import { REMOVAL_MUTATIONS } from './removal-rules.js'
+import { REPEAT_MUTATIONS } from './repeat-rules.js'
 import { SICK_NODE_MUTATIONS } from './sick-node-rules.js'
 
 const MUTATIONS = [
   ...DURABILITY_MUTATIONS,
   ...FORWARDING_MUTATIONS,
+  ...REPEAT_MUTATIONS,
   ...LINK_MUTATIONS,
   ...CLOCK_MUTATIONS,
   ...SICK_NODE_MUTATIONS,

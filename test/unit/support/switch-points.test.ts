@@ -19,6 +19,7 @@ import { FORWARDING_MUTATIONS } from '../../support/mutants/forwarding-rules.js'
 import { LINK_MUTATIONS } from '../../support/mutants/link-rules.js'
 import { applyChange, mutate } from '../../support/mutants/mutate.js'
 import { REMOVAL_MUTATIONS } from '../../support/mutants/removal-rules.js'
+import { REPEAT_MUTATIONS } from '../../support/mutants/repeat-rules.js'
 import { SICK_NODE_MUTATIONS } from '../../support/mutants/sick-node-rules.js'
 import { fileOfRule, findMarkers, parseModule } from '../../support/mutants/switch-points.js'
 import { BROKEN_RULES as MANAGER_RULES } from '../library/availability/manager/broken-rules.js'
@@ -36,6 +37,7 @@ describe('the switch points in src/', () => {
       TIMED_RULES,
       DURABILITY_MUTATIONS,
       FORWARDING_MUTATIONS,
+      REPEAT_MUTATIONS,
       LINK_MUTATIONS,
       CLOCK_MUTATIONS,
       SICK_NODE_MUTATIONS,
@@ -60,6 +62,7 @@ describe('the switch points in src/', () => {
     for (const { test } of [
       ...DURABILITY_MUTATIONS,
       ...FORWARDING_MUTATIONS,
+      ...REPEAT_MUTATIONS,
       ...LINK_MUTATIONS,
       ...CLOCK_MUTATIONS,
       ...SICK_NODE_MUTATIONS,
