@@ -7,8 +7,8 @@ import { Explanations } from '../../src/runtime/executive/explanations.js'
 import type { SickReport } from '../../src/runtime/observe/sickness.js'
 import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
 import { factoryFor, runScenario } from '../../src/sim/run.js'
-import { hosts, LONG, pause, powerOff, repeat } from '../support/sim/sick-cluster.js'
-import { type Setting, scenarioOf } from '../support/sim/watched-cluster.js'
+import { hosts, LONG, pause, powerOff, repeat, watch } from '../support/sim/sick-cluster.js'
+import { eventsOf, type Setting, scenarioOf } from '../support/sim/watched-cluster.js'
 
 /** Returns each node's log, and its report when the faults end. */
 function observe(setting: Setting, faults: readonly (Fault | ScheduledFault)[], forMs: number) {
@@ -71,6 +71,14 @@ describe('a lossy node', () => {
   })
 })
 
+describe('a repeated token that overtakes the original on a spare link', () => {
+  it('does not count as lost', () => {
+    const delay: Fault = { kind: 'link', link: 0, senders: [0], receivers: [1], loss: 0, extraMs: 35, forMs: LONG }
+    const seen = watch({ nodes: 3, links: 2, gapMs: 1000 }, [delay], 2000)
+    assert.deepEqual(eventsOf(seen, 'tokenRecovered'), [])
+  })
+})
+
 describe('a node that stalls the ring without leaving it', () => {
   for (const setting of [{ nodes: 3 }, { nodes: 3, links: 1, passive: [1] }]) {
     it(`is named when it stutters: ${JSON.stringify(setting)}`, () => {
@@ -122,6 +130,7 @@ describe('a removal by remove_slow_nodes', () => {
       reports.map(({ keptOut }) => keptOut.map(({ nodeId }) => nodeId)),
       [[2], [2], [2]],
     )
+    assert.match(logs[0]!, /stall_ms=(\d+)\nMembership explained: node 2 was removed.* took_ms=\1$/m)
     assert.match(logs[1]!, /this node lost nodes 1, 3: it was removed, because it stalled the ring/)
   })
 })

@@ -49,6 +49,15 @@ export function targetOf(buf: Uint8Array, off: number, len: number): number {
   return len < HDR_LENGTH ? 0 : readU32(buf, off + HDR_TARGET, buf[off] === MAGIC_LOW)
 }
 
+export function isToken(buf: Uint8Array, off: number): boolean {
+  return buf[off + HDR_TYPE] === MessageType.orfToken
+}
+
+/** Sets `repeatedBy` of an encoded token to 0. */
+export function clearRepeatedBy(buf: Uint8Array, off: number): void {
+  buf[off + HDR_ENCAPSULATED] = 0
+}
+
 export function writeTarget(buf: Uint8Array, off: number, nodeId: number): void {
   writeU32(buf, off + HDR_TARGET, nodeId, buf[off] === MAGIC_LOW)
 }

@@ -2,7 +2,7 @@
 // peer, which it monitors and measures (spec: knet 3, 5, 6). In: packets, datagrams, the time, and kernel errors for
 // paths. Out: datagrams, packets and log lines. It has no sockets and does not interpret the packets.
 
-import { targetOf, writeTarget } from '../../base/wire/generation3.js'
+import { clearRepeatedBy, isToken, targetOf, writeTarget } from '../../base/wire/generation3.js'
 import { BulkTraffic } from './bulk-traffic.js'
 import { DropLog } from './drop-log.js'
 import type { PingKind } from './heartbeat.js'
@@ -205,9 +205,24 @@ export class KnetEndpoint implements KnetEndpointApi {
     }
     this.#addressed.set(buf.subarray(off, off + len))
     writeTarget(this.#addressed, 0, nodeId)
-    this.#send(now, this.#addressed, 0, len, host, paths)
+    if (!isRepeat && isToken(buf, off)) host.tokenPaths = paths
+    if (isRepeat && isToken(buf, off)) this.#repeatToken(now, len, host, paths)
+    else this.#send(now, this.#addressed, 0, len, host, paths)
     this.#options.output.flush()
     return true
+  }
+
+  /**
+   * A repeat that arrives first shows that the original was lost, but only if both took the same link. On other links it
+   * is therefore not marked as a repeat. All copies have one sequence number, so the peer accepts only one.
+   */
+  #repeatToken(now: number, len: number, host: KnetHost, paths: readonly number[]): void {
+    const same = paths.filter(path => host.tokenPaths.includes(path))
+    const others = paths.filter(path => !same.includes(path))
+    if (same.length > 0) this.#send(now, this.#addressed, 0, len, host, same)
+    // rule: spare-copy-is-unmarked
+    clearRepeatedBy(this.#addressed, 0)
+    if (others.length > 0) this.#send(now, this.#addressed, 0, len, host, others, same.length > 0)
   }
 
   forward(now: number, nodeId: number, buf: Uint8Array, off: number, len: number): boolean {
@@ -223,7 +238,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     this.#send(now, buf, off, len, undefined, this.#turns[this.#turn]!)
   }
 
-  /** Sends a packet to the peer `to`, or to all peers if `to` is undefined. */
+  /** Sends a packet to the peer `to`, or to all peers if `to` is undefined. A copy reuses the last sequence number. */
   #send(
     now: number,
     buf: Uint8Array,
@@ -231,9 +246,10 @@ export class KnetEndpoint implements KnetEndpointApi {
     len: number,
     to: KnetHost | undefined,
     paths: readonly number[],
+    isCopy = false,
   ): void {
     const sender = this.#sender
-    if (sender.count() % NUMBERS_PER_PING === 0) this.#pingAll(now)
+    if (!isCopy && sender.count() % NUMBERS_PER_PING === 0) this.#pingAll(now)
     sender.send(buf, off, len, to === undefined, this.#mayCompress(to), paths)
     this.#bulk.add(now, len, paths.length)
     this.#ownStats.tx_data_packets++

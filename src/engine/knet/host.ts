@@ -34,6 +34,8 @@ export class KnetHost {
   turns: readonly (readonly number[])[] = []
   /** The paths of all usable links, and the links among them that data does not avoid. */
   usablePaths: readonly number[] = []
+  /** The paths of the last token that was not a repeat. */
+  tokenPaths: readonly number[] = []
   preferred: readonly KnetLink[] = []
   readonly selection: LinkSelection
   readonly window = new SequenceWindow()

@@ -1,6 +1,6 @@
-// Finds out which members a late token is waiting for, so that the operator can be told. It removes no member. In: the
+// Finds out which members a late token is waiting for, for the log and the metrics. It removes no member. In: the
 // first repeat of a token, the 'rollCall' timer and the next token. Out: probes to the members that are silent, and one
-// event when the stall has ended. It does nothing while tokens arrive on time.
+// event after the stall. It does nothing while tokens arrive on time.
 
 import { Feature, Probe, type Processor } from '../../base/wire/generation.js'
 import type { RingEnvironment } from './environment.js'

@@ -10,7 +10,7 @@ import type { MtuReport } from '../observe/explain-mtu.js'
 import { unresolvedKey } from '../observe/keys.js'
 import type { Refusal } from '../observe/membership-record.js'
 import { refusalsOf } from '../observe/refused-packets.js'
-import type { SickReport } from '../observe/sickness.js'
+import { type SickReport, sickAbsence } from '../observe/sickness.js'
 import type { LostHost } from './explanations.js'
 import { listedNames } from './listed-names.js'
 import type { LoopWorker } from './loop.js'
@@ -109,6 +109,9 @@ export class Absences implements LoopWorker {
 
   #tell(nodeId: number, refusals: readonly Refusal[], heard: number): void {
     const { transport, map, log } = this.#options
+    const sickness = this.#options.sickness?.()
+    // SickNodes has logged the reason.
+    if (sickness && sickAbsence(sickness, nodeId) && refusalsOf(nodeId, refusals).length === 0) return
     const mtu = this.#options.mtu()
     // While the ring is stalled, the node may belong to the ring being formed, so do not report it. MtuWatch reports
     // lasting stalls.
@@ -124,7 +127,6 @@ export class Absences implements LoopWorker {
       transport: transportInForce(map.getString('totem.transport'), map.getString('runtime.totem.wire')),
       hostAnswers: true,
       mtu,
-      sickness: this.#options.sickness?.(),
     })
     const told = this.#absent.get(nodeId)?.told
     if (told === undefined || told.has(summary)) return

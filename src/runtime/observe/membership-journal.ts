@@ -136,6 +136,9 @@ export class MembershipJournal {
       case 'memberRestarted':
         this.#add(now, { kind: 'restarted', nodes: [event.nodeId] }, EVIDENCE_MAX)
         break
+      case 'slowNodeRemoved':
+        this.#backdate(now - event.stallMs)
+        break
       case 'removedAsSlow':
         this.#add(now, { kind: 'removedAsSlow', by: event.by }, EVIDENCE_MAX)
         break
@@ -219,6 +222,15 @@ export class MembershipJournal {
       change.grounds.push({ afterMs: Math.round(now - change.since), ...ground })
     }
     return change
+  }
+
+  /** Moves the start of the current change back to when the ring stalled. */
+  #backdate(since: number): void {
+    const change = this.#change
+    if (change === undefined || since >= change.since) return
+    const earlierMs = Math.round(change.since - since)
+    const grounds = change.grounds.map(ground => ({ ...ground, afterMs: ground.afterMs + earlierMs }))
+    this.#change = { ...change, since, grounds }
   }
 
   #begin(now: number, since = now): Change {

@@ -180,7 +180,9 @@ export class SickNodes {
   #count(now: number, reason: SickReason, incident: Incident): void {
     const { nodeId, from } = incident
     const key = keyOf(reason, incident)
-    const { count = 0, stallMs = 0 } = this.#findings.get(now, key) ?? {}
+    // A crash without a death notice counts as flapping at first.
+    const earlier = reason === 'crash_loop' ? this.#findings.get(now, keyOf('flapping', incident)) : undefined
+    const { count = 0, stallMs = earlier?.stallMs ?? 0 } = this.#findings.get(now, key) ?? {}
     const sickness = { ...incident, reason, count: count + 1, stallMs: stallMs + incident.stallMs }
     if (this.#isSideEffect(now, sickness)) return
     this.#findings.set(key, sickness, now + RULES[reason].forgetMs)

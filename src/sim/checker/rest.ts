@@ -20,6 +20,9 @@ const SELF_DELAY_MS = 0.02
 const ROTATIONS_TO_SAFE = 4
 /** A safety factor, because exponential delays add up to more than their mean in some runs. */
 const PATIENCE = 2
+/** From this mean jitter, `remove_slow_nodes` takes a few probes for missed. Each wakes the ring. */
+const LATE_PROBE_JITTER_MS = 1.5
+const LATE_PROBES = 3
 
 export interface Quiet {
   /** The time from the last delivery until it is safe on every member, if a client waits for that. */
@@ -61,10 +64,12 @@ export function quietOf(totem: TotemParameters, conditions: NetworkConditions, c
   // Each member is probed by both neighbours. A passive member also gets liveness queries, at a lower rate.
   const watches = totem.removesSlowNodes || totem.removesDeadDaemons || totem.removesSilentHosts
   const probes = watches ? 2 * (members + (totem.removesSilentHosts ? passive : 0)) * times(PROBE_MS) : 0
+  const wakes = totem.removesSlowNodes && conditions.jitterMs >= LATE_PROBE_JITTER_MS ? LATE_PROBES : 0
+  const awake = wakes * (totem.seqnoUnchangedConst + SPARE_VISITS)
   return {
     safeMs: ROTATIONS_TO_SAFE * rotationMs,
     calmMs: (totem.seqnoUnchangedConst + SPARE_VISITS) * rotationMs,
     watchMs,
-    datagramsMax: probes + (rounds + again) * members + (merges + calls) * (hosts - 1),
+    datagramsMax: probes + (rounds + again + awake) * members + (merges + calls) * (hosts - 1),
   }
 }

@@ -45,4 +45,8 @@ export const LINK_MUTATIONS: readonly TestedMutation[] = caughtIn('../engine/kne
     ['data brings a failed link up', force('no-early-up-beside-libknet', false)],
     ['a failed link is pinged more often than by libknet', skip('ping-at-pace-of-libknet')],
   ],
-})
+}).concat(
+  caughtIn('../../sim/sick-reports', {
+    'does not count as lost': [['a copy on a spare link proves a loss', skip('spare-copy-is-unmarked')]],
+  }),
+)
