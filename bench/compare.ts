@@ -90,7 +90,10 @@ const how = `default settings, ${jobs} disturbances at a time and floods alone`
 function recordRows(): void {
   if (!options.write) return
   const kept = DISTURBANCES.length - rows.filter(({ results }) => results.length > 0).length
-  const method = methodLine(kept === 0 ? how : `${how}; the last run left out ${kept} disturbances`, 'npm run bench compare')
+  const method = methodLine(
+    kept === 0 ? how : `${how}; the last run left out ${kept} disturbances`,
+    'npm run bench compare',
+  )
   record('compare', `${method}\n\n${comparisonTable(rows, recordedTable('compare'))}`)
 }
 

@@ -10,7 +10,7 @@ import { DisturbedRing } from './disturbed-ring.js'
 import { type Outcome, outcomeOf } from './outcome.js'
 
 /** Time for knet to bring up all links and to find the MTU of an intact path. */
-export const QUIET_MS = 4000
+const QUIET_MS = 4000
 /** The faults of a batch begin this far apart, so that its daemons do not all restart at the same moment. */
 const STAGGER_MS = 200
 /** With more concurrent floods, a two-core machine would be the bottleneck instead of the links. */

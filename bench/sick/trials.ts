@@ -1,12 +1,11 @@
 // Orders and runs the trials of the sick-node benchmark, each on a fresh cluster. In: trials and a limit on their load.
 // Out: each result as its trial ends. All clusters of a batch form before its first measurement, because a cluster
-// takes much CPU time to start and almost none while it is idle.
+// takes much CPU time to start and little while it is idle.
 
 import { pause } from '../../test/support/testbed/testbed.js'
 import { firstLine } from '../command-line.js'
-import { QUIET_MS } from '../comparison/trials.js'
 import { clockMs, watchWorkingShare } from '../readings.js'
-import { AFTERMATH_MS } from '../watched-ring.js'
+import { AFTERMATH_MS, QUIET_MS } from '../watched-ring.js'
 import type { SickFault } from './faults.js'
 import type { Figures, Result, TrialId } from './results.js'
 import { type SickCluster, type System, writerOf } from './systems.js'
@@ -22,8 +21,8 @@ const INTERVAL_MS: Readonly<Record<SickFault['kind'], number>> = {
   partition: 50,
   recurring: 100,
 }
-/** Keeps a batch within about 8 GB, and within the kernel's 1024 ARP entries. */
-const BATCH_NODES = 110
+/** Waiting nodes take CPU time too: up to 2 % of a core each with `remove_slow_nodes`. */
+const BATCH_NODES = 80
 /** Clusters that start at the same time. With more, those that have formed would lose members. */
 const STARTS_AT_A_TIME = 2
 /** Keeps the cycles of concurrent faults apart. */
@@ -75,7 +74,8 @@ function loadOf({ system, fault, nodes }: Trial): number {
   const isMostlyStalled = fault.kind === 'failure' ? system.goals !== 'key' : system.name === 'c'
   const writes = (10 / INTERVAL_MS[fault.kind]) * (isMostlyStalled || system.isEtcd ? 0.4 : 1)
   const restarts = fault.name === 'crash-loop' && system.goals !== undefined ? 0.3 : 0
-  return (writes * nodes) / 3 + restarts
+  const compilation = system.goals === undefined ? 0 : 0.05
+  return ((writes + compilation) * nodes) / 3 + restarts
 }
 
 function expectedMs({ fault }: Trial): number {

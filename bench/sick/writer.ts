@@ -10,8 +10,8 @@ import type { Period } from '../comparison/outcome.js'
 /** A longer write counts as stalled, with its whole duration. */
 export const STALL_MS = 100
 const FIRST_WRITE_TIMEOUT_MS = 30_000
-/** Lets a ring measure its round trips under the writer's load. */
-const WARM_UP_MS = 500
+/** Lets V8 compile the nodes' code, and a ring measure its round trips, under the writer's load. */
+const WARM_UP_MS = 2000
 
 export interface Stalls {
   readonly stalledMs: number
