@@ -73,7 +73,7 @@ describe('a node that stalls the ring', () => {
   })
 
   it('is removed when its short pauses add up', () => {
-    assertRemoved(watch({ nodes: 3, ...BUSY }, repeat(pause(2, 180), 20, 230), 4000), 3, [2], 2000)
+    assertRemoved(watch({ nodes: 3, ...BUSY }, repeat(pause(2, 180), 9, 230), 2000), 3, [2], 2000)
   })
 
   it('is removed if it loses most of its packets, in either direction', () => {
@@ -98,28 +98,28 @@ describe('a node that stalls the ring', () => {
   })
 
   it('is back soon if it was keeping out another node', () => {
-    const seen = watch({ nodes: 3, links: 1 }, [cut(1, 2, 700), at(1519, cut(1, 0, 700))], 6000)
+    const seen = watch({ nodes: 3, links: 1 }, [cut(1, 2, 700), at(1019, cut(1, 0, 700))], 6000)
     assert.deepEqual(seen.rings.get(1), [1, 2, 3])
   })
 
-  it('gives up its quorum when it resumes, and is back a second later', () => {
+  it('gives up its quorum when it resumes, and is back half a second later', () => {
     const seen = watch({ nodes: 3, links: 1 }, [pause(2, 800)], 3000)
     assertBetween(timesOf(seen, 'left', 1, 3)[0], 800, 830)
     assert.deepEqual(seen.lostQuorum, [3])
-    assertBetween(timesOf(seen, 'joined', 3)[0], 1800, 1950)
+    assertBetween(timesOf(seen, 'joined', 3)[0], 1300, 1450)
   })
 
   it('stays out while it stutters, for a minute at most', () => {
-    const seen = watch({ nodes: 3 }, repeat(pause(2, 800), 160, 1000), 160_000)
+    const seen = watch({ nodes: 3 }, repeat(pause(2, 800), 102, 1000), 102_000)
     const left = timesOf(seen, 'left', 3)
     const absences = timesOf(seen, 'joined', 3).map((ms, i) => ms - left[i]!)
-    for (const [i, ms] of [6000, 12_000, 24_000, 48_000, 58_000].entries()) assertBetween(absences[i], ms, ms + 2000)
+    for (const [i, ms] of [2000, 8000, 24_000, 58_000].entries()) assertBetween(absences[i], ms, ms + 2000)
   })
 
   it('replaces a member that freezes while it is kept out', () => {
-    const seen = watch({ nodes: 3 }, [cut(0, 2, 600), cut(1, 2, 600), at(800, pause(1))], 3000)
+    const seen = watch({ nodes: 3 }, [cut(0, 2, 600), cut(1, 2, 600), at(700, pause(1))], 3000)
     assert.deepEqual([seen.rings.get(1), seen.lostQuorum], [[1, 3], [3]])
-    assertBetween(timesOf(seen, 'left', 2)[0], 1000, 2100)
+    assertBetween(timesOf(seen, 'left', 2)[0], 900, 2000)
   })
 })
 

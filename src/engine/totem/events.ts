@@ -134,7 +134,9 @@ export type TotemEvent =
   | { readonly kind: 'keptOut'; readonly by: number; readonly waitMs: number }
   /** A member's join comes from a new process, although the old one has not left the ring. */
   | { readonly kind: 'memberRestarted'; readonly nodeId: number }
-  /** A token has arrived `stallMs` late. Meanwhile, the `silent` members did not respond, and `responsive` others did. */
+  /**
+   * A token has arrived `stallMs` late. Meanwhile, the `silent` members did not respond, and `responsive` others did.
+   */
   | {
       readonly kind: 'tokenStalled'
       readonly silent: readonly number[]
@@ -153,7 +155,9 @@ export type TotemEvent =
   | { readonly kind: 'tokenHeld' }
   /** The last token was retransmitted, because no new one has arrived within `token_retransmit`. */
   | { readonly kind: 'tokenResent' }
-  /** A token was lost between these node ids, and a repeat replaced it. `delayMs` is the stall, or 0 on an idle ring. */
+  /**
+   * A token was lost between these node ids, and a repeat replaced it. `delayMs` is the stall, or 0 on an idle ring.
+   */
   | { readonly kind: 'tokenRecovered'; readonly from: number; readonly to: number; readonly delayMs: number }
   /** The services are synchronised: the transitional phase ends, and ordinary messages are sent again. */
   | { readonly kind: 'synchronised' }

@@ -1,7 +1,7 @@
 // The opt-in failure detectors `remove_dead_daemons: yes` and `remove_silent_hosts` (docs/reference/membership.md). A
 // host without a daemon refuses datagrams (ICMP port unreachable); a host without power or network does not respond at
 // all. In: refusals, received packets and timers. Out: probes and failure verdicts. By default a node only answers,
-// relays and returns the probes of other nodes. `remove_slow_nodes` uses the same probes; see stall-watch.ts.
+// relays and returns the probes of other nodes. `remove_slow_nodes` uses the same probes; see slow-nodes.ts.
 //
 // Such evidence only makes a node a suspect. The detector then probes it, directly and through other nodes, and
 // circulates the token. Any packet from the suspect clears the suspicion, leaving only the ring's normal timeouts.
@@ -11,7 +11,7 @@ import type { RingEnvironment } from './environment.js'
 import type { Membership } from './membership.js'
 import { neighboursOf } from './neighbours.js'
 import { Relays } from './relays.js'
-import { StallWatch } from './stall-watch.js'
+import { SlowNodes } from './slow-nodes.js'
 import type { TokenSamples } from './token-samples.js'
 import type { LifeSigns } from './types.js'
 
@@ -76,7 +76,7 @@ interface Peer {
 }
 
 export class FailureDetector {
-  readonly stalls: StallWatch
+  readonly stalls: SlowNodes
   readonly #environment: RingEnvironment
   readonly #membership: Membership
   readonly #samples: TokenSamples
@@ -94,7 +94,7 @@ export class FailureDetector {
     this.#environment = environment
     this.#membership = membership
     this.#samples = samples
-    this.stalls = new StallWatch(environment, membership)
+    this.stalls = new SlowNodes(environment, membership)
   }
 
   /** Restarts the silence measurement, because hosts may not have been pinged under the old parameters. */

@@ -7,12 +7,12 @@ import type { FailureCause } from './events.js'
 /** The longest wait by default. With the time to notice the node, it is back within 10 s of when C would admit it. */
 const WAIT_MAX_MS = 7000
 /** The first wait after a removal by `remove_slow_nodes`. It doubles with each failure. */
-const SLOW_WAIT_MS = 1000
+const SLOW_WAIT_MS = 500
 /**
- * A slow node whose answers have gaps is readmitted after this many waits. A busy host is thus back from its first
- * removal before its leases end.
+ * A slow node whose answers have gaps is readmitted after this many waits for each failure. A busy host is thus back
+ * from its first removal before its leases end.
  */
-const UNSTEADY_WAITS = 6
+const UNSTEADY_WAITS = 4
 /** A slow node that has answered one member for this long is readmitted in any case. */
 const SLOW_WAIT_MAX_MS = 58_000
 /** The longest gap between the steady answers of a slow node. It is below the pause that removes a node. */
@@ -38,6 +38,7 @@ export class Probation {
   #answeringSince = Number.POSITIVE_INFINITY
   readonly #lastSeenAt: number
   readonly #tokenTimeoutMs: number
+  readonly #unsteadyMs: number
 
   /** `failures` includes the one that starts this probation. `lastSeenAt` is when the node was last known to run. */
   constructor(now: number, cause: FailureCause, failures: number, tokenTimeoutMs: number, lastSeenAt: number) {
@@ -47,6 +48,7 @@ export class Probation {
     this.#lastSeenAt = lastSeenAt
     this.#tokenTimeoutMs = tokenTimeoutMs
     this.waitMs = Math.round(waitMsOf(cause, /* rule: probation-grows */ failures, tokenTimeoutMs))
+    this.#unsteadyMs = Math.min(SLOW_WAIT_MAX_MS, UNSTEADY_WAITS * failures * this.waitMs)
     // By default, only a gap that would remove a member counts.
     this.gapMs = cause === 'slow' ? SLOW_GAP_MS : tokenTimeoutMs
   }
@@ -90,7 +92,7 @@ export class Probation {
   }
 
   get hasReachedLimit(): boolean {
-    const limitMs = this.hasPassed ? SLOW_WAIT_MAX_MS : Math.min(SLOW_WAIT_MAX_MS, UNSTEADY_WAITS * this.waitMs)
+    const limitMs = this.hasPassed ? SLOW_WAIT_MAX_MS : this.#unsteadyMs
     return this.#answeredAt - this.#answeringSince >= limitMs
   }
 }

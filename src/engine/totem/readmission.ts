@@ -1,6 +1,6 @@
-// Keeps a failed node out of the ring until it has answered steadily (docs/reference/membership.md), because each of its
-// failures stalls all members. In: installed rings, datagrams from non-members and the 'probation' timer. Out: probes,
-// whether to ignore a non-member, and merges.
+// Keeps a failed node out of the ring until it has answered steadily (docs/reference/membership.md), because each of
+// its failures stalls all members. In: installed rings, datagrams from non-members and the 'probation' timer. Out:
+// probes, whether to ignore a non-member, and merges.
 //
 // No node is kept out of a ring that needs it, or that has a member without this extension: that member would admit it.
 // After an ordinary failure each member decides for itself, and absent.ts then applies. A slow node may be cut from
@@ -18,12 +18,12 @@ import type { RingEnvironment } from './environment.js'
 import type { FailureCause } from './events.js'
 import type { Membership } from './membership.js'
 import { Probation } from './probation.js'
-import { reportIntervalMs } from './stall-watch.js'
+import { reportIntervalMs } from './slow-nodes.js'
 
 /** One failure is forgotten for each such period as a member. */
 const FORGET_MS = 60_000
 /** More failures do not lengthen any wait. */
-const FAILURES_MAX = 7
+const FAILURES_MAX = 8
 /** The probe interval, unless the token timeout is short or the node was slow. */
 const PROBE_MS = 100
 const PROBES_PER_TOKEN_TIMEOUT = 16

@@ -1,4 +1,4 @@
-// Evaluates the reports that nodes exchange while their ring is stalled (see stall-watch.ts). In: the current report of
+// Evaluates the reports that nodes exchange while their ring is stalled (see slow-nodes.ts). In: the current report of
 // each node. Out: the nodes that cause the stall. These functions have no state.
 //
 // Example: nodes 1, 2 and 3. If 3 is frozen, 1 and 2 report it as unheard, which is a majority. If 2 and 3 are only cut

@@ -66,7 +66,7 @@ interface Peer {
   cutFrom: readonly Processor[]
 }
 
-export class StallWatch {
+export class SlowNodes {
   /** True if every member of the installed ring has the setting. */
   isActive = false
   readonly #environment: RingEnvironment
@@ -132,8 +132,8 @@ export class StallWatch {
   }
 
   /**
-   * Called when the consensus timer expires. A member that could not be removed as slow gets the token timeout too, even
-   * if the round started early. Returns true if it restarted the timer.
+   * Called when the consensus timer expires. A member that could not be removed as slow gets the token timeout too,
+   * even if the round started early. Returns true if it restarted the timer.
    */
   extendsRound(): boolean {
     const { timers, stats } = this.#environment
