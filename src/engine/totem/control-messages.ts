@@ -113,7 +113,7 @@ export class ControlMessages {
     return this.#wire.writeMergeDetect(message, this.#bytes, 0)
   }
 
-  /** Asks the representative to pass on the token that it holds. All members get the request, unless `onlyTo` is set. */
+  /** Asks the representative to pass on the token that it holds. It goes to all members unless `onlyTo` is set. */
   sendHoldCancel(ring: RingId, onlyTo?: Processor): void {
     const cancel = this.#holdCancel
     cancel.nodeId = this.#nodeId

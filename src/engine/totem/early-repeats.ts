@@ -60,7 +60,7 @@ export class EarlyRepeats {
   }
 
   /**
-   * The number of visits for which the ring stays at full speed while a member lacks the same message. They do not count
+   * The visits for which the ring stays at full speed while a member lacks the same message. They do not count
    * towards `fail_recv_const`. Later visits use the configured timers, so that the member is not removed sooner.
    */
   get graceVisits(): number {
@@ -148,7 +148,7 @@ export class EarlyRepeats {
     else timers.cancel('repeat')
   }
 
-  /** Notes that this node needs the token. Returns true if the token is late and may be held, which needs a hold cancel. */
+  /** Notes that this node needs the token. Returns true if it is late and may be held, so a hold cancel is due. */
   tokenWanted(): boolean {
     if (this.#wantsToken) return false
     this.#wantsToken = true

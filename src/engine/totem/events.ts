@@ -156,7 +156,7 @@ export type TotemEvent =
   /** The last token was retransmitted, because no new one has arrived within `token_retransmit`. */
   | { readonly kind: 'tokenResent' }
   /**
-   * A token was lost between these node ids, and a repeat replaced it. `delayMs` is the stall, or 0 on an idle ring.
+   * A token was lost between these node ids, and was repeated. `delayMs` is the stall, or 0 on an idle ring.
    */
   | { readonly kind: 'tokenRecovered'; readonly from: number; readonly to: number; readonly delayMs: number }
   /** The services are synchronised: the transitional phase ends, and ordinary messages are sent again. */

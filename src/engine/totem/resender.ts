@@ -1,5 +1,5 @@
 // Retransmits frames, in parts if the network loses packets. A frame of 64 KiB needs 45 packets, and at 10 % loss only
-// one attempt in 100 delivers them all. A receiver keeps parts (frame-parts.ts) between attempts, and needs about three.
+// one attempt in 100 delivers them all. A receiver keeps parts (frame-parts.ts) between attempts, and needs a few.
 // In: frames to retransmit. Out: multicasts. Rings with a C daemon or an older release use whole frames.
 
 import type { CommitToken } from '../../base/wire/generation.js'
