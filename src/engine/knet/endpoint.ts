@@ -213,7 +213,7 @@ export class KnetEndpoint implements KnetEndpointApi {
   }
 
   /**
-   * A repeat that arrives first shows that the original was lost, but only if both took the same link. On other links it
+   * A repeat that arrives first shows that the original was lost only if both took the same link. On other links it
    * is therefore not marked as a repeat. All copies have one sequence number, so the peer accepts only one.
    */
   #repeatToken(now: number, len: number, host: KnetHost, paths: readonly number[]): void {

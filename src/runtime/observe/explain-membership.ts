@@ -15,7 +15,7 @@ import {
 } from './departure.js'
 import type { FormingRing, Ground, LinkFacts, MembershipRecord } from './membership-record.js'
 import { refusalLine, refusalReason, refusalsOf } from './refused-packets.js'
-import { nodes, seconds } from './words.js'
+import { elapsedText, nodes } from './words.js'
 
 /** From this share of lost pings, in thousandths, a link is reported. */
 export const LOSS_WORTH_TELLING = 50
@@ -136,7 +136,7 @@ function departed(record: MembershipRecord, how: Departure, who: readonly number
       return `${nodes(who)} was lost: node ${double?.listedAs} (${double?.from}) uses the same nodeid, and every node needs its own`
     }
     case 'pause':
-      return `this node was paused for ${seconds(record.standstillMs)} and lost ${nodes(who)}`
+      return `this node was paused for ${elapsedText(record.standstillMs)} and lost ${nodes(who)}`
     case 'ownSlow':
       return `this node lost ${nodes(who)}: it was removed, because it stalled the ring`
     case 'unreceived':
@@ -184,14 +184,14 @@ function lossWords(record: MembershipRecord): string {
 /** Describes a ring that has not formed yet, without a full stop. */
 export function formingSentence({ members, lastingMs, state, attempts }: FormingRing): string {
   const tries = `${attempts} ${attempts === 1 ? 'attempt' : 'attempts'}`
-  const what = `a new ring has been forming for ${seconds(lastingMs)} (${tries}); the last one had ${nodes(members)}`
+  const what = `a new ring has been forming for ${elapsedText(lastingMs)} (${tries}); the last one had ${nodes(members)}`
   if (state !== 'recovery') return what
   return `${what}: its members agree, but some still lack messages of the last ring`
 }
 
 /** Why a new ring with the same members was formed. */
 function noChange(record: MembershipRecord): string {
-  if (pausedTooLong(record)) return `this node was paused for ${seconds(record.standstillMs)}`
+  if (pausedTooLong(record)) return `this node was paused for ${elapsedText(record.standstillMs)}`
   if (lossOf(record).nodes.length > 0) return lossWords(record)
   // Use the first recorded cause that names no nodes, because the texts of the others are incomplete without node
   // names.
@@ -204,12 +204,12 @@ export function membershipEvidence(record: MembershipRecord): string[] {
   const { after, before, tookMs, token, standstillMs, earlierStandstillMs, retransmitsAsked, grounds } = record
   const lines = [
     `members ${after.members.join(' ')}${before === undefined ? '' : `, before ${before.members.join(' ')}`}`,
-    `no ring for ${seconds(tookMs)}, until ring ${ringText(after)} was formed`,
+    `no ring for ${elapsedText(tookMs)}, until ring ${ringText(after)} was formed`,
     `the last token arrived ${token.ageMs} ms before the first sign of trouble; the token timeout is ${token.timeoutMs} ms`,
   ]
-  if (standstillMs > 0) lines.push(`this node was paused for ${seconds(standstillMs)} when the change began`)
+  if (standstillMs > 0) lines.push(`this node was paused for ${elapsedText(standstillMs)} when the change began`)
   if (earlierStandstillMs > 0) {
-    lines.push(`this node had been paused for up to ${seconds(earlierStandstillMs)} in the minute before`)
+    lines.push(`this node had been paused for up to ${elapsedText(earlierStandstillMs)} in the minute before`)
   }
   if (retransmitsAsked > 0) lines.push(`${retransmitsAsked} retransmissions were requested in the minute before`)
   // Judge a link only if the membership change lasted long enough for several pings.

@@ -17,7 +17,7 @@ import {
   sicknessSentence,
 } from './sickness.js'
 import { TokenLosses } from './token-losses.js'
-import { nodes, seconds, sentence } from './words.js'
+import { elapsedText, nodes, sentence } from './words.js'
 
 /** The same line is logged at most once in this time. */
 export const LOG_INTERVAL_MS = 60_000
@@ -31,7 +31,7 @@ const RULES: Readonly<Record<SickReason, { readonly count: number; readonly forg
   flapping: { count: 3, forgetMs: 360_000 },
   crash_loop: { count: 3, forgetMs: 360_000 },
 }
-/** A node that is not back this long after its wait has stopped answering. A slow one may be waiting for other members. */
+/** A node that is not back this long after its wait has stopped answering. A slow one may wait for other members. */
 const OVERDUE_MS = 5000
 const SLOW_OVERDUE_MS = 60_000
 /** The departures that point at the departed node, if most members stay together. */
@@ -95,7 +95,7 @@ export class SickNodes {
         break
       case 'slowNodeRemoved': {
         const cut = event.cutFrom.length === 0 ? '' : `: it has no connection to ${nodes(event.cutFrom)}`
-        const text = `node ${event.nodeId} was removed, because it stalled the ring for ${seconds(event.stallMs)}${cut}`
+        const text = `node ${event.nodeId} was removed, because it stalled the ring for ${elapsedText(event.stallMs)}${cut}`
         log('warning', 'TOTEM', `${sentence(text)} node=${event.nodeId} stall_ms=${event.stallMs}`)
         break
       }
@@ -118,7 +118,7 @@ export class SickNodes {
         this.#keepOut(now, { nodeId, cause: 'unknown', waitMs: event.waitMs }, `by=${event.by}`)
         break
       case 'readmitted':
-        log('notice', 'TOTEM', `Node ${event.nodeId} was readmitted after ${seconds(event.absentMs)}.`)
+        log('notice', 'TOTEM', `Node ${event.nodeId} was readmitted after ${elapsedText(event.absentMs)}.`)
         break
     }
   }

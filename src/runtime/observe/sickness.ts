@@ -2,7 +2,7 @@
 // `corosync-explain` read it. Clients read it as JSON, so fields may be added, but never change their meaning.
 
 import type { FailureCause } from '../../engine/totem/events.js'
-import { nodes, seconds } from './words.js'
+import { elapsedText, nodes } from './words.js'
 
 export const SICK_REASONS = ['packet_loss', 'unresponsive', 'flapping', 'crash_loop'] as const
 export type SickReason = (typeof SICK_REASONS)[number]
@@ -51,7 +51,7 @@ const CAUSES: Readonly<Record<KeptOutNode['cause'], string>> = {
 /** Describes a sickness, without a full stop. */
 export function sicknessSentence(sickness: Sickness, localNodeId: number): string {
   const { stallMs } = sickness
-  return `${symptom(sickness, localNodeId)}${stallMs < 1 ? '' : `; this has stalled the ring for ${seconds(stallMs)}`}`
+  return `${symptom(sickness, localNodeId)}${stallMs < 1 ? '' : `; this has stalled the ring for ${elapsedText(stallMs)}`}`
 }
 
 function symptom({ nodeId, from, reason, count, loss = 0 }: Sickness, localNodeId: number): string {
@@ -86,7 +86,7 @@ export function sickAbsence({ sick, keptOut, localNodeId }: SickReport, nodeId: 
 }
 
 function keptOutWords({ cause, waitMs }: KeptOutNode): string {
-  return `is kept out until it has answered steadily for ${seconds(waitMs)}, because ${CAUSES[cause]}`
+  return `is kept out until it has answered steadily for ${elapsedText(waitMs)}, because ${CAUSES[cause]}`
 }
 
 function subject(nodeId: number, localNodeId: number): string {

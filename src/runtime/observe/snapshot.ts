@@ -2,7 +2,6 @@
 // status page. Taken on request, at most a few times per second.
 
 import type { SharedCounts } from '../../base/wire/shared-counts.js'
-import type { LinkAvoided } from '../../engine/knet/types.js'
 import type { TotemStats } from '../../engine/totem/events.js'
 import type { LinkReading } from './membership-journal.js'
 import type { FormingRing } from './membership-record.js'
@@ -60,7 +59,10 @@ export interface NodeSnapshot {
   readonly queueFree: number
   readonly transport: { readonly receivedBytes: number; readonly sentBytes: number; readonly sendFailures: number }
   /** `failures`: how often the link has gone down. */
-  readonly links: readonly (LinkReading & { readonly failures: number; readonly avoided?: LinkAvoided | undefined })[]
+  readonly links: readonly (LinkReading & {
+    readonly failures: number
+    readonly avoided?: 'lossy' | 'silent' | undefined
+  })[]
   /** Redundant rings of the generations 1.4 and 2.4; undefined with 3.x. */
   readonly rings?: readonly RingReading[] | undefined
   readonly quorum: {
