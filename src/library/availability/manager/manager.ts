@@ -199,7 +199,7 @@ export class AmfManager {
     return isNeeded ? amfCommand({ do: 'absent' }) : undefined
   }
 
-  /** Called when these processes have left the group, and any lease that they kept has ended. */
+  /** Called when these processes have left the group, and any lease that they kept has expired. */
   left(owners: readonly AmfOwner[]): void {
     const scene = this.#scene
     this.#lastCommand = undefined

@@ -14,7 +14,7 @@ import {
   Probe,
   RETRANSMIT_ENTRIES_MAX,
 } from '../../../../src/base/wire/generation.js'
-import { createGeneration3 } from '../../../../src/base/wire/generation3.js'
+import { announcerOf, createGeneration3 } from '../../../../src/base/wire/generation3.js'
 import * as samples from '../../../support/captures/wire-samples.js'
 
 const little = createGeneration3({ littleEndian: true })
@@ -547,5 +547,13 @@ describe('a record that is filled again', () => {
     little.open(samples.LEAVE, 0, samples.LEAVE.length)
     little.readJoin(samples.LEAVE, 0, samples.LEAVE.length, join)
     assert.deepEqual([join.procList, join.failedList, join.leave], [[1, 2], [3], true])
+  })
+})
+
+describe('a probe about another node', () => {
+  it('announces its sender', () => {
+    const bytes = new Uint8Array(100)
+    const probe = { ...createMergeDetect(), nodeId: 2, systemFrom: 3, probe: Probe.probationPassed }
+    for (const wire of wires) assert.equal(announcerOf(bytes, 0, wire.writeMergeDetect(probe, bytes, 0)), 2)
   })
 })
