@@ -1,4 +1,4 @@
-// Makes the links of a testbed slow, long or broken, and waits for the small C programs that benchmarks run on its hosts.
+// Makes the links of a testbed slow, long or broken, and waits for the programs that benchmarks run on its hosts.
 
 import { compileClient } from '../test/support/testbed/clients.js'
 import { type HostProcess, type Testbed, until } from '../test/support/testbed/testbed.js'

@@ -19,7 +19,7 @@ const THROUGHPUT_MARGIN = 0.15
  */
 const WAIT_MARGIN = 0.5
 const WAIT_MARGIN_MS = 1000
-/** The noise margin for stalled time, as a fraction of C's, on top of `TIME_MARGIN_MS`. It is a sum of many timeouts. */
+/** The noise margin for stalled time, as a fraction of C's, on top of `TIME_MARGIN_MS`. It sums many timeouts. */
 const STALL_MARGIN = 0.1
 /** By design, a node that has failed may be readmitted this much later than by the C daemon. */
 const READMISSION_DELAY_MS = 10_000
