@@ -145,6 +145,7 @@ export class FailureDetector {
         if (!timers.isRunning('probe')) timers.startIn('probe', 0)
         break
       case Probe.stallReport:
+        if (sameRingId(ring, membership.ring)) this.stalls.confirm()
         this.stalls.reportCame(sender, values)
         break
       case Probe.question:
@@ -350,7 +351,8 @@ export class FailureDetector {
   }
 
   get #cooperates(): boolean {
-    return this.#isEnabled || this.stalls.isActive || this.#environment.timers.parameters.usesDeathNotices
+    const { usesDeathNotices, removesSlowNodes } = this.#environment.timers.parameters
+    return this.#isEnabled || usesDeathNotices || removesSlowNodes
   }
 
   /** The transport's liveness information, or undefined if both detectors are disabled. */

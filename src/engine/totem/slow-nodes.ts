@@ -107,8 +107,8 @@ export class SlowNodes {
     this.#stoppedAt = undefined
     timers.cancel('stall')
     const without = features.without(members, Feature.slowNodes)
-    this.isActive = without.length === 0
-    if (!this.isActive && !without.includes(self))
+    this.isActive = members.every(member => features.has(member, Feature.slowNodes))
+    if (without.length > 0 && !without.includes(self))
       event({ kind: 'slowNodesUnsupported', nodeIds: membership.nodeIds(without) })
   }
 
@@ -144,6 +144,15 @@ export class SlowNodes {
     if (membership.members.every(member => !membership.expects(member) || responsive.includes(member))) return false
     timers.start('consensus', end)
     return true
+  }
+
+  /** Called for a report from this ring. It shows that all members have the setting, even one whose joins were lost. */
+  confirm(): void {
+    const { features, members, isInstalled } = this.#membership
+    if (this.isActive || !isInstalled || features.without(members, Feature.slowNodes).length > 0) return
+    this.isActive = true
+    this.#stall = undefined
+    this.#expectToken(this.#environment.timers.now)
   }
 
   reportCame(sender: Processor, [number = 0, ...values]: readonly number[]): void {
