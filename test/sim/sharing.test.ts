@@ -25,13 +25,6 @@ describe('programs that share things', () => {
     for (const name of EVENTS) assert.match(stdout, new RegExp(`[:,] ${name} \\d`))
   })
 
-  it('keep their deadlines when a stamp of an earlier epoch arrives', () => {
-    for (const seed of ['6307', '10386']) {
-      const { status, stderr } = spawnSync(process.execPath, [CAMPAIGN, 'story', seed], { encoding: 'utf8' })
-      assert.equal(status, 0, stderr)
-    }
-  })
-
   it('have the same history for the same seed', async () => {
     const storyOf = async (): Promise<readonly string[]> => {
       const lines: string[] = []

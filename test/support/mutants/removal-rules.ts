@@ -10,6 +10,8 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
     'keeps its place': [['a waiter is evicted at once', set('removed-owner-gets-a-lease', '0')]],
     'gives up at once': [['a pause extends the lease in a minority', force('minority-ends-grace', true)]],
     'renews no lease': [['an evicted holder renews its lease', skip('heartbeat-after-removal-reads-log')]],
+    'beside busy replicas': [['a return always waits for the log', force('return-within-lease-needs-no-log', false)]],
+    'before a minority': [['voters without quorum renew leases', skip('follower-heartbeat-needs-quorum')]],
     'is fenced only when': [
       ['a removed node is fenced at once', set('removed-agent-keeps-its-node', "'none'")],
       ['an old heartbeat counts', skip('follower-counts-from-absence')],

@@ -16,20 +16,15 @@ import {
   WAITING_COMMANDS_MAX,
 } from '../../replication/commands.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
-import { majorityOf } from '../../replication/consensus/voters.js'
+import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
-import {
-  type ConnectedMachine,
-  connectionCommand,
-  directCommand,
-  OutdatedStampError,
-  TIMED_LEVEL,
-} from '../state/connections.js'
+import { type ConnectedMachine, connectionCommand, directCommand, TIMED_LEVEL } from '../state/connections.js'
 import { withBackupPause } from './backup-pause.js'
 import { BATCHED_BYTES_MAX, CommandBatches } from './command-batches.js'
 import { Evictor } from './evictor.js'
 import { keepGrants } from './grant-keeper.js'
+import { Heartbeats } from './heartbeats.js'
 import { HostReports } from './host-reports.js'
 import { LeaseLength } from './lease.js'
 import { LevelHold } from './level-hold.js'
@@ -37,7 +32,7 @@ import { logBlockedLevel } from './level-log.js'
 import { RingPauses } from './ring-pauses.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from './service-backend.js'
 import { storageOf } from './service-storage.js'
-import { followQuorum, serviceVoters } from './service-voters.js'
+import { followQuorum, type ServiceVoters, serviceVoters } from './service-voters.js'
 import { TimeKeeper } from './time-keeper.js'
 
 const RECOVERY_HINT = 'force a recovery (corosync-services --force-recovery, or cluster.forceRecovery())'
@@ -78,15 +73,9 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly #limit: { readonly max: number }
   readonly #batches: CommandBatches
   readonly #evictor: Evictor | undefined
+  readonly #heartbeats: Heartbeats | undefined
   /** Commands that wait for the feature level or for the clock. */
   #waiting = 0
-  /** Commands that need a new stamp. They were submitted before all others that wait. */
-  readonly #repeats = new Set<() => void>()
-  /** The heartbeat that has not been sent yet, which all callers share. */
-  #nextHeartbeat: Promise<void> | undefined
-  #lastHeartbeat: Promise<unknown> = Promise.resolve()
-  /** The evictor's `minorityCount` at the last heartbeat that went through the log. */
-  #syncedMinorityCount = 0
 
   /** Resolves when the join is delivered. The state may arrive later. */
   static async start<Result>(
@@ -120,7 +109,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const { isBookkeeping, ...paused } = withBackupPause(machine, isActive)
     const lease = LeaseLength.of(cluster)
     const keepsAbsentOwners = (): boolean =>
-      machine.keepsAbsentOwners && (!machine.hasOwnLeases || lease.coversRemovals)
+      machine.keepsAbsentOwners &&
+      (!machine.hasOwnLeases || (lease.coversRemovals && machine.level >= V0_2_LEVEL && !voters.canSplit))
     const stallSeconds = (): number => lease.callSeconds
     let replica: LocalReplica<Result> | undefined
     const running = (): readonly Member[] | undefined => replica?.driver.presence.members
@@ -175,7 +165,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
           onEnd(error)
         },
       })
-      replica = new LocalReplica(cluster, service, machine, driver, () => voters.configured.lists?.voters)
+      replica = new LocalReplica(cluster, service, machine, driver, voters)
       unfollow = await followQuorum(cluster, driver, voters)
       await driver.join()
       keepGrants(cluster, machine.gate, driver, replica.#time?.wallClocks)
@@ -193,7 +183,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     service: string,
     machine: ConnectedMachine<unknown>,
     driver: ReplicaDriver<unknown>,
-    configured: () => readonly number[] | undefined,
+    voters: ServiceVoters,
   ) {
     this.driver = driver
     this.#machine = machine
@@ -201,19 +191,21 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     this.#hasLeases = isLockService(service) || service === 'queues'
     this.#limit = commandLimitOf(cluster)
     this.#batches = new CommandBatches((batch, resolve, reject) => {
-      const failed = (error: unknown): unknown => this.#repeat(batch, error).then(resolve, reject)
       // The service time is still known: it was when the commands were batched, in this same turn of the event loop.
-      submitWithCallbacks(driver, this.#time!.stamp(batch, this.#time!.clock.lowerBound()), resolve, failed)
+      submitWithCallbacks(driver, this.#time!.stamp(batch, this.#time!.clock.lowerBound()), resolve, reject)
     })
     const self = { nodeId: cluster.nodeId, pid: process.pid }
+    const configured = (): readonly number[] | undefined => voters.configured.lists?.voters
     const warn = (message: string): void => cluster.context.log('warning', message)
     if (machine.isTimed) this.#time = new TimeKeeper({ machine, driver, self, configured, warn })
     if (machine.keepsAbsentOwners) this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command))
+    this.#heartbeats = this.#evictor && new Heartbeats(driver, this.#evictor, this.#lease, voters.followsQuorum)
   }
 
   #review(): void {
     this.#time?.review()
     this.#evictor?.review()
+    if (this.#hasLeases) this.#heartbeats?.review()
   }
 
   /** True if this process keeps its locks and jobs although its replica is not active, until its lease expires. */
@@ -248,14 +240,12 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     }
     const send = (): Promise<unknown> => {
       const own = typeof command === 'function' ? command(this.#machine.level) : command
-      if (connection !== undefined) return this.#relayNow(connectionCommand(connection, 0, own))
+      if (connection !== undefined)
+        return relayCommand(this.driver, this.#nextEntry(connectionCommand(connection, 0, own)))
       if (pending > 0 && placed === undefined && own.length <= BATCHED_BYTES_MAX && this.#canBatch) {
         return this.#batches.add(own)
       }
-      const direct = directCommand(own)
-      return submitCommand(this.driver, this.#nextEntry(direct), placed, max).catch(error =>
-        this.#repeat(direct, error),
-      )
+      return submitCommand(this.driver, this.#nextEntry(directCommand(own)), placed, max)
     }
     // The cast is safe: only the command that reports a closed connection has no result.
     return this.#whenReady(send) as Promise<Result>
@@ -263,26 +253,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
 
   /** Submits a command of ../state/connections.ts that does not count against the limit of this process. */
   relay(command: Uint8Array): Promise<unknown> {
-    return this.#whenReady(() => this.#relayNow(command))
-  }
-
-  #relayNow(command: Uint8Array): Promise<unknown> {
-    return relayCommand(this.driver, this.#nextEntry(command)).catch(error => this.#repeat(command, error))
-  }
-
-  /** Sends a command again if its stamp was refused, once the clock is known. Rejects with any other error. */
-  #repeat(command: Uint8Array, error: unknown): Promise<unknown> {
-    if (!(error instanceof OutdatedStampError)) return Promise.reject(error)
-    return new Promise((resolve, reject) => {
-      const send = (): void => resolve(this.#relayNow(command))
-      this.#repeats.add(send)
-      this.#afterSettling(this.#time!, async () => {}).catch(cause => this.#repeats.delete(send) && reject(cause))
-    })
-  }
-
-  #sendRepeats(): void {
-    for (const send of this.#repeats) send()
-    this.#repeats.clear()
+    return this.#whenReady(() => relayCommand(this.driver, this.#nextEntry(command)))
   }
 
   get #canBatch(): boolean {
@@ -319,7 +290,6 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     } finally {
       this.#waiting--
     }
-    this.#sendRepeats()
     return send()
   }
 
@@ -328,41 +298,16 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     return new NoQuorumError(0, 0, this.driver.algorithm.obstacle?.text ?? 'the other replicas have not replied')
   }
 
-  /** Sends a heartbeat. It usually needs only the ring, so state transfers and busy replicas cannot delay it. */
   heartbeat(): Promise<void> {
-    if (this.#evictor === undefined || this.#machine.level < TIMED_LEVEL) return syncReplica(this.driver)
-    if (this.#nextHeartbeat === undefined) {
-      this.#nextHeartbeat = this.#lastHeartbeat.then(() => this.#sendHeartbeat())
-      this.#lastHeartbeat = this.#nextHeartbeat.catch(() => {})
-    }
-    return this.#nextHeartbeat
-  }
-
-  async #sendHeartbeat(): Promise<void> {
-    this.#nextHeartbeat = undefined
-    const { presence } = this.driver
-    // A node delivers its own message at once, so only a second round trip proves that the token has visited all other
-    // nodes.
-    const hasReturned = (await presence.roundTrip()) && (await presence.roundTrip())
-    const { voters = [] } = this.driver.algorithm
-    const present = voters.filter(voter => presence.nodes.includes(voter)).length
-    if (!hasReturned || present < majorityOf(voters)) throw new NoQuorumError(present, majorityOf(voters))
-    const { minorityCount } = this.#evictor!
-    if (!this.#lease.coversRemovals || minorityCount === this.#syncedMinorityCount) return
-    // Only the log shows whether this replica was evicted while its node was away.
-    // rule: heartbeat-after-removal-reads-log
-    await syncReplica(this.driver)
-    this.#syncedMinorityCount = minorityCount
+    if (this.#heartbeats === undefined || this.#machine.level < TIMED_LEVEL) return syncReplica(this.driver)
+    return this.#heartbeats.send()
   }
 
   async sync(): Promise<void> {
     const time = this.#time
     const calledAt = this.driver.timers.now()
     // Waiting commands are submitted before the read.
-    if (time !== undefined && this.#waiting > 0) {
-      await this.#settleWithin(time)
-      this.#sendRepeats()
-    }
+    if (time !== undefined && this.#waiting > 0) await this.#settleWithin(time)
     this.#batches.flush()
     // A client renews its lease by reading until it learns of level 3, so the other replicas must see such reads.
     await (this.#hasLeases ? syncReplica : readReplica)(this.driver)

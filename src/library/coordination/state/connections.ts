@@ -14,7 +14,6 @@
 import { decodeWith, encodeWith, listOf, recordOf, U32, U53, VIEW } from '../../codecs/codecs.js'
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { pooledBytes } from '../../codecs/pooled-bytes.js'
-import { CommandOutdatedError } from '../../core/errors.js'
 import { TIMED_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaId } from '../../replication/consensus/replica-id.js'
 import type { ReplicasChange, StateMachine } from '../../replication/machine/types.js'
@@ -160,9 +159,6 @@ export function batchCommand(commands: readonly Uint8Array[]): Uint8Array {
   BATCH.write(fields, commands)
   return fields.finish()
 }
-
-/** The stamp of a command belongs to an earlier epoch. Its sender repeats the command with a new one. */
-export class OutdatedStampError extends CommandOutdatedError {}
 
 /** The error of one command of a batch. */
 export class BatchFailure {
@@ -390,9 +386,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const { reading } = stamp
     // rule: earlier-epoch-is-no-reading
     if (reading > 0 && stamp.epoch !== this.#timeEpoch) {
-      // The sender has missed the start of this epoch. Its reading would shorten the deadlines of others, and the last
-      // stamp may be too old for its own.
-      if (control === undefined) throw new OutdatedStampError()
+      this.#stampOfEarlierEpoch(stamp)
       return
     }
     const time = stampedTime(this.#time, stamp)
@@ -413,6 +407,16 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     if (this.#level < V0_2_LEVEL) return
     if (this.#time.micros > 0) this.#timeEpoch++
     else this.offsets.add({ nodeId, reading: micros, timeOfDay })
+  }
+
+  /** The reading of a replica that has missed the start of this epoch counts only as far as the wall clocks agree. */
+  #stampOfEarlierEpoch({ reading, timeOfDay }: TimeStamp): void {
+    const { median } = this.offsets
+    if (median === undefined) return
+    const micros = Math.min(reading, timeOfDay - median)
+    if (micros <= this.#time.micros) return
+    this.#time = { ...this.#time, micros, timeOfDay }
+    this.#advance(micros)
   }
 
   #advance(micros: number): void {

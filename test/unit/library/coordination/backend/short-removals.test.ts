@@ -5,7 +5,8 @@ import { describe, it } from 'node:test'
 import { amfServiceOf } from '../../../../../src/library/availability/agent/manager-service.js'
 import { needsFence } from '../../../../../src/library/availability/manager/fencing.js'
 import { AmfManager } from '../../../../../src/library/availability/manager/manager.js'
-import { lockServiceOf } from '../../../../../src/library/coordination/locks/api.js'
+import { QuorumDecisions } from '../../../../../src/library/coordination/backend/quorum-decisions.js'
+import type { ClusterHandle } from '../../../../../src/library/core/handle.js'
 import { lckStateOf } from '../../../../../src/library/saforum/lck/replica.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
 import { Scene } from '../../../../support/coordination/history/scene.js'
@@ -130,15 +131,29 @@ describe('a removed node', () => {
     })
   })
 
-  it('renews no lease before it has caught up', () => {
+  it('renews no lease that has ended before it has caught up', () => {
     const scene = new Removals('locks')
     const [a, b, c] = scene.hosts
     return scene.play(async () => {
-      await scene.lock(a)
+      const { lock } = await scene.lock(a)
+      scene.block(a, 2 * LEASE_MS + 1000)
       await scene.remove(2 * LEASE_MS)
-      for (const host of [b, c]) scene.block(host, 3 * LEASE_MS)
-      await scene.readmit(1000)
-      await scene.on(a, cluster => assert.rejects(lockServiceOf(cluster).lease.renew(), /do not answer/))
+      for (const host of [b, c]) scene.block(host, LEASE_MS)
+      await scene.readmit(1500)
+      assert.ok(lock.signal.aborted)
+    })
+  })
+
+  it('renews its lease beside busy replicas', () => {
+    const scene = new Removals('locks')
+    const [a, b, c] = scene.hosts
+    return scene.play(async () => {
+      const { lock } = await scene.lock(a)
+      await scene.sleep(2000)
+      await scene.remove(SHORT_MS)
+      for (const host of [b, c]) scene.block(host, LEASE_MS)
+      await scene.readmit()
+      assert.equal(lock.signal.reason, undefined)
     })
   })
 
@@ -164,4 +179,29 @@ describe('a removed node', () => {
       })
     })
   }
+})
+
+describe('a majority of the voters that follows the quorum', () => {
+  it('loses its locks before a minority with the quorum grants them', t => {
+    t.mock.method(QuorumDecisions, 'of', (cluster: ClusterHandle) => ({
+      async listen(decide: (ringSeq: number, isQuorate: boolean) => void) {
+        const report = () => cluster.ring && decide(cluster.ring.seq, cluster.members.includes(1))
+        cluster.on('ring', report)
+        report()
+        return () => {}
+      },
+    }))
+    const scene = new Removals('locks')
+    const nodes = [1, 2, 3].map(value => [`nodelist.node.${value}.nodeid`, { type: 'u32', value }] as const)
+    for (const { listed } of scene.hosts)
+      listed.set([...nodes, ['quorum.shared_state', { type: 'str', value: 'follow' }]])
+    return scene.play(async () => {
+      const { lostAt } = await scene.lock(scene.hosts[1])
+      const next = scene.lock(scene.hosts[0])
+      await scene.sleep(2000)
+      await scene.remove(0)
+      const { grantedAt } = await next
+      assert.ok(lostAt() < grantedAt)
+    })
+  })
 })
