@@ -37,6 +37,11 @@ describe('a failed node', () => {
     }
   })
 
+  it('gives up the quorum of its old ring as soon as it resumes', () => {
+    const seen = watch({ nodes: 3, links: 1 }, [pause(2, 12_000)], 12_500)
+    assert.deepEqual([seen.rings.get(3), seen.lostQuorum], [[3], [3]])
+  })
+
   it('stays out of the ring in a crash loop, even if it restarts before the timeouts', () => {
     for (const network of [{}, { links: 1 }]) {
       const seen = watch({ nodes: 3, ...network }, repeat(powerOff(2, 1000), 12, 2500), 29_000)

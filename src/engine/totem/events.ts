@@ -30,6 +30,7 @@ export const GATHER_REASONS = {
   daemonRestarted: { number: 20, text: 'a member has crashed and restarted' },
   readmission: { number: 21, text: 'a failed node is readmitted' },
   settingChanged: { number: 22, text: 'remove_slow_nodes was changed' },
+  removed: { number: 23, text: 'the other members have removed this node' },
 } as const
 export type GatherReason = keyof typeof GATHER_REASONS
 

@@ -40,7 +40,7 @@ export class KeptOut {
     if (membership.members.includes(systemFrom)) {
       // The probe was sent before this node was readmitted.
       if (ring.seq <= membership.installedSequence) return
-      if (values?.[1] === 1) membership.withdraw(systemFrom)
+      membership.withdraw(systemFrom, values?.[1] === 1 ? 'slowNode' : 'removed')
     }
     this.expect([systemFrom])
     if (waitMs > this.#loggedWaitMs) event({ kind: 'keptOut', by: nodeId, waitMs })

@@ -323,7 +323,7 @@ export class Membership {
     this.readmission.joinCame(join)
     if (this.ignores(join.systemFrom, join.procList.includes(this.#self))) return
     const isRemoved = join.notes?.evidence.get(this.#self) === 'slow' && join.ringSeq >= this.#oldRing.seq
-    if (isRemoved && this.withdraw(join.systemFrom)) return
+    if (isRemoved && this.withdraw(join.systemFrom, 'slowNode')) return
     this.features.joinCame(join)
     if (this.#restarts.rejects(join)) return
     if (this.#sets.proc.has(join.systemFrom)) {
@@ -458,15 +458,15 @@ export class Membership {
   }
 
   /**
-   * Forms a ring of this node alone, because node `by` has removed it as slow. It thus gives up its quorum at once, and
+   * Forms a ring of this node alone, because node `by` has removed it. It thus gives up its quorum at once, and
    * sends no join that lists a healthy node as failed. Returns false if `by` is not in this node's ring.
    */
-  withdraw(by: Processor): boolean {
-    const { timers, event, wire } = this.#environment
-    if (!timers.parameters.removesSlowNodes || !this.expects(by) || this.#failedToReceive) return false
-    event({ kind: 'removedAsSlow', by: wire.nodeIdOf(by) })
+  withdraw(by: Processor, reason: 'slowNode' | 'removed'): boolean {
+    const { event, wire } = this.#environment
+    if (!this.expects(by) || this.#failedToReceive) return false
+    if (reason === 'slowNode') event({ kind: 'removedAsSlow', by: wire.nodeIdOf(by) })
     this.readmission.withdrew()
-    this.enterGather('slowNode', false)
+    this.enterGather(reason, false)
     const others = this.candidates().filter(processor => processor !== this.#self)
     this.keptOut.expect(others)
     this.#sets.failProved(others)

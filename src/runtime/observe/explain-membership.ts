@@ -251,6 +251,7 @@ const GROUNDS: Readonly<Record<MembershipRecord['grounds'][number]['kind'], stri
   stallsRing: 'the ring is stalled by',
   daemonRestarted: 'a member has crashed and restarted',
   readmission: 'a failed node is readmitted',
+  removed: 'the other members have removed this node',
   settingChanged: 'remove_slow_nodes was changed',
   restarted: 'a join came from a new process of',
   removedAsSlow: 'this node was removed, because it stalled the ring',
