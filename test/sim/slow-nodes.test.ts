@@ -27,7 +27,7 @@ function watch(setting: Setting, faults: readonly (Fault | ScheduledFault)[], wa
 function assertRemoved(seen: Seen, nodes: number, gone: readonly number[], withinMs = 400): void {
   const others = hosts(nodes).flatMap(host => (gone.includes(host) ? [] : host + 1))
   for (const nodeId of others) assert.deepEqual(seen.rings.get(nodeId), others, `node ${nodeId}`)
-  for (const host of gone) assertBetween(timesOf(seen, 'left', host + 1, others[0]).at(-1), 200, withinMs)
+  for (const host of gone) assertBetween(timesOf(seen, 'left', host + 1, others[0]).at(-1), 160, withinMs)
   assert.deepEqual(
     seen.lostQuorum.filter(nodeId => others.includes(nodeId)),
     [],
@@ -73,7 +73,7 @@ describe('a node that stalls the ring', () => {
   })
 
   it('is removed when its short pauses add up', () => {
-    assertRemoved(watch({ nodes: 3, ...BUSY }, repeat(pause(2, 180), 9, 230), 2000), 3, [2], 2000)
+    assertRemoved(watch({ nodes: 3, ...BUSY }, repeat(pause(2, 160), 10, 210), 2000), 3, [2], 2000)
   })
 
   it('is removed if it loses most of its packets, in either direction', () => {
@@ -119,7 +119,7 @@ describe('a node that stalls the ring', () => {
   it('replaces a member that freezes while it is kept out', () => {
     const seen = watch({ nodes: 3 }, [cut(0, 2, 600), cut(1, 2, 600), at(700, pause(1))], 3000)
     assert.deepEqual([seen.rings.get(1), seen.lostQuorum], [[1, 3], [3]])
-    assertBetween(timesOf(seen, 'left', 2)[0], 900, 2000)
+    assertBetween(timesOf(seen, 'left', 2)[0], 850, 2000)
   })
 })
 
@@ -127,7 +127,7 @@ describe('no node is removed early', () => {
   const assertKept = (seen: Seen) => assert.deepEqual([seen.changes, eventsOf(seen, 'failedByEvidence')], [0, []])
 
   it('for one short pause, or for packet loss', () => {
-    assertKept(watch({ nodes: 3, ...BUSY }, [pause(1, 200)], 1000))
+    assertKept(watch({ nodes: 3, ...BUSY }, [pause(1, 160)], 1000))
     assertKept(watch({ nodes: 5, links: 1, loss: 0.1 }, [], 10_000))
   })
 

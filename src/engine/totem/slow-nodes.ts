@@ -25,7 +25,7 @@ const LATE_MS = 40
 /** A report is valid for this long. */
 const QUIET_MS = 80
 /** A peer that sends nothing during this much of a stall is reported as unheard. */
-const UNHEARD_MS = 220
+const UNHEARD_MS = 180
 /** The rotations until a report arrives: the token is late at different times on different nodes. */
 const REPORT_ROTATIONS = 3
 /** A peer is intermittent when its quiet time adds up to this. One ms is forgiven for every FORGIVE_MS that pass. */
@@ -37,7 +37,7 @@ const LOSSY_BALANCE = 12
 const GAP_REPORTS_MAX = 4
 const BALANCE_KEPT_MS = 5000
 /** A cut must be reported this many times in a row. When an outage ends, the last reports look like a cut. */
-const CUT_REPORTS = 4
+const CUT_REPORTS = 3
 
 /** The interval of probes that all nodes send. In large rings it grows, so that a node gets 2000 a second at most. */
 export function reportIntervalMs(nodes: number): number {
