@@ -28,7 +28,7 @@ export class KeptOut {
     for (const member of members) if (this.#until.delete(member)) this.#loggedWaitMs = 0
   }
 
-  /** Answers a probe. Its value is the length of the wait, or 0 if the wait has ended. */
+  /** Answers a probe. Its first value is the length of the wait, or 0 if the wait is over. */
   probeCame({ systemFrom, nodeId, ring, values }: MergeDetect): void {
     const { timers, event } = this.#environment
     const membership = this.#membership

@@ -101,7 +101,9 @@ export class Readmission {
 
   /** Ends all probations, because this node has been removed itself. */
   withdrew(): void {
-    for (const probation of this.#probations.values()) probation.isOver = true
+    const { now } = this.#environment.timers
+    for (const history of this.#histories.values()) history.memberSince = Math.min(history.memberSince, now)
+    this.#probations.clear()
   }
 
   /** Called for a datagram from a node that is neither member nor candidate. Returns true if it must be ignored. */
