@@ -54,6 +54,8 @@ export interface ReplicaDriverOptions<Result> {
   readonly survivesOverflow?: boolean
   /** While this returns false, the warning about blocked replicas is suppressed. */
   readonly isInUse?: () => boolean
+  /** While this returns true, the election of a new ring may start late, so that other groups finish theirs first. */
+  readonly mayDelayElection?: () => boolean
 }
 
 export class ReplicaDriver<Result> implements Leaver {
@@ -143,6 +145,12 @@ export class ReplicaDriver<Result> implements Leaver {
 
   get survivesOverflow(): boolean {
     return this.#options.survivesOverflow === true
+  }
+
+  get delaysElection(): boolean {
+    const { control, state, pending } = this.algorithm
+    const isIdle = state === 'active' && pending === 0 && control?.isPartitioned === false
+    return isIdle && this.#options.mayDelayElection?.() === true
   }
 
   /** The algorithm that currently accepts commands. */

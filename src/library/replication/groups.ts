@@ -6,6 +6,7 @@ import { ClusterError, SlowConsumerError } from '../core/errors.js'
 import type { SafeGroupEvent } from '../core/events.js'
 import { EARLY_RECEIPTS, type Group, NO_REJOIN, type SafeJoinOptions } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
+import type { Timer } from '../core/timers.js'
 import type { ReplicationAlgorithm } from './machine/types.js'
 import { ReplicaPresence } from './presence.js'
 import { concernsUpgrade } from './upgrade/messages.js'
@@ -13,12 +14,15 @@ import { concernsUpgrade } from './upgrade/messages.js'
 /** Maximum number of messages, and of bytes, that are sent before the ring accepts the first one. */
 const SEND_WINDOW = 64
 const SEND_WINDOW_BYTES = 1 << 20
+/** Long enough for the elections of other groups, and well below the time after which a replica is excluded. */
+export const ELECTION_DELAY_MS = 200
 
 /** The part of `ReplicaDriver` to which the groups pass their events. */
 export interface Algorithms {
   readonly front: ReplicationAlgorithm<unknown>
   readonly algorithm: ReplicationAlgorithm<unknown>
   readonly survivesOverflow: boolean
+  readonly delaysElection: boolean
   ringChanged(ringSeq: number): void
 }
 
@@ -35,6 +39,8 @@ export class ReplicaGroups {
   #unacceptedMessages = 0
   #unacceptedBytes = 0
   #pumping = false
+  /** Nothing is sent while this timer runs. To the algorithm, that is the same as a full send window. */
+  #delay: Timer | undefined
 
   constructor(cluster: ClusterHandle, name: string, algorithms: Algorithms, onEnd: (error: Error | undefined) => void) {
     this.#cluster = cluster
@@ -81,6 +87,17 @@ export class ReplicaGroups {
     else if (event.type === 'ring') front.ringChanged?.(event.ring, event.members)
     else front.uncertain?.(event.nodes, event.torn)
     if (event.type === 'ring') this.#algorithms.ringChanged(event.ring.seq)
+    // Any later event ends the delay, such as the first message of a replica that has a call waiting.
+    if (this.#delay !== undefined) this.#endDelay()
+    else if (event.type === 'ring' && this.#algorithms.delaysElection) {
+      this.#delay = this.#cluster.context.timers.after(ELECTION_DELAY_MS, () => this.#endDelay()).unref()
+    }
+  }
+
+  #endDelay(): void {
+    this.#delay?.cancel()
+    this.#delay = undefined
+    this.wake()
   }
 
   #ended(delivery: 'agreed' | 'safe', error: Error | undefined): void {
@@ -123,7 +140,7 @@ export class ReplicaGroups {
 
   #pump(): void {
     const group = this.#messages
-    if (group === undefined) return
+    if (group === undefined || (this.#delay !== undefined && this.#algorithms.delaysElection)) return
     while (this.#unacceptedMessages < SEND_WINDOW && this.#unacceptedBytes < SEND_WINDOW_BYTES) {
       const { algorithm } = this.#algorithms
       const message = algorithm.take()

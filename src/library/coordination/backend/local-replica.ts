@@ -143,6 +143,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         create: output => createAlgorithm(cluster, setup, output),
         commitsInMemory,
         survivesOverflow: true,
+        mayDelayElection: () => lease.coversRemovals && !followsQuorum && !callbacks.isInUse(),
         get quorumTimeoutMs(): number | undefined {
           return lease.coversRemovals ? lease.callSeconds * 1000 : undefined
         },

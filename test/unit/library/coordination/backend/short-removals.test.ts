@@ -6,8 +6,11 @@ import { amfServiceOf } from '../../../../../src/library/availability/agent/mana
 import { needsFence } from '../../../../../src/library/availability/manager/fencing.js'
 import { AmfManager } from '../../../../../src/library/availability/manager/manager.js'
 import { QuorumDecisions } from '../../../../../src/library/coordination/backend/quorum-decisions.js'
+import { loadedReplicas } from '../../../../../src/library/coordination/backend/service-replica.js'
 import type { ClusterHandle } from '../../../../../src/library/core/handle.js'
+import { ELECTION_DELAY_MS } from '../../../../../src/library/replication/groups.js'
 import { lckStateOf } from '../../../../../src/library/saforum/lck/replica.js'
+import { holdServicesOnVoter } from '../../../../../src/library/services.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
 import { Scene } from '../../../../support/coordination/history/scene.js'
 import type { Setup } from '../../../../support/coordination/history/setup.js'
@@ -86,6 +89,29 @@ for (const kind of ['embedded', 'daemon', 'server'] as const) {
     })
   })
 }
+
+describe('an unused service after a removal', () => {
+  it('holds its election after the others, or at its first call', t => {
+    const scene = new Removals('maps', 'embedded')
+    const [, b] = scene.hosts
+    return scene.play(async () => {
+      await Promise.all(scene.hosts.map(host => scene.on(host, holdServicesOnVoter)))
+      await scene.sleep(SHORT_MS)
+      const replicas = await scene.on(b, async cluster => loadedReplicas(cluster))
+      const spies = ['queues', 'events'].map(name =>
+        t.mock.method(replicas.get(name)!.driver!.algorithm, 'messageDelivered'),
+      )
+      const haveMessages = () => spies.map(spy => spy.mock.callCount() > 0)
+      await scene.remove(0)
+      await scene.on(b, cluster => cluster.map('m').set('k', 1))
+      assert.deepEqual(haveMessages(), [false, false])
+      await scene.on(b, cluster => cluster.queue('q').put(1))
+      assert.deepEqual(haveMessages(), [true, false])
+      await scene.sleep(2 * ELECTION_DELAY_MS)
+      assert.deepEqual(haveMessages(), [true, true])
+    })
+  })
+})
 
 describe('a removed node', () => {
   it('keeps its place among the waiters', () => {
