@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { outvoted, PeerState } from '../../src/engine/totem/stall-reports.js'
 import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
+import { runSeed } from '../../src/sim/run.js'
 import {
   assertBetween,
   at,
@@ -145,6 +146,10 @@ describe('no node is removed early', () => {
     const seen = watch({ nodes: 5 }, [powerOff(3), powerOff(4), at(1000, cut(1, 2, 1500))], 4000)
     assertRemoved(seen, 5, [3, 4])
     assert.equal(seen.changes, 1)
+  })
+
+  it('by a node without a quorum provider that has only been alone', () => {
+    assert.deepEqual(runSeed(217_140, { sick: true, removesSlowNodes: true }).violations, [])
   })
 
   it('if a member lacks the setting', () => {

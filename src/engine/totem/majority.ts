@@ -9,7 +9,7 @@ export type Lack = 'quorum' | 'majority' | 'services'
 export class Majority {
   readonly #environment: RingEnvironment
   /**
-   * The largest ring so far. It stands in for the expected votes where no quorum provider knows them,
+   * The most nodes seen at once. It stands in for the expected votes where no quorum provider knows them,
    * so that five nodes do not shrink to three and then to two.
    */
   #clusterSize = 0
@@ -18,7 +18,8 @@ export class Majority {
     this.#environment = environment
   }
 
-  ringInstalled(members: number): void {
+  /** Notes the number of members, or of candidates for a ring. */
+  noteSize(members: number): void {
     this.#clusterSize = Math.max(members, this.#clusterSize)
   }
 

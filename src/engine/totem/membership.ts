@@ -777,7 +777,7 @@ export class Membership {
     const cDaemons = this.#connectivity.cDaemonsHeard().filter(processor => !this.#announcedLeave.has(processor))
     this.#outsiders.ringInstalled(this.#members, this.#sets.grounds, cDaemons, timers.now, timers.roundMs)
     if (this.#outsiders.someAbsent) timers.startCall()
-    this.majority.ringInstalled(this.#members.length)
+    this.majority.noteSize(this.#sets.proc.size)
     this.readmission.ringInstalled(this.#failures(left))
     this.keptOut.ringInstalled(this.#members)
     this.features.ringInstalled(this.#members)

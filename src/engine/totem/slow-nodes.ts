@@ -182,6 +182,7 @@ export class SlowNodes {
       if (membership.state === 'operational') messages.sendHoldCancel(ring)
     }
     doubt.checkSocket(timers.now)
+    membership.majority.noteSize(nodes.length)
     const reports = this.#collect(this.#stall, nodes)
     messages.multicastProbe(ring, Probe.stallReport, [
       ++this.#reportNumber,

@@ -108,7 +108,8 @@ export class SickNodes {
         this.#warn(
           now,
           event.kind,
-          () => `totem.remove_slow_nodes has no effect, because it is not set on ${nodes(event.nodeIds)}.`,
+          () =>
+            `totem.remove_slow_nodes has no effect, because it is not set or not supported on ${nodes(event.nodeIds)}.`,
         )
         break
       case 'readmissionDelayed':

@@ -24,7 +24,8 @@ function discover(path: Path, begin: (discovery: MtuDiscovery) => void, discover
   let now = 0
   begin(discovery)
   for (let steps = 0; discovery.state !== 'done'; steps++) {
-    assert.ok(steps < 500, 'ends')
+    // Up to 26 probes and timeouts for each size, in a search of the kernel's limit and one of the path's.
+    assert.ok(steps < 2 * 26 * 2 * 16, 'ends')
     if (discovery.state === 'probe') {
       const { size } = discovery
       if (size > path.kernel) {
