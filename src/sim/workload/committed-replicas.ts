@@ -276,6 +276,9 @@ export class CommittedReplicas implements ReplicaKind<CommittedReplica> {
     const nodes = this.#context.hosts.length
     const { histories, remembering } = this.#context.replicas.committed
     if (histories === 0 && living.length < nodes) return true
+    // A replica that first started after the founding, and never got the state, cannot stand in for an absent one.
+    const informed = remembering.filter(({ place, since }) => place.count > 0 || since < histories)
+    if (living.length < nodes && 2 * informed.length <= nodes) return true
     return 2 * living.length <= nodes || 2 * remembering.length <= nodes
   }
 
