@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SimDeathNotice } from '../../src/sim/death-notice.js'
 import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
+import { runSeed } from '../../src/sim/run.js'
 import { formatFailure } from '../../src/sim/trace.js'
 import { eventsOf, type Seen, type Setting, watchCluster } from '../support/sim/watched-cluster.js'
 
@@ -235,5 +236,11 @@ describe('a partial cut among nodes with unequal votes', () => {
 
   it('goes by size while a node of an older release takes part, because that node does', () => {
     assertRing(watch({ nodes: 3, older: [1], quorum: { votes: { 1: 0 } } }, cuts([1, 3]), 60_000), [1, 2], 30_000)
+  })
+})
+
+describe('a death notice whose hash was announced during COMMIT', () => {
+  it('removes its node', () => {
+    assert.deepEqual(runSeed(206_903, { sick: true }).violations, [])
   })
 })

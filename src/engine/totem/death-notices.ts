@@ -5,7 +5,7 @@
 // Example: nodes 1, 2 and 3, and the notice of 2 reaches 1. Node 1 starts a new ring, but lists 2 as failed only when
 // the join of 3 arrives. If 3 has died too, 1 waits for the timeouts, and keeps quorum if 2 or 3 restarts in time.
 
-import type { Join, JoinNotes, Processor } from '../../base/wire/generation.js'
+import { type Join, type JoinNotes, PROCESSOR_COUNT_MAX, type Processor } from '../../base/wire/generation.js'
 import type { RingEnvironment } from './environment.js'
 import type { Membership } from './membership.js'
 
@@ -72,7 +72,9 @@ export class DeathNotices {
   joinCame(join: Join): void {
     const { systemFrom: sender, notes, ringSeq } = join
     const membership = this.#membership
-    if (!membership.expects(sender)) return
+    // A join that is ignored in COMMIT may be the only one of a node that the next attempt includes.
+    const mayJoin = membership.state === 'commit' && sender !== this.#environment.self
+    if (!membership.expects(sender) && !(mayJoin && this.#announcements.size < PROCESSOR_COUNT_MAX)) return
     this.#noteHash(sender, notes?.deathNotice?.hash, ringSeq)
     if (membership.state !== 'gather') return
     // A restarted member would not accept this node's failed list, so its votes do not count.
