@@ -83,16 +83,22 @@ export class Verdicts {
         (join.notes?.evidence.get(processor) === 'slow' || (wasKeptOutBy(sender) && !members().includes(processor))),
     })
     if (!wasFailed && failed.has(sender)) outsiders.refusalBelieved(sender, timers.now, timers.parameters.joinMs)
-    if (failed.size === known) return effect
-
     const because = join.leave ? 'leaves' : join.failedList.includes(self) ? 'holdsMe' : 'names'
     const added = [...failed].slice(known)
-    event({ kind: 'heldForFailed', nodeIds: this.#nodeIds(added), by: wire.nodeIdOf(sender), because })
+    if (added.length > 0)
+      event({ kind: 'heldForFailed', nodeIds: this.#nodeIds(added), by: wire.nodeIdOf(sender), because })
     for (const evidence of EVIDENCE_KINDS) {
-      const proved = added.filter(processor => join.notes?.evidence.get(processor) === evidence)
+      // A C daemon passes a verdict on without its evidence, and its join can arrive first.
+      const proved = [...failed].filter(
+        processor =>
+          join.notes?.evidence.get(processor) === evidence &&
+          !connectivity.evidence.has(processor) &&
+          processor !== self &&
+          !wasFailed,
+      )
       if (proved.length > 0) this.#noteEvidence(proved, evidence, sender)
     }
-    connectivity.blame(sets.proc)
+    if (added.length > 0) connectivity.blame(sets.proc)
     return effect
   }
 
