@@ -283,7 +283,8 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     if (this.#phase === 'joining') this.#elect(members)
     else if (this.#phase === 'electing') {
       const side = this.#side.filter(member => members.some(other => sameMember(member, other)))
-      this.#elect(side.length > 0 ? side : members)
+      // An excluded replica has no side. If it waited for another one's, two of them could wait for each other.
+      this.#elect(includesMember(side, this.#self) ? side : members)
     } else if (joined.length > 0) {
       this.#elect(members.filter(member => !joined.some(other => sameMember(member, other))))
     } else if (established) this.#holderLost()

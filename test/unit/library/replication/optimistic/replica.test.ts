@@ -817,6 +817,23 @@ describe('random histories of replicas', () => {
     run(0, false, list, 10)
   })
 
+  it('finish the election when two partitions of excluded replicas merge', () => {
+    const list: Action[] = [
+      ['step', 278127, 821],
+      ['step', 772547, 444197],
+      ['late', 183068, 0],
+      ['step', 0, 252305],
+      ['partition', 978723, 32133],
+      ['crash', 368888, 0],
+      ['step', 0, 0],
+      ['kill', 0, 0],
+      ['step', 0, 0],
+      ['submit', 0, 0],
+      ['join', 43765, 0],
+    ]
+    run(0, false, list, 10, [3])
+  })
+
   it('end in equal copies, whatever joins, leaves, crashes, parts and merges', () => {
     fc.assert(
       fc.property(actions(ROUGH), chunks, (list, chunkBytes) => {
