@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { GroupEvent } from '../src/index.js'
 import { replicate } from '../src/library/replication/replicate.js'
-import { startNode } from '../src/library/start.js'
+import { startNode } from '../src/library/startup/start.js'
 import { publish, type Subscriber, subscribe } from './publishing.js'
 import { clockMs, median } from './readings.js'
 

@@ -4,7 +4,7 @@
 
 import { Fifo } from '../src/base/fifo.js'
 import type { Lock } from '../src/library/coordination/locks/api.js'
-import { startNode } from '../src/library/start.js'
+import { startNode } from '../src/library/startup/start.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { recordTable } from './record.js'

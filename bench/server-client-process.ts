@@ -17,7 +17,7 @@ async function open(mode: string): Promise<Cluster> {
   if (mode === 'thin') return (await import('corosync-ts')).connect()
   if (mode !== 'replicating') return (await import(`${mode}/dist/src/index.js`)).connect()
   // The package does not export this switch.
-  const { thinServicesOf } = await import('../src/library/coordination/backend/server-choice.js')
+  const { thinServicesOf } = await import('../src/library/coordination/service/server-choice.js')
   const cluster = await (await import('../src/index.js')).connect()
   thinServicesOf(cluster).clear()
   return cluster

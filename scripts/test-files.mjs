@@ -1,5 +1,5 @@
 // Finds test files by the names that users type. The name of a test is the path of its source without the extension,
-// such as test/unit/engine/totem/absent.
+// such as test/unit/engine/totem/membership/absent.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 import { similarNames } from './similar-names.mjs'
@@ -42,7 +42,7 @@ function testsOfSource(root, source, tests) {
 
 /**
  * The tests that `name` means, by their names: a file or folder below test/ or of src/, else whole words of a path
- * (totem, engine/totem/absent), else any part of it. Interoperation tests need root and minutes, so they are found only
+ * (totem, engine/totem/membership/absent), else any part of it. Interoperation tests need root and minutes, so they are found only
  * by a name that no other test has.
  */
 export function findTests(root, name) {

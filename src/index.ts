@@ -12,18 +12,22 @@ export type { ServicesDescription } from './library/availability/manager/describ
 export type { AmfOverview } from './library/availability/manager/overview.js'
 export { BackupError } from './library/backup/file-system.js'
 export type { RestoreInfo } from './library/backup/restore.js'
-export type { BackupInfo } from './library/backup.js'
-export type { Cluster } from './library/cluster.js'
-export type { MemberStatus } from './library/cluster-membership.js'
-export { connect } from './library/connect.js'
-export type { UpgradeStatus } from './library/coordination/backend/server-requests.js'
-export type { ServiceStatus } from './library/coordination/backend/service-status.js'
+export type { Cluster } from './library/cluster/cluster.js'
+export type { MemberStatus } from './library/cluster/cluster-membership.js'
+export {
+  type ComponentHandlers,
+  type ManagedComponent,
+  type ManagedWork,
+  managedComponent,
+  type QuiescedWork,
+} from './library/component/managed-component.js'
 export type {
   EventChannel,
   PublishOptions,
   ReceivedEvent,
   SubscribeOptions,
 } from './library/coordination/channels/api.js'
+export type { UpgradeStatus } from './library/coordination/client/server-requests.js'
 export type {
   ElectionOptions,
   Lead,
@@ -61,6 +65,7 @@ export type {
   PutOptions,
   TakeOptions,
 } from './library/coordination/queues/options.js'
+export type { ServiceStatus } from './library/coordination/replica/service-status.js'
 export type { Bytes } from './library/core/arguments.js'
 export type { ClusterConfiguration, ShutdownKind, ShutdownQuestion } from './library/core/cfg.js'
 export type { ConfigurationMap, MapChange, MapInput, TrackOptions } from './library/core/cmap.js'
@@ -128,19 +133,6 @@ export type { EvsConfiguration } from './library/evs/state.js'
 export type { Health, HealthCheck, HealthHandler, MetricsOptions } from './library/health/api.js'
 export type { ExplainOptions, ExplainTopic } from './library/health/explain/options.js'
 export type { Explained } from './library/health/explain/session.js'
-export type { JoinClusterOptions } from './library/join.js'
-export {
-  joinClusterLazily as joinCluster,
-  restoreBackupLazily as restoreBackup,
-  startNodeLazily as startNode,
-} from './library/lazy-start.js'
-export {
-  type ComponentHandlers,
-  type ManagedComponent,
-  type ManagedWork,
-  managedComponent,
-  type QuiescedWork,
-} from './library/managed-component.js'
 export { NotAMemberError } from './library/membership/errors.js'
 export type { ClusterMember } from './library/membership/node-list.js'
 export type { ConnectOptions } from './library/remote/connect.js'
@@ -155,7 +147,15 @@ export type {
 } from './library/replication/machine/types.js'
 export { type AnyReplica, type Replica, type ReplicaOptions, replicate } from './library/replication/replicate.js'
 export { type Witness, type WitnessOptions, witness } from './library/replication/witness.js'
-export type { StartOptions } from './library/start.js'
+export type { BackupInfo } from './library/services/backup.js'
+export { connect } from './library/startup/connect.js'
+export type { JoinClusterOptions } from './library/startup/join.js'
+export {
+  joinClusterLazily as joinCluster,
+  restoreBackupLazily as restoreBackup,
+  startNodeLazily as startNode,
+} from './library/startup/lazy-start.js'
+export type { StartOptions } from './library/startup/start.js'
 export { isSupervised, type Supervised, type SupervisedOptions, supervised } from './library/supervision/child.js'
 export {
   type ProcessExit,

@@ -2,9 +2,9 @@
 // the backup file or this node's state directory, and a summary line.
 
 import { mainFilePath } from '../engine/config/default-files.js'
-import { connect } from '../library/connect.js'
 import { U32_MAX } from '../library/core/arguments.js'
-import type { StartOptions } from '../library/start.js'
+import { connect } from '../library/startup/connect.js'
+import type { StartOptions } from '../library/startup/start.js'
 import { HOST_FILES } from '../runtime/executive/host.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { STATE_DIR_VARIABLE } from './services/state-directory.js'
@@ -57,7 +57,7 @@ async function restore(
   const stateDir = values.get('state-dir') ?? process.env[STATE_DIR_VARIABLE]
   if (stateDir === '') throw wrong(`${STATE_DIR_VARIABLE} is empty, so this node keeps no state on disk`)
   const [file, clusterName, id] = [values.get('config'), values.get('cluster-name'), values.get('node-id')]
-  const { restoreOnHost } = await import('../library/restore.js')
+  const { restoreOnHost } = await import('../library/startup/restore.js')
   let config: StartOptions['config'] = mainFilePath(file, process.env, HOST_FILES.read)
   if (clusterName !== undefined || id !== undefined) {
     if (clusterName === undefined || id === undefined || stateDir === undefined || file !== undefined) {

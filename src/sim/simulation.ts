@@ -4,7 +4,7 @@
 
 import type { LogLevel, Subsystem } from '../base/log-types.js'
 import type { WireGeneration } from '../base/wire/generation.js'
-import { PROBE_MS } from '../engine/totem/failure-detector.js'
+import { PROBE_MS } from '../engine/totem/failure-detection/failure-detector.js'
 import type { ConfigurationChange, RingIdentity, TotemObserver, TotemState } from '../engine/totem/types.js'
 import { hashBytes } from '../runtime/recorder/payload-hash.js'
 import { Checker } from './checker/checker.js'

@@ -1,8 +1,8 @@
 // A cluster in one process for the unit tests of applications. In: faults, and time to pass. Out: nodes that are real
 // `Cluster` objects. Each fault resolves when the remaining nodes have recovered from it.
 
-import type { Cluster } from '../library/cluster.js'
-import { LEASE_MARGIN_MS, LeaseLength } from '../library/coordination/backend/lease.js'
+import type { Cluster } from '../library/cluster/cluster.js'
+import { LEASE_MARGIN_MS, LeaseLength } from '../library/coordination/common/lease.js'
 import { checkAmount, checkFunction, checkWhole, isPromise, wrongArgument } from '../library/core/arguments.js'
 import { ClosedError, EngineError, WaitTimeoutError } from '../library/core/errors.js'
 import { checkOptions } from '../library/core/options.js'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { outvoted, PeerState } from '../../src/engine/totem/stall-reports.js'
+import { outvoted, PeerState } from '../../src/engine/totem/failure-detection/stall-reports.js'
 import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
 import { runSeed } from '../../src/sim/run.js'
 import {

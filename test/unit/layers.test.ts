@@ -55,12 +55,15 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/coordination library/evs library/supervision library/availability`,
   'library/backup':       `engine/services library/codecs library/core library/replication
                            library/coordination library/availability library/saforum`,
-  'library':              `engine/config engine/services runtime/log runtime/recorder
-                           runtime/executive library/core library/embedded library/remote
-                           library/coordination library/health library/evs library/availability library/saforum
-                           library/membership library/backup library/calls`,
+  'library/services':     'engine/services library/core library/calls library/coordination library/availability library/saforum library/backup',
+  'library/cluster':      `engine/config library/core library/embedded library/coordination library/health
+                           library/membership library/evs library/availability library/services`,
+  'library/startup':      `engine/config runtime/log runtime/recorder runtime/executive library/core library/embedded
+                           library/remote library/coordination library/health library/membership library/backup
+                           library/services library/cluster`,
+  'library/component':    'engine/config library/core library/availability library/cluster library/startup',
   'testing':              `engine/config engine/node runtime/log runtime/net runtime/executive library/core
-                           library/embedded library/replication library/coordination library`,
+                           library/embedded library/replication library/coordination library/services library/cluster library/startup`,
   'sim':                  `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services
                            engine/node runtime/ipc runtime/recorder runtime/executive library/core
                            library/replication library/membership`,
@@ -68,7 +71,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            runtime/executive library/remote library/coordination library/health library/availability`,
   'cli':                  `engine/totem engine/config engine/services runtime/log runtime/recorder
                            runtime/observe runtime/executive library/core library/remote
-                           library/coordination library/health library/availability library/saforum library sim daemon
+                           library/coordination library/health library/availability library/saforum library/services library/cluster library/startup sim daemon
                            library/calls`,
 }
 
@@ -212,10 +215,15 @@ describe('the layers of src/', () => {
   it('load no engine with the entry point, which clients of a daemon import too', () => {
     const loaded = new Set(['index'])
     for (const file of loaded) for (const target of valueImports.get(file) ?? []) loaded.add(target)
-    const probes = ['library/connect', 'engine/node/node', 'engine/config/schema', 'library/coordination/server']
+    const probes = [
+      'library/startup/connect',
+      'engine/node/node',
+      'engine/config/schema',
+      'library/coordination/server/server',
+    ]
     assert.deepEqual(
       probes.filter(file => loaded.has(file)),
-      ['library/connect'],
+      ['library/startup/connect'],
     )
   })
 

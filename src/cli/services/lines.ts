@@ -1,9 +1,9 @@
 // The text listing of corosync-services. In: an overview of the coordination services. Out: lines. A long list is cut
 // to a limit, with busy or contended items first, followed by a count of the rest.
 
-import { linesByText, type ServiceStatus } from '../../library/coordination/backend/service-status.js'
 import type { LockHolder, LockInfo } from '../../library/coordination/locks/api.js'
-import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from '../../library/sa-overview.js'
+import { linesByText, type ServiceStatus } from '../../library/coordination/replica/service-status.js'
+import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from '../../library/services/sa-overview.js'
 import type { SharedOverview, UncertainService } from './overview.js'
 
 /** The maximum number of items listed per kind. */

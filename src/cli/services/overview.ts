@@ -2,13 +2,13 @@
 // start services that run on no node. Without quorum, it returns this node's local state.
 
 import { CHANNEL_GROUP_PREFIX, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
-import type { Cluster } from '../../library/cluster.js'
+import type { Cluster } from '../../library/cluster/cluster.js'
 import {
   LISTED_SERVICES,
   listService,
   type ServiceListing,
   type UncertainService,
-} from '../../library/service-listing.js'
+} from '../../library/services/service-listing.js'
 
 export type { UncertainService }
 

@@ -2,12 +2,12 @@
 // time limit. Out: a line, or a failure that names what is missing.
 
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
-import type { Cluster } from '../../library/cluster.js'
-import { connect } from '../../library/connect.js'
+import type { Cluster } from '../../library/cluster/cluster.js'
 import { ConfiguredNodes } from '../../library/core/configured-nodes.js'
 import { WaitTimeoutError } from '../../library/core/errors.js'
-import { completeStatus, statusOnServer, untilReady, whatIsMissing } from '../../library/readiness.js'
-import { SERVICE_NAMES } from '../../library/services.js'
+import { completeStatus, statusOnServer, untilReady, whatIsMissing } from '../../library/services/readiness.js'
+import { SERVICE_NAMES } from '../../library/services/services.js'
+import { connect } from '../../library/startup/connect.js'
 import { Failure, type Terminal } from '../tool.js'
 
 const NOT_READY = 2

@@ -2,16 +2,16 @@
 // the coordination services. Out: keys in the configuration map.
 
 import { SHARED_COUNTS, SHARED_TIME_KEY, type SharedCounts, sharedCountKey } from '../../base/wire/shared-counts.js'
-import type { Cluster } from '../../library/cluster.js'
-import type { AnyServiceReplica } from '../../library/coordination/backend/service-replica.js'
+import type { Cluster } from '../../library/cluster/cluster.js'
 import { LockKind, type LockTable } from '../../library/coordination/locks/state.js'
 import type { MapTable } from '../../library/coordination/maps/state.js'
 import type { QueueTable } from '../../library/coordination/queues/state.js'
-import { messageQueueInfosOf } from '../../library/sa-overview.js'
+import type { AnyServiceReplica } from '../../library/coordination/service/service-replica.js'
 import type { CheckpointTable } from '../../library/saforum/ckpt/state.js'
 import type { ChannelTable } from '../../library/saforum/evt/state.js'
 import type { LckTable } from '../../library/saforum/lck/state.js'
 import type { MsgTable } from '../../library/saforum/msg/state.js'
+import { messageQueueInfosOf } from '../../library/services/sa-overview.js'
 
 const MS_PER_S = 1000
 

@@ -1,9 +1,9 @@
 // `corosync-services --versions` and `--finalize-upgrade`, and the listing's lines about an upgrade. In: a cluster, or
 // the upgrade status of its services. Out: lines of text.
 
-import type { Cluster } from '../../library/cluster.js'
-import type { UpgradeStatus } from '../../library/coordination/backend/server-requests.js'
-import { linesByText } from '../../library/coordination/backend/service-status.js'
+import type { Cluster } from '../../library/cluster/cluster.js'
+import type { UpgradeStatus } from '../../library/coordination/client/server-requests.js'
+import { linesByText } from '../../library/coordination/replica/service-status.js'
 import type { Terminal } from '../tool.js'
 import { servicesFailure } from './options.js'
 

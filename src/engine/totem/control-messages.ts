@@ -16,7 +16,7 @@ import {
 import { notesLengthMax } from '../../base/wire/join-notes.js'
 import type { RingEnvironment } from './environment.js'
 import type { TotemStats } from './events.js'
-import type { GatherSets } from './gather-sets.js'
+import type { GatherSets } from './membership/gather-sets.js'
 import type { TotemLower } from './types.js'
 
 export class ControlMessages {

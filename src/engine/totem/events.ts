@@ -2,7 +2,7 @@
 // counters under the C engine's names (spec: totem 4.2, 4.16).
 
 import type { Evidence, HeaderReject } from '../../base/wire/generation.js'
-import type { ForwardingVerdict } from './forwarding-control.js'
+import type { ForwardingVerdict } from './ordering/forwarding-control.js'
 import type { DoubtCause } from './self-doubt.js'
 import type { RingIdentity } from './types.js'
 

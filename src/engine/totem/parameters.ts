@@ -8,7 +8,7 @@ export interface TotemParameters {
   readonly tokenWarningMs: number
   /** The last token is sent again after this long without progress. */
   readonly tokenRetransmitMs: number
-  /** If true, lost packets are repeated after a measured timeout, on the 3.x wire (see early-repeats.ts). */
+  /** If true, lost packets are repeated after a measured timeout, on the 3.x wire (see ordering/early-repeats.ts). */
   readonly repeatsEarly: boolean
   /** How long the representative keeps the token of an idle ring. */
   readonly holdMs: number
@@ -29,24 +29,24 @@ export interface TotemParameters {
   /** Messages one processor may send per token visit. */
   readonly maxMessages: number
   /**
-   * The larger window that this node offers, used if all members offer one (see window-offer.ts). If 0, `windowSize`
+   * The larger window that this node offers, used if all members offer one (see membership/window-offer.ts). If 0, `windowSize`
    * and `maxMessages` always apply.
    */
   readonly windowOffer: number
-  /** If true, this node offers to send bulk data along the ring (see forwarding.ts). */
+  /** If true, this node offers to send bulk data along the ring (see ordering/forwarding.ts). */
   readonly forwardsBulk: boolean
   /** Token visits during which a message may be missing before it is requested. */
   readonly missCountConst: number
   readonly cancelTokenHoldOnRetransmit: boolean
-  /** If true, death notices are sent and accepted (see death-notices.ts). */
+  /** If true, death notices are sent and accepted (see failure-detection/death-notices.ts). */
   readonly usesDeathNotices: boolean
-  /** If true, a node whose host refuses datagrams is declared failed immediately (see failure-detector.ts). */
+  /** If true, a node whose host refuses datagrams is declared failed immediately (see failure-detection/failure-detector.ts). */
   readonly removesDeadDaemons: boolean
   /** If true, a node whose host does not respond for one second is declared failed. */
   readonly removesSilentHosts: boolean
   /** If true on all members, a majority removes a node that stalls the ring. */
   readonly removesSlowNodes: boolean
-  /** If true on all members, a failed node must answer steadily before it is readmitted (see readmission.ts). */
+  /** If true on all members, a failed node must answer steadily before it is readmitted (see membership/readmission.ts). */
   readonly delaysReadmission: boolean
   /** Largest frame that a link carries, in bytes; packing leaves room for the headers (spec: totem 6.3). */
   readonly netMtu: number

@@ -1,6 +1,6 @@
 // The Totem single-ring protocol: totally ordered multicast and membership (spec: totem 4). This class is the interface
 // to the rest of the engine. It dispatches datagrams and timers, and processes each token visit; the membership states
-// are in membership.ts. In: datagrams, expired deadlines and frames to send. Out: datagrams (TotemLower), deliveries
+// are in membership/membership.ts. In: datagrams, expired deadlines and frames to send. Out: datagrams (TotemLower), deliveries
 // and configuration changes in total order (TotemUpper), and events. It knows nothing of sockets, clocks or process
 // groups.
 
@@ -17,20 +17,20 @@ import {
   sameRingId,
   type WireGeneration,
 } from '../../base/wire/generation.js'
-import { DeathNotices } from './death-notices.js'
 import { createTotemStats, type TotemEvent } from './events.js'
-import { FailureDetector } from './failure-detector.js'
+import { DeathNotices } from './failure-detection/death-notices.js'
+import { FailureDetector } from './failure-detection/failure-detector.js'
+import { RollCall } from './failure-detection/roll-call.js'
 import { type Frame, FramePool } from './frame.js'
 import { type Invariant, reportWhenBroken, throwWhenBroken } from './invariant.js'
-import { Membership } from './membership.js'
-import { Ordering } from './ordering.js'
+import { Membership } from './membership/membership.js'
+import { Ordering } from './ordering/ordering.js'
+import { WRAPPER } from './ordering/receive-log.js'
+import { TokenSamples } from './ordering/token-samples.js'
 import type { TotemParameters } from './parameters.js'
-import { WRAPPER } from './receive-log.js'
-import { RollCall } from './roll-call.js'
 import { SelfDoubt } from './self-doubt.js'
 import { seqLess, seqNext } from './sequence.js'
 import { RingTimers } from './timers.js'
-import { TokenSamples } from './token-samples.js'
 import {
   type QuorumRules,
   type RingIdentity,

@@ -12,7 +12,7 @@ import { CsError } from '../../base/cs-errors.js'
 import { renameFile, syncDirectory } from '../../base/sys/durable-files.js'
 import { encodeWith, listOf, recordOf, TEXT, tryDecodeWith, U32, U53 } from '../codecs/codecs.js'
 import { FieldReader, FieldWriter } from '../codecs/fields.js'
-import type { ServiceSnapshot } from '../coordination/backend/backup-snapshots.js'
+import type { ServiceSnapshot } from '../coordination/service/backup-snapshots.js'
 import { BackupError, withFileErrors } from './file-system.js'
 
 const MAGIC = Buffer.from('CSBACKUP')

@@ -1,6 +1,6 @@
 // The handle that all features build on: ring membership, process groups, and the clients of cmap, cfg and quorum.
 // The node is embedded in this process or is the daemon of this host. In: events of the engine connection. Out: groups
-// and ring changes. It knows no feature; `Cluster` (../cluster.ts) adds those.
+// and ring changes. It knows no feature; `Cluster` (../cluster/cluster.ts) adds those.
 
 // The declaration of the class needs the types of Node.js, even in projects whose settings list no types.
 /// <reference types="node" preserve="true" />

@@ -3,7 +3,7 @@
 
 import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
-import { loadedReplicas } from '../coordination/backend/service-replica.js'
+import { loadedReplicas } from '../coordination/service/service-replica.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import { ConnectionLostError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'

@@ -4,7 +4,7 @@
 
 import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics.js'
 import type { NodeSnapshot } from '../../runtime/observe/snapshot.js'
-import { linesByText } from '../coordination/backend/service-status.js'
+import { linesByText } from '../coordination/replica/service-status.js'
 import { nodesInWords } from '../core/members.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import { type Explained, explainedPart } from './explain/session.js'

@@ -37,7 +37,7 @@ const MAX_QUEUED_BYTES = 64 << 20
 /** Overrides the socket of the coordination server. If it is empty, no server is used. */
 const SOCKET_VARIABLE = 'COROSYNC_SERVICES_SOCKET'
 
-/** See `connect` in ../connect.ts. */
+/** See `connect` in ../startup/connect.ts. */
 export async function connectHandle<Handle extends ClusterHandle>(
   HandleClass: new (attach: AttachEngine) => Handle,
   options: ConnectOptions = {},

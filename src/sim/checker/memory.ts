@@ -6,8 +6,8 @@
 // and after a configuration change), each of bounded length.
 
 import { ASSEMBLY_SIZE_MAX } from '../../engine/pg/reassembly.js'
-import { RETRANS_QUEUE_SIZE } from '../../engine/totem/recovery.js'
-import { SORT_QUEUE_SIZE } from '../../engine/totem/sort-queue.js'
+import { RETRANS_QUEUE_SIZE } from '../../engine/totem/ordering/recovery.js'
+import { SORT_QUEUE_SIZE } from '../../engine/totem/ordering/sort-queue.js'
 import type { SimNode } from '../sim-node.js'
 import type { Process, TraceModel } from './model.js'
 

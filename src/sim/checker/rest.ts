@@ -3,7 +3,7 @@
 // cluster's parameters. Output: how long the ring may take to become idle, how long to observe it, and the datagram
 // limit for that period.
 
-import { PROBE_MS } from '../../engine/totem/failure-detector.js'
+import { PROBE_MS } from '../../engine/totem/failure-detection/failure-detector.js'
 import type { TotemParameters } from '../../engine/totem/parameters.js'
 import type { NetworkConditions } from '../network.js'
 

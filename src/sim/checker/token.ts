@@ -3,8 +3,8 @@
 // model. State is kept per ring for ring-wide rules, and otherwise per processor and ring. A visit allocates no memory.
 
 import { type OrfToken, RETRANSMIT_ENTRIES_MAX, sameRingId } from '../../base/wire/generation.js'
-import { visitShare } from '../../engine/totem/adaptive-window.js'
-import { FORWARDS_FLAG } from '../../engine/totem/forwarding.js'
+import { visitShare } from '../../engine/totem/ordering/adaptive-window.js'
+import { FORWARDS_FLAG } from '../../engine/totem/ordering/forwarding.js'
 import type { TotemParameters } from '../../engine/totem/parameters.js'
 import { seqLess, seqLessOrEqual, seqNext } from '../../engine/totem/sequence.js'
 import type { RingIdentity } from '../../engine/totem/types.js'

@@ -9,7 +9,7 @@
 // or checkers.
 
 import { copyRingId, FRAME_SIZE_MAX, PROCESSOR_COUNT_MAX, type WireGeneration } from '../../base/wire/generation.js'
-import { WRAPPER } from '../../engine/totem/receive-log.js'
+import { WRAPPER } from '../../engine/totem/ordering/receive-log.js'
 import type { Prng } from '../prng.js'
 import { type Captured, type Captures, EVERYBODY, KINDS, type Kind } from './captures.js'
 import { type Layout, layoutOf, setCount } from './layout.js'

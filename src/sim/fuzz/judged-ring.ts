@@ -3,7 +3,7 @@
 
 import type { WireGeneration } from '../../base/wire/generation.js'
 import { ASSEMBLY_SIZE_MAX } from '../../engine/pg/reassembly.js'
-import { SORT_QUEUE_SIZE } from '../../engine/totem/sort-queue.js'
+import { SORT_QUEUE_SIZE } from '../../engine/totem/ordering/sort-queue.js'
 import { Epoch } from './epoch.js'
 import type { LocalReferee } from './local.js'
 import { FuzzRing, type RingPlan } from './ring.js'

@@ -14,7 +14,7 @@ import {
   MessageType,
   type WireGeneration,
 } from '../../base/wire/generation.js'
-import { ORDINARY, WRAPPER } from '../../engine/totem/receive-log.js'
+import { ORDINARY, WRAPPER } from '../../engine/totem/ordering/receive-log.js'
 import type { Prng } from '../prng.js'
 import type { Kind } from './captures.js'
 import type { PayloadForge } from './payload.js'

@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Cluster } from '../../../src/library/cluster.js'
+import type { Cluster } from '../../../src/library/cluster/cluster.js'
 import { ClusterError } from '../../../src/library/core/errors.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { type FakeCluster, fakeCluster, turn } from '../library/fake-cluster.js'

@@ -1,7 +1,7 @@
 // The library's cluster handle on a node of the fake ring: everything of the library is real, only the ring is not.
 
 import { CsError } from '../../../src/base/cs-errors.js'
-import { Cluster } from '../../../src/library/cluster.js'
+import { Cluster } from '../../../src/library/cluster/cluster.js'
 import type { EngineListener } from '../../../src/library/core/engine-connection.js'
 import { ClusterError } from '../../../src/library/core/errors.js'
 import type { GroupEvent } from '../../../src/library/core/events.js'

@@ -5,7 +5,7 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, rewrite, set, skip } from './edits.js'
 
 export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('coordination/backend/first-call', {
+  ...caughtIn('coordination/replica/first-call', {
     'waits for the feature level': [
       [
         'an active replica is taken to know its level',
@@ -14,7 +14,7 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
       ['a client gets a state before its level', force('open-waits-for-level', false)],
     ],
   }),
-  ...caughtIn('coordination/backend/downtime', {
+  ...caughtIn('coordination/replica/downtime', {
     'is exact if the last writer': [['a node uses the clock of another', set('downtime-on-own-clock', '$2')]],
     'is exact if one clock of three jumps': [
       ['the longest downtime wins', set('downtime-is-the-median', 'Math.max(...measured)')],
@@ -46,7 +46,7 @@ export const CLOCK_MUTATIONS: readonly TestedMutation[] = [
     'the only node that has reported': [['the founder is trusted', skip('single-report-is-no-reference')]],
     'the last writer of an older release': [['the last writer is trusted', set('last-writer-is-no-reference', '$1')]],
   }),
-  ...caughtIn('coordination/backend/time-keeper', {
+  ...caughtIn('coordination/replica/time-keeper', {
     'does not set its clock': [['a stamp from a disk counts as a clock', skip('stored-stamps-are-no-clock')]],
   }),
   ...caughtIn('coordination/state/time-and-absences', {

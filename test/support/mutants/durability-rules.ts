@@ -32,12 +32,12 @@ export function caughtIn(path: string, table: Table): readonly TestedMutation[] 
 const NO_PROMISE = JSON.stringify({ count: 0, value: NO_TERM })
 
 export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('coordination/backend/service-storage', {
+  ...caughtIn('coordination/replica/service-storage', {
     'fails with the cause while a directory is unusable': [
       ['an unusable directory gives way to memory', skip('unusable-directory-is-an-error')],
     ],
   }),
-  ...caughtIn('coordination/backend/ring-pauses', {
+  ...caughtIn('coordination/replica/ring-pauses', {
     'include a long delay': [['a paused daemon goes unnoticed', set('engine-reports-pause', '0')]],
     'include any stall': [['no record means no pause', set('gap-is-pause', '0')]],
     'include a suspend': [['a suspend goes unnoticed', set('suspend-is-pause', '0')]],
@@ -151,7 +151,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'applies to SA Forum locks': [['SA Forum locks outlast a restore', skip('restore-drops-sa-locks')]],
   }),
-  ...caughtIn('coordination/backend/grant-keeper', {
+  ...caughtIn('coordination/replica/grant-keeper', {
     'confirms a ceiling only after a flush': [
       ['a ceiling counts before it is on disk', force('ceiling-on-disk-first', true)],
     ],
@@ -280,10 +280,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'undecodable jobs': [['an undecodable job stays in its queue', skip('undecodable-job-leaves-queue')]],
   }),
-  ...caughtIn('coordination/backend/backup-pause', {
+  ...caughtIn('coordination/replica/backup-pause', {
     'delays the next command': [['commands do not pause behind a marker', skip('marker-pauses-commands')]],
   }),
-  ...caughtIn('coordination/backend/backup-snapshots', {
+  ...caughtIn('coordination/service/backup-snapshots', {
     'if a marker was committed after the pause': [
       ['a late marker is accepted', force('late-marker-repeats-backup', false)],
     ],
@@ -302,7 +302,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'is refused if a newer release wrote it': [['a newer backup is restored', skip('refuse-newer-backup')]],
     'accepts an empty folder, and no other': [['the folder is not checked first', skip('restore-needs-empty-folder')]],
   }),
-  ...caughtIn('coordination/backend/late-replies', {
+  ...caughtIn('coordination/replica/late-replies', {
     'has its whole time to live': [['a late grant is not renewed', skip('late-grant-is-renewed')]],
     'aborts before the next grant': [
       ['a holder counts its time to live from the reply', set('holder-expires-first', '$0.after(ttlMs, $2)')],
@@ -313,7 +313,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'does not vote for a state that lacks them': [['an overflow forgets nothing', skip('overflow-forgets')]],
     'is not taken for the time now': [['a late reading counts', force('late-reading-is-repeated', true)]],
   }),
-  ...caughtIn('coordination/backend/time-keeper', {
+  ...caughtIn('coordination/replica/time-keeper', {
     'does not shorten the first deadlines': [['a first start is corrected', skip('first-start-is-not-corrected')]],
     'that another replica uses': [['a used time is corrected', skip('used-time-is-not-corrected')]],
   }),
@@ -375,7 +375,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('replication/consensus/choice', {
     'for a slow member': [['locks are recovered beside a slow member', skip('recovery-waits-for-slow-member')]],
   }),
-  ...caughtIn('coordination/backend/evictor', {
+  ...caughtIn('coordination/replica/evictor', {
     'waits for recent members': [['an eviction trusts old members', skip('evict-by-recent-members')]],
     'decides nothing in a minority': [['a partitioned replica evicts', skip('evict-only-from-majority')]],
     'counts a lease from its last snapshot': [['a lease counts from before it', skip('lease-counts-from-restore')]],

@@ -5,7 +5,7 @@ import { caughtIn, type TestedMutation } from './durability-rules.js'
 import { force, set, skip } from './edits.js'
 
 export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
-  ...caughtIn('coordination/backend/short-removals', {
+  ...caughtIn('coordination/replica/short-removals', {
     'keeps a lock until': [['a removal ends ownership', skip('removal-keeps-ownership')]],
     'keeps its place': [['a waiter is evicted at once', set('removed-owner-gets-a-lease', '0')]],
     'gives up at once': [['a pause extends the lease in a minority', force('minority-ends-grace', true)]],

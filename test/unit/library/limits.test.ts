@@ -7,7 +7,7 @@ import { setKey } from '../../../src/cli/map-actions.js'
 import { CMAP_HANDLES_MAX, PROGRAM_KEYS_MAX } from '../../../src/engine/services/cmap/limits.js'
 import type { CpgListener } from '../../../src/engine/services/cpg/types.js'
 import { type ClusterError, startNode } from '../../../src/index.js'
-import { Cluster } from '../../../src/library/cluster.js'
+import { Cluster } from '../../../src/library/cluster/cluster.js'
 import { InlineConnection } from '../../../src/library/embedded/inline-connection.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
 

@@ -15,7 +15,7 @@ import {
   startNode,
   WaitTimeoutError,
 } from '../../../src/index.js'
-import { nodeDirectoryPath } from '../../../src/library/coordination/backend/service-directories.js'
+import { nodeDirectoryPath } from '../../../src/library/coordination/replica/service-directories.js'
 import { Child } from '../../support/processes/child.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
 

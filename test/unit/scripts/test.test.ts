@@ -74,7 +74,7 @@ describe('a pattern that no test has in its name', () => {
   it('is an error', () => {
     // The runner refuses to run within itself, which it knows by this variable.
     const { NODE_TEST_CONTEXT: _, ...env } = process.env
-    const args = [`${ROOT}scripts/test.mjs`, 'engine/totem/absent', '--test-name-pattern', 'no such name']
+    const args = [`${ROOT}scripts/test.mjs`, 'engine/totem/membership/absent', '--test-name-pattern', 'no such name']
     const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
     assert.equal(status, 1)
     assert.equal(stderr, 'no test ran: the pattern matches no name\n')

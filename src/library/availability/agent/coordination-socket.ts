@@ -2,9 +2,9 @@
 // In: the node's cluster handle. Out: a socket, and the environment variable that names it.
 
 import { join } from 'node:path'
-import { runningStatus } from '../../coordination/backend/service-replica.js'
-import type { OpenService } from '../../coordination/server.js'
-import { CoordinationServer } from '../../coordination/server.js'
+import type { OpenService } from '../../coordination/server/server.js'
+import { CoordinationServer } from '../../coordination/server/server.js'
+import { runningStatus } from '../../coordination/service/service-replica.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { NODE_VARIABLE } from './guard-messages.js'
 import { createSocketFolder, removeSocketFolder } from './process-guard.js'

@@ -6,7 +6,7 @@
 // three nodes (token 3650 ms, consensus 4380 ms), components stop 10.9 s after the last heartbeat, and other nodes take
 // over after 11.5 s.
 
-import { serviceVoters } from '../../coordination/backend/service-voters.js'
+import { serviceVoters } from '../../coordination/replica/service-voters.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import {
   DEFAULT_RING_CHANGE_MS,

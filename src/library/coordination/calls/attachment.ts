@@ -4,11 +4,11 @@
 import type { CallSession } from '../../calls/session.js'
 import { ClosedError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
-import { LeaseLength } from '../backend/lease.js'
-import type { StateFollower } from '../backend/served-clients.js'
-import type { StateIdentity } from '../backend/service-backend.js'
-import type { AnyServiceReplica } from '../backend/service-replica.js'
+import { LeaseLength } from '../common/lease.js'
+import type { StateIdentity } from '../common/service-backend.js'
 import type { QueuedJob } from '../queues/records.js'
+import type { StateFollower } from '../replica/served-clients.js'
+import type { AnyServiceReplica } from '../service/service-replica.js'
 import type { Owner } from '../state/tickets.js'
 
 /** The status is compared at this interval. While calls are blocked it is repeated, to show that the server runs. */

@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Fifo } from '../../../base/fifo.js'
 import type { CallSession } from '../../calls/session.js'
 import { ClosedError } from '../../core/errors.js'
-import { commandLimitOf } from '../backend/local-replica.js'
+import { commandLimitOf } from '../replica/local-replica.js'
 
 /** Further calls wait, so that the commands of other clients are not queued behind a flood. */
 export const EXECUTING_CALLS_MAX = 4096

@@ -1,5 +1,5 @@
 // The API of locks and elections. Each grant has a signal that aborts when it is lost. state.ts is the state machine
-// that decides who holds what, and ../backend/claims.ts tracks the requests of this process.
+// that decides who holds what, and ../service/claims.ts tracks the requests of this process.
 
 // biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
 
@@ -13,12 +13,12 @@ import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import type { Timer } from '../../core/timers.js'
 import { checkName } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
-import type { Claim, ClaimRequest } from '../backend/claim.js'
-import { clock, dateOf } from '../backend/clock.js'
-import type { CreateSink, EventSink } from '../backend/event-sink.js'
-import { ExpiringClaims } from '../backend/expiring-claims.js'
-import { ServiceReplica } from '../backend/service-replica.js'
-import { withDates } from '../thin/server-caller.js'
+import { withDates } from '../client/server-caller.js'
+import { clock, dateOf } from '../common/clock.js'
+import type { CreateSink, EventSink } from '../common/event-sink.js'
+import type { Claim, ClaimRequest } from '../service/claim.js'
+import { ExpiringClaims } from '../service/expiring-claims.js'
+import { ServiceReplica } from '../service/service-replica.js'
 import {
   acquireCommand,
   expireCommand,

@@ -1,9 +1,9 @@
 // The leader of one election, for a client without a copy of the state. In: a stream of the coordination server, which
 // is opened again after an interruption. Out: each change.
 
-import type { AnyServiceReplica } from '../backend/service-replica.js'
-import { withDates } from '../thin/server-caller.js'
-import { ServerStreamReader } from '../thin/stream-reader.js'
+import { withDates } from '../client/server-caller.js'
+import { ServerStreamReader } from '../client/stream-reader.js'
+import type { AnyServiceReplica } from '../service/service-replica.js'
 import type { Leader, LeaderEvent } from './api.js'
 
 const RETRY_MS = 100

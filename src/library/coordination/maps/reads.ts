@@ -1,6 +1,6 @@
 // Reads of one entry and of one page. In: checked arguments. Out: entries that have not expired, with values as bytes.
 
-import type { ScanTurn } from '../backend/event-sink.js'
+import type { ScanTurn } from '../common/event-sink.js'
 import type { VersionedValue } from './history.js'
 import type { PageOptions } from './options.js'
 import type { MapService } from './service.js'

@@ -4,7 +4,7 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError, NoQuorumError } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
-import type { CreateSink, EventSink } from '../backend/event-sink.js'
+import type { CreateSink, EventSink } from '../common/event-sink.js'
 import type { EntryDifference } from './catch-up.js'
 import { WatchDecoder, type WatchDecoding } from './decoding.js'
 import type { StoredChange, VersionedValue } from './history.js'

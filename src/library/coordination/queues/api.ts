@@ -7,9 +7,9 @@ import type { ClusterHandle } from '../../core/handle.js'
 import { checkOptions } from '../../core/options.js'
 import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import { type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
-import { dateOf } from '../backend/clock.js'
+import { withDates } from '../client/server-caller.js'
+import { dateOf } from '../common/clock.js'
 import { TIMED_LEVEL } from '../state/connections.js'
-import { withDates } from '../thin/server-caller.js'
 
 import {
   DEAD_LETTER_CHECKS,

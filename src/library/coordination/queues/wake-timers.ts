@@ -1,8 +1,8 @@
 // Notices when a queue needs a `wake` command, because a delayed job is due for a waiting worker or deduplication ids
 // have expired. In: changed queues. Out: the names of the queues to wake.
 
-import { ExpiryWatch } from '../backend/expiry.js'
-import type { ServiceReplica } from '../backend/service-replica.js'
+import { ExpiryWatch } from '../common/expiry.js'
+import type { ServiceReplica } from '../service/service-replica.js'
 import type { QueueContent } from './content.js'
 import type { QueueAnswer, QueueTable } from './state.js'
 

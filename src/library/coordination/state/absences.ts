@@ -1,5 +1,5 @@
 // The replicas that have left the log's list of members and still own something. Such a process may only be busy, or
-// partitioned and not aware of it yet, so it keeps what it owns until it is evicted (../backend/evictor.ts).
+// partitioned and not aware of it yet, so it keeps what it owns until it is evicted (../replica/evictor.ts).
 // In: departures, returns and evictions, in log order. Out: the list.
 
 import { type Decoded, listOf, recordOf, U32, U53 } from '../../codecs/codecs.js'

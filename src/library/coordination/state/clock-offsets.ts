@@ -1,6 +1,6 @@
 // How far the wall clock of each node is ahead of the service time. With its offset, a node can tell from its own clock
 // what the service time would be now, however wrong that clock is. In: reports of replicas. Out: offsets, in
-// microseconds. ../backend/downtime.ts uses them; no command's effect depends on them below feature level 5.
+// microseconds. ../replica/downtime.ts uses them; no command's effect depends on them below feature level 5.
 
 import { type Decoded, listOf, recordOf, U32, U53 } from '../../codecs/codecs.js'
 import type { Owner } from './tickets.js'

@@ -1,5 +1,5 @@
 // The replicated rules that keep locks safe although they are committed in memory only. In: lock commands before the
-// lock table gets them, and the commands of ../backend/grant-keeper.ts. Out: the command to apply, or an error.
+// lock table gets them, and the commands of ../replica/grant-keeper.ts. Out: the command to apply, or an error.
 //
 // The ceiling. No fencing token passes a ceiling that a majority has on disk. `reserve` proposes one, and `confirm`
 // puts it in force after a flush. After a power cut, tokens continue above the reserved ceiling.

@@ -1,6 +1,6 @@
 // The replicated time of a service, in microseconds. Deadlines in this time are the same on every replica, so restarts
 // and state transfers do not move them. In: the stamps of commands. Out: a time that never decreases.
-// ../backend/time-keeper.ts makes the stamps.
+// ../replica/time-keeper.ts makes the stamps.
 
 import { type Decoded, FLAG, recordOf, U53 } from '../../codecs/codecs.js'
 

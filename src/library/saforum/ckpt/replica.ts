@@ -3,8 +3,8 @@
 // partition, it registers its open checkpoints again. Must not know: handles and error codes, except that of a missing
 // quorum.
 
-import { clock } from '../../coordination/backend/clock.js'
-import { ServiceReplica } from '../../coordination/backend/service-replica.js'
+import { clock } from '../../coordination/common/clock.js'
+import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { FIRST_CONNECTION } from '../../coordination/state/connections.js'
 import type { Owner } from '../../coordination/state/tickets.js'
 import type { ClusterHandle } from '../../core/handle.js'

@@ -1,8 +1,8 @@
 // Runs the retention timers of one service in this process. In: items whose retention has begun or ended. Out: expiry
 // commands. An item without a deadline on the replicated service clock is timed from when it was added here.
 
-import { type Expiring, ExpiryWatch } from '../../coordination/backend/expiry.js'
-import type { ServiceReplica } from '../../coordination/backend/service-replica.js'
+import { type Expiring, ExpiryWatch } from '../../coordination/common/expiry.js'
+import type { ServiceReplica } from '../../coordination/service/service-replica.js'
 import type { OwnedMachine } from '../../coordination/state/connections.js'
 import type { RetentionStarts } from '../../coordination/state/retention-starts.js'
 

@@ -3,8 +3,8 @@
 // process's channels, it reopens them. Must not know: handles.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { clock } from '../../coordination/backend/clock.js'
-import { ServiceReplica } from '../../coordination/backend/service-replica.js'
+import { clock } from '../../coordination/common/clock.js'
+import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'

@@ -2,7 +2,7 @@
 // 5.6). In: validated calls, ordered events. Out: callbacks, with each event once per open channel. Must not know: how
 // nodes agree.
 
-import { clock } from '../../coordination/backend/clock.js'
+import { clock } from '../../coordination/common/clock.js'
 import {
   SA_AIS_ERR_ACCESS,
   SA_AIS_ERR_BAD_HANDLE,

@@ -3,9 +3,9 @@
 // (state.ts) is the authority: after every interruption, everything is looked up in it again.
 
 import { randomInt } from 'node:crypto'
-import type { Claim, ClaimRequest } from '../../coordination/backend/claim.js'
-import { Claims } from '../../coordination/backend/claims.js'
-import { ServiceReplica } from '../../coordination/backend/service-replica.js'
+import type { Claim, ClaimRequest } from '../../coordination/service/claim.js'
+import { Claims } from '../../coordination/service/claims.js'
+import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { firstNumberOf, type Ticket } from '../../coordination/state/tickets.js'
 import { CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'

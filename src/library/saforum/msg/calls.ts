@@ -2,7 +2,7 @@
 // quorum changes. Out: one result each. The replicated state is the authority: it keeps each result until this process
 // acknowledges it, and requests are looked up again after every interruption.
 
-import { clock } from '../../coordination/backend/clock.js'
+import { clock } from '../../coordination/common/clock.js'
 import { processOf } from '../../coordination/state/tickets.js'
 import { ClusterError, CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
 import { startTimer } from '../../core/wait-options.js'

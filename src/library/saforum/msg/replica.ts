@@ -1,8 +1,8 @@
 // This process's replica of the message service (spec: ais 6.7), with its pending requests and the retention timers of
 // closed queues. In: requests, a cluster. Out: results, and change notifications for watchers.
 
-import { clock } from '../../coordination/backend/clock.js'
-import { ServiceReplica } from '../../coordination/backend/service-replica.js'
+import { clock } from '../../coordination/common/clock.js'
+import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { firstNumberOf } from '../../coordination/state/tickets.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'

@@ -2,7 +2,7 @@
 // undefined once it is late. Must not know: what a call means.
 
 import type { CallClient } from '../../calls/client.js'
-import { ServerWatchdog } from '../../coordination/backend/server-watchdog.js'
+import { ServerWatchdog } from '../../coordination/client/server-watchdog.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer, Timers } from '../../core/timers.js'
 

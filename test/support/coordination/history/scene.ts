@@ -1,6 +1,6 @@
 // Simulated hosts for a test that scripts its own faults, in virtual time.
 
-import type { Cluster } from '../../../../src/library/cluster.js'
+import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import type { Lock, LockOptions } from '../../../../src/library/coordination/locks/api.js'
 import type { Host } from './deployment.js'
 import type { Focus, Setup } from './setup.js'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { whyClearText } from '../../../../src/engine/config/clear-text.js'
-import { startNode } from '../../../../src/library/start.js'
+import { startNode } from '../../../../src/library/startup/start.js'
 import { configured, fakeHost, firstProblem, loadText } from '../../../support/engine/config-host.js'
 
 const KEY = `key: ${'k'.repeat(128)}`

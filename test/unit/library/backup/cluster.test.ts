@@ -18,7 +18,7 @@ import { readBackupFile, writeBackupFile } from '../../../../src/library/backup/
 import { MapTable } from '../../../../src/library/coordination/maps/state.js'
 import { QueueTable } from '../../../../src/library/coordination/queues/state.js'
 import { ConnectedMachine, type OwnedMachine } from '../../../../src/library/coordination/state/connections.js'
-import { SERVICE_NAMES, serviceReplica } from '../../../../src/library/services.js'
+import { SERVICE_NAMES, serviceReplica } from '../../../../src/library/services/services.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 import { codeBySection } from '../../../support/tools/page-code.js'
 

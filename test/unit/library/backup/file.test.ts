@@ -9,8 +9,8 @@ import { describe, it, type TestContext } from 'node:test'
 import { BackupError, restoreBackup } from '../../../../src/index.js'
 import { type BackupContent, readBackupFile, writeBackupFile } from '../../../../src/library/backup/file.js'
 import { RESTORED_SERVICES, restoredState } from '../../../../src/library/backup/machines.js'
-import type { ServiceSnapshot } from '../../../../src/library/coordination/backend/backup-snapshots.js'
-import { SERVICE_NAMES } from '../../../../src/library/services.js'
+import type { ServiceSnapshot } from '../../../../src/library/coordination/service/backup-snapshots.js'
+import { SERVICE_NAMES } from '../../../../src/library/services/services.js'
 
 const MAPS: ServiceSnapshot = {
   service: 'maps',

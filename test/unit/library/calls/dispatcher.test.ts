@@ -8,7 +8,10 @@ import { describe, it, type TestContext } from 'node:test'
 import { CallClient } from '../../../../src/library/calls/client.js'
 import { encodeCallMessage } from '../../../../src/library/calls/messages.js'
 import { type CallTable, SESSION_HANDLES_MAX } from '../../../../src/library/calls/session.js'
-import { CoordinationServer, type CoordinationServerOptions } from '../../../../src/library/coordination/server.js'
+import {
+  CoordinationServer,
+  type CoordinationServerOptions,
+} from '../../../../src/library/coordination/server/server.js'
 import { NoQuorumError } from '../../../../src/library/core/errors.js'
 import type { ClusterHandle } from '../../../../src/library/core/handle.js'
 import { fuzzCalls } from '../../../support/calls/fuzz.js'

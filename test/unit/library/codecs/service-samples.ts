@@ -1,9 +1,9 @@
 // One value of every command, frame and message that services encode. compatibility.test.ts compares their encodings
 // with stored bytes. Add samples freely, but do not change existing ones: their bytes came from an earlier version.
 
-import type { ClientFrame, ServerFrame } from '../../../../src/library/coordination/backend/server-frames.js'
-import { decodeFrame, encodeFrame } from '../../../../src/library/coordination/backend/server-frames.js'
 import { decodePublished, encodePublished } from '../../../../src/library/coordination/channels/message.js'
+import type { ClientFrame, ServerFrame } from '../../../../src/library/coordination/common/server-frames.js'
+import { decodeFrame, encodeFrame } from '../../../../src/library/coordination/common/server-frames.js'
 import * as locks from '../../../../src/library/coordination/locks/state.js'
 import * as maps from '../../../../src/library/coordination/maps/state.js'
 import * as queues from '../../../../src/library/coordination/queues/commands.js'

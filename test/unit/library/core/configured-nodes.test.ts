@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { Cluster } from '../../../../src/library/cluster.js'
+import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import { ConfiguredNodes } from '../../../../src/library/core/configured-nodes.js'
 import { configurationText } from '../../../../src/library/embedded/node-description.js'
 import { fakeCluster } from '../../../support/library/fake-cluster.js'

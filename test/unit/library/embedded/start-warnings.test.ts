@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { after, describe, it, type TestContext } from 'node:test'
 import { isSupportedPlatform } from '../../../../src/base/sys/layout.js'
 import { clearTextWarning } from '../../../../src/library/embedded/encryption.js'
-import { startConfiguration, startNode } from '../../../../src/library/start.js'
+import { startConfiguration, startNode } from '../../../../src/library/startup/start.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'

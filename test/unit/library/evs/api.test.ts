@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CsError } from '../../../../src/base/cs-errors.js'
-import type { Cluster } from '../../../../src/library/cluster.js'
+import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import type { ClusterError } from '../../../../src/library/core/errors.js'
 import { EvsConnection, type OpenGroupEvent, type OpenGroups } from '../../../../src/library/evs/api.js'
 import { decodeEvsMessage, encodeEvsMessage, groupKeyOf, JoinedGroups } from '../../../../src/library/evs/state.js'

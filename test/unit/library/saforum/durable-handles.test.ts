@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { Cluster } from '../../../../src/library/cluster.js'
+import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import { ConnectedMachine } from '../../../../src/library/coordination/state/connections.js'
 import { ckptStateOf } from '../../../../src/library/saforum/ckpt/replica.js'
 import { evtStateOf } from '../../../../src/library/saforum/evt/replica.js'

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import type { MapValue } from '../../../../src/engine/config/map.js'
 import { EventStream } from '../../../../src/library/core/event-stream.js'
 import type { QuorumTrackEvent } from '../../../../src/library/core/quorum.js'
-import { startNode } from '../../../../src/library/start.js'
+import { startNode } from '../../../../src/library/startup/start.js'
 import { isSupervised, supervised } from '../../../../src/library/supervision/child.js'
 import { STORED_DATA_MAX, storedData } from '../../../../src/library/supervision/messages.js'
 import {

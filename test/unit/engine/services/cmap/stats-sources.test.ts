@@ -7,7 +7,7 @@ import { defineRingStats } from '../../../../../src/engine/services/cmap/ring-st
 import { SCHEDULE_MISSES_MAX, ScheduleMisses } from '../../../../../src/engine/services/cmap/schedule-misses.js'
 import { StatsMap } from '../../../../../src/engine/services/cmap/stats-map.js'
 import { createTotemStats } from '../../../../../src/engine/totem/events.js'
-import { TokenSamples } from '../../../../../src/engine/totem/token-samples.js'
+import { TokenSamples } from '../../../../../src/engine/totem/ordering/token-samples.js'
 
 const keys = (stats: StatsMap) => {
   const found: string[] = []

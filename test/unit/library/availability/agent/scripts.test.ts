@@ -9,7 +9,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { AmfAgent } from '../../../../../src/library/availability/agent/agent.js'
 import { RingChangeTime } from '../../../../../src/library/availability/agent/lease-times.js'
 import { loadAmfModel } from '../../../../../src/library/availability/agent/model-source.js'
-import { keepReplica } from '../../../../../src/library/services.js'
+import { keepReplica } from '../../../../../src/library/services/services.js'
 import { fakeCluster, turn } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 

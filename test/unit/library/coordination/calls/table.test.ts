@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { CallClient } from '../../../../../src/library/calls/client.js'
 import { CallSession } from '../../../../../src/library/calls/session.js'
-import { commandLimitOf } from '../../../../../src/library/coordination/backend/local-replica.js'
 import { completeResult } from '../../../../../src/library/coordination/calls/long-results.js'
 import {
   CONNECTION_UNREAD_BYTES_MAX,
@@ -14,6 +13,7 @@ import {
 import { COORDINATION_CALLS } from '../../../../../src/library/coordination/calls/table.js'
 import { lockServiceOf } from '../../../../../src/library/coordination/locks/api.js'
 import { LockKind } from '../../../../../src/library/coordination/locks/state.js'
+import { commandLimitOf } from '../../../../../src/library/coordination/replica/local-replica.js'
 import { ClusterContext } from '../../../../../src/library/core/context.js'
 import { ClockedNodes } from '../../../../support/coordination/clocked-nodes.js'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Cluster } from '../../../../../src/library/cluster.js'
+import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
 import type { Owner } from '../../../../../src/library/coordination/state/tickets.js'
 import {
   SA_CKPT_CHECKPOINT_COLLOCATED,

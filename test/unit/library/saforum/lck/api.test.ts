@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { Cluster } from '../../../../../src/library/cluster.js'
+import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
 import {
   SA_AIS_ERR_BAD_FLAGS,
   SA_AIS_ERR_BAD_HANDLE,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Cluster } from '../../../../../src/library/cluster.js'
+import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
 import * as ais from '../../../../../src/library/saforum/common/ais.js'
 import { saUseCluster } from '../../../../../src/library/saforum/common/cluster.js'
 import * as msg from '../../../../../src/library/saforum/msg/api.js'

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { loadedReplicas } from '../../../../../src/library/coordination/backend/service-replica.js'
-import { CoordinationServer } from '../../../../../src/library/coordination/server.js'
+import { CoordinationServer } from '../../../../../src/library/coordination/server/server.js'
+import { loadedReplicas } from '../../../../../src/library/coordination/service/service-replica.js'
 import { ROUTED_API } from '../../../../../src/library/saforum/remote/api.js'
 import * as sa from '../../../../../src/sa.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'

@@ -4,12 +4,12 @@ import { constants } from 'node:os'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../../../src/base/sys/layout.js'
-import { connect } from '../../../../../src/library/connect.js'
 import {
   SAM_RECOVERY_POLICY_CMAP,
   SAM_RECOVERY_POLICY_QUORUM_RESTART,
   SAM_RECOVERY_POLICY_RESTART,
 } from '../../../../../src/library/saforum/sam/api.js'
+import { connect } from '../../../../../src/library/startup/connect.js'
 import { READY, SingleDaemon } from '../../../../support/daemon/single-daemon.js'
 import { Child } from '../../../../support/processes/child.js'
 

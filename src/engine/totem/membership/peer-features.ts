@@ -1,0 +1,55 @@
+// Negotiates the extensions of the membership protocol. Each node lists its own in its joins, and a ring uses one only
+// if all members list it. In: joins. Out: this node's list, and the nodes that lack an extension.
+
+import {
+  Feature,
+  type Join,
+  type JoinNotes,
+  PROCESSOR_COUNT_MAX,
+  type Processor,
+} from '../../../base/wire/generation.js'
+import type { RingEnvironment } from '../environment.js'
+
+/** The joins of at most this many nodes are remembered between two rings: the members, and as many others. */
+export const SENDERS_MAX = 2 * PROCESSOR_COUNT_MAX
+
+export class PeerFeatures {
+  readonly #environment: RingEnvironment
+  readonly #announced = new Map<Processor, number>()
+
+  constructor(environment: RingEnvironment) {
+    this.#environment = environment
+  }
+
+  completeNotes(notes: JoinNotes): JoinNotes {
+    const features = this.#own
+    return features === 0 ? notes : { ...notes, features }
+  }
+
+  joinCame({ systemFrom, notes }: Join): void {
+    if (this.#announced.size >= SENDERS_MAX && !this.#announced.has(systemFrom)) return
+    this.#announced.set(systemFrom, notes?.features ?? 0)
+  }
+
+  ringInstalled(members: readonly Processor[]): void {
+    for (const processor of this.#announced.keys()) if (!members.includes(processor)) this.#announced.delete(processor)
+  }
+
+  /** Whether a node has an extension, or undefined if none of its joins has arrived. */
+  has(processor: Processor, feature: number): boolean | undefined {
+    const features = processor === this.#environment.self ? this.#own : this.#announced.get(processor)
+    return features === undefined ? undefined : (features & feature) !== 0
+  }
+
+  /** Returns the nodes whose joins lack an extension. */
+  without(processors: readonly Processor[], feature: number): Processor[] {
+    return processors.filter(processor => this.has(processor, feature) === false)
+  }
+
+  get #own(): number {
+    const { wire, timers } = this.#environment
+    if (!wire.behaviour.hasNotes) return 0
+    if (timers.parameters.removesSlowNodes) return Feature.probation | Feature.slowNodes
+    return timers.parameters.delaysReadmission ? Feature.probation : 0
+  }
+}

@@ -1,0 +1,68 @@
+// Detects a member that has crashed and restarted before the timeouts removed it: its joins announce another death
+// notice. Such a node is never absent, so in a crash loop it would escape readmission.ts. In: joins. Out: the members
+// that have restarted, and a verdict on one that has failed before.
+
+import { Feature, type Join, type Processor } from '../../../base/wire/generation.js'
+import type { RingEnvironment } from '../environment.js'
+import type { Membership } from './membership.js'
+import { SENDERS_MAX } from './peer-features.js'
+
+/** A member counts as running if one of its joins has arrived within this many join intervals. */
+const RECENT_JOINS = 3
+
+interface Run {
+  /** The hash of the death notice, which identifies one run of a daemon. */
+  readonly id: string | undefined
+  readonly at: number
+}
+
+export class Restarts {
+  readonly #environment: RingEnvironment
+  readonly #membership: Membership
+  /** The runs that formed the installed ring, and those that have sent joins since. */
+  #installed = new Map<Processor, Run>()
+  #latest = new Map<Processor, Run>()
+  /** When each restarted member was first noticed. */
+  readonly #noticedAt = new Map<Processor, number>()
+
+  constructor(environment: RingEnvironment, membership: Membership) {
+    this.#environment = environment
+    this.#membership = membership
+  }
+
+  has(processor: Processor): boolean {
+    return this.#noticedAt.has(processor)
+  }
+
+  ringInstalled(): void {
+    this.#installed = this.#latest
+    this.#latest = new Map()
+    this.#noticedAt.clear()
+  }
+
+  /** Called for each join. Returns true if the join must be ignored. */
+  rejects({ systemFrom: sender, notes }: Join): boolean {
+    const { timers, event, wire } = this.#environment
+    const { now, parameters } = timers
+    const membership = this.#membership
+    const { state, members, readmission, features } = membership
+    const id = notes?.deathNotice?.hash.join()
+    const before = this.#installed.get(sender)?.id
+    if (this.#latest.size < SENDERS_MAX || this.#latest.has(sender)) this.#latest.set(sender, { id, at: now })
+    if (id === undefined || before === undefined || id === before || !members.includes(sender)) return false
+    // An operational ring is interrupted by the join itself, unless that is a delayed one of an earlier run.
+    if (state !== 'gather') return false
+    if (!this.has(sender)) event({ kind: 'memberRestarted', nodeId: wire.nodeIdOf(sender) })
+    const noticedAt = this.#noticedAt.get(sender) ?? now
+    this.#noticedAt.set(sender, noticedAt)
+    if (!membership.expects(sender) || !features.has(sender, Feature.probation)) return false
+    const others = membership.candidates().filter(other => other !== sender)
+    if (readmission.failuresOf(sender) === 0 || !readmission.canDoWithout(others)) return false
+    // If another member is unresponsive or has restarted too, the ring may need this node.
+    const since = now - RECENT_JOINS * parameters.joinMs
+    if (others.some(other => this.has(other) || (this.#latest.get(other)?.at ?? since) <= since))
+      return noticedAt > since
+    membership.removeRestarted(sender)
+    return true
+  }
+}

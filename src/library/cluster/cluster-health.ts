@@ -1,0 +1,36 @@
+// Creates `cluster.health`, and connects it to an embedded node: to termination signals, and to the status server of
+// `system.status_listen`. In: a cluster handle and its configuration. Everything ends with the node.
+
+import type { LogSink } from '../../base/log-types.js'
+import type { Configuration } from '../../engine/config/index.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { handOverAtSignal } from '../embedded/exit-signals.js'
+import { Health } from '../health/api.js'
+import { healthSourceOf } from '../health/cluster-source.js'
+import { servicesLoaded } from '../services/services.js'
+
+export function healthOf(cluster: ClusterHandle): Health {
+  return cluster.context.feature('health', () => {
+    const source = healthSourceOf(cluster)
+    source.servicesLoaded = () => servicesLoaded(cluster)
+    return new Health(source)
+  })
+}
+
+export async function startHealth(cluster: ClusterHandle, { statusListen }: Configuration): Promise<void> {
+  const source = healthSourceOf(cluster)
+  const signalled = (): void => {
+    source.isSignalled = true
+  }
+  cluster.once('end', handOverAtSignal(signalled))
+  const { monitor } = source
+  if (statusListen === undefined || monitor === undefined) return
+  const { StatusServer } = await import('../health/status-server.js')
+  if (source.endReason !== undefined) return
+  const { context } = cluster
+  const log: LogSink = (level, _subsystem, message) =>
+    level === 'notice' ? context.log(level, message) : context.alert(level, message)
+  const server = new StatusServer({ listen: statusListen, monitor, health: healthOf(cluster), log })
+  cluster.once('end', () => server.close())
+  await server.listen()
+}

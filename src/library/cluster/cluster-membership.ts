@@ -1,0 +1,63 @@
+// The calls of `Cluster` for the node list (membership/) of an embedded node. In: arguments of the application. Out:
+// checked calls of its `MembershipDriver`.
+
+import { parseIp } from '../../engine/config/ip.js'
+import { checkObject } from '../core/arguments.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { STRICT } from '../core/ignored-input.js'
+import { checkOptions } from '../core/options.js'
+import type { PeerControl } from '../core/peer-control.js'
+import { WAIT_CHECKS, type WaitOptions } from '../core/wait-options.js'
+import { membershipOf } from '../membership/lookup.js'
+import { checkNodeId, MEMBER_CHECKS } from '../membership/member-checks.js'
+import { type ClusterMember, memberOf, type NodeEntry } from '../membership/node-list.js'
+
+export interface MemberStatus extends ClusterMember {
+  /** True if the node is in this node's ring. */
+  readonly isRunning: boolean
+  /** True between the two steps of its removal. */
+  readonly isLeaving: boolean
+}
+
+/** The parts of an embedded node's connection that its membership needs. */
+export interface EngineControl {
+  peers?: PeerControl | undefined
+  /** The argument of `end` after the node has closed itself. */
+  endReason?: Error
+}
+
+export function engineControlOf(cluster: ClusterHandle): EngineControl {
+  return cluster.context.feature('engine control', () => ({}))
+}
+
+export function nodeList(cluster: ClusterHandle): readonly MemberStatus[] {
+  const { gossip } = membershipOf(cluster)
+  // A node that has moved is followed before its address is committed.
+  const addressOf = (node: NodeEntry): string => {
+    const listed = gossip.addressFor(node)
+    return parseIp(listed) === undefined ? listed : (engineControlOf(cluster).peers?.addressOf(node.nodeId) ?? listed)
+  }
+  return gossip.list.nodes
+    .map(node => ({
+      ...memberOf({ ...node, address: addressOf(node) }),
+      isRunning: cluster.members.includes(node.nodeId),
+      isLeaving: node.isLeaving,
+    }))
+    .sort((a, b) => a.nodeId - b.nodeId)
+}
+
+export async function addNode(cluster: ClusterHandle, node: ClusterMember): Promise<void> {
+  checkObject('node', node)
+  checkOptions(node, MEMBER_CHECKS, 'addNode', STRICT)
+  await membershipOf(cluster).editor.add(node)
+}
+
+export async function removeNode(cluster: ClusterHandle, nodeId: number, options: WaitOptions = {}): Promise<void> {
+  checkNodeId('nodeId', nodeId)
+  checkOptions(options, WAIT_CHECKS, 'removeNode', STRICT)
+  await membershipOf(cluster).editor.remove(nodeId, options)
+}
+
+export async function setNodeAddress(cluster: ClusterHandle, nodeId: number, address: string): Promise<void> {
+  await membershipOf(cluster).editor.setAddress(nodeId, address)
+}

@@ -1,0 +1,210 @@
+// The lease under which a process holds locks and jobs. It runs on this process's monotonic clock, from the sending of
+// the last request or heartbeat that a majority confirmed. Other replicas wait longer than that after they last heard
+// of its node (../replica/evictor.ts), so a holder that runs is notified first. In: confirmations. Out: heartbeats, the expiry.
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { NoQuorumError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { DEFAULT_RING_CHANGE_MS, readRemovesSlowNodes, readRingChangeMs } from '../../core/ring-change-time.js'
+import type { Timer, Timers } from '../../core/timers.js'
+
+/** Lease time beyond a membership change. It covers the last heartbeat and an election that excludes a busy replica. */
+const SLACK_MS = 5000
+/** Other replicas wait this much longer than a lease, to allow for late timers and clock drift. */
+export const LEASE_MARGIN_MS = 1000
+const HEARTBEAT_MS = 1000
+const TICK_MS = 500
+/** A holder that sends heartbeats has at least this much of its lease left after a membership change. */
+export const LEASE_REST_MS = SLACK_MS - HEARTBEAT_MS - TICK_MS
+/** A timer that is later than this shows that the event loop was blocked. */
+const STALL_MS = 250
+/** A healthy node replies to a heartbeat within this many ticks, however long they take. */
+const REPLY_TICKS = 4
+/** The minimum call timeout, used when the lease is shorter. */
+const CALL_TIMEOUT_MS = 10_000
+/** How often the ring's timeouts are read again, because a configuration reload can change them. */
+const REREAD_MS = 10_000
+
+/** The lease duration of a cluster, derived from the ring's timeouts. */
+export class LeaseLength {
+  readonly #cluster: ClusterHandle
+  /** The lease duration. Until the ring's timeouts are read, a holder must assume the shortest one. */
+  #ms = SLACK_MS
+  #readAt = Number.NEGATIVE_INFINITY
+  #isGiven = false
+  #coversRemovals = false
+  /** The lease duration before it was last shortened, and the time until which a holder may still rely on it. */
+  #former = { ms: 0, until: 0 }
+
+  static of(cluster: ClusterHandle): LeaseLength {
+    return cluster.context.feature('lease length', () => new LeaseLength(cluster))
+  }
+
+  private constructor(cluster: ClusterHandle) {
+    this.#cluster = cluster
+  }
+
+  /** The lease duration as last read. */
+  get ms(): number {
+    this.#refresh()
+    return this.#ms
+  }
+
+  /** A client of a coordination server takes the server's value. */
+  set ms(ms: number) {
+    this.#ms = ms
+    this.#isGiven = true
+  }
+
+  /** True if ownership outlasts a ring without a majority, because this node may only have been removed as slow. */
+  get coversRemovals(): boolean {
+    this.#refresh()
+    return this.#coversRemovals
+  }
+
+  /** A failed read is repeated after a tick. */
+  #refresh(): void {
+    if (!this.#isGiven && this.#cluster.context.timers.now() - this.#readAt >= REREAD_MS) {
+      this.read().catch(() => {
+        this.#readAt = this.#cluster.context.timers.now() - REREAD_MS + TICK_MS
+      })
+    }
+  }
+
+  /** After this many seconds without a commit, calls fail. A membership change alone must not take that long. */
+  get callSeconds(): number {
+    return Math.ceil(Math.max(CALL_TIMEOUT_MS, this.ms) / 1000)
+  }
+
+  /** The longest lease that a holder may have now. Rejects if that is unknown: a guess could be too short. */
+  async read(): Promise<number> {
+    this.#readAt = this.#cluster.context.timers.now()
+    this.#isGiven = false
+    const [changeMs, removes] = await Promise.all([
+      readRingChangeMs(this.#cluster),
+      readRemovesSlowNodes(this.#cluster),
+    ])
+    this.#coversRemovals = removes
+    const before = this.#ms
+    const now = this.#cluster.context.timers.now()
+    if (changeMs !== undefined || before === SLACK_MS) this.#ms = (changeMs ?? DEFAULT_RING_CHANGE_MS) + SLACK_MS
+    if (this.#ms < before) this.#former = { ms: before, until: now + REREAD_MS + before }
+    return Math.max(this.#ms, now < this.#former.until ? this.#former.ms : 0)
+  }
+}
+
+export interface LeaseHolder {
+  /** Resolves when a majority has heard from this node after the call. */
+  heartbeat(): Promise<unknown>
+  /** False if the process holds nothing, so that the heartbeats may stop. */
+  isNeeded(): boolean
+  /** The lease has expired, or has been renewed after that. */
+  changed(isValid: boolean): void
+}
+
+export class Lease {
+  isValid = true
+  readonly #length: LeaseLength
+  readonly #timers: Timers
+  readonly #holder: LeaseHolder
+  /** When the last confirmed request or heartbeat was sent. */
+  #confirmedAt = Number.NEGATIVE_INFINITY
+  /** The end of the grace period that extends the lease after the event loop was blocked. */
+  #graceUntil = Number.NEGATIVE_INFINITY
+  #unansweredTicks = 0
+  #renewing: Promise<void> | undefined
+  #timer: Timer | undefined
+
+  constructor(cluster: ClusterHandle, holder: LeaseHolder) {
+    this.#length = LeaseLength.of(cluster)
+    this.#timers = cluster.context.timers
+    this.#holder = holder
+  }
+
+  get lengthMs(): number {
+    return this.#length.ms
+  }
+
+  /** True if enough of the lease is left to outlast a membership change. */
+  get isFresh(): boolean {
+    return this.#timers.now() - this.#confirmedAt <= HEARTBEAT_MS + TICK_MS
+  }
+
+  get hasTimeLeft(): boolean {
+    return this.#timers.now() < this.end
+  }
+
+  /** When the lease ends, on the monotonic clock. */
+  get end(): number {
+    return this.#confirmedAt + this.#length.ms
+  }
+
+  /** Records that a majority confirmed the request or heartbeat sent at `sentAt`. */
+  confirm(sentAt: number): void {
+    this.#confirmedAt = Math.max(this.#confirmedAt, sentAt)
+    this.#unansweredTicks = 0
+    if (this.isValid || !this.hasTimeLeft) return
+    this.isValid = true
+    this.#holder.changed(true)
+  }
+
+  /** Sends a heartbeat, unless one is in flight. Rejects like a read. */
+  renew(): Promise<void> {
+    this.#renewing ??= this.#renew().finally(() => {
+      this.#renewing = undefined
+    })
+    return this.#renewing
+  }
+
+  async #renew(): Promise<void> {
+    const sentAt = this.#timers.now()
+    await this.#holder.heartbeat()
+    // rule: lease-runs-from-sending
+    this.confirm(sentAt)
+  }
+
+  /** Keeps the lease from now on, for as long as it is needed. */
+  keep(): void {
+    if (this.#timer !== undefined) return
+    const now = this.#timers.now()
+    const leftMs = Math.max(this.end, this.#graceUntil) - now
+    const delayMs = leftMs > 0 ? Math.min(TICK_MS, Math.ceil(leftMs)) : TICK_MS
+    this.#timer = this.#timers.after(delayMs, () => this.#tick(now + delayMs)).unref()
+  }
+
+  async #tick(dueAt: number): Promise<void> {
+    // A reply may be waiting to be read.
+    if (!this.hasTimeLeft) await nextTurn()
+    this.#timer = undefined
+    if (!this.#holder.isNeeded()) return
+    const now = this.#timers.now()
+    const stallMs = Math.min(now - dueAt, this.#length.ms)
+    // The event loop was blocked, so the lease could not be renewed. Extend it long enough for a heartbeat to check it.
+    // rule: stall-extends-lease
+    if (stallMs > STALL_MS && this.#unansweredTicks < REPLY_TICKS) {
+      // If the process resumes before its lease ends, cap the extension: it must give up its locks before other nodes
+      // evict it.
+      const limit = now < this.end ? this.end + LEASE_MARGIN_MS / 2 : Number.POSITIVE_INFINITY
+      this.#graceUntil = Math.max(this.#graceUntil, Math.min(now + stallMs, limit))
+    }
+    if (this.#renewing !== undefined) this.#unansweredTicks++
+    // rule: holder-sends-heartbeats
+    if (now - this.#confirmedAt >= HEARTBEAT_MS) this.renew().catch(error => this.#refused(error))
+    this.keep()
+    this.#expireIfDue(now)
+  }
+
+  #refused(error: unknown): void {
+    // rule: minority-ends-grace
+    if (!(error instanceof NoQuorumError)) return
+    this.#graceUntil = Number.NEGATIVE_INFINITY
+    this.#expireIfDue(this.#timers.now())
+  }
+
+  #expireIfDue(now: number): void {
+    // rule: lease-expires
+    if (!this.isValid || now < Math.max(this.end, this.#graceUntil)) return
+    this.isValid = false
+    this.#holder.changed(false)
+  }
+}

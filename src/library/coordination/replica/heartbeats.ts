@@ -1,0 +1,91 @@
+// The heartbeats that renew the leases of a replica and its clients (../common/lease.ts). They usually need only the ring, so
+// state transfers and busy replicas cannot delay them. In: requests. Out: round trips in the group of replicas, and
+// reads of the log where those do not prove that the replica keeps what it owns.
+
+import { NoQuorumError } from '../../core/errors.js'
+import { syncReplica } from '../../replication/commands.js'
+import { majorityOf } from '../../replication/consensus/voters.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
+import type { LeaseLength } from '../common/lease.js'
+import type { Evictor } from './evictor.js'
+
+/** A replica that may have been evicted refuses a heartbeat if it cannot read the log within this time. */
+const CATCH_UP_MS = 250
+
+export class Heartbeats {
+  readonly #driver: ReplicaDriver<unknown>
+  readonly #evictor: Evictor
+  readonly #lease: LeaseLength
+  readonly #followsQuorum: boolean
+  /** The heartbeat that has not been sent yet, which all callers share. */
+  #next: Promise<void> | undefined
+  #last: Promise<unknown> = Promise.resolve()
+  /** When the last confirmed heartbeat was sent. */
+  #confirmedAt = Number.NEGATIVE_INFINITY
+  /** The evictor's `minorityCount` before the last read of the log. */
+  #syncedCount = 0
+
+  constructor(driver: ReplicaDriver<unknown>, evictor: Evictor, lease: LeaseLength, followsQuorum: boolean) {
+    this.#driver = driver
+    this.#evictor = evictor
+    this.#lease = lease
+    this.#followsQuorum = followsQuorum
+  }
+
+  /** Resolves when a majority has heard from this node after the call. */
+  send(): Promise<void> {
+    if (this.#next === undefined) {
+      this.#next = this.#last.then(() => this.#send())
+      this.#last = this.#next.catch(() => {})
+    }
+    return this.#next
+  }
+
+  /** Call it when the replica's state changes, so that a later heartbeat need not wait for the log. */
+  review(): void {
+    if (this.#driver.algorithm.state === 'active' && this.#wasRemoved) this.#sync().catch(() => {})
+  }
+
+  get #wasRemoved(): boolean {
+    return this.#lease.coversRemovals && this.#evictor.minorityCount !== this.#syncedCount
+  }
+
+  async #send(): Promise<void> {
+    this.#next = undefined
+    const { presence, timers } = this.#driver
+    const { minorityCount } = this.#evictor
+    const ring = presence.nodes
+    const sentAt = timers.now()
+    // A node delivers its own message at once, so only a second round trip proves that the token has visited all other
+    // nodes.
+    const hasReturned = (await presence.roundTrip()) && (await presence.roundTrip())
+    const { voters = [] } = this.#driver.algorithm
+    const present = voters.filter(voter => presence.nodes.includes(voter)).length
+    if (!hasReturned || present < majorityOf(voters)) throw new NoQuorumError(present, majorityOf(voters))
+    const isSameRing = ring === presence.nodes && minorityCount === this.#evictor.minorityCount
+    // rule: return-within-lease-needs-no-log
+    const isInTime = isSameRing && timers.now() < this.#confirmedAt + this.#lease.ms
+    // Only the log shows whether this replica was evicted while its node was away.
+    // rule: heartbeat-after-removal-reads-log
+    if (this.#wasRemoved && !isInTime && !(await this.#catchUp())) {
+      throw new NoQuorumError(present, majorityOf(voters), 'this node has not caught up since its removal')
+    }
+    // The absent voters may have the cluster's quorum, even if they are a minority.
+    // rule: follower-heartbeat-needs-quorum
+    if (this.#followsQuorum && present < voters.length) await syncReplica(this.#driver)
+    this.#confirmedAt = sentAt
+  }
+
+  #catchUp(): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      this.#driver.timers.after(CATCH_UP_MS, () => resolve(false)).unref()
+      this.#sync().then(() => resolve(true), reject)
+    })
+  }
+
+  async #sync(): Promise<void> {
+    const { minorityCount } = this.#evictor
+    await syncReplica(this.#driver)
+    this.#syncedCount = minorityCount
+  }
+}

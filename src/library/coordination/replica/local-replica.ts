@@ -1,0 +1,336 @@
+// The replica of a coordination service in this process: its voters, its directory and its driver. In: a state
+// machine, commands. Out: results, and the callbacks of the driver.
+
+import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import { NoQuorumError, QueueFullError } from '../../core/errors.js'
+import type { Member } from '../../core/events.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import type { Timer } from '../../core/timers.js'
+import { createAlgorithm } from '../../replication/algorithm.js'
+import {
+  readReplica,
+  relayCommand,
+  submitCommand,
+  submitWithCallbacks,
+  syncReplica,
+  WAITING_COMMANDS_MAX,
+} from '../../replication/commands.js'
+import type { StoredStateFacts } from '../../replication/consensus/context.js'
+import { V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
+import type { ReplicaState } from '../../replication/machine/types.js'
+import { LeaseLength } from '../common/lease.js'
+import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
+import { type ConnectedMachine, connectionCommand, directCommand, TIMED_LEVEL } from '../state/connections.js'
+import { withBackupPause } from './backup-pause.js'
+import { BATCHED_BYTES_MAX, CommandBatches } from './command-batches.js'
+import { Evictor } from './evictor.js'
+import { keepGrants } from './grant-keeper.js'
+import { Heartbeats } from './heartbeats.js'
+import { HostReports } from './host-reports.js'
+import { LevelHold } from './level-hold.js'
+import { logBlockedLevel } from './level-log.js'
+import { RingPauses } from './ring-pauses.js'
+import { storageOf } from './service-storage.js'
+import { followQuorum, type ServiceVoters, serviceVoters } from './service-voters.js'
+import { TimeKeeper } from './time-keeper.js'
+
+const RECOVERY_HINT = 'force a recovery (corosync-services --force-recovery, or cluster.forceRecovery())'
+/** The interval at which the lock service batches disk writes. Locks do not wait for the disk. */
+const LOCK_BATCH_MS = 50
+/** The minimum time that a read waits for other replicas to report the service time. */
+const SETTLE_SECONDS_MIN = 5
+
+/** True for services whose state belongs to running processes and is released when they exit. */
+export function isLockService(service: string): boolean {
+  return service === 'locks' || service === 'sa locks'
+}
+
+/** The limit of pending commands of this process. A coordination server lifts it, and limits each client instead. */
+export function commandLimitOf(cluster: ClusterHandle): { max: number } {
+  return cluster.context.feature('command limit', () => ({ max: WAITING_COMMANDS_MAX }))
+}
+
+export interface LocalReplicaOptions
+  extends Required<Pick<ReplicaDriverOptions<unknown>, 'onChange' | 'onEnd' | 'onLost' | 'isInUse'>> {
+  readonly service: string
+  readonly machine: ConnectedMachine<unknown>
+  /** Returns true while commands are committed on this node and the service has not been stopped. */
+  readonly isActive: () => boolean
+  /** Returns true while a service of this process has writes on disk that the other nodes have not accepted. */
+  readonly mayBeOfOtherCluster: () => boolean
+  /** Reports whether the start now waits for the daemon, or for the directory. */
+  readonly awaitsDaemon: (isWaiting: boolean) => void
+}
+
+export class LocalReplica<Result> implements ServiceBackend<Result> {
+  readonly driver: ReplicaDriver<unknown>
+  readonly #machine: ConnectedMachine<unknown>
+  /** Keeps the replicated service time. Undefined for a service that does not use one. */
+  readonly #time: TimeKeeper | undefined
+  readonly #lease: LeaseLength
+  readonly #hasLeases: boolean
+  readonly #limit: { readonly max: number }
+  readonly #batches: CommandBatches
+  readonly #evictor: Evictor | undefined
+  readonly #heartbeats: Heartbeats | undefined
+  /** Commands that wait for the feature level or for the clock. */
+  #waiting = 0
+
+  /** Resolves when the join is delivered. The state may arrive later. */
+  static async start<Result>(
+    cluster: ClusterHandle,
+    {
+      service,
+      machine,
+      isActive,
+      mayBeOfOtherCluster,
+      awaitsDaemon,
+      onChange,
+      onEnd,
+      ...callbacks
+    }: LocalReplicaOptions,
+  ): Promise<LocalReplica<Result>> {
+    const group = `${SHARED_GROUP_PREFIX}${service}`
+    awaitsDaemon(true)
+    const voters = await serviceVoters(cluster, service)
+    const hold = await LevelHold.of(cluster)
+    const commitsInMemory = isLockService(service)
+    const storage = storageOf(cluster)
+    await storage.findHost()
+    awaitsDaemon(false)
+    const directory = await storage.open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0)
+    const readFacts = (): Promise<StoredStateFacts> => storage.factsOf(service, directory !== undefined)
+    const hosts = new HostReports(cluster, await readFacts(), async () => {
+      await storage.findHost()
+      return readFacts()
+    })
+    awaitsDaemon(true)
+    const { isBookkeeping, ...paused } = withBackupPause(machine, isActive)
+    const lease = LeaseLength.of(cluster)
+    const keepsAbsentOwners = (): boolean =>
+      machine.keepsAbsentOwners &&
+      (!machine.hasOwnLeases || (lease.coversRemovals && machine.level >= V0_2_LEVEL && !voters.canSplit))
+    const stallSeconds = (): number => lease.callSeconds
+    let replica: LocalReplica<Result> | undefined
+    const running = (): readonly Member[] | undefined => replica?.driver.presence.members
+    const { followsQuorum, majorityUpToLevel } = voters
+    const setup = {
+      // Mark bookkeeping commands only if both sides of a partition can continue. Otherwise every acknowledged command
+      // must survive a merge.
+      machine: voters.canSplit ? { ...paused, isBookkeeping } : paused,
+      quorum: 'majority',
+      configured: voters.configured,
+      directory,
+      service: {
+        commitsInMemory,
+        followsQuorum,
+        pauses: followsQuorum ? RingPauses.of(cluster) : undefined,
+        majorityUpToLevel,
+        maxLevel: () => hold.level,
+        keepsAbsentOwners,
+        stallSeconds,
+        running,
+        hosts,
+        mayBeOfOtherCluster,
+      },
+      recoveryHint: RECOVERY_HINT,
+    } as const
+    let unfollow = (): void => {}
+    try {
+      const driver: ReplicaDriver<unknown> = new ReplicaDriver(cluster, group, {
+        ...callbacks,
+        create: output => createAlgorithm(cluster, setup, output),
+        commitsInMemory,
+        survivesOverflow: true,
+        mayDelayElection: () => lease.coversRemovals && !followsQuorum && !callbacks.isInUse(),
+        get quorumTimeoutMs(): number | undefined {
+          return lease.coversRemovals ? lease.callSeconds * 1000 : undefined
+        },
+        onChange: (state, members) => {
+          hosts.refresh(driver)
+          storage.noteDurability(driver)
+          onChange(state, members)
+          if (replica !== undefined) replica.#review()
+        },
+        // A replica that was already blocked may now be partitioned, too.
+        onRing: () => {
+          hosts.refresh(driver)
+          const { state, members } = driver.algorithm
+          if (state === 'readonly' || state === 'waiting') onChange(state, members)
+        },
+        directory,
+        path: directory?.path,
+        onEnd: error => {
+          unfollow()
+          onEnd(error)
+        },
+      })
+      replica = new LocalReplica(cluster, service, machine, driver, voters)
+      unfollow = await followQuorum(cluster, driver, voters)
+      await driver.join()
+      keepGrants(cluster, machine.gate, driver, replica.#time?.wallClocks)
+      logBlockedLevel(cluster, driver)
+      return replica
+    } catch (error) {
+      unfollow()
+      await directory?.close()
+      throw error
+    }
+  }
+
+  private constructor(
+    cluster: ClusterHandle,
+    service: string,
+    machine: ConnectedMachine<unknown>,
+    driver: ReplicaDriver<unknown>,
+    voters: ServiceVoters,
+  ) {
+    this.driver = driver
+    this.#machine = machine
+    this.#lease = LeaseLength.of(cluster)
+    this.#hasLeases = isLockService(service) || service === 'queues'
+    this.#limit = commandLimitOf(cluster)
+    this.#batches = new CommandBatches((batch, resolve, reject) => {
+      // The service time is still known: it was when the commands were batched, in this same turn of the event loop.
+      submitWithCallbacks(driver, this.#time!.stamp(batch, this.#time!.clock.lowerBound()), resolve, reject)
+    })
+    const self = { nodeId: cluster.nodeId, pid: process.pid }
+    const configured = (): readonly number[] | undefined => voters.configured.lists?.voters
+    const warn = (message: string): void => cluster.context.log('warning', message)
+    if (machine.isTimed) this.#time = new TimeKeeper({ machine, driver, self, configured, warn })
+    if (machine.keepsAbsentOwners) this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command))
+    this.#heartbeats = this.#evictor && new Heartbeats(driver, this.#evictor, this.#lease, voters.followsQuorum)
+  }
+
+  #review(): void {
+    this.#time?.review()
+    this.#evictor?.review()
+    if (this.#hasLeases) this.#heartbeats?.review()
+  }
+
+  /** True if this process keeps its locks and jobs although its replica is not active, until its lease expires. */
+  get keepsOwnership(): boolean {
+    const { control, state } = this.driver.algorithm
+    if (this.#evictor === undefined || this.#machine.level < TIMED_LEVEL || state === 'closed') return false
+    // rule: removal-keeps-ownership
+    if (this.#lease.coversRemovals || this.#machine.hasOwnLeases) return true
+    // rule: partition-ends-ownership
+    return control?.isPartitioned === false
+  }
+
+  now(): number | undefined {
+    return this.#time?.clock.now()
+  }
+
+  get state(): ReplicaState {
+    return this.driver.algorithm.state
+  }
+
+  get identity(): StateIdentity | undefined {
+    const { stateId, isDurable } = this.driver.status
+    return stateId === undefined ? undefined : { stateId, isDurable, isUsed: this.driver.algorithm.index > 0 }
+  }
+
+  submit(command: CommandSource, placed?: () => void, connection?: number): Promise<Result> {
+    const { algorithm, relayedCommands, isClosed } = this.driver
+    const pending = algorithm.pending - relayedCommands + this.#batches.hiddenCommands
+    const { max } = this.#limit
+    if (this.#waiting >= max || (pending >= max && !isClosed)) {
+      return Promise.reject(new QueueFullError(`${max} commands`))
+    }
+    const send = (): Promise<unknown> => {
+      const own = typeof command === 'function' ? command(this.#machine.level) : command
+      if (connection !== undefined)
+        return relayCommand(this.driver, this.#nextEntry(connectionCommand(connection, 0, own)))
+      if (pending > 0 && placed === undefined && own.length <= BATCHED_BYTES_MAX && this.#canBatch) {
+        return this.#batches.add(own)
+      }
+      return submitCommand(this.driver, this.#nextEntry(directCommand(own)), placed, max)
+    }
+    // The cast is safe: only the command that reports a closed connection has no result.
+    return this.#whenReady(send) as Promise<Result>
+  }
+
+  /** Submits a command of ../state/connections.ts that does not count against the limit of this process. */
+  relay(command: Uint8Array): Promise<unknown> {
+    return this.#whenReady(() => relayCommand(this.driver, this.#nextEntry(command)))
+  }
+
+  get #canBatch(): boolean {
+    return this.#machine.level >= TIMED_LEVEL && this.#time?.clock.isKnown === true
+  }
+
+  /** Stamps a command that the caller submits at once. */
+  #nextEntry(command: Uint8Array): Uint8Array {
+    // rule: batch-is-not-overtaken
+    this.#batches.flush()
+    return this.#time?.stamp(command) ?? command
+  }
+
+  #whenReady(send: () => Promise<unknown>): Promise<unknown> {
+    const time = this.#time
+    // No command may overtake those that wait.
+    if (time !== undefined && (this.#waiting > 0 || !time.isReady)) return this.#afterSettling(time, send)
+    try {
+      return send()
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  async #afterSettling(time: TimeKeeper, send: () => Promise<unknown>): Promise<unknown> {
+    this.#waiting++
+    try {
+      // Each step of the synchronization has its own timeout, so a brief majority would double the wait.
+      await this.#settleWithin(time, this.#lease.callSeconds, () => this.driver.algorithm.obstacle !== undefined)
+    } catch (error) {
+      // The error belongs to the clock synchronization, not to this command, which has not been sent.
+      if (this.driver.isClosed) throw this.driver.closeError('no')
+      throw this.#noQuorum(error as Error)
+    } finally {
+      this.#waiting--
+    }
+    return send()
+  }
+
+  #noQuorum(cause: Error): NoQuorumError {
+    if (cause instanceof NoQuorumError) return cause
+    return new NoQuorumError(0, 0, this.driver.algorithm.obstacle?.text ?? 'the other replicas have not replied')
+  }
+
+  heartbeat(): Promise<void> {
+    if (this.#heartbeats === undefined || this.#machine.level < TIMED_LEVEL) return syncReplica(this.driver)
+    return this.#heartbeats.send()
+  }
+
+  async sync(): Promise<void> {
+    const time = this.#time
+    const calledAt = this.driver.timers.now()
+    // Waiting commands are submitted before the read.
+    if (time !== undefined && this.#waiting > 0) await this.#settleWithin(time)
+    this.#batches.flush()
+    // A client renews its lease by reading until it learns of level 3, so the other replicas must see such reads.
+    await (this.#hasLeases ? syncReplica : readReplica)(this.driver)
+    if (time === undefined || time.isReady || this.driver.algorithm.index === 0) return
+    await this.#settleWithin(time, this.#lease.callSeconds - (this.driver.timers.now() - calledAt) / 1000)
+  }
+
+  /** Waits for the service clock. Fails after `seconds`, not counting time in which the event loop is blocked. */
+  #settleWithin(time: TimeKeeper, seconds = Number.POSITIVE_INFINITY, mayFail = (): boolean => true): Promise<void> {
+    return new Promise((resolve, reject) => {
+      let timer: Timer | undefined
+      const fail = (error: Error): void =>
+        reject(this.driver.isClosed ? this.driver.closeError() : this.#noQuorum(error))
+      const count = (left: number): void => {
+        if (left <= 0 && mayFail()) fail(new Error('timed out'))
+        else timer = this.driver.timers.after(1000, () => count(left - 1)).unref()
+      }
+      count(Math.max(seconds, SETTLE_SECONDS_MIN))
+      time
+        .settle()
+        .then(resolve, fail)
+        .finally(() => timer?.cancel())
+    })
+  }
+}

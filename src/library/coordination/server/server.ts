@@ -1,0 +1,376 @@
+// The coordination server: one replica of each service for all clients on this host. In: connections on a Unix socket.
+// Most clients send calls, which ../../calls/ executes. A replicating client instead gets a snapshot of one service, then
+// every command in order. The state outlives the clients; what a client holds is released when it disconnects.
+// ../../services/services.ts lists the services.
+
+import { randomInt } from 'node:crypto'
+import { chmodSync, chownSync, existsSync, rmSync, statSync } from 'node:fs'
+import { connect, createServer, type Server, type Socket } from 'node:net'
+import { dirname } from 'node:path'
+import { SenderLog } from '../../../base/log-rate-limit.js'
+import type { PeerCredentials } from '../../../base/sys/unix-socket.js'
+import { CallDispatcher } from '../../calls/dispatcher.js'
+import { CHUNK_OVERHEAD_BYTES, FrameReader } from '../../calls/frame-reader.js'
+import { MemoryBudget } from '../../calls/memory-budget.js'
+import { CALLS_QUERY } from '../../calls/messages.js'
+import type { CallTable } from '../../calls/session.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import type { ServerStatus } from '../client/server-requests.js'
+import {
+  CLIENT_FRAME_BYTES_MAX,
+  CLIENT_LEVELS,
+  type ClientFrame,
+  decodeFrame,
+  encodeFrame,
+  FINALIZE_QUERY,
+  SERVER_VERSION,
+  type ServerFrame,
+  STATUS_QUERY,
+} from '../common/server-frames.js'
+import { ClientFeed } from '../compat/client-feed.js'
+import type { AnyServiceReplica } from '../service/service-replica.js'
+import { FIRST_CONNECTION } from '../state/connections.js'
+import { credentialsOfSocket } from './server-access.js'
+import { serveSnapshots } from './server-backup.js'
+
+/** The first connection number is chosen from the lower half of the range, so that the counter has room to grow. */
+const CONNECTION_STARTS = 2 ** 30
+/** The interval at which a client that waits for the state is sent the reason for the delay. */
+const BLOCKED_MS = 250
+/** With this many commands or bytes in flight, the server stops reading from that client. */
+const COMMANDS_AHEAD = 4096
+const BYTES_AHEAD = 16 << 20
+/** The memory for all requests, handles and unread replies. It has room for several requests of the largest size. */
+const HELD_BYTES_MAX = 2 ** 30
+/** A process that leaks connections must not use up the server's file descriptors. */
+const PROCESS_CONNECTIONS_MAX = 1024
+
+/** Starts a service and returns its replica. Undefined for an unknown name. */
+export type OpenService = (service: string) => Promise<AnyServiceReplica | undefined>
+
+export interface CoordinationServerOptions {
+  readonly path: string
+  /** The permissions of the socket. */
+  readonly mode: number
+  /** The group of the socket. The default is that of this process. */
+  readonly gid?: number | undefined
+  /** Rejects if the client may not use the service. Without it, the permissions of the socket alone decide. */
+  readonly authorize?: (socket: Socket, service: string) => Promise<void>
+  readonly replicaOf: OpenService
+  /** The calls of the call protocol, and the cluster on which they run. Without it, clients can only replicate. */
+  readonly calls?: { readonly cluster: ClusterHandle; readonly table: CallTable }
+  readonly status?: () => Promise<ServerStatus>
+  /** Finalizes an upgrade, and resolves with the services that have switched. */
+  readonly finalize?: () => Promise<readonly string[]>
+  /** The server sends no updates to a client with more unread bytes than this, until the client has read them. */
+  readonly unreadBytesMax?: number
+  /** Returns a client's credentials. Defaults to querying the kernel. */
+  readonly credentialsOf?: (socket: Socket) => PeerCredentials
+  readonly heldBytesMax?: number
+  readonly processConnectionsMax?: number
+  readonly log: (line: string) => void
+}
+
+/** The limits that all clients of a server share. */
+interface SharedLimits {
+  readonly budget: MemoryBudget
+  logDrop(reason: string): void
+}
+
+export class CoordinationServer {
+  readonly #options: CoordinationServerOptions
+  readonly #server: Server
+  readonly #clients = new Set<ServedClient>()
+  readonly #limits: SharedLimits
+  readonly #connectionsByPid = new Map<number, number>()
+  /** Starts at a random number, so that the clients of two servers on one host get different owner ids. */
+  #lastConnection = randomInt(FIRST_CONNECTION, FIRST_CONNECTION + CONNECTION_STARTS)
+
+  constructor(options: CoordinationServerOptions) {
+    this.#options = options
+    this.#server = createServer(socket => this.#accept(socket))
+    const drops = new SenderLog((_level, _tag, line) => options.log(line), 'warning', 'MAIN')
+    this.#limits = {
+      budget: new MemoryBudget(options.heldBytesMax ?? HELD_BYTES_MAX, this.#clients),
+      logDrop: reason => {
+        const now = performance.now()
+        const line = drops.of(now, reason.replace(/\d+/g, ''))
+        if (line.ready(now)) line.write(now, `A client was disconnected: ${reason}.`)
+      },
+    }
+  }
+
+  /** Resolves when clients can connect. Rejects if another server listens on the socket. */
+  async listen(): Promise<void> {
+    const { path, mode, gid } = this.#options
+    // For a missing directory, `listen` would report a misleading EACCES.
+    if (!existsSync(dirname(path))) throw new Error(`there is no folder ${dirname(path)}`)
+    // A server that was killed leaves its socket behind.
+    if (existsSync(path) && !(await isServed(path))) rmSync(path)
+    await new Promise<void>((resolve, reject) => {
+      // The listener stays, because a failed `accept` must not terminate the server.
+      this.#server.on('error', reject)
+      this.#server.listen(path, resolve)
+    })
+    try {
+      if (gid !== undefined) chownSync(path, -1, gid)
+      chmodSync(path, mode)
+    } catch (error) {
+      await this.close()
+      throw new Error(`cannot set the socket's group and mode: ${(error as Error).message}`, { cause: error })
+    }
+  }
+
+  async close(): Promise<void> {
+    for (const client of this.#clients) client.end()
+    await new Promise(resolve => this.#server.close(resolve))
+  }
+
+  #accept(socket: Socket): void {
+    const client = new ServedClient(socket, ++this.#lastConnection, this.#options, this.#limits)
+    this.#clients.add(client)
+    socket.on('close', () => this.#clients.delete(client))
+    if (this.#options.calls !== undefined) this.#limitConnections(socket, client)
+  }
+
+  #limitConnections(socket: Socket, client: ServedClient): void {
+    const { pid } = (this.#options.credentialsOf ?? credentialsOfSocket)(socket)
+    // All processes outside the server's pid namespace appear as 0.
+    if (pid === 0) return
+    const add = (change: number): number => {
+      const count = (this.#connectionsByPid.get(pid) ?? 0) + change
+      if (count === 0) this.#connectionsByPid.delete(pid)
+      else this.#connectionsByPid.set(pid, count)
+      return count
+    }
+    socket.on('close', () => add(-1))
+    const limit = this.#options.processConnectionsMax ?? PROCESS_CONNECTIONS_MAX
+    if (add(1) > limit) client.drop(`process ${pid} already has ${limit} connections`)
+  }
+}
+
+/**
+ * True if a server listens on `path`. Also true for a busy server and for a file that is not a socket, so that neither
+ * is removed.
+ */
+export function isServed(path: string): Promise<boolean> {
+  return new Promise(resolve => {
+    const socket = connect(path, () => {
+      socket.destroy()
+      resolve(true)
+    })
+    socket.on('error', ({ code }: NodeJS.ErrnoException) =>
+      resolve(code !== 'ECONNREFUSED' || !statSync(path, { throwIfNoEntry: false })?.isSocket()),
+    )
+  })
+}
+
+/** The connection of one client. It serves calls, or replicates one service. */
+class ServedClient {
+  readonly #socket: Socket
+  readonly #connection: number
+  readonly #options: CoordinationServerOptions
+  readonly #limits: SharedLimits
+  readonly #frames = new FrameReader(CLIENT_FRAME_BYTES_MAX)
+  #replica: AnyServiceReplica | undefined
+  #feed: ClientFeed | undefined
+  #calls: CallDispatcher | undefined
+  #isOpening = false
+  /** The client's commands that are not committed yet. */
+  #commands = 0
+  #commandBytes = 0
+
+  constructor(socket: Socket, connection: number, options: CoordinationServerOptions, limits: SharedLimits) {
+    this.#limits = limits
+    this.#socket = socket
+    this.#connection = connection
+    this.#options = options
+    socket.on('data', chunk => this.#take(chunk))
+    socket.on('error', () => {})
+    socket.on('close', () => this.#feed && this.#replica?.clients.remove(this.#feed, connection))
+  }
+
+  end(): void {
+    this.#socket.destroy()
+  }
+
+  get heldBytes(): number {
+    return this.#socket.destroyed ? 0 : this.#frames.bufferedBytes + (this.#calls?.heldBytes ?? 0)
+  }
+
+  #take(chunk: Uint8Array): void {
+    this.#frames.add(chunk)
+    this.#limits.budget.grew(chunk.length + CHUNK_OVERHEAD_BYTES)
+    try {
+      while (this.#calls === undefined && !this.#socket.destroyed) {
+        const bytes = this.#frames.next()
+        if (bytes === undefined) return
+        this.#handle(decodeFrame(bytes) as ClientFrame | undefined)
+      }
+    } catch (error) {
+      this.drop((error as Error).message)
+    }
+    this.#calls?.read()
+  }
+
+  drop(reason: string): void {
+    this.#limits.logDrop(reason)
+    this.#calls?.refuse(reason)
+    this.#socket.destroy()
+  }
+
+  #handle(frame: ClientFrame | undefined): void {
+    if (frame?.kind === 'open' && frame.service === STATUS_QUERY) this.#reportStatus()
+    else if (frame?.kind === 'open' && frame.service === FINALIZE_QUERY) this.#finalize()
+    else if (frame?.kind === 'open') this.#open(frame)
+    else if (frame?.kind === 'begin') this.#begin(frame)
+    else if (frame?.kind === 'backup') serveSnapshots(this.#socket, frame.services, name => this.#serviceOf(name))
+    else if (this.#replica === undefined || frame === undefined) this.drop('it sent an invalid request')
+    else if (frame.kind === 'submit') {
+      this.#submit(this.#replica, frame)
+    } else if (frame.kind === 'sync' || frame.kind === 'heartbeat') {
+      this.#feed?.sendIdentityUntilDurable()
+      const { number } = frame
+      this.#replica[frame.kind]().then(
+        () => this.#feed?.synced(number),
+        error => this.#fail(number, error),
+      )
+    }
+  }
+
+  async #reportStatus(): Promise<void> {
+    try {
+      const status = await this.#options.status?.()
+      if (status === undefined) throw new Error('this server reports no status')
+      this.#send({ kind: 'status', json: JSON.stringify(status) })
+    } catch (error) {
+      this.#fail(0, error as Error)
+    }
+    this.#socket.end()
+  }
+
+  async #finalize(): Promise<void> {
+    if (this.#isOpening) return this.drop('it sent a second request on one connection')
+    this.#isOpening = true
+    try {
+      // A finalize changes all services, so it needs access to the most restricted one.
+      await this.#options.authorize?.(this.#socket, 'amf')
+      const services = await this.#options.finalize?.()
+      if (services === undefined) throw new Error('this server cannot finalize an upgrade')
+      this.#send({ kind: 'finalized', services })
+    } catch (error) {
+      this.#fail(0, error as Error)
+    }
+    this.#socket.end()
+  }
+
+  /** Handles a request for forced recovery. The service may have no state yet, so this cannot wait for `open`. */
+  async #begin({ service }: ClientFrame & { kind: 'begin' }): Promise<void> {
+    try {
+      const replica = await this.#serviceOf(service)
+      this.#send({ kind: 'begun', isNeeded: await replica.forceQuorum() })
+    } catch (error) {
+      this.#fail(0, error as Error)
+    }
+    this.#socket.end()
+  }
+
+  /**
+   * Authorizes the client and returns the replica of a service. Every request for a replica goes through this method.
+   */
+  async #serviceOf(name: string): Promise<AnyServiceReplica> {
+    await this.#options.authorize?.(this.#socket, name)
+    const replica = await this.#options.replicaOf(name)
+    if (replica === undefined) throw new Error(`there is no service '${name}'`)
+    return replica
+  }
+
+  async #submit(replica: AnyServiceReplica, { number, command }: ClientFrame & { kind: 'submit' }): Promise<void> {
+    this.#feed?.sendIdentityUntilDurable()
+    this.#count(1, command.length)
+    try {
+      await replica.clients.submit(this.#connection, number, command)
+    } catch (error) {
+      // If the state machine threw, the client's copy has already thrown the same error.
+      this.#fail(number, error as Error)
+    }
+    this.#count(-1, -command.length)
+  }
+
+  #count(commands: number, bytes: number): void {
+    this.#commands += commands
+    this.#commandBytes += bytes
+    const isAhead = this.#commands >= COMMANDS_AHEAD || this.#commandBytes >= BYTES_AHEAD || this.#feed?.isBehind
+    if (isAhead && !this.#socket.isPaused()) this.#socket.pause()
+    else if (!isAhead && this.#socket.isPaused()) this.#socket.resume()
+  }
+
+  async #open({ version, service }: ClientFrame & { kind: 'open' }): Promise<void> {
+    if (version !== SERVER_VERSION) {
+      const reason = `it uses protocol version ${version}, but the server uses version ${SERVER_VERSION}`
+      this.#fail(0, new Error(`the coordination server refused this client: ${reason}`))
+      this.drop(reason)
+      return
+    }
+    if (this.#isOpening) {
+      this.drop('it requested a second service on one connection')
+      return
+    }
+    this.#isOpening = true
+    try {
+      const { calls } = this.#options
+      if (service === CALLS_QUERY && calls !== undefined) {
+        this.#calls = new CallDispatcher({
+          ...calls,
+          socket: this.#socket,
+          frames: this.#frames,
+          peer: (this.#options.credentialsOf ?? credentialsOfSocket)(this.#socket),
+          connection: this.#connection,
+          authorize: async name => this.#options.authorize?.(this.#socket, name),
+          grew: bytes => this.#limits.budget.grew(bytes),
+          drop: reason => this.drop(reason),
+        })
+        return
+      }
+      const suffix = CLIENT_LEVELS.find(each => service.endsWith(`?${each}`))
+      const replica = await this.#serviceOf(suffix === undefined ? service : service.slice(0, service.lastIndexOf('?')))
+      await this.#awaitState(replica, suffix === undefined)
+      if (this.#socket.destroyed) return
+      this.#replica = replica
+      const self = { nodeId: replica.self.nodeId, pid: this.#connection }
+      const { unreadBytesMax } = this.#options
+      this.#feed = new ClientFeed({
+        socket: this.#socket,
+        replica,
+        self,
+        level: suffix ?? 1,
+        unreadBytesMax,
+        onBehind: () => this.#count(0, 0),
+      })
+      replica.clients.add(this.#feed)
+    } catch (error) {
+      this.#fail(0, error as Error)
+      this.#socket.end()
+    }
+  }
+
+  async #awaitState(replica: AnyServiceReplica, isLegacy: boolean): Promise<void> {
+    const explain = (): void =>
+      this.#send({ kind: 'blocked', keepsOwnership: false, reason: replica.blockingReason ?? '' })
+    const timer = isLegacy ? undefined : setInterval(explain, BLOCKED_MS)
+    try {
+      await replica.open()
+    } finally {
+      clearInterval(timer)
+    }
+  }
+
+  #fail(number: number, error: Error): void {
+    this.#send({ kind: 'failed', number, error })
+  }
+
+  #send(frame: ServerFrame): void {
+    if (this.#feed !== undefined) this.#feed.reply(frame)
+    else if (this.#socket.writable) this.#socket.write(encodeFrame(frame))
+  }
+}

@@ -1,0 +1,68 @@
+// Backups of the coordination services: `backup` of a cluster. In: a running cluster and a path. Out: one file
+// (../backup/file.ts). This module finds the services and their replicas, which are in this process or in the
+// coordination server.
+
+import { CsError } from '../../base/cs-errors.js'
+import { writeBackupFile } from '../backup/file.js'
+import { checkBackupPath } from '../backup/file-system.js'
+import { clock, dateOf } from '../coordination/common/clock.js'
+import { isServiceConfigured } from '../coordination/replica/service-voters.js'
+import { snapshotsFromServer } from '../coordination/server/server-backup.js'
+import { type ServiceSnapshot, snapshotServices } from '../coordination/service/backup-snapshots.js'
+import type { AnyServiceReplica } from '../coordination/service/service-replica.js'
+import { ClusterError } from '../core/errors.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { runningServices, SERVICE_NAMES, serviceReplica } from './services.js'
+
+export interface BackupInfo {
+  readonly takenAt: Date
+  /** The size of the backup file, in bytes. */
+  readonly bytes: number
+  /** The names of the services in the file. */
+  readonly services: readonly string[]
+}
+
+/** See `backup` of `Cluster`. */
+export async function takeBackup(cluster: ClusterHandle, path: string): Promise<BackupInfo> {
+  checkBackupPath(path)
+  const { takenAt, snapshots, bytes } = await writeBackupFile(path, async () => ({
+    snapshots: await snapshotsOf(cluster),
+    takenAt: clock(),
+  }))
+  return { takenAt: dateOf(takenAt), bytes, services: snapshots.map(({ service }) => service) }
+}
+
+async function snapshotsOf(cluster: ClusterHandle): Promise<readonly ServiceSnapshot[]> {
+  const all: string[] = []
+  for (const name of SERVICE_NAMES) if (await isServiceConfigured(cluster, name)) all.push(name)
+  const { serverSocket } = cluster.context
+  const served = serverSocket === undefined ? undefined : await snapshotsFromServer(serverSocket, all)
+  if (served !== undefined) return served
+  if (cluster.engine !== 'daemon') return snapshotServices(await replicasOf(cluster, all))
+  return snapshotsOfUsed(cluster, all)
+}
+
+/**
+ * Without a coordination server, clients of a daemon hold replicas only of the services that they use. Unused services
+ * could not start, so the backup covers only those that are running.
+ */
+async function snapshotsOfUsed(cluster: ClusterHandle, all: readonly string[]): Promise<readonly ServiceSnapshot[]> {
+  let wanted = await runningServices(cluster)
+  if (wanted.length === 0) {
+    const reason = 'no coordination server is running, and no client holds a replica'
+    throw new ClusterError(CsError.NOT_EXIST, `there is no state to back up: ${reason}`)
+  }
+  for (;;) {
+    const replicas = await replicasOf(cluster, wanted)
+    const snapshots = await snapshotServices(replicas)
+    // A service may have started meanwhile. Servers with directories hold all services, but may still be loading some.
+    const isDurable = [...replicas.values()].some(({ driver }) => driver?.status.isDurable)
+    const missing = (isDurable ? all : await runningServices(cluster)).filter(service => !replicas.has(service))
+    if (missing.length === 0) return snapshots
+    wanted = [...wanted, ...missing]
+  }
+}
+
+async function replicasOf(cluster: ClusterHandle, names: readonly string[]): Promise<Map<string, AnyServiceReplica>> {
+  return new Map(await Promise.all(names.map(async name => [name, (await serviceReplica(cluster, name))!] as const)))
+}

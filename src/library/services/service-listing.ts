@@ -1,0 +1,162 @@
+// Lists the objects of one coordination service, for inspection. The coordination server does it if there is one, so
+// that the caller does not load the state. Without a majority, the listing is that of this node's last state.
+
+import type { CallTable } from '../calls/session.js'
+import { defineCall } from '../coordination/calls/define.js'
+import { longResult } from '../coordination/calls/long-results.js'
+import { ConnectionShare } from '../coordination/calls/share.js'
+import { ServerCaller, withDates } from '../coordination/client/server-caller.js'
+import type { ScanTurn } from '../coordination/common/event-sink.js'
+import { type LockInfo, lockInfosOf } from '../coordination/locks/api.js'
+import { LockKind, type LockTable } from '../coordination/locks/state.js'
+import type { MapTable } from '../coordination/maps/state.js'
+import { jobsOf, type QueueInfo, queueInfoOf } from '../coordination/queues/api.js'
+import type { QueueTable } from '../coordination/queues/state.js'
+import { checkWord } from '../core/arguments.js'
+import { NoQuorumError } from '../core/errors.js'
+import type { ClusterHandle } from '../core/handle.js'
+import type { CheckpointTable } from '../saforum/ckpt/state.js'
+import type { ChannelTable } from '../saforum/evt/state.js'
+import type { LckTable } from '../saforum/lck/state.js'
+import type { MsgTable } from '../saforum/msg/state.js'
+import {
+  type CheckpointInfo,
+  type EventChannelInfo,
+  type LockResourceInfo,
+  lockResourceInfosOf,
+  type MessageGroupInfo,
+  type MessageQueueInfo,
+  messageGroupInfosOf,
+  messageQueueInfosOf,
+} from './sa-overview.js'
+import { serviceReplica } from './services.js'
+
+/** While a listing waits for a majority, the server shows at this interval that it is not frozen. */
+const KEEPALIVE_MS = 1000
+
+export interface UncertainService {
+  readonly service: string
+  /** True if the overview has a possibly stale state of the service; false if it has none. */
+  readonly isKnown: boolean
+  readonly reason: string
+}
+
+/** Each service fills some of these lists. */
+export interface ServiceListing {
+  readonly locks?: readonly LockInfo[]
+  /** In each election, the holder is the leader and the waiters are candidates. */
+  readonly elections?: readonly LockInfo[]
+  readonly queues?: readonly (QueueInfo & { readonly name: string })[]
+  readonly maps?: readonly { readonly name: string; readonly entries: number }[]
+  /** The number of retained events of each channel. */
+  readonly events?: readonly { readonly name: string; readonly entries: number }[]
+  readonly checkpoints?: readonly CheckpointInfo[]
+  readonly lockResources?: readonly LockResourceInfo[]
+  readonly eventChannels?: readonly EventChannelInfo[]
+  readonly messageQueues?: readonly MessageQueueInfo[]
+  readonly messageGroups?: readonly MessageGroupInfo[]
+  /** The services whose current state this node does not know. */
+  readonly uncertain?: readonly UncertainService[]
+}
+
+function sizesOf(table: MapTable): NonNullable<ServiceListing['maps']> {
+  return table.names.map(name => ({ name, entries: table.entries(name).size }))
+}
+
+const LISTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) => ServiceListing>> = {
+  locks: (table: LockTable) => ({
+    locks: lockInfosOf(table, LockKind.LOCK),
+    elections: lockInfosOf(table, LockKind.ELECTION),
+  }),
+  queues: (table: QueueTable, cluster) => ({
+    queues: table.names.map(name => ({ name, ...queueInfoOf(table, name, jobsOf(cluster).serviceClock()) })),
+  }),
+  maps: (table: MapTable) => ({ maps: sizesOf(table) }),
+  events: (table: MapTable) => ({ events: sizesOf(table) }),
+  'sa checkpoints': (table: CheckpointTable) => ({ checkpoints: [...table.named()] }),
+  'sa locks': (table: LckTable) => ({ lockResources: lockResourceInfosOf(table) }),
+  'sa events': (table: ChannelTable) => ({ eventChannels: [...table.named()] }),
+  'sa messages': (table: MsgTable) => ({
+    messageQueues: messageQueueInfosOf(table),
+    messageGroups: messageGroupInfosOf(table),
+  }),
+}
+
+export const LISTED_SERVICES: readonly string[] = Object.keys(LISTERS)
+
+export async function listService(cluster: ClusterHandle, service: string): Promise<ServiceListing> {
+  const path = cluster.context.serverSocket
+  if (path === undefined) return listCopy(cluster, service)
+  const unknown = (error: unknown): ServiceListing => {
+    if (!(error instanceof NoQuorumError)) throw error
+    return { uncertain: [{ service, isKnown: false, reason: error.reason }] }
+  }
+  const server = new ServerCaller(cluster, path)
+  try {
+    await server.greet()
+    return await listOnServer(server, service)
+  } catch (error) {
+    if (server.absenceOf(error) === undefined) return unknown(error)
+    // A server may start at any moment.
+    const replica = (await serviceReplica(cluster, service))!
+    return replica
+      .query(
+        later => listOnServer(later, service),
+        () => listCopy(cluster, service),
+      )
+      .catch(unknown)
+  } finally {
+    server.client.close()
+  }
+}
+
+async function listOnServer(server: ServerCaller, service: string): Promise<ServiceListing> {
+  const result = await server.list<ServiceListing & { queueItems: QueueItem[] }>('service.list', { service })
+  const { queueItems, ...listing } = withDates(result)
+  for (const { queue, list, item } of queueItems) (listing.queues![queue]![list] as unknown as object[]).push(item)
+  return listing
+}
+
+async function listCopy(cluster: ClusterHandle, service: string, turn?: ScanTurn): Promise<ServiceListing> {
+  const replica = (await serviceReplica(cluster, service))!
+  const uncertain: UncertainService[] = []
+  const table = await replica.sync().catch(async error => {
+    if (!(error instanceof NoQuorumError)) throw error
+    const known = await replica.open().catch(() => undefined)
+    uncertain.push({ service, isKnown: known !== undefined, reason: error.reason })
+    return known
+  })
+  await turn?.()
+  return { ...(table && LISTERS[service]!(replica.checkCopy(table) as never, cluster)), uncertain }
+}
+
+/** A queue may have millions of jobs, so its items travel in a list of their own, which is sent in parts. */
+interface QueueItem {
+  /** The index in `queues`. */
+  readonly queue: number
+  readonly list: keyof QueueInfo
+  readonly item: object
+}
+
+function withQueueItems({ queues, ...others }: ServiceListing): Record<string, readonly object[]> {
+  const queueItems = (queues ?? []).flatMap(({ name: _, ...lists }, queue) =>
+    Object.entries(lists).flatMap(([list, items]) => items.map(item => ({ queue, list, item }))),
+  )
+  const empty: QueueInfo = { jobs: [], delayed: [], taken: [], dead: [], waiting: [] }
+  return { ...others, ...(queues && { queues: queues.map(({ name }) => ({ name, ...empty })) }), queueItems }
+}
+
+export const LISTING_CALLS: CallTable = defineCall<{ readonly service: string }>('service.list', {
+  required: { service: (name, value) => checkWord(name, value, LISTED_SERVICES) },
+  async run({ service }, { session }) {
+    const keepalive = setInterval(() => session.notify({ event: 'busy' }), KEEPALIVE_MS)
+    try {
+      return longResult(
+        session,
+        withQueueItems(await listCopy(session.cluster, service, ConnectionShare.of(session).turn)),
+      )
+    } finally {
+      clearInterval(keepalive)
+    }
+  },
+})

@@ -1,0 +1,163 @@
+// `joinCluster()`: starts an embedded node that gets its description from a running cluster, or from its state
+// directory after a restart. In: the address of a member, and the key. Out: a cluster handle. It never founds a
+// cluster.
+
+import { readFileSync } from 'node:fs'
+import { CsError } from '../../base/cs-errors.js'
+import { KEY_BYTES_MAX } from '../../engine/config/crypto.js'
+import { parseIp } from '../../engine/config/ip.js'
+import type { Cluster } from '../cluster/cluster.js'
+import { ArgumentError, checkBoolean, checkWhole } from '../core/arguments.js'
+import { ClusterError, EngineError, WaitTimeoutError } from '../core/errors.js'
+import { STRICT } from '../core/ignored-input.js'
+import { checkOptions, type OptionChecks } from '../core/options.js'
+import { WAIT_CHECKS } from '../core/wait-options.js'
+import { checkEncryption, ringKeyOf } from '../embedded/encryption.js'
+import { NotAMemberError } from '../membership/errors.js'
+import { localAddressTowards, requestJoin, type Welcome } from '../membership/join-request.js'
+import { type StoredNode, storedNodes } from '../membership/list-file.js'
+import { checkAddress, MEMBER_CHECKS, normalAddress } from '../membership/member-checks.js'
+import { compareLists, findNode, memberOf } from '../membership/node-list.js'
+import { launchNode, NODE_CHECKS, type StartOptions } from './start.js'
+
+const DEFAULT_PORT = 5405
+const WAIT_MS = 30_000
+/** A node with a stored list waits only this long for a member, because the cluster may need its vote to start. */
+const RESTART_WAIT_MS = 500
+
+export interface JoinClusterOptions extends Omit<StartOptions, 'config'> {
+  /** The address or host name of a running member, or several of which one must be running. */
+  readonly member: string | readonly string[]
+  /** The UDP port of the cluster. Default: the stored one, or 5405. */
+  readonly port?: number
+  /** Default: the id in `stateDir`, the id that is listed for `address`, or a new one. */
+  readonly nodeId?: number
+  /** The address or host name of this node. Default: the local address that reaches the member. */
+  readonly address?: string
+  readonly name?: string
+  /** If false, the node has no vote and holds no replica. It applies when the node is added. */
+  readonly sharedState?: boolean
+  /** Adds this node again if it was removed. Without it, a removed node gets NotAMemberError. */
+  readonly rejoin?: boolean
+  /** How long to wait for a member that admits this node (default: 30 000 ms). */
+  readonly waitMs?: number
+  /** Cancels that wait. */
+  readonly signal?: AbortSignal
+}
+
+const JOIN_CHECKS: OptionChecks<JoinClusterOptions> = {
+  ...NODE_CHECKS,
+  ...MEMBER_CHECKS,
+  ...WAIT_CHECKS,
+  member: checkMembers,
+  port: (name, value) => checkWhole(name, value, 1, 65535),
+  rejoin: checkBoolean,
+}
+
+function checkMembers(name: string, value: unknown): void {
+  const members: readonly unknown[] = Array.isArray(value) ? value : [value]
+  if (members.length === 0) throw new ArgumentError(`${name} is an empty array, but must have at least one address`)
+  for (const member of members) checkAddress(name, member)
+}
+
+/** Documented in lazy-start.ts. */
+export async function joinCluster(options: JoinClusterOptions): Promise<Cluster> {
+  checkOptions(options, JOIN_CHECKS, 'joinCluster', STRICT)
+  checkMembers('member', options.member)
+  const { member, port, nodeId, address, name, sharedState, rejoin, waitMs, signal, ...start } = options
+  const stored = findStored(options)
+  const welcome = await admission(options, stored)
+  const isStoredNewer = stored !== undefined && compareLists(stored.list.id, welcome.list.id) > 0
+  const { list } = isStoredNewer ? stored : welcome
+  const nodes = list.nodes.map(node => {
+    // A listed name stays in use: the others find this node by it.
+    const keepsName = address === undefined && parseIp(node.address) === undefined
+    return memberOf(node.nodeId !== welcome.nodeId || keepsName ? node : { ...node, address: welcome.address })
+  })
+  // In a container network, this node may have got the previous address of a peer.
+  const own = nodes.find(node => node.nodeId === welcome.nodeId)
+  const config = {
+    ...welcome.settings,
+    nodeId: welcome.nodeId,
+    nodes: nodes.filter(n => n === own || n.address !== own?.address),
+  }
+  return launchNode({ ...start, config }, { list, removedAt: stored?.removedAt }).catch(error => {
+    if (stored === undefined && error instanceof Error && !(error instanceof NotAMemberError)) {
+      const id = welcome.nodeId
+      error.message += ` (the cluster lists this node as node ${id}: join again, or call removeNode(${id}) on a member)`
+    }
+    throw error
+  })
+}
+
+async function admission(options: JoinClusterOptions, stored: StoredNode | undefined): Promise<Welcome> {
+  const port = options.port ?? Number(stored?.settings.port ?? DEFAULT_PORT)
+  const address = typeof options.address === 'string' ? normalAddress(options.address) : undefined
+  const rejoin = options.rejoin === true
+  const mayStartAlone = stored !== undefined && stored.removedAt === undefined
+  const waitMs = options.waitMs ?? WAIT_MS
+  let mustWait = false
+  try {
+    return await requestJoin({
+      members: [options.member].flat(),
+      port,
+      address,
+      clusterId: stored?.list.id.clusterId ?? '',
+      nodeId: options.nodeId ?? stored?.nodeId ?? 0,
+      name: options.name ?? undefined,
+      sharedState: options.sharedState !== false,
+      rejoin,
+      ringKey: ringKey(options),
+      waitMs: () => (mayStartAlone && !mustWait ? Math.min(waitMs, RESTART_WAIT_MS) : waitMs),
+      mustWait: () => {
+        mustWait = true
+      },
+      signal: options.signal ?? undefined,
+    })
+  } catch (error) {
+    if (!(error instanceof WaitTimeoutError) || stored === undefined || mustWait) throw error
+    if (!mayStartAlone) throw rejoin ? error : new NotAMemberError(stored.nodeId, true)
+    return { ...stored, address: address ?? (await storedAddress(stored, port)) }
+  }
+}
+
+/** The stored address of this node, unless the host reaches its peers from another one now. */
+async function storedAddress({ list, nodeId }: StoredNode, port: number): Promise<string> {
+  const own = findNode(list, nodeId)?.address ?? ''
+  const peer = list.nodes.find(node => node.nodeId !== nodeId && parseIp(node.address) !== undefined)
+  if (parseIp(own) === undefined || (await localAddressTowards(own, port)) === own) return own
+  return (await localAddressTowards(peer?.address ?? own, port)) ?? own
+}
+
+function findStored({ stateDir, memoryOnly, nodeId, address, port }: JoinClusterOptions): StoredNode | undefined {
+  if (!stateDir || memoryOnly === true) return undefined
+  let found: readonly StoredNode[]
+  try {
+    found = storedNodes(stateDir, nodeId ?? undefined)
+  } catch (error) {
+    if (error instanceof ClusterError) throw error
+    const advice = 'create the directory or mount its volume, or pass another stateDir'
+    throw new EngineError(`cannot read stateDir '${stateDir}': ${advice}. ${(error as Error).message}`, {
+      cause: error,
+    })
+  }
+  const isHere = (node: StoredNode): boolean =>
+    findNode(node.list, node.nodeId)?.address === address &&
+    Number(node.settings.port ?? DEFAULT_PORT) === (port ?? DEFAULT_PORT)
+  const candidates = found.length > 1 && found.some(isHere) ? found.filter(isHere) : found
+  if (candidates.length <= 1) return candidates[0]
+  const ids = candidates.map(node => node.nodeId).join(' ')
+  const advice = 'pass nodeId, or give each node its own directory'
+  throw new ClusterError(CsError.INVALID_PARAM, `stateDir '${stateDir}' has the state of nodes ${ids}: ${advice}`)
+}
+
+function ringKey(options: JoinClusterOptions): Uint8Array | undefined {
+  const encryption = checkEncryption(options.encryption, STRICT)
+  if (encryption?.keyFile === undefined) return encryption && ringKeyOf(encryption.key)
+  try {
+    return readFileSync(encryption.keyFile).subarray(0, KEY_BYTES_MAX)
+  } catch (error) {
+    const message = `cannot read encryption.keyFile: ${(error as Error).message}`
+    throw new ClusterError(CsError.INVALID_PARAM, message, { cause: error })
+  }
+}

@@ -1,0 +1,50 @@
+// `restoreBackup()`: prepares a node to start a new cluster from a backup. In: the file, and the options with which the
+// node will start. Out: its state directory (../backup/restore.ts), and the marker of its host.
+
+import { access } from 'node:fs/promises'
+import { CsError } from '../../base/cs-errors.js'
+import type { Configuration } from '../../engine/config/index.js'
+import { BackupError, checkBackupPath } from '../backup/file-system.js'
+import type { RestoreInfo } from '../backup/restore.js'
+import { mountPointOf } from '../coordination/replica/folder-check.js'
+import { isAbsence, readMarker, writeMarker } from '../coordination/replica/host-marker.js'
+import { configuredFolderIn } from '../coordination/replica/service-directories.js'
+import { checkStart, configuredLevel, type StartOptions, servicesFolder, startConfiguration } from './start.js'
+
+/** Documented in lazy-start.ts. */
+export function restoreBackup(path: string, options: StartOptions): Promise<RestoreInfo> {
+  // A description belongs to an embedded node, which looks into its own folder before it joins the ring.
+  return restoreOnHost(path, options, typeof options?.config === 'string')
+}
+
+/** With `mayHaveDaemon`, it also marks the host, unless the daemon's state directory does not exist. */
+export async function restoreOnHost(path: string, options: StartOptions, mayHaveDaemon: boolean): Promise<RestoreInfo> {
+  checkBackupPath(path)
+  checkStart(options)
+  const configuration = await startConfiguration(options, () => {})
+  const { nodeId } = configuration
+  const folder = options.memoryOnly === true ? undefined : servicesFolder(configuration, options)
+  const refused = (reason: string): BackupError => new BackupError(CsError.INVALID_PARAM, `cannot restore: ${reason}`)
+  if (folder === undefined) throw refused(`node ${nodeId} has no state directory; set stateDir, without memoryOnly`)
+  if (!isVoter(configuration)) throw refused(`node ${nodeId} is not a voter (shared_state: no); restore on a voter`)
+  // Imported lazily: it loads the state machines of all services, which few applications need.
+  const { restoreNode } = await import('../backup/restore.js')
+  const restored = await restoreNode(path, folder, nodeId, configuredLevel(configuration))
+  if (mayHaveDaemon && !(await access(configuration.stateDir).catch(isAbsence))) {
+    const defaultFolder = configuredFolderIn(configuration.stateDir, configuration)
+    // Other folders stay in the marker: this may be a trial beside the live state.
+    const { folders = [], mounts, wasDurable = false } = (await readMarker(defaultFolder)) ?? {}
+    const warning = writeMarker(defaultFolder, {
+      folders: [...new Set([...folders, folder])],
+      mounts: { ...mounts, [folder]: await mountPointOf(folder) },
+      wasDurable,
+    })
+    if (warning !== undefined) process.emitWarning(warning)
+  }
+  return restored
+}
+
+function isVoter({ map }: Configuration): boolean {
+  const position = map.getNumber('nodelist.local_node_pos', 'u32')
+  return map.getString(`nodelist.node.${position}.shared_state`) !== 'no'
+}

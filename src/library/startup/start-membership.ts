@@ -1,0 +1,86 @@
+// Starts the node list (membership/) of an embedded node. In: its configuration. Out: a running `MembershipDriver`.
+
+import type { Configuration } from '../../engine/config/index.js'
+import { engineControlOf } from '../cluster/cluster-membership.js'
+import { haltListenerOf } from '../coordination/service/service-replica.js'
+import { U32_MAX } from '../core/arguments.js'
+import type { ClusterHandle } from '../core/handle.js'
+import type { NodeDescription } from '../embedded/node-description.js'
+import { MembershipDriver } from '../membership/driver.js'
+import type { KnownList } from '../membership/gossip.js'
+import { readListFile } from '../membership/list-file.js'
+import { KNET_NODE_ID_MAX, normalAddress } from '../membership/member-checks.js'
+import { givenList } from '../membership/node-list.js'
+import { settingsOf } from '../membership/settings.js'
+
+export interface MembershipStart {
+  readonly description: NodeDescription
+  readonly configuration: Configuration
+  /** The node's folder, if it has one. */
+  readonly folder: string | undefined
+  /** The list from `joinCluster`. */
+  readonly joined: KnownList | undefined
+}
+
+/**
+ * Applies the stored list, runs `startServices`, and rejects if the node turns out not to be a member. The caller must
+ * then close the cluster.
+ */
+export async function withMembership(
+  cluster: ClusterHandle,
+  { description, configuration, folder, joined }: MembershipStart,
+  startServices: () => Promise<void>,
+): Promise<void> {
+  const control = engineControlOf(cluster)
+  const { peers } = control
+  const { transport, legacyWire, crypto, configVersion, clusterName = '' } = configuration
+  if (peers === undefined || legacyWire !== undefined || (transport !== 'udpu' && transport !== 'knet')) {
+    return startServices()
+  }
+  const nodes = description.nodes.map(({ nodeId, address, name, sharedState }) => ({
+    nodeId,
+    address: normalAddress(address),
+    ...(typeof name === 'string' && { name }),
+    sharedState: sharedState !== false,
+  }))
+  const version = Math.min(Number(configVersion), Number.MAX_SAFE_INTEGER)
+  const given = givenList(nodes, joined?.list.id.configVersion ?? version)
+  const file = joined === undefined && folder !== undefined ? readListFile(folder) : undefined
+  let hasStarted = false
+  let refusal: Error | undefined
+  const stop = (error: Error): void => {
+    refusal ??= error
+    if (!hasStarted || cluster.context.departure.isClosed) return
+    control.endReason = error
+    const message = `This node stops: ${error.message}.`
+    // An application that has asked for it expects the end.
+    if (membership.editor.isRemovingItself) cluster.context.log('notice', message)
+    else cluster.context.alert('error', message)
+    cluster.close()
+  }
+  const membership = new MembershipDriver(cluster, {
+    peers,
+    given,
+    hasJoined: joined !== undefined,
+    // Until the first change, the given list applies.
+    stored: joined ?? (file?.list.id.version === 0 ? { list: given, removedAt: file.removedAt } : file),
+    settings: settingsOf(description),
+    clusterName,
+    port: Number(description.port ?? configuration.mcastPort),
+    nodeIdMax: transport === 'knet' ? KNET_NODE_ID_MAX : U32_MAX,
+    ringKey: crypto?.key,
+    folder,
+    stop,
+  })
+  // While it stays in the ring, this node keeps out the member that has the same id.
+  haltListenerOf(cluster).onOtherCluster = error => {
+    cluster.context.departure.handOverMs = 0
+    stop(error)
+  }
+  await membership.start()
+  // A node that knows of its removal touches no replica, unless a peer has added it again.
+  if (membership.gossip.isRemoved) await membership.confirm().then(startServices)
+  else await Promise.all([startServices(), membership.confirm()])
+  if (refusal !== undefined) throw refusal
+  hasStarted = true
+}

@@ -1,0 +1,472 @@
+// Starts an embedded node in this process. In: a configuration file or a description of the cluster. Out: a cluster
+// handle once the node is on a ring. Chooses the engine: a worker thread with the native loop if available, otherwise
+// node:dgram.
+
+import { CsError } from '../../base/cs-errors.js'
+import { LOG_LEVELS, type LogLevel } from '../../base/log-types.js'
+import { native } from '../../base/sys/native.js'
+import { asksForEncryption, whyClearText } from '../../engine/config/clear-text.js'
+import { SLOW_NODES_WARNING } from '../../engine/config/derive.js'
+import {
+  type ConfigProblem,
+  type Configuration,
+  type LoadResult,
+  loadConfiguration,
+} from '../../engine/config/index.js'
+import { parseIp } from '../../engine/config/ip.js'
+import type { HostInfo } from '../../engine/config/localnode.js'
+import { unknownKeyWarning } from '../../engine/config/unknown-keys.js'
+import { threadProblem } from '../../runtime/executive/handle.js'
+import { HOST_FILES, readHost, resolveHost, resolveNames } from '../../runtime/executive/host.js'
+import { loadWithOwnAddress } from '../../runtime/executive/own-address.js'
+import { type ExecutiveSetup, executiveSetup } from '../../runtime/executive/setup.js'
+import { printable } from '../../runtime/log/format.js'
+import type { LogRecord } from '../../runtime/log/record.js'
+import { levelRank } from '../../runtime/log/settings.js'
+import { EngineRecording } from '../../runtime/recorder/engine-recording.js'
+import { Cluster } from '../cluster/cluster.js'
+import { startHealth } from '../cluster/cluster-health.js'
+import { engineControlOf } from '../cluster/cluster-membership.js'
+import { folderProblem } from '../coordination/replica/folder-check.js'
+import { type HostMarker, hostReportOf, readMarker } from '../coordination/replica/host-marker.js'
+import { HostStorage } from '../coordination/replica/host-storage.js'
+import { allowedLevel, HOLD_KEY } from '../coordination/replica/level-hold.js'
+import { configuredFolderIn } from '../coordination/replica/service-directories.js'
+import { storageOf } from '../coordination/replica/service-storage.js'
+import { unusedGroups } from '../coordination/service/service-replica.js'
+import { checkAmount, checkBoolean, checkFunction, checkText, checkWord, wrongArgument } from '../core/arguments.js'
+import { checkHandOver, HAND_OVER_MS } from '../core/departure.js'
+import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
+import { ClusterError, EngineError } from '../core/errors.js'
+import { checkKnownOptions, type OptionChecks, unchecked } from '../core/options.js'
+import { applicationRecord } from '../embedded/application-log.js'
+import { ConfigurationError } from '../embedded/configuration-error.js'
+import { createDgramConnection } from '../embedded/dgram-connection.js'
+import { portableWarnings } from '../embedded/dgram-limits.js'
+import {
+  checkEncryption,
+  clearTextWarning,
+  type EncryptionOptions,
+  encryptedDescription,
+  GIVEN_KEY_PATH,
+  ringKeyOf,
+  weakKeyWarning,
+} from '../embedded/encryption.js'
+import { handOverAtSignal } from '../embedded/exit-signals.js'
+import { findMisplacedEncryption, type MisplacedEncryption } from '../embedded/misplaced-encryption.js'
+import { checkDescription, configurationText, type NodeDescription } from '../embedded/node-description.js'
+import { reportUnknownFields } from '../embedded/unknown-fields.js'
+import { WorkerConnection } from '../embedded/worker-connection.js'
+import { healthSourceOf } from '../health/cluster-source.js'
+import type { KnownList } from '../membership/gossip.js'
+import { holdServicesOnVoter, preloadServices } from '../services/services.js'
+import { withMembership } from './start-membership.js'
+
+export interface StartOptions {
+  /** The path of a corosync.conf, or a description of the cluster. */
+  readonly config: string | NodeDescription
+  /**
+   * Encrypts and authenticates all traffic with a key, which must be the same on every node. Requires a description
+   * as `config`. Without encryption, a node on a non-loopback address warns; `false` suppresses the warning.
+   */
+  readonly encryption?: EncryptionOptions | false
+  /**
+   * `native`: a separate thread with the native loop (Linux, with the binding to the C library). `dgram`: this thread
+   * with node:dgram, knet and udpu only. `auto` (default) is `native` where that works, otherwise `dgram`, and logs
+   * why. `engine` of the cluster says which one runs.
+   */
+  readonly engine?: 'auto' | 'native' | 'dgram'
+  /**
+   * A directory for the ring id and for the state of maps, queues and the other built-in services. It must exist, and
+   * several nodes may share it. If `config` is a file, the default is the state directory of that configuration. If it
+   * is a description, there is no default: state is kept in memory only, and ring ids are derived from the time of day.
+   */
+  readonly stateDir?: string
+  /** Keeps the state of the built-in services in memory only, without a warning. */
+  readonly memoryOnly?: boolean
+  /** How long `close` and SIGTERM may take to hand replicated state over to other nodes (default: 8000 ms). */
+  readonly handOverMs?: number
+  /** Receives the engine's log lines. Without it nothing is logged. */
+  readonly log?: (record: LogRecord) => void
+  /** The least severe level that is passed to `log` (default: info). */
+  readonly logLevel?: LogLevel
+  /**
+   * A file to which every packet and configuration of the ring is written, for `corosync-sim check`. Each start of the
+   * node appends to it. If writing fails, the recording stops with a log line and the ring continues.
+   */
+  readonly record?: string
+  /** Maximum size of a group's unread events (default: 64 MiB). Beyond it, the process is removed from the group. */
+  readonly maxQueuedBytes?: number
+  /** Unknown options and values that JSON would change throw a TypeError, instead of causing a process warning. */
+  readonly strict?: boolean
+}
+
+export { ConfigurationError }
+
+/** The placeholder file name in error positions when the configuration is a description instead of a file. */
+const DESCRIPTION_FILE = '(description)'
+
+/** Documented in lazy-start.ts. */
+export function startNode(options: StartOptions): Promise<Cluster> {
+  return launchNode(options, undefined)
+}
+
+/** `joined` is the node list from which `joinCluster` has built the description. */
+export async function launchNode(options: StartOptions, joined: KnownList | undefined): Promise<Cluster> {
+  checkStart(options)
+  const rank = levelRank(options.logLevel ?? 'info')
+  const log = (record: LogRecord): void => {
+    const adapted = applicationRecord(record)
+    if (levelRank(adapted.level) <= rank) options.log?.(adapted)
+  }
+  const configuration = await startConfiguration(options, log)
+  configuredLevel(configuration)
+  warnOfClearText(configuration, options, log)
+  const folder = servicesFolder(configuration, options)
+  const marker = folder === undefined ? undefined : await readMarker(folder)
+  const setup = { ...setupOf(configuration, options), hostReport: hostReportOf(marker) }
+  const start: Start = { setup, log, record: options.record }
+  const starting = startEngine(start, options)
+  preloadServices()
+  const cluster = await starting.catch(error => {
+    throw withStateDirAdvice(error, configuration, options)
+  })
+  const { context } = cluster
+  if (typeof options.log !== 'function') context.logger = undefined
+  context.isStrict = options.strict === true
+  context.isMemoryOnly = options.memoryOnly === true
+  context.unlistedGroups = () => unusedGroups(cluster)
+  context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
+  cluster.once(
+    'end',
+    handOverAtSignal(() => context.departure.handOverAtSignal(context.timers)),
+  )
+  const storage = storageOf(cluster)
+  const startServices = async (): Promise<void> => {
+    await holdServicesOnVoter(cluster)
+    if (storage.openError !== undefined) throw storage.openError
+    await startHealth(cluster, configuration)
+  }
+  const { config } = options
+  try {
+    await chooseStorage(cluster, options, folder, marker)
+    if (typeof config === 'string') await startServices()
+    else
+      await withMembership(cluster, { description: config, configuration, folder: storage.path, joined }, startServices)
+  } catch (error) {
+    context.departure.handOverMs = 0
+    await cluster.close()
+    throw error
+  }
+  return cluster
+}
+
+/** Rejects if the folder cannot be used, unless it is a default in which this node has stored nothing. */
+async function chooseStorage(
+  cluster: Cluster,
+  { memoryOnly, stateDir }: StartOptions,
+  folder: string | undefined,
+  marker: HostMarker | undefined,
+): Promise<void> {
+  const { context } = cluster
+  const storage = storageOf(cluster)
+  if (folder !== undefined) storage.host = new HostStorage(cluster, folder, marker)
+  if (memoryOnly === true) {
+    storage.useMemory()
+    const advice = 'No empty state starts beside it. To discard it, move that folder away and restart.'
+    if (marker !== undefined) context.alert('warning', `memoryOnly ignores the stored state in ${folder}. ${advice}`)
+  } else if (stateDir === '') {
+    storage.useMemory()
+    context.alert('warning', 'stateDir is empty, so this node keeps shared state in memory only.')
+  } else if (folder === undefined) storage.useMemory('startNode has no stateDir; pass one, or memoryOnly: true')
+  else {
+    const isOptional = typeof stateDir !== 'string' && marker === undefined
+    const problem = isOptional ? undefined : await folderProblem(folder)
+    if (problem !== undefined) throw problem
+    storage.useFolder(folder, { isOptional })
+  }
+}
+
+/** The folder of the node's services, even with `memoryOnly`. Undefined if the node has no state directory. */
+export function servicesFolder(configuration: Configuration, options: StartOptions): string | undefined {
+  const stateDir = stateDirOf(configuration, options)
+  return stateDir ? configuredFolderIn(stateDir, configuration) : undefined
+}
+
+/** The highest feature level that the hold allows. Throws if the hold is invalid. */
+export function configuredLevel({ map }: Configuration): number {
+  return allowedLevel(map.getNumber(HOLD_KEY, 'u32'))
+}
+
+function stateDirOf(configuration: Configuration, { config, stateDir }: StartOptions): string | undefined {
+  return stateDir ?? (typeof config === 'string' ? configuration.stateDir : undefined)
+}
+
+/**
+ * Adds advice to an error about the state directory. It matches the message, because the engine's thread sends nothing
+ * else.
+ */
+function withStateDirAdvice(error: unknown, configuration: Configuration, options: StartOptions): unknown {
+  if (!(error instanceof EngineError) || !error.message.includes('Unable to store new ring id')) return error
+  const setting = typeof options.stateDir === 'string' ? 'stateDir' : 'the default of stateDir (system.state_dir)'
+  const [fault, remedy] = error.message.includes('ENOENT')
+    ? ['does not exist', 'create the directory or mount its volume']
+    : ['is not a writable directory', 'check its type, permissions and free space']
+  const advice = `${setting} '${stateDirOf(configuration, options)}' ${fault}: ${remedy}, or pass another stateDir`
+  // Why the native engine did not run is irrelevant here.
+  const { message } = error.cause instanceof EngineError ? error.cause : error
+  return new EngineError(`${advice}. ${message}`, { cause: error })
+}
+
+async function startEngine(start: Start, options: StartOptions): Promise<Cluster> {
+  if (options.engine === 'dgram') return startDgram(start, options)
+  const started = await startNative(start)
+  if (started instanceof Cluster) return started
+  const problem = `the native engine does not run here: ${started.problem}`
+  if (options.engine === 'native') throw new EngineError(problem, { cause: started.cause })
+  const message = `This node runs over node:dgram, on the application's thread, because ${problem}`
+  start.log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
+  try {
+    return await startDgram(start, options)
+  } catch (error) {
+    throw new EngineError(`${(error as Error).message}; ${problem}`, { cause: error })
+  }
+}
+
+interface Start {
+  readonly setup: ExecutiveSetup
+  readonly log: (record: LogRecord) => void
+  readonly record: string | undefined
+}
+
+/** Why the native engine failed, as opposed to the ring or its configuration. */
+interface NativeFailure {
+  readonly problem: string
+  readonly cause?: unknown
+}
+
+async function startNative(start: Start): Promise<Cluster | NativeFailure> {
+  const problem = nativeProblem()
+  if (problem !== undefined) return { problem }
+  const recording = recordingOf(start)
+  let connection: WorkerConnection | undefined
+  try {
+    return await onRing(start, recording, listener => {
+      connection = new WorkerConnection(start.setup, listener, start.log, recording)
+      return connection
+    })
+  } catch (error) {
+    if (connection !== undefined && !connection.died) throw error
+    return { problem: (error as Error).message, cause: error }
+  }
+}
+
+function startDgram(start: Start, options: StartOptions): Promise<Cluster> {
+  for (const message of portableWarnings(start.setup)) alert(options, start.log, message)
+  const recording = recordingOf(start)
+  return onRing(start, recording, listener => createDgramConnection(start.setup, listener, start.log, recording))
+}
+
+async function onRing(
+  { log }: Start,
+  recording: EngineRecording | undefined,
+  attach: (listener: EngineListener) => EngineConnection,
+): Promise<Cluster> {
+  let connection: EngineConnection | undefined
+  const cluster = new Cluster(listener => {
+    try {
+      connection = attach({ ...listener, ended: error => listener.ended(error ?? engineControlOf(cluster).endReason) })
+      return connection
+    } catch (error) {
+      const { message } = error as Error
+      recording?.end('failed', message)
+      throw new EngineError(message, { cause: error })
+    }
+  })
+  cluster.context.logger = log
+  healthSourceOf(cluster).monitor = connection?.monitor
+  engineControlOf(cluster).peers = connection?.peers
+  await new Promise<void>((resolve, reject) => {
+    cluster.once('ring', () => resolve())
+    cluster.once('end', error => reject(error ?? new EngineError('the node has left the ring')))
+  })
+  return cluster
+}
+
+export const NODE_CHECKS: OptionChecks<Omit<StartOptions, 'config'>> = {
+  encryption: unchecked,
+  engine: (name, value) => checkWord(name, value, ['auto', 'native', 'dgram']),
+  stateDir: checkText,
+  memoryOnly: checkBoolean,
+  handOverMs: checkHandOver,
+  log: checkFunction,
+  logLevel: (name, value) => checkWord(name, value, LOG_LEVELS),
+  record: checkText,
+  maxQueuedBytes: checkAmount,
+  strict: checkBoolean,
+}
+const START_CHECKS: OptionChecks<StartOptions> = { config: unchecked, ...NODE_CHECKS }
+
+/** Checks types. `startConfiguration` reports unknown fields, after the errors about misplaced encryption settings. */
+export function checkStart(options: StartOptions): void {
+  checkKnownOptions(options, START_CHECKS)
+  const { config } = options
+  if (typeof config === 'string') return
+  if (typeof config !== 'object' || config === null) {
+    throw wrongArgument('config', 'the path of a corosync.conf or a description of the cluster', config)
+  }
+  checkDescription(config)
+}
+
+function warnOfClearText(configuration: Configuration, options: StartOptions, log: (record: LogRecord) => void): void {
+  const file = typeof options.config === 'string' ? options.config : undefined
+  // Loading the configuration has already reported this warning, unless `config` is a file and there is no log.
+  const mistake = whyClearText(name => configuration.map.getString(`totem.${name}`))
+  if (mistake !== undefined) {
+    if (file !== undefined && typeof options.log !== 'function') process.emitWarning(mistake)
+    return
+  }
+  const message = options.encryption === false ? undefined : clearTextWarning(configuration, file)
+  if (message !== undefined) alert(options, log, message)
+}
+
+/** Logs a warning, or emits it as a process warning if the `log` option is not set. */
+function alert(options: StartOptions, log: (record: LogRecord) => void, message: string): void {
+  if (typeof options.log === 'function') log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
+  else process.emitWarning(printable(message))
+}
+
+/** Rejects a `secauth` value that asks for encryption but is not 'on'. In a description, that is always a mistake. */
+function checkSecurity({ map, origins }: Configuration): void {
+  const key = 'totem.secauth'
+  const secauth = map.getString(key) ?? 'off'
+  const message = whyClearText(name => map.getString(`totem.${name}`))
+  if (message === undefined || secauth === 'on' || !asksForEncryption(secauth)) return
+  const place = origins.get(key) ?? { file: DESCRIPTION_FILE, line: 0, column: 0 }
+  throw new ConfigurationError([{ stage: 'validation', ...place, key, message, help: "use 'on' or 'off'" }])
+}
+
+function recordingOf({ setup, log, record: path }: Start): EngineRecording | undefined {
+  if (typeof path !== 'string') return undefined
+  const onError = (error: Error): void =>
+    log({
+      timeMs: Date.now(),
+      level: 'error',
+      subsystem: 'MAIN',
+      message: `Recording to ${path} stopped. ${error.message}`,
+    })
+  try {
+    return new EngineRecording({ path, nodeId: setup.nodeId, onError })
+  } catch (error) {
+    throw new EngineError(`cannot write the recording ${path}: ${(error as Error).message}`, { cause: error })
+  }
+}
+
+function setupOf(configuration: Configuration, options: StartOptions): ExecutiveSetup {
+  const { log, logLevel, maxQueuedBytes } = options
+  return executiveSetup(
+    configuration,
+    { otherwise: typeof log === 'function' ? levelRank(logLevel ?? 'info') : -1, ranks: {} },
+    {
+      stateDir: stateDirOf(configuration, options),
+      ...(typeof maxQueuedBytes === 'number' ? { maxQueuedBytes } : {}),
+    },
+  )
+}
+
+export async function startConfiguration(
+  options: StartOptions,
+  log: (record: LogRecord) => void,
+): Promise<Configuration> {
+  const strictness = { isStrict: options.strict === true }
+  const encryption = checkEncryption(options.encryption, strictness)
+  const config = encryption === undefined ? options.config : encryptedDescription(options.config, encryption)
+  const described = typeof config !== 'string'
+  const path = described ? DESCRIPTION_FILE : config
+  const given = new Map<string, Uint8Array>()
+  if (described) given.set(path, new TextEncoder().encode(describedText(config)))
+  if (encryption?.key !== undefined) given.set(GIVEN_KEY_PATH, ringKeyOf(encryption.key))
+  const warn = (message: string): void => alert(options, log, message)
+  const load = async (): Promise<LoadResult> =>
+    loadConfiguration({
+      path,
+      ...HOST_FILES,
+      ...(described ? { read: file => given.get(file) ?? HOST_FILES.read(file), list: () => [] } : {}),
+      host: described ? await hostOf(config, warn) : await resolveHost(path, warn),
+      environment: process.env,
+      withoutWireAdvice: described,
+      prefersLiveNames: true,
+    })
+  const result = await loadWithOwnAddress(load, warn)
+  const warnings = (result.ok ? result.configuration : result).warnings
+    .map(({ message }) => message)
+    // No resource manager can connect to an embedded node.
+    .filter(message => message !== SLOW_NODES_WARNING)
+  for (const message of warnings) log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
+  const misplaced = findMisplacedEncryption(options, result.ok ? result.configuration : undefined)
+  const problems = [
+    ...inFile(path, misplaced.problems),
+    ...(result.ok ? result.configuration.refusals : result.problems),
+  ]
+  if (!result.ok || problems.length > 0) throw new ConfigurationError(problems)
+  if (described) checkSecurity(result.configuration)
+  const hasLog = typeof options.log === 'function'
+  const encryptionFields = { paths: misplaced.paths, areReported: !hasLog && !strictness.isStrict }
+  reportUnknownFields(options, Object.keys(START_CHECKS), strictness, encryptionFields)
+  const weakKey = encryption?.key === undefined ? undefined : weakKeyWarning(encryption.key)
+  const unlogged = described && !hasLog ? withoutUnknownKeys(warnings, config) : []
+  for (const message of [...misplaced.warnings, ...unlogged, ...(weakKey === undefined ? [] : [weakKey])]) {
+    alert(options, log, message)
+  }
+  return result.configuration
+}
+
+/** Removes the warnings about unknown keys, which have already been emitted as process warnings. */
+function withoutUnknownKeys(warnings: readonly string[], config: NodeDescription): readonly string[] {
+  const paths = (['totem', 'quorum'] as const).flatMap(name =>
+    Object.keys(config[name] ?? {}).map(key => `${name}.${key}`),
+  )
+  const reported = paths.map(unknownKeyWarning)
+  return warnings.filter(message => !reported.includes(message))
+}
+
+/**
+ * Renders a description as corosync.conf text. If a key such as `keyFile` is invalid there, the error gives its correct
+ * name.
+ */
+function describedText(config: NodeDescription): string {
+  try {
+    return configurationText(config)
+  } catch (error) {
+    const { problems } = findMisplacedEncryption({ config: { totem: config.totem } }, undefined)
+    throw problems.length === 0 ? error : new ConfigurationError(inFile(DESCRIPTION_FILE, problems))
+  }
+}
+
+function inFile(file: string, problems: MisplacedEncryption['problems']): ConfigProblem[] {
+  return problems.map(problem => ({ stage: 'validation', file, line: 0, column: 0, ...problem }))
+}
+
+/**
+ * Builds the host information for a description, so that this host matches node `nodeId` regardless of its other
+ * addresses.
+ */
+async function hostOf({ nodeId, nodes }: NodeDescription, warn: (message: string) => void): Promise<HostInfo> {
+  if (!nodes.some(node => node.nodeId === nodeId))
+    throw new ClusterError(CsError.INVALID_PARAM, `the configuration has no node with the id ${nodeId}`)
+  const names = nodes.flatMap(({ address }) => (parseIp(address) === undefined ? [address] : []))
+  return { ...readHost(await resolveNames(names, { warn })), nodeId, isNodeIdGiven: true }
+}
+
+/** Why the native engine cannot run in this process; undefined if no problem is known. */
+function nativeProblem(): string | undefined {
+  if (process.platform !== 'linux') return 'it needs Linux'
+  // Deno's worker threads cannot receive messages while they are running.
+  if (process.versions.deno !== undefined) return 'it needs Node.js, and this is Deno'
+  try {
+    native()
+  } catch (error) {
+    return `the binding to the C library does not load: ${(error as Error).message.split('\n', 1)[0]}`
+  }
+  return threadProblem()
+}

@@ -1,0 +1,307 @@
+// Packet loss on rings with the default timers, in virtual time. A member without `repeatsEarly` handles duplicates as
+// the C daemon does.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { MessageType } from '../../../../../src/base/wire/generation.js'
+import { LOSSY_MS, RepeatTimeout } from '../../../../../src/engine/totem/ordering/repeat-timeout.js'
+import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../../../../../src/engine/totem/parameters.js'
+import { Prng } from '../../../../../src/sim/prng.js'
+import { RingNetwork } from '../../../../support/engine/ring-network.js'
+import { Traffic } from '../../../../support/engine/ring-traffic.js'
+
+const { orfToken, mcast, commitToken, tokenHoldCancel } = MessageType
+const { holdMs, tokenRetransmitMs } = DEFAULT_TOTEM_PARAMETERS
+
+interface Setting extends Partial<TotemParameters> {
+  readonly nodes?: number
+  readonly hopMs?: number
+  /** Members that use only the configured timers. */
+  readonly plain?: readonly number[]
+}
+
+/** An idle ring. */
+class Scene {
+  readonly network: RingNetwork
+  readonly traffic: Traffic
+  loses: (from: number, to: number, type: number, length: number) => boolean = () => false
+
+  constructor({ nodes = 3, hopMs = 0.3, plain = [], ...changes }: Setting = {}) {
+    const parameters = { ...DEFAULT_TOTEM_PARAMETERS, repeatsEarly: true, ...changes }
+    this.network = new RingNetwork({ parameters })
+    this.network.transitMs = (from, to) => (from === to ? 0 : hopMs)
+    for (let id = 1; id <= nodes; id++) this.network.start(id)
+    for (const id of plain) this.node(id).ring.setParameters(0, { ...parameters, repeatsEarly: false })
+    this.network.run(1000 + 50 * nodes * hopMs)
+    assert.equal(this.node(1).ring.members.length, nodes)
+    this.traffic = new Traffic(
+      this.network,
+      (from, to, bytes) => from === to || !this.loses(from, to, bytes[3]!, bytes.length),
+    )
+  }
+
+  node(id: number) {
+    return this.network.members.get(id)!
+  }
+
+  /** Loses `count` packets of one type on their way to a node, after passing `skip` of them. */
+  lose(type: number, target: number, count = 1, skip = 0) {
+    let seen = 0
+    this.loses = (_, to, its) => its === type && to === target && ++seen > skip && seen <= skip + count
+  }
+
+  /** Loses a share of a node's Ethernet packets, in both directions. */
+  makeLossy(victim: number, share: number) {
+    const prng = new Prng(victim, 'loss')
+    this.loses = (from, to, _, length) =>
+      (from === victim || to === victim) && !prng.chance((1 - share) ** Math.ceil(length / 1500))
+  }
+
+  msUntil(condition: () => boolean, stepMs = 1) {
+    const start = this.network.now
+    while (!condition()) {
+      assert.ok(this.network.now - start < 60_000, 'timed out')
+      this.network.run(stepMs)
+    }
+    return this.network.now - start
+  }
+
+  /** Returns the time until the writer knows that all members have its message. */
+  write(id: number, text = 'x') {
+    const writer = this.node(id)
+    const { position } = writer.ring
+    writer.send(text)
+    return this.msUntil(() => writer.safe > position)
+  }
+
+  losses(id: number) {
+    return this.node(id).events.flatMap(event => (event.kind === 'tokenRecovered' ? `${event.from}>${event.to}` : []))
+  }
+}
+
+function assertBelow(value: number, limit: number) {
+  assert.ok(value < limit, `${value} is not below ${limit}`)
+}
+
+describe('a node that loses 30 % of its packets', () => {
+  for (const nodes of [3, 5]) {
+    it(`hardly stalls a writer, in any position among ${nodes}`, () => {
+      for (let victim = 1; victim <= nodes; victim++) {
+        const scene = new Scene({ nodes })
+        const writer = victim === 2 ? 1 : 2
+        scene.makeLossy(victim, 0.3)
+        const times = Array.from({ length: 60 }, (_, i) => {
+          if (i % 10 === 9) scene.network.run(1000)
+          return scene.write(writer)
+        })
+        assertBelow(times.filter(ms => ms > 100).length, 3)
+        assertBelow(Math.max(...times), 300)
+        const hops = [`${victim - 1 || nodes}>${victim}`, `${victim}>${(victim % nodes) + 1}`]
+        assert.deepEqual(new Set(scene.losses(writer)), new Set(hops))
+        assert.equal(scene.traffic.joins.length, 0)
+      }
+    })
+  }
+
+  it('receives large frames in parts', () => {
+    const scene = new Scene({ netMtu: 65_000 })
+    const text = Array.from({ length: 12_000 }, (_, i) => i).join()
+    scene.makeLossy(3, 0.3)
+    assertBelow(scene.write(1, text), 300)
+    assert.equal(scene.node(3).story.at(-1), `1:${text}`)
+  })
+
+  it('gets whole frames if a member cannot read parts', () => {
+    const scene = new Scene({ netMtu: 65_000, plain: [1] })
+    scene.makeLossy(3, 0.3)
+    for (let i = 0; i < 5; i++) scene.write(2, 'x'.repeat(5000))
+    assert.ok(scene.node(2).ring.stats.mcast_retx > 0)
+    assert.ok(scene.traffic.mcasts.every(({ bytes }) => bytes.length > 5000))
+  })
+})
+
+describe('a lost token', () => {
+  it('is reported once by every member', () => {
+    const scene = new Scene()
+    scene.lose(orfToken, 3)
+    assertBelow(scene.write(1), 25)
+    scene.network.run(100)
+    for (const id of [1, 2, 3]) assert.deepEqual(scene.losses(id), ['2>3'])
+  })
+
+  it('of an idle ring is repeated when any member writes', () => {
+    for (const target of [1, 2, 3]) {
+      for (const writer of [1, 2, 3]) {
+        const scene = new Scene()
+        scene.lose(orfToken, target)
+        scene.msUntil(() => scene.traffic.tokens.some(({ to }) => to === target), 5)
+        assertBelow(scene.write(writer), 25)
+      }
+    }
+  })
+
+  it('is repeated at every step towards the hold', () => {
+    for (let skip = 2; skip < 8; skip++) {
+      for (const [target, writer] of [
+        [1, 2],
+        [2, 1],
+        [3, 1],
+        [3, 3],
+      ] as const) {
+        const scene = new Scene({ seqnoUnchangedConst: 5 })
+        scene.lose(orfToken, target, 1, skip)
+        scene.write(2)
+        scene.network.run(200)
+        assertBelow(scene.write(writer), 25)
+      }
+    }
+  })
+
+  it('does not break an idle ring that is known to be lossy', () => {
+    const scene = new Scene()
+    for (const count of [1, 6]) {
+      scene.lose(orfToken, 3, count)
+      scene.network.run(5000)
+    }
+    assert.deepEqual([scene.losses(1).length, scene.traffic.joins.length], [2, 0])
+  })
+
+  it('costs a few rotations between distant sites', () => {
+    const scene = new Scene({ hopMs: 20 })
+    const healthyMs = scene.write(1)
+    assert.ok(scene.traffic.tokens.every(({ message }) => message.repeatedBy === 0))
+    scene.lose(orfToken, 3)
+    assertBelow(scene.write(1), healthyMs + 4 * 60 + 2)
+  })
+
+  it('waits no longer than token_retransmit', () => {
+    const scene = new Scene({ tokenRetransmitMs: 8, holdMs: 5 })
+    scene.lose(orfToken, 3)
+    assertBelow(scene.write(1), 12)
+  })
+})
+
+describe('a lost control packet', () => {
+  it('is repeated if it is a hold cancel', () => {
+    const scene = new Scene()
+    scene.msUntil(() => scene.traffic.tokens.length === 3)
+    scene.network.run(5)
+    scene.lose(tokenHoldCancel, 1)
+    const losesFirst = scene.loses
+    scene.loses = (...packet) => losesFirst(...packet) || (packet[1] === 3 && packet[2] === tokenHoldCancel)
+    assertBelow(scene.write(2), 25)
+  })
+
+  it('is repeated if it is a commit token, on any hop', () => {
+    for (let hop = 0; hop < 6; hop++) {
+      const scene = new Scene()
+      const { ring } = scene.node(1)
+      scene.lose(commitToken, (hop % 3) + 1, 2, hop < 3 ? 0 : 1)
+      ring.forceGather(scene.network.now)
+      assertBelow(
+        scene.msUntil(() => ring.state === 'operational'),
+        150,
+      )
+    }
+  })
+})
+
+describe('a missing message', () => {
+  it('is requested after the timeout, before miss_count_const', () => {
+    const scene = new Scene({ missCountConst: 200 })
+    scene.lose(mcast, 3)
+    assertBelow(scene.write(1), 30)
+  })
+
+  it('keeps the token moving', () => {
+    const scene = new Scene()
+    scene.lose(mcast, 3, 60)
+    assertBelow(scene.write(1), 100)
+  })
+
+  it('removes its node no sooner than with the configured timers', () => {
+    const [early, configured] = [true, false].map(repeatsEarly => {
+      const scene = new Scene({ repeatsEarly, failRecvConst: 100, seqnoUnchangedConst: 500 })
+      const { stats } = scene.node(2).ring
+      const start = stats.orf_token_tx
+      let lostAt = start
+      scene.loses = (_, to, type) => {
+        if (to !== 3 || type !== orfToken || stats.orf_token_tx < lostAt + 5) return to === 3 && type === mcast
+        lostAt = stats.orf_token_tx
+        return true
+      }
+      scene.node(1).send('x')
+      return scene.msUntil(() => scene.traffic.joins.length > 0, 50)
+    })
+    assert.ok(early! >= configured! && configured! > 10 * tokenRetransmitMs, `${early} and ${configured}`)
+  })
+})
+
+describe('repeats', () => {
+  it('add no packet and no wake-up to an idle ring', () => {
+    const [early, configured] = [true, false].map(repeatsEarly => {
+      const { network, traffic } = new Scene({ repeatsEarly })
+      let wakeUps = 0
+      for (; network.now < 10_000; wakeUps++) {
+        network.run(Math.min(...[...network.members.values()].map(({ ring }) => ring.nextDeadline())) - network.now + 1)
+      }
+      return [wakeUps, traffic.tokens.length, traffic.holdCancels.length]
+    })
+    assert.deepEqual(early, configured)
+  })
+
+  it('are bounded while a member is frozen, even if all others want to write', () => {
+    const scene = new Scene({ nodes: 8, hopMs: 0.1 })
+    scene.lose(orfToken, 3)
+    scene.write(1)
+    scene.network.run(100)
+    scene.network.kill(4)
+    scene.traffic.clear()
+    for (const member of scene.network.members.values()) member.send('x')
+    scene.network.run(2800)
+    assertBelow(scene.traffic.tokens.length, 7 * 35)
+    assertBelow(scene.traffic.holdCancels.filter(({ to }) => to === 2).length, 70)
+  })
+
+  it('do not make a member consider a busy ring idle', () => {
+    const scene = new Scene({ seqnoUnchangedConst: 4 })
+    scene.write(1)
+    scene.lose(orfToken, 1, 4)
+    scene.msUntil(() => scene.losses(1).length > 0, 0.1)
+    scene.lose(orfToken, 3)
+    assertBelow(
+      scene.msUntil(() => scene.losses(1).length > 1),
+      10,
+    )
+  })
+
+  it('do not make a C representative hold the token before a C member expects it', () => {
+    const scene = new Scene({ plain: [1, 2] })
+    scene.write(1)
+    scene.network.transitMs = (_, to) => (to === 2 ? 200 : 0.3)
+    scene.network.run(1)
+    scene.network.transitMs = () => 0.3
+    scene.network.run(200 + holdMs / 2)
+    assertBelow(scene.write(2), 5)
+  })
+})
+
+describe('the timeout', () => {
+  it('ignores slow rotations until they last', () => {
+    const timeout = new RepeatTimeout()
+    const estimates = [10, ...Array(24).fill(100)].map(ms => {
+      timeout.addRotation(ms)
+      return timeout.firstMs(timeout.paceAt(0))
+    })
+    assert.deepEqual([estimates[12], estimates[24]], [30, 300])
+  })
+
+  it('is shorter for a minute after a loss', () => {
+    const timeout = new RepeatTimeout()
+    timeout.noteLoss(0)
+    assert.deepEqual(
+      [LOSSY_MS - 1, LOSSY_MS].map(now => timeout.firstMs(timeout.paceAt(now))),
+      [2, 20],
+    )
+  })
+})

@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { ExpiryWatch } from '../../../../../src/library/coordination/common/expiry.js'
+
+/** Advances the mocked clock, and lists the expired items: '20 at 21'. */
+function watch(t: TestContext) {
+  let now = 0
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  t.mock.method(performance, 'now', () => now)
+  const seen: string[] = []
+  const overdue = new ExpiryWatch<{ ttlMs: number; renewals: number }>(items => {
+    for (const item of items) {
+      seen.push(`${item.ttlMs} at ${now}`)
+      overdue.delete(item)
+    }
+  })
+  const pass = (ms: number) => {
+    for (const end = now + ms; now < end; t.mock.timers.tick(1)) now++
+    return seen.splice(0)
+  }
+  return { overdue, pass }
+}
+
+describe('what has a time to live', () => {
+  it('is overdue when its time has passed, together with what follows soon', t => {
+    const { overdue, pass } = watch(t)
+    for (const ttlMs of [3000, 20, 30, 150]) overdue.add({ ttlMs, renewals: 0 }, 0)
+    assert.deepEqual(pass(10_000), ['20 at 20', '30 at 70', '150 at 150', '3000 at 3000'])
+  })
+
+  it('is overdue later on a host that leaves it to others', t => {
+    const { overdue, pass } = watch(t)
+    overdue.add({ ttlMs: 20, renewals: 0 }, 200)
+    overdue.add({ ttlMs: 100, renewals: 0 }, 0)
+    assert.deepEqual(pass(1000), ['100 at 100', '20 at 220'])
+  })
+
+  it('has its time again from the next look after it was renewed', t => {
+    const { overdue, pass } = watch(t)
+    const item = { ttlMs: 5000, renewals: 0 }
+    overdue.add(item, 0)
+    assert.deepEqual(pass(2500), [])
+    item.renewals++
+    assert.deepEqual(pass(10_000), ['5000 at 8000'])
+  })
+
+  it('counts the time of day after a stop of all nodes, but never waits longer for it', async t => {
+    const { overdue, pass } = watch(t)
+    t.mock.method(Date, 'now', () => 50_000)
+    const sinceMs = new Map([
+      [1000, 40_000],
+      [2000, 48_500],
+      [3000, 90_000],
+    ])
+    for (const ttlMs of [1000, 2000, 3000, 4000]) overdue.add({ ttlMs, renewals: 0 }, 0)
+    await overdue.countDowntime(({ ttlMs }) => (sinceMs.has(ttlMs) ? sinceMs.get(ttlMs)! * 1000 : undefined))
+    assert.deepEqual(pass(5000), ['1000 at 0', '2000 at 500', '3000 at 3000', '4000 at 4000'])
+  })
+
+  it('comes again until it is gone', t => {
+    const { overdue, pass } = watch(t)
+    const item = { ttlMs: 20, renewals: 0 }
+    overdue.add(item, 0)
+    t.mock.method(overdue, 'delete', () => {})
+    assert.deepEqual(pass(6000), ['20 at 20', '20 at 5020'])
+    overdue.clear()
+    assert.deepEqual(pass(6000), [])
+  })
+})

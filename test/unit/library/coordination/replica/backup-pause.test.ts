@@ -1,0 +1,45 @@
+// What a backup marker delays, and what it does not.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { backupMarker, withBackupPause } from '../../../../../src/library/coordination/replica/backup-pause.js'
+
+const PAUSE_MS = 30
+const COMMAND = new Uint8Array(backupMarker(0).length)
+const OTHER = { nodeId: 2, pid: 2, index: 1, own: false }
+const OWN = { ...OTHER, own: true }
+
+/** A state machine that has just applied a marker. `apply` returns the time since then. */
+function afterMarker(isActive: boolean, meta = OTHER) {
+  const began = performance.now()
+  const machine = withBackupPause(
+    { apply: () => performance.now() - began, snapshot: () => COMMAND, restore: () => {} },
+    () => isActive,
+  )
+  assert.equal(typeof machine.apply(backupMarker(PAUSE_MS), meta), 'number')
+  return machine
+}
+
+describe('a backup marker', () => {
+  it('delays the next command for the whole pause, and no later one', async () => {
+    const machine = afterMarker(true)
+    assert.ok((await machine.apply(COMMAND, OTHER)) >= PAUSE_MS)
+    assert.equal(typeof machine.apply(COMMAND, OTHER), 'number')
+  })
+
+  it('delays only the own commands of a replica that replays its log', async () => {
+    const machine = afterMarker(false)
+    assert.equal(typeof machine.apply(COMMAND, OTHER), 'number')
+    assert.ok((await machine.apply(COMMAND, OWN)) >= PAUSE_MS)
+  })
+
+  it('holds the state of the replica that takes the backup, even if that is no longer active', async () => {
+    assert.ok((await afterMarker(false, OWN).apply(COMMAND, OTHER)) >= PAUSE_MS)
+  })
+
+  it('delays a snapshot for another replica', async () => {
+    const began = performance.now()
+    await afterMarker(true).snapshot()
+    assert.ok(performance.now() - began >= PAUSE_MS)
+  })
+})

@@ -1,0 +1,280 @@
+// Deadlines across stops of all nodes while a wall clock is wrong, on simulated hosts.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
+import { clockOffsetOf } from '../../../../../src/library/coordination/replica/downtime.js'
+import { HOLD_VARIABLE } from '../../../../../src/library/coordination/replica/level-hold.js'
+import { loadedReplicas } from '../../../../../src/library/coordination/service/service-replica.js'
+import { ABSENT_REPORTS_MAX } from '../../../../../src/library/coordination/state/clock-offsets.js'
+import {
+  ConnectedMachine,
+  controlCommand,
+  stampedCommand,
+} from '../../../../../src/library/coordination/state/connections.js'
+import { backUp, restore } from '../../../../support/coordination/history/backups.js'
+import type { Host } from '../../../../support/coordination/history/deployment.js'
+import { Scene } from '../../../../support/coordination/history/scene.js'
+import { IGNORED } from '../../../../support/coordination/served-machine.js'
+
+const HOUR_MS = 3_600_000
+const DOWN_MS = 60_000
+const SLACK_MS = 500
+
+class DeadlineScene extends Scene {
+  #deadline = 0
+
+  constructor(nodes = [1, 2, 3], isDurable = true) {
+    super('maps', { kind: isDurable ? 'embedded' : 'daemon', isDurable, nodes })
+  }
+
+  async set(host: Host, pauseMs = 100): Promise<void> {
+    await this.on(host, cluster => cluster.map('m').set('key', 1, { ttlMs: HOUR_MS }))
+    this.#deadline = this.stage.now + HOUR_MS
+    await this.sleep(pauseMs)
+  }
+
+  /** Stops all hosts. The clock of `host` jumps while they are down. */
+  async outage(host = this.hosts[0], jumpMs = 0): Promise<void> {
+    this.stopAll()
+    host.clockStartMs += jumpMs
+    await this.sleep(DOWN_MS)
+  }
+
+  async assertDeadline(host: Host, lateMaxMs = SLACK_MS): Promise<void> {
+    const entry = await this.on(host, cluster => cluster.map('m').getEntry('key'))
+    const lateMs = this.stage.now + (entry?.ttlMs ?? 0) - this.#deadline
+    assert.ok(lateMs >= -SLACK_MS && lateMs <= lateMaxMs, `the deadline has moved by ${lateMs} ms`)
+  }
+}
+
+for (const errorMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
+  describe(`a downtime, with a clock error of ${errorMs} ms`, () => {
+    for (const [nodes, back] of [
+      [
+        [1, 2, 3],
+        [2, 3],
+      ],
+      [
+        [1, 2, 3],
+        [1, 2],
+      ],
+      [
+        [1, 2],
+        [1, 2],
+      ],
+    ] as const) {
+      it(`is exact if the last writer is always wrong, and ${back} of ${nodes} return`, () => {
+        const scene = new DeadlineScene([...nodes])
+        const [a, b] = scene.hosts
+        a.clockStartMs += errorMs
+        return scene.play(async () => {
+          await scene.set(a)
+          await scene.set(a)
+          await scene.outage()
+          await scene.start(back.map(nodeId => scene.hosts[nodeId - 1]!))
+          await scene.assertDeadline(b)
+        })
+      })
+    }
+
+    it('is exact if one clock of three jumps at boot, and the third node is a second late', () => {
+      const scene = new DeadlineScene()
+      const [a, b, c] = scene.hosts
+      return scene.play(async () => {
+        await scene.set(b)
+        await scene.outage(a, errorMs)
+        await Promise.all([scene.start([a, b]), scene.sleep(1000).then(() => scene.start([c]))])
+        await scene.assertDeadline(a)
+      })
+    })
+
+    it('is never too long if one clock of two jumps at boot', () => {
+      const scene = new DeadlineScene([1, 2])
+      const [a, b] = scene.hosts
+      return scene.play(async () => {
+        await scene.set(b)
+        await scene.outage(a, errorMs)
+        await scene.start()
+        await scene.assertDeadline(a, errorMs > 0 ? SLACK_MS : 2 * DOWN_MS)
+      })
+    })
+
+    it('is exact for a single voter whose clock jumps while it runs', () => {
+      const scene = new DeadlineScene([1])
+      const [a] = scene.hosts
+      return scene.play(async () => {
+        await scene.set(a)
+        for (const act of [() => scene.set(a), () => scene.sleep(2000)]) {
+          a.clockStartMs += errorMs
+          await act()
+          await scene.outage()
+          await scene.start()
+          await scene.assertDeadline(a)
+        }
+      })
+    })
+
+    it('is exact since a backup that the wrong node has taken and restored', () => {
+      const scene = new DeadlineScene()
+      const [a, b] = scene.hosts
+      a.clockStartMs += errorMs
+      return scene.play(async () => {
+        await scene.set(b)
+        await scene.set(a)
+        const backup = await backUp(scene, a)
+        await scene.outage()
+        await restore(scene, a, backup)
+        await scene.assertDeadline(b)
+      })
+    })
+  })
+}
+
+describe('a downtime', () => {
+  it('counts if it follows the first write at once', () => {
+    const scene = new DeadlineScene()
+    const [a] = scene.hosts
+    return scene.play(async () => {
+      await scene.set(a, 0)
+      await scene.outage()
+      await scene.start()
+      await scene.assertDeadline(a)
+    })
+  })
+
+  it('that was not counted is not added later', () => {
+    const scene = new DeadlineScene()
+    const [a, b, c] = scene.hosts
+    return scene.play(async () => {
+      await scene.set(b)
+      await scene.outage(a, -HOUR_MS)
+      await scene.start([a, b])
+      await scene.set(b)
+      await scene.outage(a, HOUR_MS)
+      await scene.start([a, c])
+      await scene.assertDeadline(c)
+    })
+  })
+
+  it('is not added by a node that kept running', () => {
+    const scene = new DeadlineScene()
+    const [a, b, c] = scene.hosts
+    const { deployment } = scene.stage
+    return scene.play(async () => {
+      await scene.set(b)
+      await scene.sleep(DOWN_MS)
+      deployment.ring.setFrozen(c.daemon!, true)
+      for (const host of [a, b]) deployment.cutPower(host)
+      a.clockStartMs -= HOUR_MS
+      await scene.start([a, b])
+      await scene.set(b)
+      const writing = scene.on(c, cluster =>
+        cluster
+          .map('m')
+          .set('other', 1)
+          .catch(() => {}),
+      )
+      await scene.sleep(10)
+      deployment.ring.setFrozen(c.daemon!, false)
+      await writing
+      await scene.sleep(10_000)
+      await scene.assertDeadline(c)
+      await scene.assertDeadline(b)
+    })
+  })
+})
+
+describe('a new replica whose peers do not reply', () => {
+  it('learns from a peer that has seen the time start earlier, at level 4', async t => {
+    process.env[HOLD_VARIABLE] = '4'
+    t.after(() => delete process.env[HOLD_VARIABLE])
+    // One of these falls between the start of the time and the first reply of its sender.
+    for (let startedMs = 0.5; startedMs < 6; startedMs += 0.5) {
+      const scene = new DeadlineScene([1, 2, 3], false)
+      const [a, b, c] = scene.hosts
+      await scene.play(async () => {
+        const blocking = scene.block(b, 900)
+        scene.on(a, cluster => cluster.map('m').set('first', 1))
+        await scene.sleep(startedMs)
+        scene.block(a, 20_000)
+        await blocking
+        await Promise.all([scene.set(b), scene.sleep(1000).then(() => scene.block(c, 3000))])
+        await scene.sleep(5000)
+        await scene.assertDeadline(c)
+      })
+    }
+  })
+
+  it('keeps a deadline when the only replica with a running clock returns', async () => {
+    for (let startedMs = 0.5; startedMs < 6; startedMs += 0.5) {
+      const scene = new DeadlineScene([1, 2, 3], false)
+      const [a, b, c] = scene.hosts
+      await scene.play(async () => {
+        const late = [scene.block(b, 5000), scene.block(c, 5000)]
+        scene.on(a, cluster => cluster.map('m').set('first', 1)).catch(() => {})
+        await scene.sleep(startedMs)
+        const away = scene.block(a, 20_000)
+        await Promise.all(late)
+        await scene.set(b)
+        await away
+        await scene.sleep(5000)
+        await scene.assertDeadline(c)
+      })
+    }
+  })
+
+  it('refuses calls until a second clock is known', () => {
+    const scene = new DeadlineScene([1, 2, 3], false)
+    const [a, b, c] = scene.hosts
+    const { deployment } = scene.stage
+    return scene.play(async () => {
+      await scene.set(a)
+      await scene.sleep(DOWN_MS)
+      deployment.killKeeper(c)
+      c.clockStartMs += 2 * HOUR_MS
+      await deployment.start(c)
+      while (!loadedReplicas(c.keeper!.cluster).get('maps')?.isActive) await scene.sleep(1)
+      const blocks = [scene.block(a, 20_000), scene.block(b, 20_000)]
+      await scene.on(c, cluster => assert.rejects(cluster.map('m').set('other', 1), /have not reported their clocks/))
+      await Promise.all(blocks)
+      await scene.assertDeadline(c)
+    })
+  })
+})
+
+describe('the offset of a clock', () => {
+  function machineAt(level: number): ConnectedMachine<unknown> {
+    const machine = new ConnectedMachine(new MapTable(() => {}), IGNORED, () => {})
+    machine.featureLevelChanged(level)
+    return machine
+  }
+  const tell = controlCommand({ kind: 'tell', ids: [] })
+
+  it('is not taken from the only node that has reported', () => {
+    const machine = machineAt(5)
+    machine.apply(stampedCommand({ reading: 0, timeOfDay: 9000 }, tell), { nodeId: 1, pid: 1 })
+    assert.deepEqual([clockOffsetOf(machine, 1), clockOffsetOf(machine, 2)], [0, undefined])
+  })
+
+  it('is not taken from the last writer of an older release, if that is behind', () => {
+    const machine = machineAt(4)
+    machine.apply(stampedCommand({ reading: 9000, timeOfDay: 2000 }, tell), { nodeId: 1, pid: 1 })
+    assert.equal(clockOffsetOf(machine, 2), 0)
+  })
+
+  it('is in snapshots from feature level 5 on, for a limited number of absent nodes', () => {
+    for (const level of [4, 5]) {
+      const [machine, copy] = [machineAt(level), machineAt(level)]
+      const report = stampedCommand({ reading: 10, timeOfDay: 10 }, controlCommand({ kind: 'ask', id: 3 }))
+      for (let nodeId = 1; nodeId < 20; nodeId++) machine.apply(report, { nodeId, pid: 1 })
+      machine.membersChanged({ members: [{ nodeId: 1, pid: 1 }], left: [], joined: [] })
+      const snapshot = machine.snapshot()
+      copy.restore(snapshot)
+      const expected = level === 5 ? [-7, 1 + ABSENT_REPORTS_MAX] : [undefined, 0]
+      assert.deepEqual([copy.offsets.of(1), copy.offsets.reports.length], expected)
+      for (let length = 0; length < snapshot.length; length++)
+        assert.throws(() => copy.restore(snapshot.subarray(0, length)), RangeError)
+    }
+  })
+})

@@ -1,0 +1,42 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
+import { LockTable } from '../../../../../src/library/coordination/locks/state.js'
+import { keepGrants } from '../../../../../src/library/coordination/replica/grant-keeper.js'
+import type { ReplicaDriver } from '../../../../../src/library/replication/driver.js'
+import { IGNORED, ServedMachine } from '../../../../support/coordination/served-machine.js'
+import { fakeCluster } from '../../../../support/library/fake-cluster.js'
+import { FakeCpg } from '../../../../support/library/fake-cpg.js'
+
+describe('the keeper of a durable lock service', () => {
+  it('confirms a ceiling only after a flush has succeeded', async t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const { connected } = new ServedMachine(() => new LockTable(IGNORED))
+    const gate = connected.gate!
+    const flushes: ((isStored: boolean) => void)[] = []
+    const driver = {
+      algorithm: {
+        state: 'active',
+        index: 1,
+        submit: (command: Uint8Array, resolve: (result: unknown) => void) =>
+          resolve(connected.apply(command, { nodeId: 1, pid: 1 })),
+      },
+      status: { isDurable: true },
+      active: async () => {},
+      flush: () => new Promise(resolve => flushes.push(resolve)),
+    }
+    const pass = async (ms: number): Promise<void> => {
+      await turn()
+      t.mock.timers.tick(ms)
+      await turn()
+    }
+    keepGrants(fakeCluster(new FakeCpg(), 1).cluster, gate, driver as unknown as ReplicaDriver<unknown>)
+    for (const isStored of [false, true]) {
+      await pass(1000)
+      assert.deepEqual([gate.state.reserved > 0, gate.state.ceiling, flushes.length], [true, 0, 1])
+      flushes.pop()!(isStored)
+    }
+    await pass(0)
+    assert.equal(gate.state.ceiling, gate.state.reserved)
+  })
+})

@@ -1,0 +1,87 @@
+// Which stalls count as a pause of the ring, on a virtual clock.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { RingPauses } from '../../../../../src/library/coordination/replica/ring-pauses.js'
+import { VirtualClock } from '../../../../../src/testing/virtual-clock.js'
+
+const TOKEN_MS = 3000
+
+async function watched(record: 'readable' | 'unreadable' | 'none', delays: number[] = []) {
+  const clock = new VirtualClock()
+  const host = { stalledMs: 0, wallMs: 0, delays, log: [] as string[] }
+  const get = async (key: string) => {
+    if (record === 'unreadable') throw new Error('no statistics')
+    const [, , index, field] = key.split('.')
+    const place = delays.length - 1 - Number(index)
+    return place < 0 ? undefined : ({ type: 'flt', value: field === 'delay' ? delays[place]! : place } as const)
+  }
+  const now = () => clock.nowMs + host.stalledMs
+  const pauses = new RingPauses({
+    timers: {
+      now,
+      timeOfDay: () => now() + host.wallMs,
+      after: (ms, act) => clock.after(ms, act),
+      pause: async () => {},
+    },
+    cmap: { get: async () => ({ type: 'u32', value: TOKEN_MS }) },
+    stats: record === 'none' ? undefined : { get },
+    log: line => host.log.push(line),
+  })
+  const unwatch = pauses.watch()
+  const count = () => new Promise<number>(resolve => pauses.refresh(() => resolve(pauses.count)))
+  await count()
+  return { host, clock, pauses, count, unwatch }
+}
+
+describe('the pauses of a ring', () => {
+  it('include a long delay of the engine once, even behind a short one', async () => {
+    const { host, count } = await watched('readable')
+    host.delays.push(TOKEN_MS + 1, TOKEN_MS - 1)
+    assert.equal(await count(), 1)
+    host.delays.push(TOKEN_MS)
+    assert.equal(await count(), 1)
+    assert.match(host.log.join(), /paused for 3001 ms/)
+  })
+
+  it('exclude a busy process, and delays from before the start', async () => {
+    const { host, count } = await watched('readable', [60_000])
+    host.stalledMs = 60_000
+    assert.equal(await count(), 0)
+  })
+
+  it('include any stall if the engine gives no record', async () => {
+    for (const record of ['unreadable', 'none'] as const) {
+      const { host, count } = await watched(record)
+      host.stalledMs = TOKEN_MS + 1
+      assert.equal(await count(), 1)
+    }
+  })
+
+  it('include a suspend, but not a clock that is set back', async () => {
+    const { host, count } = await watched('readable')
+    host.wallMs = -60_000
+    assert.equal(await count(), 0)
+    host.wallMs += TOKEN_MS + 1
+    assert.equal(await count(), 1)
+  })
+
+  it('are read again for a caller that arrives during a check', async () => {
+    const { host, count } = await watched('readable')
+    const earlier = count()
+    host.delays.push(60_000)
+    assert.deepEqual(await Promise.all([earlier, count()]), [0, 1])
+  })
+
+  it('are checked regularly while a replica watches them', async () => {
+    const { host, clock, pauses, unwatch } = await watched('readable')
+    for (const _ of ['watched', 'not watched']) {
+      host.delays.push(60_000)
+      clock.moveTo(clock.nowMs + TOKEN_MS)
+      await nextTurn()
+      assert.equal(pauses.count, 1)
+      unwatch()
+    }
+  })
+})

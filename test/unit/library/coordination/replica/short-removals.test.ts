@@ -1,0 +1,233 @@
+// What the owners on a node keep while `totem.remove_slow_nodes` has removed it, in virtual time.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { amfServiceOf } from '../../../../../src/library/availability/agent/manager-service.js'
+import { needsFence } from '../../../../../src/library/availability/manager/fencing.js'
+import { AmfManager } from '../../../../../src/library/availability/manager/manager.js'
+import { QuorumDecisions } from '../../../../../src/library/coordination/replica/quorum-decisions.js'
+import { loadedReplicas } from '../../../../../src/library/coordination/service/service-replica.js'
+import type { ClusterHandle } from '../../../../../src/library/core/handle.js'
+import { ELECTION_DELAY_MS } from '../../../../../src/library/replication/groups.js'
+import { lckStateOf } from '../../../../../src/library/saforum/lck/replica.js'
+import { holdServicesOnVoter } from '../../../../../src/library/services/services.js'
+import { readModel } from '../../../../support/availability/amf-models.js'
+import { Scene } from '../../../../support/coordination/history/scene.js'
+import type { Setup } from '../../../../support/coordination/history/setup.js'
+
+const LEASE_MS = 7200
+const SHORT_MS = 4000
+
+class Removals extends Scene {
+  constructor(service: Setup['services'][number], kind: Setup['kind'] = 'daemon') {
+    super(service, { removesSlowNodes: true, tokenMs: 1000, kind, isDurable: kind === 'embedded' })
+  }
+
+  /** Resolves when node 1 has been away for that time. */
+  remove(ms: number): Promise<void> {
+    this.stage.deployment.ring.partition([[1]])
+    return this.sleep(ms)
+  }
+
+  readmit(ms = 2 * LEASE_MS): Promise<void> {
+    this.stage.deployment.ring.partition([])
+    return this.sleep(ms)
+  }
+}
+
+for (const kind of ['embedded', 'daemon', 'server'] as const) {
+  describe(`a removed node (${kind})`, () => {
+    it('keeps a lock until its lease ends', () => {
+      const scene = new Removals('locks', kind)
+      return scene.play(async () => {
+        const { lock, lostAt } = await scene.lock(scene.hosts[0])
+        const next = scene.lock(scene.hosts[1])
+        await scene.remove(SHORT_MS)
+        await scene.readmit()
+        assert.equal(lock.signal.aborted, false)
+        const end = scene.stage.now + LEASE_MS
+        await scene.remove(0)
+        const { grantedAt } = await next
+        assert.ok(lostAt() <= end && lostAt() < grantedAt && grantedAt <= end + 1100, `${[lostAt(), end, grantedAt]}`)
+      })
+    })
+
+    it('delays the writes of the others by no timer', () => {
+      const scene = new Removals('maps', kind)
+      const [, b] = scene.hosts
+      const write = () => scene.on(b, cluster => cluster.map('m').increment('n'))
+      return scene.play(async () => {
+        await write()
+        for (const size of [2, 3]) {
+          await (size === 2 ? scene.remove(0) : scene.readmit(0))
+          while (b.ringNodes.length !== size) await write()
+          await write()
+          const ms = scene.stage.now - b.ringResizedAt
+          assert.ok(ms < 80, `${ms} ms after the ring of ${size}`)
+        }
+      })
+    })
+
+    it('keeps an ephemeral entry for a lease, while its calls and watches wait', () => {
+      const scene = new Removals('maps', kind)
+      const [a, b] = scene.hosts
+      return scene.play(async () => {
+        const seen: unknown[] = []
+        await scene.on(a, cluster => cluster.map('m').set('here', 1, { ephemeral: true }))
+        scene.on(a, async cluster => {
+          for await (const { value } of await cluster.map('m').watch()) seen.push(value)
+        })
+        await scene.sleep(2 * LEASE_MS)
+        await scene.remove(SHORT_MS)
+        const adding = scene.on(a, cluster => cluster.map('m').increment('n', 10))
+        for (const value of [1, 2]) await scene.on(b, cluster => cluster.map('m').set('n', value))
+        await scene.readmit()
+        assert.deepEqual([await adding, seen], [12, [1, 2, 12]])
+        await scene.remove(LEASE_MS + SHORT_MS)
+        assert.equal(await scene.on(b, cluster => cluster.map('m').has('here')), false)
+      })
+    })
+  })
+}
+
+describe('an unused service after a removal', () => {
+  it('holds its election after the others, or at its first call', t => {
+    const scene = new Removals('maps', 'embedded')
+    const [, b] = scene.hosts
+    return scene.play(async () => {
+      await Promise.all(scene.hosts.map(host => scene.on(host, holdServicesOnVoter)))
+      await scene.sleep(SHORT_MS)
+      const replicas = await scene.on(b, async cluster => loadedReplicas(cluster))
+      const spies = ['queues', 'events'].map(name =>
+        t.mock.method(replicas.get(name)!.driver!.algorithm, 'messageDelivered'),
+      )
+      const haveMessages = () => spies.map(spy => spy.mock.callCount() > 0)
+      await scene.remove(0)
+      await scene.on(b, cluster => cluster.map('m').set('k', 1))
+      assert.deepEqual(haveMessages(), [false, false])
+      await scene.on(b, cluster => cluster.queue('q').put(1))
+      assert.deepEqual(haveMessages(), [true, false])
+      await scene.sleep(2 * ELECTION_DELAY_MS)
+      assert.deepEqual(haveMessages(), [true, true])
+    })
+  })
+})
+
+describe('a removed node', () => {
+  it('keeps its place among the waiters', () => {
+    const scene = new Removals('locks')
+    const [a, b, c] = scene.hosts
+    return scene.play(async () => {
+      const { lock } = await scene.lock(b)
+      const first = scene.lock(a).then(() => 'first')
+      await scene.sleep(2 * LEASE_MS)
+      const second = scene.lock(c).then(() => 'second')
+      await scene.remove(2500)
+      await scene.on(b, () => lock.release())
+      await scene.readmit()
+      assert.equal(await Promise.race([first, second]), 'first')
+    })
+  })
+
+  it('keeps a job and a lock of the SA Forum', () => {
+    const scene = new Removals('queues')
+    const [a] = scene.hosts
+    return scene.play(async () => {
+      await Promise.all(scene.hosts.map(host => scene.on(host, cluster => lckStateOf(cluster).replica.sync())))
+      const owned = await scene.on(a, async cluster => {
+        const state = lckStateOf(cluster)
+        const opened = await state.open(state.connect(undefined), 'r', true, undefined)
+        const lock = state.want(opened, { isExclusive: true, isOrphanable: false, isQueued: true, signal: 0n })
+        await state.granted(lock, undefined)
+        await cluster.queue('q').put(1)
+        return [lock.claim!, await cluster.queue('q').take()]
+      })
+      await scene.remove(SHORT_MS)
+      await scene.readmit()
+      for (const { signal } of owned) assert.equal(signal.reason, undefined)
+    })
+  })
+
+  it('gives up at once if its lease has ended in a pause', () => {
+    const scene = new Removals('locks')
+    return scene.play(async () => {
+      const { lock } = await scene.lock(scene.hosts[0])
+      await Promise.all([scene.remove(2 * LEASE_MS + 50), scene.block(scene.hosts[0], 2 * LEASE_MS)])
+      assert.ok(lock.signal.aborted)
+    })
+  })
+
+  it('renews no lease that has ended before it has caught up', () => {
+    const scene = new Removals('locks')
+    const [a, b, c] = scene.hosts
+    return scene.play(async () => {
+      const { lock } = await scene.lock(a)
+      scene.block(a, 2 * LEASE_MS + 1000)
+      await scene.remove(2 * LEASE_MS)
+      for (const host of [b, c]) scene.block(host, LEASE_MS)
+      await scene.readmit(1500)
+      assert.ok(lock.signal.aborted)
+    })
+  })
+
+  it('renews its lease beside busy replicas', () => {
+    const scene = new Removals('locks')
+    const [a, b, c] = scene.hosts
+    return scene.play(async () => {
+      const { lock } = await scene.lock(a)
+      await scene.sleep(2000)
+      await scene.remove(SHORT_MS)
+      for (const host of [b, c]) scene.block(host, LEASE_MS)
+      await scene.readmit()
+      assert.equal(lock.signal.reason, undefined)
+    })
+  })
+
+  for (const quorum of ['majority', 'follow'] as const) {
+    it(`is fenced only when the lease of its agent has ended (${quorum})`, () => {
+      const scene = new Removals('maps')
+      const [a, b] = scene.hosts
+      const model = readModel('service = s {\nnodes = n1\ncomponent = a {\nrun = /a\n}\n}\nnode = n1 {\nfence = /f\n}')
+      const facts = { quorum, leaseMs: 20_000, endsWithinMs: 60_000 }
+      return scene.play(async () => {
+        await Promise.all(scene.hosts.map(host => scene.on(host, cluster => amfServiceOf(cluster).load(model))))
+        await scene.on(a, cluster => amfServiceOf(cluster).submit({ do: 'join', node: 'n1', ...facts }))
+        const manager = await scene.on(b, cluster => amfServiceOf(cluster).sync())
+        const isFenced = () => needsFence(AmfManager.sceneOf(manager)!, 'safAmfNode=n1')
+        const timer = () => manager.state!.timers.get('lost safAmfNode=n1')!.number
+        const atHeartbeat = timer()
+        await scene.remove(facts.leaseMs - 100)
+        assert.equal(isFenced(), false)
+        const atRemoval = timer()
+        assert.equal(atRemoval !== atHeartbeat, quorum === 'follow')
+        await scene.sleep(SHORT_MS)
+        assert.deepEqual([isFenced(), timer()], [true, atRemoval])
+      })
+    })
+  }
+})
+
+describe('a majority of the voters that follows the quorum', () => {
+  it('loses its locks before a minority with the quorum grants them', t => {
+    t.mock.method(QuorumDecisions, 'of', (cluster: ClusterHandle) => ({
+      async listen(decide: (ringSeq: number, isQuorate: boolean) => void) {
+        const report = () => cluster.ring && decide(cluster.ring.seq, cluster.members.includes(1))
+        cluster.on('ring', report)
+        report()
+        return () => {}
+      },
+    }))
+    const scene = new Removals('locks')
+    const nodes = [1, 2, 3].map(value => [`nodelist.node.${value}.nodeid`, { type: 'u32', value }] as const)
+    for (const { listed } of scene.hosts)
+      listed.set([...nodes, ['quorum.shared_state', { type: 'str', value: 'follow' }]])
+    return scene.play(async () => {
+      const { lostAt } = await scene.lock(scene.hosts[1])
+      const next = scene.lock(scene.hosts[0])
+      await scene.sleep(2000)
+      await scene.remove(0)
+      const { grantedAt } = await next
+      assert.ok(lostAt() < grantedAt)
+    })
+  })
+})

@@ -1,0 +1,67 @@
+// The clock of a replica whose own question starts the service time after a stop of all nodes, but arrives late.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import { TimeKeeper } from '../../../../../src/library/coordination/replica/time-keeper.js'
+import { ClockOffsets } from '../../../../../src/library/coordination/state/clock-offsets.js'
+import { TIMED_LEVEL } from '../../../../../src/library/coordination/state/connections.js'
+
+const SELF = { nodeId: 1, pid: 1 }
+const OTHER = { nodeId: 2, pid: 2 }
+const START_MICROS = 100_000_000
+
+/** Resolves with the time on its clock since the start, in ms. `usedMs` is the reading of another replica. */
+async function timeAfterLateStart(usedMs?: number, storedMicros = START_MICROS): Promise<number> {
+  let nowMs = 0
+  const commits: (() => void)[] = []
+  const timers = { now: () => nowMs, timeOfDay: () => nowMs, after: () => ({ unref: () => {} }) }
+  const algorithm = {
+    state: 'active',
+    index: 1,
+    pending: 0,
+    established: [SELF],
+    sync: (resolve: () => void) => resolve(),
+    submit: (_: Uint8Array, resolve: () => void) => commits.push(resolve),
+  }
+  const time = { micros: storedMicros, timeOfDay: 0, isRunning: true }
+  const machine = { level: TIMED_LEVEL, time, timeEpoch: 0, offsets: new ClockOffsets(), observers: new Set() }
+  const driver = { algorithm, timers, relayedCommands: 0 }
+  const keeper = new TimeKeeper({ machine, driver, self: SELF, configured: () => [1], warn: assert.fail } as never)
+  keeper.settle()
+  await setImmediate()
+  nowMs = 8000
+  time.micros = START_MICROS
+  keeper.stamped({ reading: 0, timeOfDay: 0 }, SELF, { kind: 'ask', id: 1 }, true)
+  if (usedMs !== undefined) {
+    machine.time.micros += usedMs * 1000
+    keeper.stamped({ reading: machine.time.micros, timeOfDay: 0 }, OTHER, undefined, false)
+  }
+  while (commits.length > 0) await setImmediate(commits.shift()!())
+  return (keeper.clock.now()! - START_MICROS) / 1000
+}
+
+describe('a late start of the service time', () => {
+  it('counts the delay as downtime', async () => {
+    assert.equal(await timeAfterLateStart(), 8000)
+  })
+
+  it('does not shorten the first deadlines, which older releases set without a reading', async () => {
+    assert.equal(await timeAfterLateStart(undefined, 0), 0)
+  })
+
+  it('does not move a time that another replica uses', async () => {
+    assert.equal(await timeAfterLateStart(3000), 3000)
+  })
+})
+
+describe('a stamp from before a replica has joined', () => {
+  it('does not set its clock', () => {
+    const machine = { level: TIMED_LEVEL, time: { micros: START_MICROS }, observers: new Set() }
+    const driver = { algorithm: { state: 'electing' }, status: {}, timers: { now: () => 0 } }
+    const keeper = new TimeKeeper({ machine, driver, self: SELF } as never)
+    keeper.stamped({ reading: START_MICROS, timeOfDay: 0 }, OTHER, undefined, false)
+    keeper.membersChanged([SELF])
+    assert.equal(keeper.clock.lowerBound(), 0)
+  })
+})

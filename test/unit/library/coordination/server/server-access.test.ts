@@ -1,0 +1,89 @@
+// Who may use the availability manager through the coordination server. The credentials are made up, so that the tests
+// need no privileges; test/interop/services-access.test.ts has real ones.
+
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { askServer } from '../../../../../src/library/coordination/client/server-requests.js'
+import { SERVER_VERSION } from '../../../../../src/library/coordination/common/server-frames.js'
+import { CoordinationServer } from '../../../../../src/library/coordination/server/server.js'
+import {
+  AdministratorCheck,
+  type AdministratorCheckOptions,
+} from '../../../../../src/library/coordination/server/server-access.js'
+import { snapshotsFromServer } from '../../../../../src/library/coordination/server/server-backup.js'
+import { forceQuorumOnServer } from '../../../../../src/library/coordination/service/force-quorum.js'
+import { serviceReplica } from '../../../../../src/library/services/services.js'
+import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
+
+const STRANGER = { pid: 1, uid: 3_000_000_001, gid: 3_000_000_002 }
+const DENIED = { code: 'CS_ERR_ACCESS', message: /manager: user 3000000001 with group 3000000002 is not root.* uidgid/ }
+
+/** A server whose services all fail with "reached NAME". */
+async function guardedServer(t: TestContext, options: Partial<AdministratorCheckOptions> = {}) {
+  const { shared, run } = await CoordinationServers.start(t)
+  const path = shared.pathOf(4)
+  const keys = new Map<string, { type: 'u8'; value: number }>()
+  const lines: string[] = []
+  const log = (line: string) => lines.push(line)
+  const cmap = { get: async (key: string) => keys.get(key) }
+  const access = new AdministratorCheck({ cmap, log, credentialsOf: () => STRANGER, ...options })
+  const server = new CoordinationServer({
+    path,
+    mode: 0o600,
+    authorize: (socket, service) => access.authorize(socket, service),
+    replicaOf: service => Promise.reject(new Error(`reached ${service}`)),
+    log,
+  })
+  await server.listen()
+  t.after(() => server.close())
+  const open = async (service: string) => {
+    const reply = await askServer(path, { kind: 'open', version: SERVER_VERSION, service })
+    if (reply?.kind === 'failed') throw reply.error
+  }
+  return { shared, run, path, keys, lines, open }
+}
+
+describe('the availability manager on the coordination server', { timeout: 60_000 }, () => {
+  it('is refused on every route to a user that uidgid does not name', async t => {
+    const { shared, run, path, open } = await guardedServer(t)
+    await assert.rejects(open('amf'), DENIED)
+    await assert.rejects(forceQuorumOnServer(path, 'amf'), DENIED)
+    await assert.rejects(snapshotsFromServer(path, ['amf']), DENIED)
+    const client = shared.program(1)
+    client.context.serverSocket = path
+    await assert.rejects(run((await serviceReplica(client, 'amf'))!.sync()), DENIED)
+    await run(client.close())
+    await assert.rejects(open('locks'), /reached locks/)
+  })
+
+  it('follows uidgid, from the file and from the running map', async t => {
+    const { keys, open } = await guardedServer(t)
+    const { uid, gid } = STRANGER
+    for (const name of [`uid.${uid}`, `gid.${gid}`, `config.uid.${uid}`, `config.gid.${gid}`]) {
+      keys.set(`uidgid.${name}`, { type: 'u8', value: 1 })
+      await assert.rejects(open('amf'), /reached amf/)
+      keys.set(`uidgid.${name}`, { type: 'u8', value: 0 })
+      await assert.rejects(open('amf'), DENIED)
+    }
+  })
+
+  it("admits user 0, group 0 and the server's own user", async t => {
+    for (const ids of [{ uid: 0 }, { gid: 0 }, { uid: process.geteuid!() }]) {
+      const { open } = await guardedServer(t, { credentialsOf: () => ({ ...STRANGER, ...ids }) })
+      await assert.rejects(open('amf'), /reached amf/)
+    }
+  })
+
+  it('is refused while uidgid cannot be read', async t => {
+    const { open } = await guardedServer(t, { cmap: { get: () => Promise.reject(new Error('no daemon')) } })
+    await assert.rejects(open('amf'), { code: 'CS_ERR_ACCESS', message: /cannot be checked: no daemon/ })
+  })
+
+  it('logs repeated refusals once', async t => {
+    const { lines, open } = await guardedServer(t)
+    t.mock.method(performance, 'now', () => 0)
+    for (let i = 0; i < 3; i++) await assert.rejects(open('amf'), DENIED)
+    assert.equal(lines.length, 1)
+    assert.match(lines[0]!, /^Denied access to the availability manager: user 3000000001 /)
+  })
+})

@@ -1,0 +1,66 @@
+// Forced recovery, when nodes are missing that the coordination services need to start or continue.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
+import { lockServiceOf } from '../../../../../src/library/coordination/locks/api.js'
+import { NoQuorumError } from '../../../../../src/library/core/errors.js'
+import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
+import { fakeCluster, quiesce, settled } from '../../../../support/library/fake-cluster.js'
+import { FakeCpg } from '../../../../support/library/fake-cpg.js'
+import { VirtualTime } from '../../../../support/library/virtual-time.js'
+
+describe('locks of which a node is missing', () => {
+  it('begin by order, and not without a need', async () => {
+    const cpg = new FakeCpg()
+    const [a, b] = [1, 2].map(id => fakeCluster(cpg, id).cluster) as [Cluster, Cluster]
+    cpg.reconfigure([[1, 2]])
+    const lock = a.lock('x')
+    const other = b.lock('y')
+    await quiesce(cpg)
+    assert.equal(await settled(cpg, begin(a)), true)
+    assert.ok((await settled(cpg, lock)).fence < (await settled(cpg, other)).fence)
+    assert.equal(await settled(cpg, begin(b)), false)
+  })
+
+  it('say what can be done', async () => {
+    const cpg = new FakeCpg()
+    const { cluster } = fakeCluster(cpg, 1)
+    cpg.reconfigure([[1]])
+    const time = new VirtualTime()
+    time.install()
+    try {
+      const lock = cluster.lock('x')
+      let refusal: unknown
+      lock.catch(error => {
+        refusal = error
+      })
+      while (refusal === undefined) {
+        await quiesce(cpg)
+        time.advance(1000)
+      }
+      assert.ok(refusal instanceof NoQuorumError)
+      assert.match(refusal.reason, /may have one: start or reconnect nodes 2 3$/)
+    } finally {
+      time.uninstall()
+    }
+  })
+
+  it('begin by order to a host', async () => {
+    const cpg = new FakeCpg()
+    const shared = new CoordinationServers(cpg)
+    cpg.reconfigure([[1, 2]])
+    await shared.listen()
+    const program = shared.program(1)
+    const lock = program.lock('x')
+    assert.equal(await settled(cpg, begin(program)), true)
+    assert.equal((await settled(cpg, lock)).name, 'x')
+    assert.equal(await settled(cpg, begin(program)), false)
+    await program.close()
+    await shared.close()
+  })
+})
+
+function begin(cluster: Cluster): Promise<boolean> {
+  return lockServiceOf(cluster).replica.forceQuorum()
+}
