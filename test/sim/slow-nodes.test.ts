@@ -73,6 +73,21 @@ describe('a node that stalls the ring', () => {
     }
   })
 
+  const smallMtu = (a: number, b: number): Fault => ({ kind: 'mtu', hosts: [a, b], bytes: 200, forMs: LONG })
+  const ROTATING = { nodes: 3, links: 1, gapMs: 150, totem: { seqnoUnchangedConst: 30 } }
+
+  it('is removed if its network drops large packets, whichever node sends the first', () => {
+    for (const host of hosts(3)) {
+      const seen = watch(ROTATING, [smallMtu(host, (host + 1) % 3), smallMtu(host, (host + 2) % 3)], 700)
+      assertRemoved(seen, 3, [host], 500)
+      assert.ok(eventsOf(seen, 'slowNodeRemoved').some(({ dropsMessages }) => dropsMessages))
+    }
+  })
+
+  it('is not blamed if all paths drop large packets', () => {
+    assert.equal(watch(ROTATING, [smallMtu(0, 1), smallMtu(0, 2), smallMtu(1, 2)], 1500).changes, 0)
+  })
+
   it('is removed when its short pauses add up', () => {
     assertRemoved(watch({ nodes: 3, ...BUSY }, repeat(pause(2, 160), 10, 210), 2000), 3, [2], 2000)
   })

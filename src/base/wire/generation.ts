@@ -123,6 +123,8 @@ export const Probe = {
   probationAnswer: 0x17,
   /** Tells the representative that the processor which it names has answered the sender steadily. */
   probationPassed: 0x18,
+  /** Sent to all while a member lacks a message. Its values are the message's number, its length or 0, and padding. */
+  gapReport: 0x19,
 } as const
 export type ProbeKind = (typeof Probe)[keyof typeof Probe]
 

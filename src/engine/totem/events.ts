@@ -106,6 +106,8 @@ export type TotemEvent =
       readonly nodeId: number
       readonly stallMs: number
       readonly cutFrom: readonly number[]
+      /** True if the token passed the node, but a message to or from it was dropped every time. */
+      readonly dropsMessages: boolean
     }
   /** These nodes stall the ring, but stay members, because the others would lack this. Reported once per stall. */
   | {

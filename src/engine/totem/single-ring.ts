@@ -159,7 +159,7 @@ export class SingleRing {
     this.#membership = new Membership(environment, this.#ordering, {
       gatherEntered: () => {
         this.#detector.resume()
-        this.#detector.stalls.gatherEntered()
+        this.#detector.gatherEntered()
         this.#notices.gatherEntered()
         this.#rollCall.cancel()
       },
@@ -171,7 +171,7 @@ export class SingleRing {
     })
     this.#notices = new DeathNotices(environment, this.#membership)
     this.#rollCall = new RollCall(environment, this.#membership)
-    this.#detector = new FailureDetector(environment, this.#membership, this.#samples)
+    this.#detector = new FailureDetector(environment, this.#membership, this.#ordering, this.#samples)
   }
 
   // ---- driver interface ---------------------------------------------------------------------------------------------

@@ -95,7 +95,8 @@ export class SickNodes {
         break
       case 'slowNodeRemoved': {
         const cut = event.cutFrom.length === 0 ? '' : `: it has no connection to ${nodes(event.cutFrom)}`
-        const text = `node ${event.nodeId} was removed, because it stalled the ring for ${elapsedText(event.stallMs)}${cut}`
+        const cause = event.dropsMessages ? ': its network passes the token but drops messages; check the MTU' : cut
+        const text = `node ${event.nodeId} was removed, because it stalled the ring for ${elapsedText(event.stallMs)}${cause}`
         log('warning', 'TOTEM', `${sentence(text)} node=${event.nodeId} stall_ms=${event.stallMs}`)
         break
       }

@@ -12,6 +12,7 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
     'is needed for the majority': [['a minority removes a node', set('slow-removal-keeps-majority', 'true')]],
     'stays out while the cut lasts': [['one member readmits', set('slow-node-passes-on-all', 'true')]],
     'stays out while it stutters': [['gaps do not count', set('probation-needs-steady-answers', '$1')]],
+    'all paths drop large packets': [['the sender is blamed', set('large-reports-prove-paths', 'lacking')]],
     'loses most of its packets': [['lost reports do not count', skip('lost-reports-add-up')]],
     'reports that have waited': [['a resumed node decides at once', skip('paused-node-abstains')]],
     'delays all packets': [['delayed reports count', skip('isolated-node-abstains')]],

@@ -9,8 +9,10 @@
 import { type MergeDetect, Probe, type Processor, sameRingId } from '../../../base/wire/generation.js'
 import type { RingEnvironment } from '../environment.js'
 import type { Membership } from '../membership/membership.js'
+import type { Ordering } from '../ordering/ordering.js'
 import type { TokenSamples } from '../ordering/token-samples.js'
 import type { LifeSigns } from '../types.js'
+import { MessageGaps } from './message-gaps.js'
 import { neighboursOf } from './neighbours.js'
 import { Relays } from './relays.js'
 import { SlowNodes } from './slow-nodes.js'
@@ -80,6 +82,7 @@ export class FailureDetector {
   readonly #environment: RingEnvironment
   readonly #membership: Membership
   readonly #samples: TokenSamples
+  readonly #gaps: MessageGaps
   /** The peers of the current ring, and of the membership change that follows it. */
   readonly #peers = new Map<Processor, Peer>()
   readonly #relays = new Relays()
@@ -90,10 +93,11 @@ export class FailureDetector {
    */
   #allAliveAt = Number.NEGATIVE_INFINITY
 
-  constructor(environment: RingEnvironment, membership: Membership, samples: TokenSamples) {
+  constructor(environment: RingEnvironment, membership: Membership, ordering: Ordering, samples: TokenSamples) {
     this.#environment = environment
     this.#membership = membership
     this.#samples = samples
+    this.#gaps = new MessageGaps(environment.self, membership, ordering)
     this.stalls = new SlowNodes(environment, membership)
   }
 
@@ -117,6 +121,12 @@ export class FailureDetector {
     this.#relays.ringInstalled(this.#membership.members)
     this.#environment.timers.cancel('probe')
     this.resume()
+  }
+
+  gatherEntered(): void {
+    const verdict = this.#gaps.close()
+    if (verdict !== undefined) this.stalls.gapFound(verdict)
+    this.stalls.gatherEntered()
   }
 
   tokenCame(now: number): void {
@@ -147,6 +157,10 @@ export class FailureDetector {
       case Probe.stallReport:
         if (sameRingId(ring, membership.ring)) this.stalls.confirm()
         this.stalls.reportCame(sender, values)
+        break
+      case Probe.gapReport:
+        if (sameRingId(ring, membership.ring)) this.stalls.confirm()
+        this.#gaps.reportCame(sender, message)
         break
       case Probe.question:
         if (sender === systemFrom) messages.sendProbe(membership.ring, sender, Probe.answer)
@@ -200,6 +214,7 @@ export class FailureDetector {
     }
     timers.startIn('probe', PROBE_MS)
     if (!timers.isRunning('examine')) this.examine()
+    if (this.stalls.isActive) this.#gaps.examine(timers.now)
   }
 
   /** Handles the 'examine' timer: re-evaluates the suspects. */

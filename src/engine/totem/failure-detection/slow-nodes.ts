@@ -6,6 +6,7 @@
 import { Feature, Probe, type Processor } from '../../../base/wire/generation.js'
 import type { RingEnvironment } from '../environment.js'
 import type { Membership } from '../membership/membership.js'
+import type { GapVerdict } from './message-gaps.js'
 import {
   accuses,
   decodeReport,
@@ -82,6 +83,7 @@ export class SlowNodes {
   /** When the last ring stopped; undefined while it is operational. */
   #stoppedAt: number | undefined
   #stall: Stall | undefined
+  #removedForGap: readonly Processor[] = []
 
   constructor(environment: RingEnvironment, membership: Membership) {
     this.#environment = environment
@@ -101,8 +103,10 @@ export class SlowNodes {
     for (const [processor, evidence] of membership.evidence) {
       if (evidence !== 'slow') continue
       const cutFrom = membership.nodeIds(this.#peers.get(processor)?.cutFrom ?? [])
-      event({ kind: 'slowNodeRemoved', nodeId: wire.nodeIdOf(processor), stallMs, cutFrom })
+      const dropsMessages = this.#removedForGap.includes(processor)
+      event({ kind: 'slowNodeRemoved', nodeId: wire.nodeIdOf(processor), stallMs, cutFrom, dropsMessages })
     }
+    this.#removedForGap = []
     for (const processor of this.#peers.keys()) if (!members.includes(processor)) this.#peers.delete(processor)
     this.#stoppedAt = undefined
     timers.cancel('stall')
@@ -165,6 +169,12 @@ export class SlowNodes {
     peer.report = decodeReport(values)
     peer.reportAt = now
     this.tokenRequested()
+  }
+
+  /** Notes the cause of a stall in which the token still passes. Another node may have announced the verdict. */
+  gapFound({ nodes, since }: GapVerdict): void {
+    this.#removedForGap = nodes
+    this.#stoppedAt ??= since
   }
 
   /** Handles the 'stall' timer. */
