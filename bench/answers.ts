@@ -9,7 +9,7 @@ interface Answer {
   readonly question: string
   /** The anchor of the section that has the figures. */
   readonly section: string
-  /** Shown in the README: default settings and equal guarantees, and encrypted knet for daemons. */
+  /** Shown in the README: default settings and equal guarantees, and knet for daemons. */
   readonly isHeadline?: boolean
   /** Computes the answer; undefined if the page lacks the figures. */
   readonly answer: (page: string) => string | undefined
@@ -17,10 +17,18 @@ interface Answer {
 
 const ANSWERS: readonly Answer[] = [
   {
+    question: 'How long is a sender stalled while one node of 3 loses 10 % of its packets, over unencrypted knet?',
+    section: 'one-sick-node',
+    isHeadline: true,
+    answer(page) {
+      const [, c, ours] = Object.values(row(measuredTable(page, 'sick'), '`loss-10`, 3 nodes')).map(number)
+      return Number.isFinite(c) && Number.isFinite(ours) ? `${ours} % of the time; C ${c} %` : undefined
+    },
+  },
+  {
     question:
       'How much of a slow link does one sender use in its first 10 s, over encrypted knet with opt-in forwarding?',
     section: 'beside-the-limit-of-the-network',
-    isHeadline: true,
     answer(page) {
       const points = throughputs(measuredTable(page, WIRE_PLACE), 'start').filter(
         ({ transport }) => transport === 'knet',

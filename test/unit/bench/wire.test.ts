@@ -1,4 +1,4 @@
-// The table, chart and headline that compare rings with the limit of their network.
+// The table, chart and summary that compare rings with the limit of their network.
 
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
@@ -51,7 +51,7 @@ describe('the table beside the limit', () => {
       ]),
     )
     assert.match(
-      answersTable(pageOf(cold), '', 'headlines'),
+      answersTable(pageOf(cold), '', 'all'),
       /75 \/ 100 % with 3 \/ 16 nodes at 100 \/ 20 Mbit\/s; C 50 \/ 25 %/,
     )
   })
