@@ -42,8 +42,8 @@ function testsOfSource(root, source, tests) {
 
 /**
  * The tests that `name` means, by their names: a file or folder below test/ or of src/, else whole words of a path
- * (totem, engine/totem/membership/absent), else any part of it. Interoperation tests need root and minutes, so they are found only
- * by a name that no other test has.
+ * (totem, engine/totem/membership/absent), else any part of it. Interoperation tests need root and minutes, so they are
+ * found only by a name that no other test has.
  */
 export function findTests(root, name) {
   const tests = allTests(root)

@@ -1,7 +1,8 @@
 // Runs tests with the test runner of Node.js, and reports skipped tests with their reasons. Tests are selected by tier
-// (unit, sim, mixed, mutations, interop), by a part of their path (engine/totem/membership/absent), or by the source file that
-// they check (src/engine/totem/membership/absent.ts). Without names, the first three tiers run. Options go to the runner. With
-// CI=true, a skipped interoperation test is a failure, unless it needs a peer that no package provides.
+// (unit, sim, mixed, mutations, interop), by a part of their path (engine/totem/membership/absent), or by the source
+// file that they check (src/engine/totem/membership/absent.ts). Without names, the first three tiers run. Options go to
+// the runner. With CI=true, a skipped interoperation test is a failure, unless it needs a peer that no package
+// provides.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'

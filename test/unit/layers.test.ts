@@ -63,7 +63,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/services library/cluster`,
   'library/component':    'engine/config library/core library/availability library/cluster library/startup',
   'testing':              `engine/config engine/node runtime/log runtime/net runtime/executive library/core
-                           library/embedded library/replication library/coordination library/services library/cluster library/startup`,
+                           library/embedded library/replication library/coordination library/services library/cluster`,
   'sim':                  `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services
                            engine/node runtime/ipc runtime/recorder runtime/executive library/core
                            library/replication library/membership`,

@@ -29,8 +29,8 @@ export interface TotemParameters {
   /** Messages one processor may send per token visit. */
   readonly maxMessages: number
   /**
-   * The larger window that this node offers, used if all members offer one (see membership/window-offer.ts). If 0, `windowSize`
-   * and `maxMessages` always apply.
+   * The larger window that this node offers, used if all members offer one (see membership/window-offer.ts). If 0,
+   * `windowSize` and `maxMessages` always apply.
    */
   readonly windowOffer: number
   /** If true, this node offers to send bulk data along the ring (see ordering/forwarding.ts). */
@@ -40,13 +40,18 @@ export interface TotemParameters {
   readonly cancelTokenHoldOnRetransmit: boolean
   /** If true, death notices are sent and accepted (see failure-detection/death-notices.ts). */
   readonly usesDeathNotices: boolean
-  /** If true, a node whose host refuses datagrams is declared failed immediately (see failure-detection/failure-detector.ts). */
+  /**
+   * If true, a node whose host refuses datagrams is declared failed immediately (see
+   * failure-detection/failure-detector.ts).
+   */
   readonly removesDeadDaemons: boolean
   /** If true, a node whose host does not respond for one second is declared failed. */
   readonly removesSilentHosts: boolean
   /** If true on all members, a majority removes a node that stalls the ring. */
   readonly removesSlowNodes: boolean
-  /** If true on all members, a failed node must answer steadily before it is readmitted (see membership/readmission.ts). */
+  /**
+   * If true on all members, a failed node must answer steadily before it is readmitted (see membership/readmission.ts).
+   */
   readonly delaysReadmission: boolean
   /** Largest frame that a link carries, in bytes; packing leaves room for the headers (spec: totem 6.3). */
   readonly netMtu: number

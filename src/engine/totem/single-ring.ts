@@ -1,8 +1,8 @@
 // The Totem single-ring protocol: totally ordered multicast and membership (spec: totem 4). This class is the interface
 // to the rest of the engine. It dispatches datagrams and timers, and processes each token visit; the membership states
-// are in membership/membership.ts. In: datagrams, expired deadlines and frames to send. Out: datagrams (TotemLower), deliveries
-// and configuration changes in total order (TotemUpper), and events. It knows nothing of sockets, clocks or process
-// groups.
+// are in membership/membership.ts. In: datagrams, expired deadlines and frames to send. Out: datagrams (TotemLower),
+// deliveries and configuration changes in total order (TotemUpper), and events. It knows nothing of sockets, clocks or
+// process groups.
 
 import {
   createCommitToken,

@@ -18,10 +18,11 @@ import { managerChanges } from './agent/manager-changes.js'
 import { type AmfService, amfServiceOf } from './agent/manager-service.js'
 import { loadAmfModel, type ModelSource } from './agent/model-source.js'
 import { guardProblem } from './agent/process-guard.js'
+import type { DeprecatedManager } from './deprecated-manager.js'
 import type { AmfOperation } from './manager/administration.js'
 import type { Catalog } from './manager/catalog.js'
 import { explainAmf } from './manager/explain.js'
-import type { AmfAnswer, AmfManager } from './manager/manager.js'
+import type { AmfAnswer } from './manager/manager.js'
 import { AmfNames } from './manager/names.js'
 import { type AmfOverview, nameInDn, overviewOfAmf } from './manager/overview.js'
 import { isAmfSettled } from './manager/progress.js'
@@ -121,7 +122,7 @@ export class Availability {
    * @internal
    * @deprecated Use `state`.
    */
-  manager(): Promise<AmfManager> {
+  manager(): Promise<DeprecatedManager> {
     return this.#service.sync()
   }
 

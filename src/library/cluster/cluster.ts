@@ -1,5 +1,5 @@
-// The cluster as applications see it: the handle of ../core/handle.ts, and one entry point for each feature. The methods
-// only delegate. Locks, maps, queues and channels each have a folder in coordination/.
+// The cluster as applications see it: the handle of ../core/handle.ts, and one entry point for each feature. The
+// methods only delegate. Locks, maps, queues and channels each have a folder in coordination/.
 
 import type { Availability, AvailabilityOptions } from '../availability/api.js'
 import { type EventChannel, openChannel } from '../coordination/channels/api.js'

@@ -6,8 +6,8 @@
 //       +-------------------------------------all members have all messages-------------------------------------+
 //
 // In: joins, commit tokens and timeouts. Out: joins, commit tokens, a ring's first token, and configuration changes.
-// Token handling is in ../single-ring.ts, message ordering in ../ordering/ordering.ts, failure decisions in verdicts.ts, and the
-// discovery of other rings in other-rings.ts.
+// Token handling is in ../single-ring.ts, message ordering in ../ordering/ordering.ts, failure decisions in
+// verdicts.ts, and the discovery of other rings in other-rings.ts.
 
 import {
   type CommitToken,

@@ -1,8 +1,8 @@
-// Congestion control for the larger window that a ring has agreed on (../membership/window-offer.ts): how much of it is used, between
-// the configured window and the agreed one. A larger window saves token rotations, which helps only while the links
-// have capacity to spare. On a slow link it fills queues, delays the other members and causes loss.
-// In: the token and the time, at every visit. Out: the window. Every member sees the same rotations and the same aru,
-// so all reach about the same window without exchanging it.
+// Congestion control for the larger window that a ring has agreed on (../membership/window-offer.ts): how much of it is
+// used, between the configured window and the agreed one. A larger window saves token rotations, which helps only while
+// the links have capacity to spare. On a slow link it fills queues, delays the other members and causes loss. In: the
+// token and the time, at every visit. Out: the window. Every member sees the same rotations and the same aru, so all
+// reach about the same window without exchanging it.
 
 import type { OrfToken } from '../../../base/wire/generation.js'
 import type { TotemParameters } from '../parameters.js'

@@ -1,6 +1,7 @@
 // The RECOVERY state: members from the same old ring exchange its messages, so that all have the same ones before the
 // new ring is installed (spec: totem 4.5). This class chooses the transitional members and the old messages to
-// retransmit, and detects when every member has every message. The state transitions are in ../membership/membership.ts.
+// retransmit, and detects when every member has every message. The state transitions are in
+// ../membership/membership.ts.
 
 import {
   type CommitEntry,

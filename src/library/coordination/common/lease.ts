@@ -1,6 +1,7 @@
 // The lease under which a process holds locks and jobs. It runs on this process's monotonic clock, from the sending of
 // the last request or heartbeat that a majority confirmed. Other replicas wait longer than that after they last heard
-// of its node (../replica/evictor.ts), so a holder that runs is notified first. In: confirmations. Out: heartbeats, the expiry.
+// of its node (../replica/evictor.ts), so a holder that runs is notified first. In: confirmations. Out: heartbeats, the
+// expiry.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { NoQuorumError } from '../../core/errors.js'

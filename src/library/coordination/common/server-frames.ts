@@ -1,6 +1,6 @@
-// The stream protocol between clients (../compat/server-connection.ts) and the coordination server (../server/server.ts). A connection
-// serves one service. Each frame is a little-endian u32 length, followed by a u32 tag and the fields in the tables
-// below.
+// The stream protocol between clients (../compat/server-connection.ts) and the coordination server
+// (../server/server.ts). A connection serves one service. Each frame is a little-endian u32 length, followed by a u32
+// tag and the fields in the tables below.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import {

@@ -1,6 +1,6 @@
-// The heartbeats that renew the leases of a replica and its clients (../common/lease.ts). They usually need only the ring, so
-// state transfers and busy replicas cannot delay them. In: requests. Out: round trips in the group of replicas, and
-// reads of the log where those do not prove that the replica keeps what it owns.
+// The heartbeats that renew the leases of a replica and its clients (../common/lease.ts). They usually need only the
+// ring, so state transfers and busy replicas cannot delay them. In: requests. Out: round trips in the group of
+// replicas, and reads of the log where those do not prove that the replica keeps what it owns.
 
 import { NoQuorumError } from '../../core/errors.js'
 import { syncReplica } from '../../replication/commands.js'

@@ -31,10 +31,6 @@ export function configuredFolderIn(stateDir: string, { map, nodeId }: Configurat
   return nodeDirectoryPath(resolve(stateDir), name, nodeId)
 }
 
-export function serviceDirectoryPath(stateDir: string, clusterName: string, nodeId: number, service: string): string {
-  return join(nodeDirectoryPath(stateDir, clusterName, nodeId), serviceFolderName(service))
-}
-
 export function serviceFolderName(service: string): string {
   return service.replaceAll(' ', '-')
 }

@@ -1,5 +1,6 @@
 // Both ends of a backup through the coordination server, which holds the replicas of its host. In: the names of the
-// services, on a connection of its own. Out: one frame for each snapshot (../service/backup-snapshots.ts), then a last frame.
+// services, on a connection of its own. Out: one frame for each snapshot (../service/backup-snapshots.ts), then a last
+// frame.
 
 import { connect, type Socket } from 'node:net'
 import { FrameReader } from '../../calls/frame-reader.js'

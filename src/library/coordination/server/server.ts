@@ -1,6 +1,6 @@
 // The coordination server: one replica of each service for all clients on this host. In: connections on a Unix socket.
-// Most clients send calls, which ../../calls/ executes. A replicating client instead gets a snapshot of one service, then
-// every command in order. The state outlives the clients; what a client holds is released when it disconnects.
+// Most clients send calls, which ../../calls/ executes. A replicating client instead gets a snapshot of one service,
+// then every command in order. The state outlives the clients; what a client holds is released when it disconnects.
 // ../../services/services.ts lists the services.
 
 import { randomInt } from 'node:crypto'

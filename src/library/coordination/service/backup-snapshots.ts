@@ -2,8 +2,8 @@
 // another one was acknowledged, they have that other one, too. In: replicas in this process. Out: their snapshots.
 //
 // Each service has its own log. At time T a marker is submitted to each, and each snapshot is taken at its marker. No
-// replica acknowledges a command behind a marker before T + pause (../replica/backup-pause.ts). If all markers are committed
-// before then, a write that is submitted after such an acknowledgement is behind its marker, too.
+// replica acknowledges a command behind a marker before T + pause (../replica/backup-pause.ts). If all markers are
+// committed before then, a write that is submitted after such an acknowledgement is behind its marker, too.
 //
 // A service that has never had a command gets no marker, because the consensus core treats an unused state specially.
 // It must still be unused after the other snapshots were taken.
