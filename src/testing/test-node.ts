@@ -4,6 +4,7 @@
 import type { LogSink } from '../base/log-types.js'
 import { loadConfiguration, problemLines } from '../engine/config/index.js'
 import { Cluster } from '../library/cluster/cluster.js'
+import { SERVICE_STORAGE } from '../library/coordination/replica/service-storage.js'
 import { loadedReplicas, unusedGroups } from '../library/coordination/service/service-replica.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
 import type { EngineConnection, EngineListener } from '../library/core/engine-connection.js'
@@ -60,7 +61,7 @@ export class TestNode {
     context.logger = log && (record => levelRank(record.level) <= LOG_RANK && log(applicationRecord(record), nodeId))
     context.unlistedGroups = () => unusedGroups(cluster)
     context.departure.handOverMs = HAND_OVER_MS
-    context.feature('service storage', () => new MemoryDiskStorage(cluster, disk))
+    context.feature(SERVICE_STORAGE, () => new MemoryDiskStorage(cluster, disk))
     this.cluster = cluster
     this.#engine?.driven.start(site.network.nowMs, disk.ringSequence)
   }

@@ -3,14 +3,17 @@
 
 import type { LogSink } from '../../base/log-types.js'
 import type { Configuration } from '../../engine/config/index.js'
+import { FeatureKey } from '../core/context.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { handOverAtSignal } from '../embedded/exit-signals.js'
 import { Health } from '../health/api.js'
 import { healthSourceOf } from '../health/cluster-source.js'
 import { servicesLoaded } from '../services/services.js'
 
+const HEALTH = new FeatureKey<Health>()
+
 export function healthOf(cluster: ClusterHandle): Health {
-  return cluster.context.feature('health', () => {
+  return cluster.context.feature(HEALTH, () => {
     const source = healthSourceOf(cluster)
     source.servicesLoaded = () => servicesLoaded(cluster)
     return new Health(source)

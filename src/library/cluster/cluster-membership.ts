@@ -3,6 +3,7 @@
 
 import { parseIp } from '../../engine/config/ip.js'
 import { checkObject } from '../core/arguments.js'
+import { FeatureKey } from '../core/context.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { STRICT } from '../core/ignored-input.js'
 import { checkOptions } from '../core/options.js'
@@ -11,6 +12,8 @@ import { WAIT_CHECKS, type WaitOptions } from '../core/wait-options.js'
 import { membershipOf } from '../membership/lookup.js'
 import { checkNodeId, MEMBER_CHECKS } from '../membership/member-checks.js'
 import { type ClusterMember, memberOf, type NodeEntry } from '../membership/node-list.js'
+
+const ENGINE_CONTROL = new FeatureKey<EngineControl>()
 
 export interface MemberStatus extends ClusterMember {
   /** True if the node is in this node's ring. */
@@ -27,7 +30,7 @@ export interface EngineControl {
 }
 
 export function engineControlOf(cluster: ClusterHandle): EngineControl {
-  return cluster.context.feature('engine control', () => ({}))
+  return cluster.context.feature(ENGINE_CONTROL, () => ({}))
 }
 
 export function nodeList(cluster: ClusterHandle): readonly MemberStatus[] {

@@ -2,10 +2,13 @@
 // this node, with a nodelist or an old file's member list, and its changes. Out: both lists, kept up to date.
 
 import type { SharedStateSetup } from '../../engine/config/shared-state.js'
+import { FeatureKey } from './context.js'
 import type { ClusterHandle } from './handle.js'
 import { readMemberIds, SEEN_NODES } from './member-list.js'
 import { isMapUnsupported, NODE_LIST, type NodeKeys, readNodeKeys } from './node-keys.js'
 import type { Timer } from './timers.js'
+
+const CONFIGURED_NODES = new FeatureKey<Promise<ConfiguredNodes>>()
 
 /** The delay before a failed read or tracking of the map is repeated. */
 const RETRY_MS = 1000
@@ -50,7 +53,7 @@ export class ConfiguredNodes {
 
   /** Returns the single instance for this cluster handle. Never rejects. */
   static of(cluster: ClusterHandle): Promise<ConfiguredNodes> {
-    return cluster.context.feature('configured nodes', () => new ConfiguredNodes(cluster).#start())
+    return cluster.context.feature(CONFIGURED_NODES, () => new ConfiguredNodes(cluster).#start())
   }
 
   /** The current lists. Undefined until the configuration map has been read. */

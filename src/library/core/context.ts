@@ -8,6 +8,11 @@ import { ReplicaDeparture } from './departure.js'
 import type { Reconnector } from './reconnector.js'
 import { SYSTEM_TIMERS, type Timers } from './timers.js'
 
+/** Identifies a feature and its type. The module that owns the feature declares it as a constant. */
+export class FeatureKey<Feature extends object> {
+  readonly instances = new WeakMap<ClusterContext, Feature>()
+}
+
 export class ClusterContext {
   /** The `log` option of `startNode` or `connect`. */
   logger: ((record: LogRecord) => void) | undefined
@@ -35,7 +40,6 @@ export class ClusterContext {
   /** A test cluster replaces these timers before any feature starts. */
   timers: Timers = SYSTEM_TIMERS
   readonly departure = new ReplicaDeparture()
-  readonly #features = new Map<string, unknown>()
 
   log(level: LogLevel, message: string): void {
     const { logger } = this
@@ -49,8 +53,12 @@ export class ClusterContext {
   }
 
   /** The only instance of a feature, created at its first use. A process can join each group only once. */
-  feature<Feature>(name: string, create: () => Feature): Feature {
-    if (!this.#features.has(name)) this.#features.set(name, create())
-    return this.#features.get(name) as Feature
+  feature<Feature extends object>({ instances }: FeatureKey<Feature>, create: () => NoInfer<Feature>): Feature {
+    let feature = instances.get(this)
+    if (feature === undefined) {
+      feature = create()
+      instances.set(this, feature)
+    }
+    return feature
   }
 }

@@ -5,6 +5,7 @@
 import { CsError } from '../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { type Bytes, bytesOf, checkWord, wrongArgument } from '../core/arguments.js'
+import { FeatureKey } from '../core/context.js'
 import { ClosedError, ClusterError, callError } from '../core/errors.js'
 import { EventStream, STREAM_EVENTS_MAX } from '../core/event-stream.js'
 import type { GroupEvent, MessageEvent } from '../core/events.js'
@@ -22,6 +23,8 @@ import {
   groupKeyOf,
   JoinedGroups,
 } from './state.js'
+
+const EVS_FEATURE = new FeatureKey<RefCounted<EvsTraffic>>()
 
 const GROUP = `${SHARED_GROUP_PREFIX}evs`
 /** The maximum size of a message, including the keys of its groups. */
@@ -142,7 +145,7 @@ export class EvsConnection {
 
   /** Opens a connection. Rejects with the same errors as `join` of a process group. */
   static async open(cluster: ClusterHandle, listener: EvsListener): Promise<EvsConnection> {
-    const shared = cluster.context.feature('evs', () => new RefCounted(() => EvsTraffic.open(cluster)))
+    const shared = cluster.context.feature(EVS_FEATURE, () => new RefCounted(() => EvsTraffic.open(cluster)))
     const { kept, release } = await shared.acquire()
     const connection = new EvsConnection(kept, release, listener)
     try {

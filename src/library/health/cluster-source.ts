@@ -5,6 +5,7 @@ import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import { loadedReplicas } from '../coordination/service/service-replica.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
+import { FeatureKey } from '../core/context.js'
 import { ConnectionLostError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { Strictness } from '../core/ignored-input.js'
@@ -14,12 +15,14 @@ import type { Explained, NodeClients } from './explain/session.js'
 import { applicationReadings, serverReadings, serviceReadings } from './replicas.js'
 import { standingOf } from './standing.js'
 
+const HEALTH_SOURCE = new FeatureKey<ClusterHealthSource>()
+
 /** The quorum service defers requests while a ring forms, so a longer silence is taken to mean that. */
 const QUORUM_WAIT_MS = 1000
 const CLOSED = 'the cluster is closed'
 
 export function healthSourceOf(cluster: ClusterHandle): ClusterHealthSource {
-  return cluster.context.feature('health source', () => new ClusterHealthSource(cluster))
+  return cluster.context.feature(HEALTH_SOURCE, () => new ClusterHealthSource(cluster))
 }
 
 export class ClusterHealthSource implements HealthSource {

@@ -1,9 +1,12 @@
 // Finds the membership driver of a cluster handle, without loading its code in a process that has none.
 
 import { CsError } from '../../base/cs-errors.js'
+import { FeatureKey } from '../core/context.js'
 import { ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { MembershipDriver } from './driver.js'
+
+const MEMBERSHIP = new FeatureKey<{ membership?: MembershipDriver }>()
 
 /** Throws if the node list of this cluster handle cannot be changed. */
 export function membershipOf(cluster: ClusterHandle): MembershipDriver {
@@ -17,5 +20,5 @@ export function membershipOf(cluster: ClusterHandle): MembershipDriver {
 }
 
 export function membershipSlotOf(cluster: ClusterHandle): { membership?: MembershipDriver } {
-  return cluster.context.feature('membership', () => ({}))
+  return cluster.context.feature(MEMBERSHIP, () => ({}))
 }

@@ -4,6 +4,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { type Bytes, bytesOf, checkWhole, U32_MAX } from '../core/arguments.js'
+import { FeatureKey } from '../core/context.js'
 import { callError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
@@ -16,6 +17,8 @@ import type { Discarded, GivenSnapshot, ReplicaState, StateMachine } from './mac
 import { observeCalls, RestartingDriver } from './restarting-driver.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 import { type DiskOptions, openReplicaDirectory } from './storage/open.js'
+
+const APPLICATION_REPLICAS = new FeatureKey<Map<ReplicaDriver<unknown>, boolean>>()
 
 /** A replica with any result type. */
 export type AnyReplica = Pick<Replica<unknown>, keyof Replica<unknown>>
@@ -73,7 +76,7 @@ export async function replicate<Result>(
 
 /** The open replicas of `replicate`, and whether the voters of each follow the configuration. */
 export function applicationReplicas(cluster: ClusterHandle): Map<ReplicaDriver<unknown>, boolean> {
-  return cluster.context.feature('application replicas', () => new Map())
+  return cluster.context.feature(APPLICATION_REPLICAS, () => new Map())
 }
 
 export class Replica<Result> {

@@ -14,9 +14,12 @@ import { storageOf } from '../coordination/replica/service-storage.js'
 import { isServiceConfigured } from '../coordination/replica/service-voters.js'
 import { type AnyServiceReplica, loadedReplicas } from '../coordination/service/service-replica.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
+import { FeatureKey } from '../core/context.js'
 import { ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { settledWithin } from '../core/wait-options.js'
+
+const SERVICES_LOADING = new FeatureKey<{ done: Promise<void>; failure?: Error }>()
 
 /** A start waits this long for the services to join their groups. Reading a large directory may take longer. */
 const JOIN_MS = 1000
@@ -120,7 +123,7 @@ export async function servicesLoaded(cluster: ClusterHandle): Promise<void> {
 }
 
 function loadingOf(cluster: ClusterHandle): { done: Promise<void>; failure?: Error } {
-  return cluster.context.feature('services loading', () => ({ done: Promise.resolve() }))
+  return cluster.context.feature(SERVICES_LOADING, () => ({ done: Promise.resolve() }))
 }
 
 /** Forced recovery of all services that wait for missing nodes. Returns the names of those that needed it. */

@@ -6,11 +6,14 @@ import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../../base/cs-errors.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import { ServiceReplica } from '../../coordination/service/service-replica.js'
+import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../manager/manager.js'
 import { readPlainText, writePlainText } from '../manager/plain-text.js'
 import type { AmfOwner } from '../manager/state.js'
+
+const AMF_SERVICE = new FeatureKey<AmfService>()
 
 const SERVICE = 'amf'
 const AGAIN_MS = 1000
@@ -125,5 +128,5 @@ function isPassing(error: unknown): boolean {
 }
 
 export function amfServiceOf(cluster: ClusterHandle): AmfService {
-  return cluster.context.feature(SERVICE, () => new AmfService(cluster))
+  return cluster.context.feature(AMF_SERVICE, () => new AmfService(cluster))
 }

@@ -4,8 +4,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Fifo } from '../../../base/fifo.js'
 import type { CallSession } from '../../calls/session.js'
+import { FeatureKey } from '../../core/context.js'
 import { ClosedError } from '../../core/errors.js'
 import { commandLimitOf } from '../replica/local-replica.js'
+
+const CONNECTION_SHARES = new FeatureKey<ServerShares>()
 
 /** Further calls wait, so that the commands of other clients are not queued behind a flood. */
 export const EXECUTING_CALLS_MAX = 4096
@@ -40,7 +43,7 @@ export class ConnectionShare {
   private constructor({ cluster, drained }: CallSession) {
     this.#drained = drained
     commandLimitOf(cluster).max = Number.POSITIVE_INFINITY
-    this.#server = cluster.context.feature('connection shares', () => ({ shares: new Set(), unreadBytes: 0 }))
+    this.#server = cluster.context.feature(CONNECTION_SHARES, () => ({ shares: new Set(), unreadBytes: 0 }))
     this.#server.shares.add(this)
   }
 

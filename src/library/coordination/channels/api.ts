@@ -6,7 +6,7 @@
 import { randomInt } from 'node:crypto'
 import { CHANNEL_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { checkBoolean, checkFunction, U32_MAX } from '../../core/arguments.js'
-import type { ClusterContext } from '../../core/context.js'
+import { type ClusterContext, FeatureKey } from '../../core/context.js'
 import { ClosedError, ConnectionError, withFate } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { Member, MessageEvent } from '../../core/events.js'
@@ -22,6 +22,8 @@ import type { CreateSink, EventSink, ScanTurn } from '../common/event-sink.js'
 import { MapService } from '../maps/api.js'
 import type { KeyedValue } from '../maps/watchers.js'
 import { decodePublished, encodePublished, type PublishedEvent } from './message.js'
+
+const CHANNELS = new FeatureKey<ChannelService>()
 
 export interface PublishOptions {
   /** Retains the event for this long, for clients that subscribe later. `Infinity` retains it until `clear`. */
@@ -85,7 +87,7 @@ class ChannelGroup {
 
 /** Returns the channel service of a cluster handle, which tracks the channels that this process uses. */
 export function channelServiceOf(cluster: ClusterHandle): ChannelService {
-  return cluster.context.feature('channels', () => new ChannelService(cluster))
+  return cluster.context.feature(CHANNELS, () => new ChannelService(cluster))
 }
 
 export async function openChannel<Value>(

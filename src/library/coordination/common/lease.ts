@@ -4,10 +4,13 @@
 // expiry.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { FeatureKey } from '../../core/context.js'
 import { NoQuorumError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { DEFAULT_RING_CHANGE_MS, readRemovesSlowNodes, readRingChangeMs } from '../../core/ring-change-time.js'
 import type { Timer, Timers } from '../../core/timers.js'
+
+const LEASE_LENGTH = new FeatureKey<LeaseLength>()
 
 /** Lease time beyond a membership change. It covers the last heartbeat and an election that excludes a busy replica. */
 const SLACK_MS = 5000
@@ -38,7 +41,7 @@ export class LeaseLength {
   #former = { ms: 0, until: 0 }
 
   static of(cluster: ClusterHandle): LeaseLength {
-    return cluster.context.feature('lease length', () => new LeaseLength(cluster))
+    return cluster.context.feature(LEASE_LENGTH, () => new LeaseLength(cluster))
   }
 
   private constructor(cluster: ClusterHandle) {

@@ -5,6 +5,7 @@
 
 import { escapeControls } from '../../../base/printable.js'
 import { checkBoolean } from '../../core/arguments.js'
+import { FeatureKey } from '../../core/context.js'
 import { WaitTimeoutError } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -32,6 +33,8 @@ import {
   renewCommand,
 } from './state.js'
 import { ThinLeader } from './thin-leader.js'
+
+const LOCKS = new FeatureKey<LockService>()
 
 /** How long `followLeader` keeps the last known leader while the replica catches up or waits for other replicas. */
 const CATCH_UP_MS = 2000
@@ -156,7 +159,7 @@ interface Follower {
 }
 
 export function lockServiceOf(cluster: ClusterHandle): LockService {
-  return cluster.context.feature('locks', () => new LockService(cluster))
+  return cluster.context.feature(LOCKS, () => new LockService(cluster))
 }
 
 export class LockService extends ExpiringClaims<Request, LockTicket> {

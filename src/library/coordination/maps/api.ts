@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { checkFunction, checkWhole } from '../../core/arguments.js'
+import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { STRICT } from '../../core/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../../core/options.js'
@@ -31,6 +32,8 @@ import {
 import { type FoundEntry, findMapEntry, hasMapEntry, readPage } from './reads.js'
 import { MapService } from './service.js'
 import type { KeyedValue, MapTracking } from './watchers.js'
+
+const MAPS = new FeatureKey<MapService>()
 
 export type { ReadOptions }
 export { MapService }
@@ -59,7 +62,7 @@ export interface TransactionResult {
 }
 
 export function mapServiceOf(cluster: ClusterHandle): MapService {
-  return cluster.context.feature('maps', () => new MapService(cluster, 'maps'))
+  return cluster.context.feature(MAPS, () => new MapService(cluster, 'maps'))
 }
 
 export function openMap<Value>(cluster: ClusterHandle, name: string, options?: ValueOptions): SharedMap<Value> {

@@ -3,6 +3,7 @@
 
 // biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
 
+import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkOptions } from '../../core/options.js'
 import { checkSurplusArguments } from '../../core/surplus-arguments.js'
@@ -10,7 +11,6 @@ import { type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/v
 import { withDates } from '../client/server-caller.js'
 import { dateOf } from '../common/clock.js'
 import { TIMED_LEVEL } from '../state/connections.js'
-
 import {
   DEAD_LETTER_CHECKS,
   type DeadLetterOptions,
@@ -26,6 +26,8 @@ import {
 import { attemptsOf, deliveryEnd, type JobTicket, PUT_BACK, type QueuedJob } from './records.js'
 import { type JobClaim, Jobs, type ServiceClockReading } from './service.js'
 import type { QueueTable } from './state.js'
+
+const QUEUES = new FeatureKey<Jobs>()
 
 const LEFT_UNFINISHED = deliveryEnd('crashed', 'the worker left its loop or block without finishing the job')
 
@@ -59,7 +61,7 @@ export interface QueueInfo {
 }
 
 export function jobsOf(cluster: ClusterHandle): Jobs {
-  return cluster.context.feature('queues', () => new Jobs(cluster))
+  return cluster.context.feature(QUEUES, () => new Jobs(cluster))
 }
 
 export function openQueue<Value>(cluster: ClusterHandle, name: string, options?: ValueOptions): JobQueue<Value> {

@@ -3,10 +3,13 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { escapeControls } from '../../../base/printable.js'
+import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { isMapUnsupported } from '../../core/node-keys.js'
 import { FEATURE_LEVEL, V0_1_LEVEL } from '../../replication/consensus/features.js'
+
+const LEVEL_HOLD = new FeatureKey<LevelHold>()
 
 export const HOLD_KEY = 'quorum.max_feature_level'
 export const HOLD_VARIABLE = 'COROSYNC_MAX_FEATURE_LEVEL'
@@ -43,7 +46,7 @@ export class LevelHold {
 
   /** Rejects if the hold is invalid or cannot be read, because a switch of level cannot be undone. */
   static async of(cluster: ClusterHandle): Promise<LevelHold> {
-    const hold = cluster.context.feature('level hold', () => new LevelHold(cluster))
+    const hold = cluster.context.feature(LEVEL_HOLD, () => new LevelHold(cluster))
     hold.#tracking ??= hold.#track().catch(error => {
       hold.#tracking = undefined
       throw error

@@ -2,6 +2,7 @@
 // machine, commands. Out: results, and the callbacks of the driver.
 
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import { FeatureKey } from '../../core/context.js'
 import { NoQuorumError, QueueFullError } from '../../core/errors.js'
 import type { Member } from '../../core/events.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -35,6 +36,8 @@ import { storageOf } from './service-storage.js'
 import { followQuorum, type ServiceVoters, serviceVoters } from './service-voters.js'
 import { TimeKeeper } from './time-keeper.js'
 
+const COMMAND_LIMIT = new FeatureKey<{ max: number }>()
+
 const RECOVERY_HINT = 'force a recovery (corosync-services --force-recovery, or cluster.forceRecovery())'
 /** The interval at which the lock service batches disk writes. Locks do not wait for the disk. */
 const LOCK_BATCH_MS = 50
@@ -48,7 +51,7 @@ export function isLockService(service: string): boolean {
 
 /** The limit of pending commands of this process. A coordination server lifts it, and limits each client instead. */
 export function commandLimitOf(cluster: ClusterHandle): { max: number } {
-  return cluster.context.feature('command limit', () => ({ max: WAITING_COMMANDS_MAX }))
+  return cluster.context.feature(COMMAND_LIMIT, () => ({ max: WAITING_COMMANDS_MAX }))
 }
 
 export interface LocalReplicaOptions

@@ -4,9 +4,12 @@
 // A decision is never applied to another ring. Example with a quorum device: nodes 1 and 2 are partitioned in ring 9.
 // Both still read "quorate" from ring 8 until the device has answered. Only then does votequorum report on ring 9.
 
+import { FeatureKey } from '../../core/context.js'
 import type { Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { QuorumDecision, QuorumTrackEvent } from '../../core/quorum.js'
+
+const QUORUM_DECISIONS = new FeatureKey<QuorumDecisions>()
 
 /** Receives a quorum decision. Ring sequence number 0 means that it applies to every ring. */
 type DecisionListener = (ringSeq: number, isQuorate: boolean) => void
@@ -26,7 +29,7 @@ export class QuorumDecisions {
   }
 
   static of(cluster: ClusterHandle): QuorumDecisions {
-    return cluster.context.feature('quorum decisions', () => new QuorumDecisions(cluster))
+    return cluster.context.feature(QUORUM_DECISIONS, () => new QuorumDecisions(cluster))
   }
 
   /** Passes the latest decision and all later ones, until the returned function is called. Rejects like `track`. */

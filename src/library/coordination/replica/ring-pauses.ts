@@ -6,10 +6,13 @@
 
 import { SCHEDULE_MISSES_MAX } from '../../../engine/services/cmap/schedule-misses.js'
 import type { ConfigurationMap } from '../../core/cmap.js'
+import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { RING_TIMER_KEYS } from '../../core/ring-change-time.js'
 import type { Timer, Timers } from '../../core/timers.js'
 import type { PauseSource } from '../../replication/consensus/context.js'
+
+const RING_PAUSES = new FeatureKey<RingPauses>()
 
 /** Regular checks let a replica get back in sync after a pause that has not ended its ring. */
 const CHECKS_PER_TOKEN = 3
@@ -49,7 +52,7 @@ export class RingPauses implements PauseSource {
   static of({ context, cmap, engine, replicaStats }: ClusterHandle): RingPauses {
     const stats = engine === 'dgram' ? undefined : replicaStats
     const log = (message: string): void => context.log('notice', message)
-    return context.feature('ring pauses', () => new RingPauses({ timers: context.timers, cmap, stats, log }))
+    return context.feature(RING_PAUSES, () => new RingPauses({ timers: context.timers, cmap, stats, log }))
   }
 
   /** Checks regularly, until the returned function is called. */

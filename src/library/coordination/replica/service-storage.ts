@@ -7,6 +7,7 @@ import { basename, dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
 import { ConfiguredNodes } from '../../core/configured-nodes.js'
+import { FeatureKey } from '../../core/context.js'
 import { ClusterError, ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
@@ -17,12 +18,14 @@ import { isAbsence } from './host-marker.js'
 import { HostStorage } from './host-storage.js'
 import { serviceFolderName } from './service-directories.js'
 
+export const SERVICE_STORAGE = new FeatureKey<ServiceStorage>()
+
 /** How long to wait for a locked directory, which another process on this host may hold during a handover. */
 const BUSY_MS = 15_000
 const BUSY_RETRY_MS = 50
 
 export function storageOf(cluster: ClusterHandle): ServiceStorage {
-  return cluster.context.feature('service storage', () => new ServiceStorage(cluster))
+  return cluster.context.feature(SERVICE_STORAGE, () => new ServiceStorage(cluster))
 }
 
 export interface FolderOptions {

@@ -14,6 +14,7 @@ import {
   splitCause,
 } from '../../../engine/config/shared-state.js'
 import { ConfiguredNodes, type NodeLists } from '../../core/configured-nodes.js'
+import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkNodelist, configuredVoters } from '../../replication/arguments.js'
@@ -21,6 +22,8 @@ import { TIMED_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { QuorumDecisions } from './quorum-decisions.js'
 import { RingPauses } from './ring-pauses.js'
+
+const SERVICE_VOTERS_LOG = new FeatureKey<Set<string>>()
 
 export interface ServiceVoters {
   readonly configured: { readonly lists: NodeLists | undefined }
@@ -97,7 +100,7 @@ async function readSetup(cluster: ClusterHandle, configured: ConfiguredNodes): P
 
 /** Logs a message only once, because a service that cannot start is retried every second. */
 function logOnce({ context }: ClusterHandle, level: 'error' | 'notice', message: string): void {
-  const logged = context.feature('service voters log', () => new Set<string>())
+  const logged = context.feature(SERVICE_VOTERS_LOG, () => new Set<string>())
   if (!logged.has(message)) context.log(level, message)
   logged.add(message)
 }

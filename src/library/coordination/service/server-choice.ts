@@ -2,6 +2,7 @@
 // service and its callbacks. Out: a thin connection if the server and the service support it, or one that replicates.
 
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import { FeatureKey } from '../../core/context.js'
 import { ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { ThinConnection } from '../client/connection.js'
@@ -9,6 +10,8 @@ import type { ServiceBackend } from '../common/service-backend.js'
 import { ServerConnection, type ServerConnectionOptions } from '../compat/server-connection.js'
 import { isLockService } from '../replica/local-replica.js'
 import type { Owner } from '../state/tickets.js'
+
+const THIN_SERVICES = new FeatureKey<Set<string>>()
 
 /** The retry interval and the timeout for reconnecting while the coordination server restarts. */
 const SERVER_RETRY_MS = 50
@@ -24,7 +27,7 @@ export interface ServerChoiceOptions<Result> extends Omit<ServerConnectionOption
 
 /** The services that a client uses without a copy of their state. Tests and benchmarks clear it to get a copy. */
 export function thinServicesOf(cluster: ClusterHandle): Set<string> {
-  return cluster.context.feature('thin services', () => new Set(['locks', 'maps', 'queues', 'events']))
+  return cluster.context.feature(THIN_SERVICES, () => new Set(['locks', 'maps', 'queues', 'events']))
 }
 
 /** Resolves with undefined if this host has no coordination server. */

@@ -5,6 +5,7 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { invokeCallback } from '../../core/callbacks.js'
+import { FeatureKey } from '../../core/context.js'
 import type { Leaver } from '../../core/departure.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -26,6 +27,9 @@ import type { Owner, Ticket } from '../state/tickets.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
 import { connectToServer } from './server-choice.js'
 import { StartDeadline } from './start-deadline.js'
+
+const SERVICE_REPLICAS = new FeatureKey<Map<string, AnyServiceReplica>>()
+const HALT_LISTENER = new FeatureKey<{ onOtherCluster?: (error: Error) => void }>()
 
 const RESTART_MS = 1000
 /**
@@ -65,12 +69,12 @@ function isRefusal(error: unknown): boolean {
 
 /** The services that this process has loaded, by name. */
 export function loadedReplicas(cluster: ClusterHandle): Map<string, AnyServiceReplica> {
-  return cluster.context.feature('service replicas', () => new Map())
+  return cluster.context.feature(SERVICE_REPLICAS, () => new Map())
 }
 
 /** `onOtherCluster` is called when a service has stopped, because its data is that of another cluster. */
 export function haltListenerOf(cluster: ClusterHandle): { onOtherCluster?: (error: Error) => void } {
-  return cluster.context.feature('halt listener', () => ({}))
+  return cluster.context.feature(HALT_LISTENER, () => ({}))
 }
 
 /** The groups of services that this process runs, and that no node has used. */

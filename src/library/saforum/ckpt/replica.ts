@@ -7,6 +7,7 @@ import { clock } from '../../coordination/common/clock.js'
 import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { FIRST_CONNECTION } from '../../coordination/state/connections.js'
 import type { Owner } from '../../coordination/state/tickets.js'
+import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'
 import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
@@ -16,6 +17,8 @@ import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
 import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointCommand } from './layout.js'
 import { type CheckpointAnswer, type CheckpointDeadline, CheckpointTable } from './state.js'
+
+const CHECKPOINT_STATE = new FeatureKey<CheckpointState>()
 
 const SERVICE = 'sa checkpoints'
 /**
@@ -204,5 +207,5 @@ function commandOf(request: CheckpointRequest): Uint8Array {
 
 /** Returns the process's single CheckpointState for this cluster. */
 export function ckptStateOf(cluster: ClusterHandle): CheckpointState {
-  return cluster.context.feature(SERVICE, () => new CheckpointState(cluster))
+  return cluster.context.feature(CHECKPOINT_STATE, () => new CheckpointState(cluster))
 }

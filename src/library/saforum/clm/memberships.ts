@@ -4,6 +4,7 @@
 
 import { uptime } from 'node:os'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import { FeatureKey } from '../../core/context.js'
 import { ClosedError } from '../../core/errors.js'
 import type { GroupEvent } from '../../core/events.js'
 import { type Group, NO_REJOIN } from '../../core/group.js'
@@ -18,6 +19,8 @@ import {
   MembershipExchange,
   type NodeChange,
 } from './state.js'
+
+const MEMBERSHIPS = new FeatureKey<RefCounted<Memberships>>()
 
 const GROUP = `${SHARED_GROUP_PREFIX}clm`
 /** How long a new view waits for announcements before it is settled without the missing ones. */
@@ -167,5 +170,5 @@ export class Memberships implements Closable {
 
 /** Returns the process's shared instance, because a process can join a group only once. */
 export function membershipsOf(cluster: ClusterHandle): RefCounted<Memberships> {
-  return cluster.context.feature('memberships', () => new RefCounted(() => Memberships.open(cluster)))
+  return cluster.context.feature(MEMBERSHIPS, () => new RefCounted(() => Memberships.open(cluster)))
 }

@@ -3,11 +3,14 @@
 // state, it stays open until the process exits. After a restart of the daemon, a new initialization connects again.
 
 import { existsSync } from 'node:fs'
+import { FeatureKey } from '../../core/context.js'
 import { ClusterHandle } from '../../core/handle.js'
 import { RefCounted } from '../../core/ref-counted.js'
 import { connectHandle } from '../../remote/connect.js'
 import { callingClient } from './client.js'
 import type { SaSession } from './session.js'
+
+const SA_SESSIONS = new FeatureKey<Set<SaSession>>()
 
 let chosen: ClusterHandle | undefined
 const own = new RefCounted(async () => {
@@ -62,7 +65,7 @@ export async function acquireCluster(
 
 /** Notifies the session when its cluster closes. */
 export function endingWith<Session extends SaSession>(cluster: ClusterHandle, session: Session): Session {
-  const using = cluster.context.feature('sa sessions', () => {
+  const using = cluster.context.feature(SA_SESSIONS, () => {
     const sessions = new Set<SaSession>()
     cluster.once('end', () => {
       for (const each of sessions) each.lose()

@@ -5,6 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { clock } from '../../coordination/common/clock.js'
 import { ServiceReplica } from '../../coordination/service/service-replica.js'
+import { FeatureKey } from '../../core/context.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'
@@ -23,6 +24,8 @@ import {
   unlinkChannelCommand,
 } from './messages.js'
 import { ChannelTable, type EvtAnswer } from './state.js'
+
+const SA_EVENTS = new FeatureKey<EvtState>()
 
 /** A channel that this process has open. */
 export interface EvtChannelUser extends OpenedChannel {
@@ -242,7 +245,7 @@ export class EvtState {
 
 /** Returns the process's single EvtState for this cluster. */
 export function evtStateOf(cluster: ClusterHandle): EvtState {
-  return cluster.context.feature('sa events', () => new EvtState(cluster))
+  return cluster.context.feature(SA_EVENTS, () => new EvtState(cluster))
 }
 
 /** In the SA Forum API, an unknown outcome is reported as a timeout (spec: ais 1.2). */

@@ -7,6 +7,7 @@ import type { Claim, ClaimRequest } from '../../coordination/service/claim.js'
 import { Claims } from '../../coordination/service/claims.js'
 import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { firstNumberOf, type Ticket } from '../../coordination/state/tickets.js'
+import { FeatureKey } from '../../core/context.js'
 import { CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer } from '../../core/timers.js'
@@ -30,6 +31,8 @@ import {
 } from './commands.js'
 import type { LckLock } from './locks.js'
 import { type LckAnswer, LckTable } from './state.js'
+
+const LCK_STATE = new FeatureKey<LckState>()
 
 const SERVICE = 'sa locks'
 /** How long a partitioned node waits for a lock. Commands wait as long (see `quorumTimeoutMs`). */
@@ -100,7 +103,7 @@ function nextId(nodeId: number): bigint {
 }
 
 export function lckStateOf(cluster: ClusterHandle): LckState {
-  return cluster.context.feature(SERVICE, () => new LckState(cluster))
+  return cluster.context.feature(LCK_STATE, () => new LckState(cluster))
 }
 
 export class LckState extends Claims<WantedLck, LckLock> {

@@ -4,6 +4,7 @@
 import { clock } from '../../coordination/common/clock.js'
 import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { firstNumberOf } from '../../coordination/state/tickets.js'
+import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'
 import { RetentionWatch } from '../common/retention-watch.js'
@@ -12,6 +13,8 @@ import { encodeMsgCommand, MSG_PRIORITIES, type MsgAnswer, type MsgBody } from '
 import type { MsgGroup } from './groups.js'
 import type { MsgQueue } from './queues.js'
 import { MsgTable } from './state.js'
+
+const SA_MESSAGES = new FeatureKey<MsgState>()
 
 export interface CapacityChange {
   readonly destination: string
@@ -194,5 +197,5 @@ function capacityOf(destination: MsgQueue | MsgGroup, priority: number): Capacit
 
 /** Returns the process's single MsgState for this cluster. */
 export function msgStateOf(cluster: ClusterHandle): MsgState {
-  return cluster.context.feature('sa messages', () => new MsgState(cluster))
+  return cluster.context.feature(SA_MESSAGES, () => new MsgState(cluster))
 }

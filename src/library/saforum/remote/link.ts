@@ -4,6 +4,7 @@
 import { CallClient } from '../../calls/client.js'
 import { type CallMessage, encodeCallMessage } from '../../calls/messages.js'
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
+import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { type Closable, RefCounted } from '../../core/ref-counted.js'
 import type { SaReply } from '../calls/connection.js'
@@ -12,6 +13,8 @@ import { codeOf, msOf } from '../common/session.js'
 import { detachedCopy } from './arguments.js'
 import { START_WINDOW } from './bulk-calls.js'
 import { ReplyDeadlines } from './deadlines.js'
+
+const SA_LINK = new FeatureKey<RefCounted<SaLink>>()
 
 /** A longer I/O vector may exceed the text limit of a plain request. */
 const PLAIN_VECTOR_MAX = 4096
@@ -74,7 +77,7 @@ export class SaLink implements Closable {
       await link.#client.ready
       return link
     }
-    const shared = cluster.context.feature('sa link', () => new RefCounted(open))
+    const shared = cluster.context.feature(SA_LINK, () => new RefCounted(open))
     return shared.acquire().catch(() => undefined)
   }
 
