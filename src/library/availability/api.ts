@@ -13,6 +13,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import type { Strictness } from '../core/ignored-input.js'
 import { checkOptions, unchecked } from '../core/options.js'
 import { checkName } from '../core/values.js'
+import { isBaseLevel } from '../replication/consensus/features.js'
 import { AmfAgent } from './agent/agent.js'
 import { managerChanges } from './agent/manager-changes.js'
 import { type AmfService, amfServiceOf } from './agent/manager-service.js'
@@ -26,7 +27,7 @@ import type { AmfAnswer } from './manager/manager.js'
 import { AmfNames } from './manager/names.js'
 import { type AmfOverview, nameInDn, overviewOfAmf } from './manager/overview.js'
 import { isAmfSettled } from './manager/progress.js'
-import { type AmfState, FAILOVER_LEVEL } from './manager/state.js'
+import type { AmfState } from './manager/state.js'
 
 export interface AvailabilityOptions {
   /** Makes this process the agent of that node of the model: it starts and stops the node's components. */
@@ -225,7 +226,7 @@ export class Availability {
     checkText('name', typed)
     const node = nameInDn(findName((await this.#managed()).catalog, typed, 'confirm-down'))
     const { replica } = this.#service
-    if (replica.level < FAILOVER_LEVEL) throw replica.unsupported('confirm-down')
+    if (isBaseLevel(replica.level)) throw replica.unsupported('confirm-down')
     return resultOf(await this.#service.submit({ do: 'confirm-down', node }), `confirm-down ${typed}`)
   }
 

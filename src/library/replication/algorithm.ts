@@ -28,7 +28,6 @@ export interface AlgorithmOptions<Result> {
     | 'maxLevel'
     | 'followsQuorum'
     | 'pauses'
-    | 'majorityUpToLevel'
     | 'keepsAbsentOwners'
     | 'stallSeconds'
     | 'running'

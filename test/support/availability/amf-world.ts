@@ -12,7 +12,8 @@ import {
   type AmfOrder,
   amfCommand,
 } from '../../../src/library/availability/manager/manager.js'
-import { type AmfOwner, FAILOVER_LEVEL } from '../../../src/library/availability/manager/state.js'
+import type { AmfOwner } from '../../../src/library/availability/manager/state.js'
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
 import { AmfWork } from './amf-work.js'
 
 /** The outcome of an order: undefined for success, `hangs` for a timeout. */
@@ -85,7 +86,7 @@ export class AmfWorld {
   #pids = 100
   #sessions = 0
 
-  constructor(model: AmfModel, level = FAILOVER_LEVEL) {
+  constructor(model: AmfModel, level = V0_1_LEVEL) {
     this.#level = level
     for (const replica of this.#replicas) replica.featureLevelChanged(level)
     this.#nodes = model.nodes.map(({ name }, at) => ({

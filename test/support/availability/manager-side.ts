@@ -10,7 +10,8 @@ import {
   amfCommand,
 } from '../../../src/library/availability/manager/manager.js'
 import type { JoinRequest } from '../../../src/library/availability/manager/node-agents.js'
-import { type AmfOwner, FAILOVER_LEVEL } from '../../../src/library/availability/manager/state.js'
+import type { AmfOwner } from '../../../src/library/availability/manager/state.js'
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
 import { readModel } from './amf-models.js'
 
 function ownerOf(node: number): AmfOwner {
@@ -24,7 +25,7 @@ export class ManagerSide {
   readonly #facts: Omit<JoinRequest, 'node'>
 
   /** `facts`: what every agent reports. */
-  constructor(text: string, facts: Omit<JoinRequest, 'node'> = {}, level = FAILOVER_LEVEL) {
+  constructor(text: string, facts: Omit<JoinRequest, 'node'> = {}, level = V0_1_LEVEL) {
     this.#facts = { endsWithinMs: 1000, bootId: 'first', ...facts }
     this.manager.featureLevelChanged(level)
     this.submit(1, { do: 'load', model: readModel(text) })

@@ -1,10 +1,7 @@
-// A replicated state at feature level 3 in which every owner holds a lock. It records the time and the releases.
+// A replicated state at feature level 4 in which every owner holds a lock. It records the time and the releases.
 
-import {
-  ConnectedMachine,
-  type OwnedMachine,
-  TIMED_LEVEL,
-} from '../../../src/library/coordination/state/connections.js'
+import { ConnectedMachine, type OwnedMachine } from '../../../src/library/coordination/state/connections.js'
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
 import type { ReplicaId } from '../../../src/library/replication/consensus/replica-id.js'
 
 export const OBSERVER: ReplicaId = { nodeId: 1, pid: process.pid, incarnation: 1 }
@@ -27,7 +24,7 @@ export class OwnersState {
       },
     }
     this.machine = new ConnectedMachine(owned, { applied: () => {}, left: () => {} }, () => {})
-    this.machine.featureLevelChanged(TIMED_LEVEL)
+    this.machine.featureLevelChanged(V0_1_LEVEL)
   }
 
   /** The observer stays a member. */

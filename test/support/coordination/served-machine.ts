@@ -1,15 +1,18 @@
 // A service's state machine as a replica runs it, with one client of the coordination server that follows it. Every
-// step asserts that the client's copy, which knows nothing of feature levels, has the same state.
+// step asserts that the client's copy, which knows nothing of the gate or the size limit, has the same state.
 
 import assert from 'node:assert/strict'
 import {
   ConnectedMachine,
+  controlCommand,
   directCommand,
   gateCommand,
   type OwnedMachine,
   restoredSnapshot,
+  stampedCommand,
 } from '../../../src/library/coordination/state/connections.js'
 import type { GateCommand } from '../../../src/library/coordination/state/grant-gate.js'
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
 
 /** An output that ignores every call. */
 export const IGNORED: never = new Proxy({}, { get: () => () => {} }) as never
@@ -27,14 +30,19 @@ export class ServedMachine<Machine extends OwnedMachine<unknown>> {
   readonly #copy: Machine
   #pid = 100
 
-  constructor(create: () => Machine, { level = 2, limitBytes }: { level?: number; limitBytes?: number } = {}) {
+  constructor(create: () => Machine, { level = V0_1_LEVEL, limitBytes }: { level?: number; limitBytes?: number } = {}) {
     this.#create = create
     this.table = create()
     const copy = create()
     this.#copy = copy
     this.connected = new ConnectedMachine(
       this.table,
-      { applied: (owner, _, command) => copy.apply(command, owner), left: owners => copy.left(owners) },
+      {
+        applied: (owner, _, command) => copy.apply(command, owner),
+        left: owners => copy.left(owners),
+        levelChanged: to => copy.featureLevelChanged?.(to),
+        advanced: micros => copy.advance?.(micros),
+      },
       () => copy.restore(this.table.snapshot()),
       limitBytes,
     )
@@ -47,6 +55,12 @@ export class ServedMachine<Machine extends OwnedMachine<unknown>> {
     } finally {
       this.#compare()
     }
+  }
+
+  /** Sets the service time. */
+  advance(micros: number): void {
+    const command = stampedCommand({ reading: micros, timeOfDay: micros }, controlCommand({ kind: 'tell', ids: [] }))
+    this.connected.apply(command, { nodeId: 1, pid: this.#pid })
   }
 
   gate(command: GateCommand): void {

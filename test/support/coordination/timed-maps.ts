@@ -11,6 +11,7 @@ import { type MapAnswer, MapTable, type SharedEntry } from '../../../src/library
 import { type MapTracking, MapWatchers } from '../../../src/library/coordination/maps/watchers.js'
 import type { Owner } from '../../../src/library/coordination/state/tickets.js'
 import { JSON_VALUES } from '../../../src/library/core/values.js'
+import { isBaseLevel, V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
 
 export const MAPS_START = 1_800_000_000_000_000
 
@@ -34,15 +35,15 @@ export class TimedMaps {
   time = MAPS_START
   #level: number
 
-  constructor(level = 3, historyChanges?: number) {
+  constructor(level = V0_1_LEVEL, historyChanges?: number) {
     this.table = new MapTable(() => {}, { observer: this.watchers, ...(historyChanges && { historyChanges }) })
     this.#level = level
     this.table.featureLevelChanged(level)
   }
 
   upgrade(): void {
-    this.#level = 3
-    this.table.featureLevelChanged(3)
+    this.#level = V0_1_LEVEL
+    this.table.featureLevelChanged(V0_1_LEVEL)
   }
 
   pass(ms: number): void {
@@ -50,7 +51,7 @@ export class TimedMaps {
   }
 
   apply(command: Uint8Array, node = 1): MapAnswer {
-    if (this.#level >= 3) this.table.advance(this.time)
+    if (!isBaseLevel(this.#level)) this.table.advance(this.time)
     return this.table.apply(command, ownerOn(node))
   }
 

@@ -196,7 +196,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('coordination/maps/cluster', {
     'concurrent writes in batches': [['a large command overtakes a batch', skip('batch-is-not-overtaken')]],
-    'refuse new operations': [['downtime does not count for map entries', set('maps-count-downtime', 'undefined')]],
+    'refuse new operations': [
+      ['downtime does not count for map entries', set('maps-count-downtime', 'undefined')],
+      ['downtime does not count', skip('downtime-counts')],
+    ],
     'past its time': [
       ['a read ignores the clock', skip('read-commits-expiry')],
       ['a read ignores the time of the state', skip('reads-hide-expired-entries')],
@@ -212,12 +215,6 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'for the first call of a process': [
       ['the first call revives an expired item', skip('first-call-sees-nothing-expired')],
-    ],
-    'count the downtime by the time of day': [
-      ['downtime does not count', skip('downtime-counts')],
-      ['downtime does not count for checkpoints', skip('checkpoints-count-downtime')],
-      ['downtime does not count for SA Forum events', skip('events-count-downtime')],
-      ['downtime does not count for SA Forum queues', skip('sa-queues-count-downtime')],
     ],
     'keeps its locks and its open handles': [
       ['a busy process loses its checkpoints', set('absent-owner-keeps-checkpoints', "'none'")],

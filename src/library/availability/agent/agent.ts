@@ -7,11 +7,12 @@ import type { LogLevel } from '../../../base/log-types.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { OpenService } from '../../coordination/server/server.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { isBaseLevel } from '../../replication/consensus/features.js'
 import { type CatalogComponent, type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
 import type { AgentFacts } from '../manager/node-agents.js'
-import { FAILOVER_LEVEL, isSameOwner } from '../manager/state.js'
+import { isSameOwner } from '../manager/state.js'
 import { AGENT_CLOSE_MS, stopTimeOf } from '../manager/times.js'
 import { seconds } from '../manager/words.js'
 import { type CleanupFailure, cleanupCommandName } from './component-cleanups.js'
@@ -293,7 +294,7 @@ export class AmfAgent {
   }
 
   #warnOfLevel({ nodes }: AmfModel): void {
-    if (this.#hasWarnedOfLevel || this.#service.replica.level >= FAILOVER_LEVEL) return
+    if (this.#hasWarnedOfLevel || !isBaseLevel(this.#service.replica.level)) return
     this.#hasWarnedOfLevel = nodes.some(({ fence }) => fence !== undefined)
     if (this.#hasWarnedOfLevel) this.warn('no node is fenced until every voter runs this release with amf.mode enabled')
   }
@@ -311,7 +312,7 @@ export class AmfAgent {
   /** True if the join can report all failed cleanups. Otherwise the agent does not join until they have succeeded. */
   get #mayJoin(): boolean {
     const own = this.#units.flatMap(({ components }) => components.map(({ dn }) => dn))
-    const isKnown = this.#service.replica.level >= FAILOVER_LEVEL
+    const isKnown = !isBaseLevel(this.#service.replica.level)
     const { nodes, timers } = this.manager.state ?? {}
     const { hasWatchdog, bootId } = nodes?.get(nodeDnOf(this.#node)) ?? {}
     // Other nodes are waiting for an earlier guard's watchdog to reset this host. Joining without a watchdog would

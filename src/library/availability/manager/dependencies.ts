@@ -1,5 +1,5 @@
 // The start order of components, and its reverse for stops. In: the scene. Out: which components depend on one, and
-// whether an order has to wait for them. These rules apply from FAILOVER_LEVEL on.
+// whether an order has to wait for them. These rules apply from feature level 4 on.
 
 import { type CatalogComponent, unitDnOf } from './catalog.js'
 import type { Scene } from './scene.js'

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
 import type { AmfModel, Component, ComponentServiceInstance, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import type { Stake } from '../../coordination/state/tickets.js'
+import { isBaseLevel, V0_1_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { Administration, type AmfOperation, type AmfRefusal, OPERATION_OBSTACLES } from './administration.js'
 import { Catalog, nodeDnOf } from './catalog.js'
 import { waitsForDependents } from './dependencies.js'
@@ -20,12 +21,10 @@ import { ErrorHandling } from './recovery.js'
 import { underNextModel } from './replace-model.js'
 import { Scene } from './scene.js'
 import {
-  ABSENCE_LEVEL,
   type AmfOwner,
   type AmfState,
   type ComponentOrderKind,
   createAmfState,
-  FAILOVER_LEVEL,
   type HaState,
   isSameOwner,
   readAmfState,
@@ -117,7 +116,7 @@ const FAILOVER_COMMANDS: readonly AmfCommand['do'][] = ['fence', 'fenced', 'conf
 
 export class AmfManager {
   readonly legacy = {
-    level: FAILOVER_LEVEL,
+    level: V0_1_LEVEL,
     snapshot: (): Uint8Array => olderSnapshot(this.state),
     effect: (): 'snapshot after' => 'snapshot after',
     substitute: (): Uint8Array | undefined =>
@@ -157,7 +156,7 @@ export class AmfManager {
     if (!this.#keepsAbsentAgents && command.do === 'absent') throw unknownCommand(command)
     if (!this.#keepsAbsentAgents) Reflect.deleteProperty(command, 'leaseMs')
     // Clients of version 0.1.0 do not know this command, and cannot compute what follows from it.
-    if (command.do === 'absent') this.legacy.level = ABSENCE_LEVEL
+    if (command.do === 'absent') this.legacy.level = V0_2_LEVEL
     const causes = this.#scene === undefined ? [] : causesOf(this.#scene, command, owner)
     const answer = this.#perform(command, owner)
     // Heartbeats are frequent and change no decision, so skip the decision step.
@@ -177,8 +176,8 @@ export class AmfManager {
   }
 
   featureLevelChanged(level: number): void {
-    this.#hasFailoverRules = level >= FAILOVER_LEVEL
-    this.#keepsAbsentAgents = level >= ABSENCE_LEVEL
+    this.#hasFailoverRules = !isBaseLevel(level)
+    this.#keepsAbsentAgents = level >= V0_2_LEVEL
     if (this.#scene !== undefined) this.#scene.hasFailoverRules = this.#hasFailoverRules
   }
 
@@ -472,7 +471,7 @@ export class AmfManager {
   restore(snapshot: Uint8Array): void {
     const state = snapshot.length === 0 ? undefined : readAmfState(new TextDecoder().decode(snapshot))
     this.#scene = state === undefined ? undefined : new Scene(new Catalog(state.model), state, this.#hasFailoverRules)
-    if ([...(state?.nodes.values() ?? [])].some(({ isAbsent }) => isAbsent)) this.legacy.level = ABSENCE_LEVEL
+    if ([...(state?.nodes.values() ?? [])].some(({ isAbsent }) => isAbsent)) this.legacy.level = V0_2_LEVEL
   }
 }
 

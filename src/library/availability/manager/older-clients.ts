@@ -1,4 +1,4 @@
-// The manager's state for clients of a coordination server that predate FAILOVER_LEVEL. They apply commands to a copy
+// The manager's state for clients of a coordination server that predate version 0.1.0. They apply commands to a copy
 // by the older rules, so they get a snapshot with every change. In: the state, the last command. Out: what to send.
 
 import type { AmfCommand } from './manager.js'

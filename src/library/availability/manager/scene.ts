@@ -27,7 +27,7 @@ export class Scene {
   readonly ending: ReadonlySet<string>
   /** True if an order or decision was made since this flag was last cleared. */
   isChanged = false
-  /** True if the feature level is FAILOVER_LEVEL or higher. */
+  /** True if the feature level is 4 or higher. */
   hasFailoverRules: boolean
   /** The parts of each unit, component and instance, keyed by distinguished name. */
   readonly #owned = new Map<string, PartState[]>()

@@ -30,14 +30,6 @@ export function isSameOwner(owner: AmfOwner, other: AmfOwner | undefined): boole
 }
 
 /**
- * The feature level that introduced fencing, retries and ordered stops. The state's optional fields exist from this
- * level on.
- */
-export const FAILOVER_LEVEL = 4
-/** The feature level from which an agent can keep its work while its node is removed from the ring. */
-export const ABSENCE_LEVEL = 5
-
-/**
  * The rule under which a side of a partition may commit. `follow`: the cluster's quorum, which only one side has.
  * `split`: the cluster's quorum, which both sides can have.
  */

@@ -4,9 +4,9 @@
 import type { CallTable } from '../../calls/session.js'
 import type { Timer } from '../../core/timers.js'
 import { unlessAborted } from '../../core/wait-options.js'
+import { isBaseLevel } from '../../replication/consensus/features.js'
 import type { Claim, ClaimRequest } from '../service/claim.js'
 import type { ExpiringClaims } from '../service/expiring-claims.js'
-import { TIMED_LEVEL } from '../state/connections.js'
 import type { TimedTicket } from '../state/tickets.js'
 import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
 
@@ -57,7 +57,7 @@ export class ServedClaim<Request extends ClaimRequest, Held extends TimedTicket>
     if (!claim.signal.aborted) return { reason: 'the handle was closed', validMs: 0 }
     const { driver, level, machine, self } = this.#service.replica
     const isReserved =
-      driver?.isClosed === false && level >= TIMED_LEVEL && machine.find(self, claim.number) !== undefined
+      driver?.isClosed === false && !isBaseLevel(level) && machine.find(self, claim.number) !== undefined
     return { reason: claim.signal.reason.message, validMs: isReserved ? this.#promisedMs : 0 }
   }
 

@@ -6,6 +6,7 @@ import { STRICT } from '../../core/ignored-input.js'
 import { unchecked } from '../../core/options.js'
 import { checkName } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
+import { isBaseLevel } from '../../replication/consensus/features.js'
 import { deadLettersOf, jobsOf, queueInfoOf } from '../queues/api.js'
 import {
   DEAD_LETTER_CHECKS,
@@ -23,7 +24,6 @@ import {
 import { attemptsOf, type JobTicket, PUT_BACK } from '../queues/records.js'
 import type { JobClaim, Jobs } from '../queues/service.js'
 import { DEPARTED, type QueueTable } from '../queues/state.js'
-import { TIMED_LEVEL } from '../state/connections.js'
 import {
   CALL_VALUES,
   type CallValue,
@@ -118,7 +118,7 @@ export const QUEUE_CALLS: CallTable = {
       // A call that is refused leaves the handle open.
       const failure = failureOf(error, options, STRICT)
       const { replica } = jobsOf(session.cluster)
-      if (session.get(handle, ServedJob).claim.state === 'held' && replica.level < TIMED_LEVEL)
+      if (session.get(handle, ServedJob).claim.state === 'held' && isBaseLevel(replica.level))
         throw replica.unsupported('job.fail')
       return endJob(session, handle, (jobs, claim) => jobs.end(claim, failure))
     },

@@ -27,6 +27,7 @@ import {
   QueueFullError,
   ResultUnknownError,
 } from '../../core/errors.js'
+import { V0_1_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { OWNER } from '../state/tickets.js'
 
 export const SERVER_VERSION = 1
@@ -38,7 +39,7 @@ export const FINALIZE_QUERY = '?finalize'
  * A client appends `?` and its feature level to the name of a service. An older server replies that it has no such
  * service, and the client asks again with the next of these levels, and finally without one.
  */
-export const CLIENT_LEVELS: readonly number[] = [5, 4, 3]
+export const CLIENT_LEVELS: readonly number[] = [V0_2_LEVEL, V0_1_LEVEL]
 /** A snapshot may be as large as 1 GiB. */
 export const SERVER_FRAME_BYTES_MAX = 2 ** 30 + 2 ** 20
 export const CLIENT_FRAME_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES + 1024
@@ -71,7 +72,7 @@ const CLIENT_FRAMES = {
   begin: [4, recordOf({ service: TEXT })],
   /** Requests consistent snapshots (../server/server-backup.ts). Sent instead of `open`. */
   backup: [5, recordOf({ services: listOf(TEXT) })],
-  /** Renews the lease. Available from feature level 3; the reply is `synced`. */
+  /** Renews the lease. Available from feature level 4; the reply is `synced`. */
   heartbeat: [6, recordOf({ number: U53 })],
 } as const
 
@@ -89,7 +90,7 @@ const SERVER_FRAMES = {
   lost: [25, recordOf({ message: TEXT })],
   status: [26, recordOf({ json: TEXT })],
   backupPart: [27, recordOf({ service: TEXT, featureLevel: U32, restoredAt: U53, state: REST })],
-  // This frame and the next two are sent only to clients that support feature level 3.
+  // This frame and the next two are sent only to clients that support feature level 4.
   level: [28, recordOf({ level: U32 })],
   /**
    * `stateMicros`: the service time of the frames that follow. `nowMicros`: the server's current service time, or 0 if

@@ -1,16 +1,17 @@
 // What the coordination server sends to one client of a service: a snapshot, then every command in order, and the
 // replies to its calls. A client that does not read is skipped, and gets a new snapshot when it reads again. A client
-// that predates feature level 3 gets the state in the older form. In: notifications of the replica. Out: frames.
+// that predates feature level 4 gets the state in the older form. In: notifications of the replica. Out: frames.
 
 import type { Socket } from 'node:net'
 import { ResultUnknownError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
+import { isBaseLevel, V0_1_LEVEL } from '../../replication/consensus/features.js'
 import { LeaseLength } from '../common/lease.js'
 import { encodeFrame, type ServerFrame } from '../common/server-frames.js'
 import type { StateIdentity } from '../common/service-backend.js'
 import type { StateFollower } from '../replica/served-clients.js'
 import type { AnyServiceReplica } from '../service/service-replica.js'
-import { type LegacyView, TIMED_LEVEL } from '../state/connections.js'
+import type { LegacyView } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 
 /** Unsent bytes for a client that does not read, in addition to its last snapshot. */
@@ -55,13 +56,13 @@ export class ClientFeed implements StateFollower {
   get #legacy(): LegacyView | undefined {
     const { level, replica } = this.#options
     const view: LegacyView | undefined = replica.machine.legacy
-    const changedAt = view?.level ?? TIMED_LEVEL
+    const changedAt = view?.level ?? V0_1_LEVEL
     return level < changedAt && replica.level >= changedAt ? view : undefined
   }
 
   /** True if the client supports neither feature levels nor the service time. */
   get #isLegacy(): boolean {
-    return this.#options.level < TIMED_LEVEL
+    return isBaseLevel(this.#options.level)
   }
 
   applied(owner: Owner, number: number, command: Uint8Array): void {

@@ -8,7 +8,7 @@ import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
 import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { WAITING_COMMANDS_MAX } from '../../replication/commands.js'
-import { BASE_LEVEL, TIMED_LEVEL } from '../../replication/consensus/features.js'
+import { BASE_LEVEL, isBaseLevel } from '../../replication/consensus/features.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { ServerWatchdog } from '../client/server-watchdog.js'
 import { LeaseLength } from '../common/lease.js'
@@ -146,7 +146,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   }
 
   heartbeat(): Promise<void> {
-    return this.#level < TIMED_LEVEL ? this.sync() : this.#ask(this.#syncs, number => ({ kind: 'heartbeat', number }))
+    return isBaseLevel(this.#level) ? this.sync() : this.#ask(this.#syncs, number => ({ kind: 'heartbeat', number }))
   }
 
   #ask<Value>(waiting: Map<number, Waiting<Value>>, frameOf: (number: number) => ClientFrame): Promise<Value> {
@@ -204,7 +204,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
         break
       case 'time':
         this.#stateMicros = frame.stateMicros
-        if (this.#level >= TIMED_LEVEL) machine.advance?.(frame.stateMicros)
+        if (!isBaseLevel(this.#level)) machine.advance?.(frame.stateMicros)
         if (frame.nowMicros > 0) this.#clock.observe(frame.nowMicros)
         else this.#clock.reset()
         this.#clock.isKnown = frame.nowMicros > 0
@@ -241,7 +241,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   #restore(snapshot: Uint8Array): void {
     const { machine, replaced } = this.#options
     machine.restore(snapshot)
-    if (this.#level >= TIMED_LEVEL) machine.advance?.(this.#stateMicros)
+    if (!isBaseLevel(this.#level)) machine.advance?.(this.#stateMicros)
     replaced()
   }
 

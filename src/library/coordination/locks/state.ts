@@ -19,7 +19,8 @@ import {
   versioned,
 } from '../../codecs/codecs.js'
 import { FieldReader } from '../../codecs/fields.js'
-import { type LegacyView, TIMED_LEVEL } from '../state/connections.js'
+import { BASE_LEVEL, isBaseLevel } from '../../replication/consensus/features.js'
+import type { LegacyView } from '../state/connections.js'
 import type { GatedLocks } from '../state/grant-gate.js'
 import {
   EXPIRED_TICKETS,
@@ -111,8 +112,9 @@ const COMMAND = variantOf(
 const TICKET_FIELDS = { ...TIMED_TICKET_FIELDS, kind: LOCK_KIND, name: TEXT, isShared: STRICT_FLAG, fence: U53 }
 const STATE_FIELDS = { fence: U53, clock: U53, tickets: listOf(recordOf(TICKET_FIELDS)) }
 const SNAPSHOT = versioned(1, 'the locks', recordOf(STATE_FIELDS))
-/** The snapshot format from feature level 3 on. `deadlines` has the `expiresAt` of each ticket. */
-const TIMED_SNAPSHOT = versioned(TIMED_LEVEL, 'the locks', recordOf({ ...STATE_FIELDS, deadlines: listOf(U53) }))
+const TIMED_VERSION = 3
+/** The snapshot format from feature level 4 on. `deadlines` has the `expiresAt` of each ticket. */
+const TIMED_SNAPSHOT = versioned(TIMED_VERSION, 'the locks', recordOf({ ...STATE_FIELDS, deadlines: listOf(U53) }))
 
 export function acquireCommand({ number, kind, name, isShared, mayWait, pid, ttlMs, clock }: LockRequest): Uint8Array {
   const flags = (isShared ? Flag.SHARED : 0) | (mayWait ? Flag.MAY_WAIT : 0)
@@ -161,7 +163,7 @@ export class LockTable {
   #fence = 0
   /** The wall-clock time of the last command that carried one. */
   #clock = 0
-  #level = 1
+  #level = BASE_LEVEL
   /** The service time; 0 while it is not known. */
   #time = 0
 
@@ -345,14 +347,14 @@ export class LockTable {
   }
 
   snapshot(): Uint8Array {
-    if (this.#level < TIMED_LEVEL) return this.legacy.snapshot()
+    if (isBaseLevel(this.#level)) return this.legacy.snapshot()
     const state = this.#state
     return encodeWith(TIMED_SNAPSHOT, { ...state, deadlines: state.tickets.map(({ expiresAt }) => expiresAt ?? 0) })
   }
 
   /** Replaces the whole state without reporting grants: the caller must look up its own tickets afterwards. */
   restore(snapshot: Uint8Array): void {
-    const isTimed = new FieldReader(snapshot).u32() === TIMED_LEVEL
+    const isTimed = new FieldReader(snapshot).u32() === TIMED_VERSION
     const { fence, clock, tickets, deadlines } = isTimed
       ? decodeWith(TIMED_SNAPSHOT, snapshot)
       : { ...decodeWith(SNAPSHOT, snapshot), deadlines: [] }

@@ -1,5 +1,5 @@
 // The commands of the maps. In: requests of clients. Out: their bytes, and the layout from which state.ts decodes them.
-// `transact` and `increment` begin at feature level 3, and take their time from the service instead of the sender.
+// `transact` and `increment` begin at feature level 4, and take their time from the service instead of the sender.
 
 import {
   type Decoded,
@@ -77,7 +77,7 @@ const NO_VALUE = new Uint8Array()
 
 export const isExpireCommand = COMMAND.hasKind('expire')
 
-/** Throws a RangeError for a malformed command, and without `isTimed` for one of feature level 3. */
+/** Throws a RangeError for a malformed command, and without `isTimed` for one of feature level 4. */
 export function decodeMapCommand(bytes: Uint8Array, isTimed: boolean): MapCommand {
   // rule: map-commands-begin-at-switch
   if (!isTimed) return decodeWith(FIRST_COMMAND, bytes)

@@ -18,7 +18,7 @@ export interface VersionedValue {
 }
 
 export interface StoredChange {
-  /** The revision of the change, also the version of `after`. Strictly increasing; 0 below feature level 3. */
+  /** The revision of the change, also the version of `after`. Strictly increasing; 0 at feature level 1. */
   readonly revision: number
   readonly map: string
   readonly key: string

@@ -1,4 +1,4 @@
-// Keeps clients of an older release in step with a coordination server at feature level 3. Their copies of the state
+// Keeps clients of an older release in step with a coordination server at feature level 4. Their copies of the state
 // know only the first three commands, and count no revision for a delete. In: what the last command has changed. Out:
 // commands in the first format that have the same effect, with the same versions.
 

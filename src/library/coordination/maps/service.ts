@@ -7,13 +7,13 @@ import { ClusterError, CommandOutdatedError, ResultUnknownError } from '../../co
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Strictness } from '../../core/ignored-input.js'
 import { includesMember } from '../../core/members.js'
+import { isBaseLevel } from '../../replication/consensus/features.js'
 import type { ServerCaller } from '../client/server-caller.js'
 import { clock } from '../common/clock.js'
 import type { ScanTurn } from '../common/event-sink.js'
 import { ExpiryWatch } from '../common/expiry.js'
 import { Lease } from '../common/lease.js'
 import { ServiceReplica } from '../service/service-replica.js'
-import { TIMED_LEVEL } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 import { entryIdOf } from './catch-up.js'
 import {
@@ -98,7 +98,7 @@ export class MapService {
       activeChanged: (isActive, reason, keepsOwnership) => {
         // Deferred: if the service closes, the watches end with that cause.
         if (!isActive && !keepsOwnership) queueMicrotask(() => this.watchers.quorumLost(reason))
-        // Any command assigns deadlines to entries written before feature level 3.
+        // Any command assigns deadlines to entries written before feature level 4.
         if (isActive && this.replica.machine.lacksDeadlines) queueMicrotask(() => this.#expireInBackground([]))
         if (isActive) queueMicrotask(() => this.#resumeWatches())
       },
@@ -183,7 +183,7 @@ export class MapService {
   }
 
   checkLevel(operation: string): void {
-    if (this.replica.level < TIMED_LEVEL) throw this.replica.unsupported(operation)
+    if (isBaseLevel(this.replica.level)) throw this.replica.unsupported(operation)
   }
 
   /** `connection` is the client of a coordination server that owns an ephemeral entry. */
@@ -225,10 +225,10 @@ export class MapService {
     await this.replica.submit(clearCommand(map))
   }
 
-  /** Submits a command of feature level 3. `operation` names it in the error below that level. */
+  /** Submits a command of feature level 4. `operation` names it in the error below that level. */
   submitTimed(operation: string, command: Uint8Array, connection?: number): Promise<MapAnswer> {
     const source = (level: number): Uint8Array => {
-      if (level < TIMED_LEVEL) throw this.replica.unsupported(operation)
+      if (isBaseLevel(level)) throw this.replica.unsupported(operation)
       return command
     }
     return this.replica.submit(source, undefined, connection)
@@ -291,7 +291,7 @@ export class MapService {
   }
 
   /**
-   * Builds a compare-and-set command. Below feature level 3, it cannot keep the TTL or owner, and throws if `mustKeep`.
+   * Builds a compare-and-set command. At feature level 1, it cannot keep the TTL or owner, and throws if `mustKeep`.
    */
   #swapCommand(
     level: number,
@@ -302,7 +302,7 @@ export class MapService {
   ): Uint8Array {
     const { key, value, isEphemeral, ttlMs } = write
     const version = entry?.version ?? 0
-    if (level >= TIMED_LEVEL) return transactCommand(map, [{ key, version }], [write])
+    if (!isBaseLevel(level)) return transactCommand(map, [{ key, version }], [write])
     if (mustKeep) throw this.replica.unsupported("ttlMs: 'keep'")
     const lifetime = { isEphemeral: isEphemeral === true, ttlMs: ttlMs === 'keep' ? 0 : ttlMs }
     return changeCommand({ map, key, value, expected: version, ...lifetime, clock: this.#clock() })

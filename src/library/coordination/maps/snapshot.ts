@@ -1,7 +1,7 @@
 // The snapshot format of the maps. The number of entries decides how long a restart takes, so entries are encoded field
 // by field, and a decoded entry is a single object. In and out: entries and bytes. It does not know commands.
 //
-// Format 2 belongs to feature level 3. It adds a deadline to each entry that has a TTL, and ends with the history.
+// Format 2 belongs to feature level 4. It adds a deadline to each entry that has a TTL, and ends with the history.
 
 import { BYTES, encodeWith, listOf, optional, recordOf, TEXT, U53 } from '../../codecs/codecs.js'
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
@@ -20,7 +20,7 @@ export interface SharedEntry extends Ticket {
   readonly isEphemeral: boolean
   /** The time to live at the write. 0 means no expiry. */
   readonly ttlMs: number
-  /** The service time of the expiry, in microseconds. 0 without a TTL, and before feature level 3. */
+  /** The service time of the expiry, in microseconds. 0 without a TTL, and before feature level 4. */
   expiresAt: number
   readonly renewals: 0
 }

@@ -2,13 +2,13 @@
 // time and departed owners; outputs are results and every change of an entry. Each write gets a version above all
 // earlier ones, which clients use for compare-and-set. The state machine reads no local clock.
 //
-// From feature level 3 on, deletes take their numbers from the same counter, so every change has a revision. Entries
+// From feature level 4 on, deletes take their numbers from the same counter, so every change has a revision. Entries
 // then expire at a service time, and the latest changes are kept (history.ts).
 //
 // docs/internals/architecture.md explains how to add an operation.
 
 import { keptBytes } from '../../codecs/pooled-bytes.js'
-import { TIMED_LEVEL } from '../state/connections.js'
+import { isBaseLevel } from '../../replication/consensus/features.js'
 import { ITEM_BYTES, STATE_BYTES_MAX, utf8Length } from '../state/size-limit.js'
 import { type Owner, type Stake, TicketBook } from '../state/tickets.js'
 import { accountsFor, differencesOf, type EntriesByMap, type EntryDifference, isSameWrite } from './catch-up.js'
@@ -85,12 +85,12 @@ export class MapTable {
     return [...this.#maps.keys()]
   }
 
-  /** The revision of the last change; 0 below feature level 3. */
+  /** The revision of the last change; 0 at feature level 1. */
   get revision(): number {
     return this.#isTimed ? this.#version : 0
   }
 
-  /** True if entries from before feature level 3 wait for a command to give them their deadlines. */
+  /** True if entries from before feature level 4 wait for a command to give them their deadlines. */
   get lacksDeadlines(): boolean {
     return this.#isTimed && this.#undated > 0
   }
@@ -136,7 +136,7 @@ export class MapTable {
   }
 
   featureLevelChanged(level: number): void {
-    const isTimed = level >= TIMED_LEVEL
+    const isTimed = !isBaseLevel(level)
     // rule: history-begins-at-switch
     if (isTimed && !this.#history.has(this.#version)) this.#history.reset(this.#version)
     this.#isTimed = isTimed
@@ -269,7 +269,7 @@ export class MapTable {
   }
 
   /**
-   * Adds deadlines to entries from before feature level 3. Their version is the writer's wall clock, which may be
+   * Adds deadlines to entries from before feature level 4. Their version is the writer's wall clock, which may be
    * ahead.
    */
   #addDeadlines(): void {

@@ -137,7 +137,7 @@ class ThinWatch {
     this.#moveTo(start)
   }
 
-  /** Revision 0 is that of an empty state, but also of all changes below feature level 3. */
+  /** Revision 0 is that of an empty state, but also of all changes at feature level 1. */
   get #canResume(): boolean {
     return this.#revision !== 0 || !this.#entries?.size
   }

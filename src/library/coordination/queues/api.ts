@@ -8,9 +8,9 @@ import type { ClusterHandle } from '../../core/handle.js'
 import { checkOptions } from '../../core/options.js'
 import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import { type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
+import { isBaseLevel } from '../../replication/consensus/features.js'
 import { withDates } from '../client/server-caller.js'
 import { dateOf } from '../common/clock.js'
-import { TIMED_LEVEL } from '../state/connections.js'
 import {
   DEAD_LETTER_CHECKS,
   type DeadLetterOptions,
@@ -252,7 +252,7 @@ export function deadLettersOf(
   name: string,
   options: DeadLetterOptions,
 ): readonly StoredDeadLetter[] {
-  if (jobs.replica.level < TIMED_LEVEL) throw jobs.replica.unsupported('deadLetters')
+  if (isBaseLevel(jobs.replica.level)) throw jobs.replica.unsupported('deadLetters')
   const clock = jobs.serviceClock()
   const dead = table.deadLetters(name).filter(({ id }) => id > (options.after ?? 0))
   return dead.slice(0, options.limit ?? undefined).map(job => ({ ...deadLetterInfoOf(job, clock), value: job.value }))

@@ -63,7 +63,7 @@ const FIRST_COMMANDS = {
   clear: [7, recordOf({ queue: TEXT })],
 } as const
 
-/** The commands below feature level 3. */
+/** The commands of feature level 1. */
 export const UNTIMED_QUEUE_COMMAND = variantOf(FIRST_COMMANDS, unknownCommand)
 export const QUEUE_COMMAND = variantOf(
   {
@@ -111,7 +111,7 @@ export function clearQueueCommand(queue: string): Uint8Array {
   return encodeWith(QUEUE_COMMAND, { kind: 'clear', queue })
 }
 
-// The following commands need feature level 3.
+// The following commands need feature level 4.
 
 /** Like `putCommand`, with options. */
 export function addJobCommand(request: AddJobRequest): Uint8Array {

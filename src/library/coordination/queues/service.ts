@@ -8,11 +8,11 @@ import type { Requester } from '../../core/departure.js'
 import { ClusterError, OwnershipLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer } from '../../core/timers.js'
+import { isBaseLevel } from '../../replication/consensus/features.js'
 import { clock } from '../common/clock.js'
 import type { Claim, ClaimRequest } from '../service/claim.js'
 import { ExpiringClaims } from '../service/expiring-claims.js'
 import { ServiceReplica } from '../service/service-replica.js'
-import { TIMED_LEVEL } from '../state/connections.js'
 import {
   addJobCommand,
   clearQueueCommand,
@@ -33,7 +33,7 @@ import { type QueueAnswer, QueueTable } from './state.js'
 import { WakeTimers } from './wake-timers.js'
 
 /**
- * Below feature level 3, a worker holds undecodable jobs back, and requeues them once it has seen no new one for this
+ * At feature level 1, a worker holds undecodable jobs back, and requeues them once it has seen no new one for this
  * long.
  */
 const SET_ASIDE_MS = 5000
@@ -86,7 +86,7 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
   async put(queue: string, value: Uint8Array, settings: JobSettings): Promise<number> {
     const { delayMs, retry, deduplication } = settings
     const answer = await this.replica.submit(level => {
-      if (level >= TIMED_LEVEL) return addJobCommand({ clock: this.#clock(), queue, value, ...settings })
+      if (!isBaseLevel(level)) return addJobCommand({ clock: this.#clock(), queue, value, ...settings })
       if (delayMs > 0 || retry || deduplication) throw this.replica.unsupported('put with options')
       return putCommand(queue, value, this.#clock())
     })
@@ -124,7 +124,7 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
   }
 
   async #skip(claim: JobClaim, error: Error): Promise<void> {
-    const hasDeadLetters = this.replica.level >= TIMED_LEVEL
+    const hasDeadLetters = !isBaseLevel(this.replica.level)
     this.#warn(claim, error, hasDeadLetters)
     // rule: undecodable-job-leaves-queue
     if (hasDeadLetters) return this.end(claim, deliveryEnd('rejected', error.message))
@@ -160,7 +160,7 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
   async end(claim: JobClaim, end: DeliveryEnd): Promise<void> {
     if (claim.state !== 'held') return
     const needsSwitch = end.outcome === 'failed' || end.outcome === 'rejected'
-    if (needsSwitch && this.replica.level < TIMED_LEVEL) throw this.replica.unsupported('job.fail')
+    if (needsSwitch && isBaseLevel(this.replica.level)) throw this.replica.unsupported('job.fail')
     this.#deliveries.set(claim.number, { claim, end })
     await this.release(claim)
   }
@@ -178,7 +178,7 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
     ids: readonly number[] | undefined,
   ): Promise<number> {
     const answer = await this.replica.submit(level => {
-      if (level < TIMED_LEVEL) throw this.replica.unsupported(`${kind}Letters`)
+      if (isBaseLevel(level)) throw this.replica.unsupported(`${kind}Letters`)
       return deadLettersCommand(kind, { clock: this.#clock(), queue, ids })
     })
     if (answer.state !== 'changed') throw noAnswer(queue)
@@ -218,10 +218,9 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
 
   protected async free(numbers: readonly number[], placed: () => void): Promise<void> {
     const ends = numbers.map(number => ({ number, ...this.#endOf(number) }))
-    const command =
-      this.replica.level < TIMED_LEVEL
-        ? returnCommand(numbers, this.#clock())
-        : endDeliveriesCommand(ends, this.#clock())
+    const command = isBaseLevel(this.replica.level)
+      ? returnCommand(numbers, this.#clock())
+      : endDeliveriesCommand(ends, this.#clock())
     await this.replica.submitIfOpen(command, placed)
     for (const number of numbers) this.#deliveries.delete(number)
   }

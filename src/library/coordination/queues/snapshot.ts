@@ -1,4 +1,4 @@
-// The two snapshot formats of job queues. Version 1 is written below feature level 3, and for older clients of a
+// The two snapshot formats of job queues. Version 1 is written at feature level 1, and for older clients of a
 // coordination server; it has neither delayed jobs nor dead letters. Version 2 has everything.
 
 import {

@@ -4,7 +4,8 @@
 // once or after a backoff, or becomes a dead letter. Jobs are opaque bytes, and the state machine reads no local clock.
 
 import { decodeWith } from '../../codecs/codecs.js'
-import { type LegacyView, TIMED_LEVEL } from '../state/connections.js'
+import { isBaseLevel } from '../../replication/consensus/features.js'
+import type { LegacyView } from '../state/connections.js'
 import { STATE_BYTES_MAX, utf8Length } from '../state/size-limit.js'
 import { findExpired, type Owner, type Stake, TicketBook } from '../state/tickets.js'
 import {
@@ -89,7 +90,7 @@ export class QueueTable {
   }
 
   featureLevelChanged(level: number): void {
-    this.#isTimed = level >= TIMED_LEVEL
+    this.#isTimed = !isBaseLevel(level)
   }
 
   advance(timeMicros: number): void {

@@ -1,4 +1,4 @@
-// Combines concurrent commands of this process into one log entry, from feature level 3 on. An entry costs several
+// Combines concurrent commands of this process into one log entry, from feature level 4 on. An entry costs several
 // times as much as a small command. In: commands. Out: batches in the same order, and the result of each command.
 
 import { BatchFailure, batchCommand } from '../state/connections.js'

@@ -17,12 +17,12 @@ import {
   WAITING_COMMANDS_MAX,
 } from '../../replication/commands.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
-import { V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { LeaseLength } from '../common/lease.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
-import { type ConnectedMachine, connectionCommand, directCommand, TIMED_LEVEL } from '../state/connections.js'
+import { type ConnectedMachine, connectionCommand, directCommand } from '../state/connections.js'
 import { withBackupPause } from './backup-pause.js'
 import { BATCHED_BYTES_MAX, CommandBatches } from './command-batches.js'
 import { Evictor } from './evictor.js'
@@ -117,7 +117,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const stallSeconds = (): number => lease.callSeconds
     let replica: LocalReplica<Result> | undefined
     const running = (): readonly Member[] | undefined => replica?.driver.presence.members
-    const { followsQuorum, majorityUpToLevel } = voters
+    const { followsQuorum } = voters
     const setup = {
       // Mark bookkeeping commands only if both sides of a partition can continue. Otherwise every acknowledged command
       // must survive a merge.
@@ -129,7 +129,6 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         commitsInMemory,
         followsQuorum,
         pauses: followsQuorum ? RingPauses.of(cluster) : undefined,
-        majorityUpToLevel,
         maxLevel: () => hold.level,
         keepsAbsentOwners,
         stallSeconds,
@@ -215,7 +214,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   /** True if this process keeps its locks and jobs although its replica is not active, until its lease expires. */
   get keepsOwnership(): boolean {
     const { control, state } = this.driver.algorithm
-    if (this.#evictor === undefined || this.#machine.level < TIMED_LEVEL || state === 'closed') return false
+    if (this.#evictor === undefined || isBaseLevel(this.#machine.level) || state === 'closed') return false
     // rule: removal-keeps-ownership
     if (this.#lease.coversRemovals || this.#machine.hasOwnLeases) return true
     // rule: partition-ends-ownership
@@ -261,7 +260,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   }
 
   get #canBatch(): boolean {
-    return this.#machine.level >= TIMED_LEVEL && this.#time?.clock.isKnown === true
+    return !isBaseLevel(this.#machine.level) && this.#time?.clock.isKnown === true
   }
 
   /** Stamps a command that the caller submits at once. */
@@ -303,7 +302,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   }
 
   heartbeat(): Promise<void> {
-    if (this.#heartbeats === undefined || this.#machine.level < TIMED_LEVEL) return syncReplica(this.driver)
+    if (this.#heartbeats === undefined || isBaseLevel(this.#machine.level)) return syncReplica(this.driver)
     return this.#heartbeats.send()
   }
 
@@ -313,7 +312,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     // Waiting commands are submitted before the read.
     if (time !== undefined && this.#waiting > 0) await this.#settleWithin(time)
     this.#batches.flush()
-    // A client renews its lease by reading until it learns of level 3, so the other replicas must see such reads.
+    // A client renews its lease by reading until it learns of level 4, so the other replicas must see such reads.
     await (this.#hasLeases ? syncReplica : readReplica)(this.driver)
     if (time === undefined || time.isReady || this.driver.algorithm.index === 0) return
     await this.#settleWithin(time, this.#lease.callSeconds - (this.driver.timers.now() - calledAt) / 1000)

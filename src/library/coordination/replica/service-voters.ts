@@ -18,7 +18,6 @@ import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkNodelist, configuredVoters } from '../../replication/arguments.js'
-import { TIMED_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { QuorumDecisions } from './quorum-decisions.js'
 import { RingPauses } from './ring-pauses.js'
@@ -28,11 +27,6 @@ const SERVICE_VOTERS_LOG = new FeatureKey<Set<string>>()
 export interface ServiceVoters {
   readonly configured: { readonly lists: NodeLists | undefined }
   readonly followsQuorum: boolean
-  /**
-   * Releases up to this feature level need a majority for this service, so all replicas do while the state is at such a
-   * level.
-   */
-  readonly majorityUpToLevel?: number | undefined
   /** True if both sides of a partition can continue, so that a merge has to choose between their writes. */
   readonly canSplit?: boolean
 }
@@ -57,7 +51,6 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
   return {
     configured: listsVoters(setup) ? configured : new ReplicaNodes(cluster.nodeId),
     followsQuorum: true,
-    majorityUpToLevel: kind === 'availability' && setup.list !== 'none' ? TIMED_LEVEL : undefined,
     canSplit: splitCause(setup) !== undefined,
   }
 }

@@ -7,17 +7,11 @@ import { ResultUnknownError } from '../../core/errors.js'
 import { includesMember } from '../../core/members.js'
 import type { Timer, Timers } from '../../core/timers.js'
 import { relayCommand, submitCommand, syncReplica } from '../../replication/commands.js'
-import { V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { clock } from '../common/clock.js'
 import { ServiceClock } from '../common/service-clock.js'
-import {
-  type ConnectedMachine,
-  controlCommand,
-  type MachineObserver,
-  stampedCommand,
-  TIMED_LEVEL,
-} from '../state/connections.js'
+import { type ConnectedMachine, controlCommand, type MachineObserver, stampedCommand } from '../state/connections.js'
 import type { ControlCommand } from '../state/control-commands.js'
 import type { TimeStamp } from '../state/service-time.js'
 import type { Owner } from '../state/tickets.js'
@@ -97,7 +91,7 @@ export class TimeKeeper implements MachineObserver {
   get isReady(): boolean {
     // A replica is active before it has applied the entry that sets the level.
     // rule: first-call-waits-for-level
-    if (this.#machine.level < TIMED_LEVEL) return this.#driver.algorithm.state === 'active' && this.#isLive
+    if (isBaseLevel(this.#machine.level)) return this.#driver.algorithm.state === 'active' && this.#isLive
     // rule: ask-before-stamping
     return this.clock.isKnown && (this.#settling === undefined || !this.#lacksReport)
   }
@@ -125,7 +119,7 @@ export class TimeKeeper implements MachineObserver {
   /** Without a reading, the stamp may start the service time, and then adds `downtimeMicros` to it. */
   stamp(command: Uint8Array, reading = this.clock.now() ?? 0, downtimeMicros?: number): Uint8Array {
     const { level, time } = this.#machine
-    if (level < TIMED_LEVEL) return command
+    if (isBaseLevel(level)) return command
     const own = clock(this.#timers)
     if (reading > 0) {
       // rule: command-follows-clock-report
@@ -164,7 +158,7 @@ export class TimeKeeper implements MachineObserver {
   #watchOffset(): void {
     this.#offsetTimer?.cancel()
     const reading = this.clock.now()
-    if (reading === undefined || this.#driver.isClosed || this.#machine.level < TIMED_LEVEL) return
+    if (reading === undefined || this.#driver.isClosed || isBaseLevel(this.#machine.level)) return
     this.#reportOffset(reading, clock(this.#timers))
     // rule: idle-replica-reports-clock
     this.#offsetTimer = this.#timers.after(OFFSET_CHECK_MS, () => this.#watchOffset()).unref()
@@ -187,7 +181,7 @@ export class TimeKeeper implements MachineObserver {
   review(): void {
     // The host may have been suspended: it then loses its ring, and its monotonic clock pauses.
     if (this.#driver.algorithm.state !== 'active') this.#doubt()
-    const isDue = this.#machine.level >= TIMED_LEVEL && !this.clock.isKnown && !this.#isUnused
+    const isDue = !isBaseLevel(this.#machine.level) && !this.clock.isKnown && !this.#isUnused
     if (isDue && this.#driver.algorithm.state === 'active') this.settle().catch(() => {})
   }
 
@@ -200,7 +194,7 @@ export class TimeKeeper implements MachineObserver {
   async #settle(): Promise<void> {
     await syncReplica(this.#driver)
     this.#isLive = true
-    if (this.#machine.level < TIMED_LEVEL) return
+    if (isBaseLevel(this.#machine.level)) return
     let unansweredEpoch: number | undefined
     const isTrusted = (): boolean => {
       const { level, timeEpoch } = this.#machine

@@ -18,6 +18,7 @@ import {
   WaitTimeoutError,
 } from '../../core/errors.js'
 import { relayCommand } from '../../replication/commands.js'
+import { isBaseLevel } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { BACKUP_PAUSE_MAX_MS, backupMarker } from '../replica/backup-pause.js'
 import type { AnyServiceReplica } from './service-replica.js'
@@ -27,8 +28,6 @@ const FIRST_PAUSE_MS = 25
 const ATTEMPTS = 11
 /** The part of a pause in which the markers must be committed. The rest allows for clocks that run at other rates. */
 const USABLE_PART = 0.9
-/** Replicas below this feature level do not pause. */
-const PAUSING_LEVEL = 2
 
 export interface ServiceSnapshot {
   readonly service: string
@@ -86,7 +85,7 @@ function pausingDriver(service: string, { driver }: AnyServiceReplica): ReplicaD
     throw new ClusterError(CsError.TRY_AGAIN, `the service '${service}' restarted during the backup; try again`)
   }
   // rule: backup-needs-pausing-replicas
-  if (driver.status.featureLevel >= PAUSING_LEVEL) return driver
+  if (!isBaseLevel(driver.status.featureLevel)) return driver
   const reason = `the service '${service}' is not upgraded yet: a voter is absent, or a replica runs an older release`
   throw new ClusterError(CsError.NOT_SUPPORTED, `no consistent backup can be taken, because ${reason}`)
 }

@@ -3,8 +3,8 @@
 
 import { OwnershipLostError } from '../../core/errors.js'
 import { unlessAborted } from '../../core/wait-options.js'
+import { isBaseLevel } from '../../replication/consensus/features.js'
 import { ExpiryWatch } from '../common/expiry.js'
-import { TIMED_LEVEL } from '../state/connections.js'
 import type { TimedTicket } from '../state/tickets.js'
 import type { Claim, ClaimRequest } from './claim.js'
 import { Claims, type ClaimTable } from './claims.js'
@@ -36,7 +36,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
   }
 
   protected override ttlLeftMs({ request }: Claim<Request, Held>, ticket: Held | undefined): number | undefined {
-    if (this.replica.level < TIMED_LEVEL) return request.ttlMs
+    if (isBaseLevel(this.replica.level)) return request.ttlMs
     const now = ticket?.expiresAt ? this.replica.now() : undefined
     return now === undefined ? undefined : (ticket!.expiresAt! - now) / 1000
   }

@@ -11,7 +11,7 @@ import { ClosedError, ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { Restarter } from '../../core/restarter.js'
 import type { Timer, Timers } from '../../core/timers.js'
-import { BASE_LEVEL } from '../../replication/consensus/features.js'
+import { BASE_LEVEL, isBaseLevel } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { isOtherClusterError } from '../../replication/majority/halt-errors.js'
@@ -196,7 +196,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.#level
   }
 
-  /** The service time in microseconds. Undefined below level 3, and until a command has had a time. */
+  /** The service time in microseconds. Undefined at level 1, and until a command has had a time. */
   now(): number | undefined {
     return this.#ready?.now()
   }
@@ -345,7 +345,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** True if the replica in this process may have a new state, and has not applied the entry that sets its level. */
   get #mayLackLevel(): boolean {
     // rule: open-waits-for-level
-    return this.#level === BASE_LEVEL && this.driver?.algorithm.index === 0
+    return isBaseLevel(this.#level) && this.driver?.algorithm.index === 0
   }
 
   /** Forced recovery: continues without the missing nodes. Returns false if that was not needed. */

@@ -5,16 +5,16 @@
 // A command starts with the client's connection (u32) and the client's number for it (f64). Connection 0 is the replica
 // itself, and has no number. A header without a command means that the connection has closed.
 //
-// The rules of feature level 2 are applied here, before a command reaches the state machine and its followers. Clients
+// The rules of feature level 4 are applied here, before a command reaches the state machine and its followers. Clients
 // of an older release therefore compute the same results from the commands and snapshots that they receive.
 //
-// From level 3 on, a command may start with a time stamp (service-time.ts) or be a batch of commands, and the owners of
+// From level 4 on, a command may start with a time stamp (service-time.ts) or be a batch of commands, and the owners of
 // a replica that leaves may keep what they have (absences.ts).
 
 import { decodeWith, encodeWith, listOf, recordOf, U32, U53, VIEW } from '../../codecs/codecs.js'
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { pooledBytes } from '../../codecs/pooled-bytes.js'
-import { TIMED_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { BASE_LEVEL, isBaseLevel, V0_1_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaId } from '../../replication/consensus/replica-id.js'
 import type { ReplicasChange, StateMachine } from '../../replication/machine/types.js'
 import { ABSENCES_STATE, AbsentReplicas, NO_ABSENCES } from './absences.js'
@@ -24,8 +24,6 @@ import { encodeGateCommand, GATE_STATE, type GateCommand, type GatedLocks, Grant
 import { NO_TIME, stampedTime, TIME_STAMP, TIME_STATE, type TimeStamp, type TimeState } from './service-time.js'
 import { checkStateSize, STATE_BYTES_MAX, type StateSize } from './size-limit.js'
 import { type Owner, ownerKey, type Stake } from './tickets.js'
-
-export { TIMED_LEVEL }
 
 /**
  * The first connection number. Connection numbers replace process ids in owner ids, and real process ids are far lower.
@@ -41,15 +39,17 @@ const BATCH_CONNECTION = 4
 /** A reserved connection number for a time stamp followed by its epoch and a command, from feature level 5 on. */
 const EPOCH_STAMP_CONNECTION = 5
 const BATCH = listOf(VIEW)
-const DURABLE_LEVEL = 2
 /** A snapshot that starts with this number has an extension. No list of replicas is that long. */
-const EXTENDED = 0xffff_ffff
-/** The replicated state of feature level 2, which followers do not get. */
-const EXTENSION = recordOf({ gate: GATE_STATE, retained: listOf(recordOf({ id: U53, since: U53 })) })
-/** The snapshot marker and extension of feature level 3, which follows the extension of level 2. */
-const TIMED_EXTENDED = 0xffff_fffe
-const TIMED_EXTENSION = recordOf({ time: TIME_STATE, absences: ABSENCES_STATE })
-/** The snapshot marker and extension of feature level 5, which follows the extension of level 3. */
+const EXTENDED = 0xffff_fffe
+/** The replicated state of feature level 4, which followers do not get. */
+const EXTENSION = recordOf({
+  gate: GATE_STATE,
+  retained: listOf(recordOf({ id: U53, since: U53 })),
+  time: TIME_STATE,
+  absences: ABSENCES_STATE,
+})
+const NO_EXTENSION = { gate: OPEN_GATE, retained: [], time: NO_TIME, absences: NO_ABSENCES } as const
+/** The snapshot marker and extension of feature level 5, which follows the extension of level 4. */
 const CLOCKS_EXTENDED = 0xffff_fffd
 const CLOCKS_EXTENSION = recordOf({ epoch: U32, reports: CLOCK_REPORTS })
 
@@ -83,13 +83,13 @@ export interface OwnedMachine<Result> {
   /** The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
   featureLevelChanged?(level: number): void
   /**
-   * Sets the service time, in microseconds, for the calls that follow (feature level 3 on). It is 0 before the first
+   * Sets the service time, in microseconds, for the calls that follow (feature level 4 on). It is 0 before the first
    * stamped command, and for a departure at an unknown time. Only a state machine with this method gets a clock.
    */
   advance?(timeMicros: number): void
   /**
    * Returns what kind of resources an owner holds. If this method exists, an absent owner keeps them until it is
-   * evicted (feature level 3 on).
+   * evicted (feature level 4 on).
    */
   stakeOf?(owner: Owner): Stake
   /**
@@ -98,13 +98,13 @@ export interface OwnedMachine<Result> {
   leaseMsOf?(owner: Owner): number | undefined
   /** With `stakeOf`: a command that is applied in the owner's name when its replica leaves. It must not throw. */
   commandAtAbsence?(owner: Owner): Uint8Array | undefined
-  /** The view of the state for older clients. Present if feature level 3 or 4 changes commands or snapshots. */
+  /** The view of the state for older clients. Present if feature level 4 changes commands or snapshots. */
   readonly legacy?: LegacyView
 }
 
 /** The state as older clients need it. They apply commands to their own, older state machine. */
 export interface LegacyView {
-  /** The view serves clients that predate this feature level. Defaults to 3. */
+  /** The view serves clients that predate this feature level. Defaults to 4. */
   readonly level?: number
   snapshot(): Uint8Array
   /**
@@ -216,7 +216,7 @@ export function restoredSnapshot(
   floorOf: (state: ConnectedMachine<unknown>) => number,
 ): Uint8Array {
   const connected = new ConnectedMachine(machine, { applied: () => {}, left: () => {} }, () => {})
-  connected.featureLevelChanged(TIMED_LEVEL)
+  connected.featureLevelChanged(V0_1_LEVEL)
   connected.restore(snapshot)
   connected.prepareRestore(floorOf(connected))
   return connected.snapshot()
@@ -234,7 +234,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   readonly #limitBytes: number
   /** The open connections of each replica. */
   readonly #connections = new Map<string, Set<number>>()
-  #level = 1
+  #level = BASE_LEVEL
   #time = NO_TIME
   #timeEpoch = 0
 
@@ -265,12 +265,12 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     return this.#timeEpoch
   }
 
-  /** True if the service's commands need time stamps from feature level 3 on. */
+  /** True if the service's commands need time stamps from feature level 4 on. */
   get isTimed(): boolean {
     return this.#machine.advance !== undefined
   }
 
-  /** True if, from feature level 3 on, the owners of an absent replica keep what they hold until it is evicted. */
+  /** True if, from feature level 4 on, the owners of an absent replica keep what they hold until it is evicted. */
   get keepsAbsentOwners(): boolean {
     return this.#machine.stakeOf !== undefined
   }
@@ -322,7 +322,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   apply(bytes: Uint8Array, replica: Owner): Result | undefined {
     const fields = new FieldReader(bytes)
     let connection = fields.u32()
-    if (this.#level >= TIMED_LEVEL) {
+    if (!isBaseLevel(this.#level)) {
       const hasEpoch = connection === EPOCH_STAMP_CONNECTION && this.#level >= V0_2_LEVEL
       const stamp =
         hasEpoch || connection === STAMP_CONNECTION
@@ -373,7 +373,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   #applyCommand(command: Uint8Array, owner: Owner, number: number): Result {
     // rule: rules-begin-at-switch
-    const admitted = this.#level < DURABLE_LEVEL ? command : this.#admit(command)
+    const admitted = isBaseLevel(this.#level) ? command : this.#admit(command)
     try {
       return this.#machine.apply(admitted, owner)
     } finally {
@@ -420,7 +420,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   #advance(micros: number): void {
-    if (this.#level < TIMED_LEVEL || this.#machine.advance === undefined) return
+    if (isBaseLevel(this.#level) || this.#machine.advance === undefined) return
     this.#machine.advance(micros)
     this.#follower.advanced?.(micros)
   }
@@ -455,14 +455,15 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   /** Applies a membership change. The clients of a replica leave with it. `ids` adds the replicas' incarnations. */
   membersChanged({ members, left, joined }: ReplicasChange, ids?: ChangedReplicas): void {
+    const isBase = isBaseLevel(this.#level)
     // No replica has stayed: the state is new, or all nodes have stopped.
-    const isRestart = this.#level >= DURABLE_LEVEL && joined.length > 0 && joined.length === members.length
+    const isRestart = !isBase && joined.length > 0 && joined.length === members.length
     // Pause grants first, so that the departures below grant no lock.
     // rule: restart-pauses-grants
     if (isRestart) this.recovered()
     if (isRestart) this.#stopTime()
     this.offsets.membersChanged(members)
-    const keeps = this.#level >= TIMED_LEVEL && this.keepsAbsentOwners && ids !== undefined
+    const keeps = !isBase && this.keepsAbsentOwners && ids !== undefined
     if (keeps) for (const replica of ids.left) this.#applyAbsence(replica)
     // A membership change has no stamp, and the last one may be old.
     // rule: departure-has-no-time
@@ -535,12 +536,16 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   snapshot(): Uint8Array {
     const fields = new FieldWriter()
-    if (this.#level >= DURABLE_LEVEL) {
+    if (!isBaseLevel(this.#level)) {
       const retained = Array.from(this.#machine.retainedSince ?? [], ([id, since]) => ({ id, since }))
-      fields.u32(this.#level >= V0_2_LEVEL ? CLOCKS_EXTENDED : this.#level >= TIMED_LEVEL ? TIMED_EXTENDED : EXTENDED)
-      EXTENSION.write(fields, { gate: this.gate?.state ?? OPEN_GATE, retained })
+      fields.u32(this.#level >= V0_2_LEVEL ? CLOCKS_EXTENDED : EXTENDED)
+      EXTENSION.write(fields, {
+        gate: this.gate?.state ?? OPEN_GATE,
+        retained,
+        time: this.#time,
+        absences: this.absences.state,
+      })
     }
-    if (this.#level >= TIMED_LEVEL) TIMED_EXTENSION.write(fields, { time: this.#time, absences: this.absences.state })
     if (this.#level >= V0_2_LEVEL)
       CLOCKS_EXTENSION.write(fields, { epoch: this.#timeEpoch, reports: this.offsets.reports })
     fields.list([...this.#connections], ([replica, connections]) => {
@@ -553,11 +558,9 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   restore(snapshot: Uint8Array): void {
     const mark = new FieldReader(snapshot).u32()
-    const isTimed = mark === TIMED_EXTENDED || mark === CLOCKS_EXTENDED
-    const isExtended = mark === EXTENDED || isTimed
+    const isExtended = mark === EXTENDED || mark === CLOCKS_EXTENDED
     const fields = new FieldReader(isExtended ? snapshot.subarray(4) : snapshot)
-    const { gate, retained } = isExtended ? EXTENSION.read(fields) : { gate: OPEN_GATE, retained: [] }
-    const { time, absences } = isTimed ? TIMED_EXTENSION.read(fields) : { time: NO_TIME, absences: NO_ABSENCES }
+    const { gate, retained, time, absences } = isExtended ? EXTENSION.read(fields) : NO_EXTENSION
     const { epoch, reports } = mark === CLOCKS_EXTENDED ? CLOCKS_EXTENSION.read(fields) : { epoch: 0, reports: [] }
     const readReplica = (): [string, number[]] => [fields.text(), fields.list(4, () => fields.u32())]
     const connections = fields.list(8, readReplica)

@@ -1,4 +1,4 @@
-// The commands of feature level 3 that replicas send for themselves, and that no service's state machine gets.
+// The commands of feature level 4 that replicas send for themselves, and that no service's state machine gets.
 //
 // Three forms carry the sender's wall clock as their id. Releases before feature level 5 read them and ignore the
 // clock: an `ask` without a stamp polls the wall clocks, a `tell` without a stamp replies to it, and an `ask` whose

@@ -2,18 +2,18 @@
 // connections.ts). In: the start and end of each retention, the service time. Out: deadlines in service time. A
 // retention that begins at an unknown time, such as at a membership change, starts at the next time stamp.
 
-import { TIMED_LEVEL } from './connections.js'
+import { isBaseLevel } from '../../replication/consensus/features.js'
 
 const MICROSECONDS_PER_MS = 1000
 
 export class RetentionStarts {
   /**
-   * The start of each retention in microseconds, by id: service time from feature level 3 on, wall-clock time before.
+   * The start of each retention in microseconds, by id: service time from feature level 4 on, wall-clock time before.
    */
   readonly since = new Map<number, number>()
   /** Retentions that may be missing from `since`, each with the time of day of its beginning, or 0. */
   readonly #unstarted = new Map<number, number>()
-  #level = 1
+  #isTimed = false
   /** The service time of the current change; 0 if it is not known. */
   #time = 0
   #latest = 0
@@ -22,23 +22,20 @@ export class RetentionStarts {
 
   /** Returns the end of a retention in service time, or undefined if it is not known yet. */
   expiresAt(id: number, ttlMs: number): number | undefined {
-    const since = this.#level < TIMED_LEVEL ? undefined : this.since.get(id)
+    const since = this.#isTimed ? this.since.get(id) : undefined
     return since === undefined ? undefined : since + ttlMs * MICROSECONDS_PER_MS
   }
 
-  /**
-   * Starts a retention period. `timeOfDay` is 0 if unknown, and matters only for retentions from before feature level
-   * 3.
-   */
+  /** Starts a retention period. `timeOfDay` is 0 if unknown, and matters only for retentions from feature level 1. */
   begin(id: number, timeOfDay: number): void {
     // rule: retention-starts-in-service-time
     if (this.#time > 0) this.since.set(id, this.#time)
     else this.#unstarted.set(id, timeOfDay)
   }
 
-  /** Starts a retention period. Below feature level 3 it starts at `timeOfDay`, as older replicas expect. */
+  /** Starts a retention period. At feature level 1 it starts at `timeOfDay`, as older replicas expect. */
   beginStored(id: number, timeOfDay: number): void {
-    if (this.#level < TIMED_LEVEL && timeOfDay > 0) this.since.set(id, timeOfDay)
+    if (!this.#isTimed && timeOfDay > 0) this.since.set(id, timeOfDay)
     else this.begin(id, timeOfDay)
   }
 
@@ -48,9 +45,10 @@ export class RetentionStarts {
   }
 
   featureLevelChanged(level: number): void {
+    const isTimed = !isBaseLevel(level)
     // rule: retention-from-before-the-switch
-    if (level >= TIMED_LEVEL && this.#level < TIMED_LEVEL) this.#adoptTimesOfDay()
-    this.#level = level
+    if (isTimed && !this.#isTimed) this.#adoptTimesOfDay()
+    this.#isTimed = isTimed
   }
 
   advance(timeMicros: number): void {
@@ -72,7 +70,7 @@ export class RetentionStarts {
     this.#unstarted.clear()
     this.#time = 0
     this.#latest = 0
-    this.#isRestored = this.#level >= TIMED_LEVEL
+    this.#isRestored = this.#isTimed
   }
 
   /** Prepares a state restored from a backup, whose owners are about to leave. */

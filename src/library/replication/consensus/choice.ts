@@ -3,7 +3,7 @@
 // order wins.
 
 import type { RingHosts } from './context.js'
-import { BASE_LEVEL, V0_2_LEVEL } from './features.js'
+import { BASE_LEVEL, isBaseLevel, V0_2_LEVEL } from './features.js'
 import { unreadStorage, withoutReadDirectory } from './founding.js'
 import type { StatusReport } from './messages.js'
 import { isBackup, isVoter, type PrecedenceRules, restoredAtOf, withoutSuperseded } from './precedence.js'
@@ -39,9 +39,8 @@ export interface ChoiceInput extends PrecedenceRules {
   readonly isOverdue: boolean
   /** True while a new or recovered state should still wait for the replicas of all voters. */
   readonly waitsForVoters?: boolean
-  /** This option and the next three are copied from the `ServiceOptions` of a coordination service. */
+  /** This option and the next two are copied from the `ServiceOptions` of a coordination service. */
   readonly commitsInMemory?: boolean | undefined
-  readonly majorityUpToLevel?: number | undefined
   readonly running?: readonly ReplicaAddress[] | undefined
   readonly hosts?: RingHosts | undefined
   /** The ring is known to have the cluster's quorum. Relevant only with `followsQuorum`. */
@@ -146,7 +145,7 @@ function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], sile
   if (silent.length > 0 && !isOverdue) return none('answers', silent)
   const known = best ?? latest
   const { isDurable, voters, details } = known.report
-  if (input.followsQuorum && (details?.level ?? BASE_LEVEL) > (input.majorityUpToLevel ?? BASE_LEVEL)) {
+  if (input.followsQuorum && !isBaseLevel(details?.level ?? BASE_LEVEL)) {
     if (!input.isQuorate) return none('quorum', [])
     // Any absent voter may have taken over, unless a replica here is in sync.
     const absent = votersWithout(voters, answers)

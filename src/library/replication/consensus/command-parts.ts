@@ -9,7 +9,7 @@ import { type ReplicaId, replicaNumber } from './replica-id.js'
 /** The maximum size of a part. Unprivileged clients cannot send much larger messages to a daemon. */
 export const PART_BYTES = 128 * 1024
 
-/** First byte of an entry. BOOKKEEPING is a whole command that stores no data; it needs feature level 2. */
+/** First byte of an entry. BOOKKEEPING is a whole command that stores no data; it needs feature level 4. */
 const Part = { WHOLE: 0, FIRST: 1, NEXT: 2, LAST: 3, BOOKKEEPING: 4 } as const
 
 /** The minimum encoded size of an incomplete command: the replica and the number of parts. */

@@ -100,10 +100,8 @@ export interface ServiceOptions {
   readonly followsQuorum?: boolean | undefined
   /** Relevant only with `followsQuorum`. */
   readonly pauses?: PauseSource | undefined
-  /** Releases up to this feature level need a majority for this service, so all replicas do. The default is 1. */
-  readonly majorityUpToLevel?: number | undefined
   /**
-   * From feature level 3 on, a replica that leaves the group keeps its resources, so its pending commands stay valid
+   * From feature level 4 on, a replica that leaves the group keeps its resources, so its pending commands stay valid
    * when it returns.
    */
   readonly keepsAbsentOwners?: (() => boolean) | undefined

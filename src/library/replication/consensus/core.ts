@@ -17,7 +17,7 @@ import { nextTerm, type Obstacle } from './choice.js'
 import { atBaseLevel } from './command-parts.js'
 import type { ConsensusOptions, HaltReason, ReplicaContext } from './context.js'
 import { Election } from './election.js'
-import { BASE_LEVEL, FEATURE_LEVEL, TIMED_LEVEL } from './features.js'
+import { BASE_LEVEL, FEATURE_LEVEL, isBaseLevel, V0_1_LEVEL } from './features.js'
 import { ReplicaGroup } from './group.js'
 import { Journal, type ReplicaImage, type SavedReplica } from './journal.js'
 import { EntryKind, ReplicaLog } from './log.js'
@@ -196,15 +196,14 @@ export class ConsensusCore implements ReplicaContext {
 
   /** Older replicas commit without the cluster's quorum, so it applies only above the base level. */
   get followsQuorum(): boolean {
-    const { followsQuorum, majorityUpToLevel = BASE_LEVEL } = this.options.service ?? {}
-    return followsQuorum === true && this.memory.log.features.level > majorityUpToLevel
+    return this.options.service?.followsQuorum === true && !isBaseLevel(this.memory.log.features.level)
   }
 
   get departures(): number {
     const { log } = this.memory
     const { service, self } = this.options
     // rule: absent-owner-keeps-its-commands
-    return service?.keepsAbsentOwners?.() && log.features.level >= TIMED_LEVEL ? 0 : log.departuresOf(self)
+    return service?.keepsAbsentOwners?.() && !isBaseLevel(log.features.level) ? 0 : log.departuresOf(self)
   }
 
   get mayCommit(): boolean {
@@ -377,8 +376,9 @@ export class ConsensusCore implements ReplicaContext {
     // Use the feature level of the current log, because a command may be resent after a new state has started.
     const { service } = this.options
     const { features, isDurable } = this.memory.log
-    const bytes = service !== undefined && features.level === BASE_LEVEL ? atBaseLevel(data) : data
-    const isRecord = features.level >= TIMED_LEVEL && isDurable && !service?.commitsInMemory
+    const isBase = isBaseLevel(features.level)
+    const bytes = service !== undefined && isBase ? atBaseLevel(data) : data
+    const isRecord = !isBase && isDurable && !service?.commitsInMemory
     return { type: GroupMessage.COMMAND, incarnation, term, number, isRecord, data: bytes }
   }
 
@@ -646,5 +646,9 @@ function readHistory({ history }: ReplicaImage): ReplicaLog {
   log.readExtension(fields)
   // A later release may add fields. `resume` refuses its log because of the level.
   if (!fields.isWhole && log.features.level <= FEATURE_LEVEL) throw new RangeError('the stored log is malformed')
+  const { level } = log.features
+  if (!isBaseLevel(level) && level < V0_1_LEVEL) {
+    throw new RangeError(`the stored log has feature level ${level} of a development build: run version 0.1.0 first`)
+  }
   return log
 }

@@ -128,7 +128,6 @@ export class Election {
       running: service?.running?.(),
       hosts: service?.hosts,
       followsQuorum: service?.followsQuorum,
-      majorityUpToLevel: service?.majorityUpToLevel,
       isOrdered: this.#isOrdered,
       term: this.#nextTerm,
     })

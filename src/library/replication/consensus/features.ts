@@ -7,20 +7,22 @@ import { type Fingerprint, NO_FINGERPRINT } from './term.js'
 /** The level of every log that does not name one. Replicas that predate feature levels can follow it. */
 export const BASE_LEVEL = 1
 /**
- * The highest level that this release supports. Level 2 allows durability for the coordination services, and the
- * commands that depend on it. Level 3 adds the service time, absent owners, and new operations of maps and queues.
- * Level 4 adds fencing and the stop order to the availability manager. Level 5 adds clock offsets, and token ceilings
- * that follow the median clock. A release that changes the effect of any command must raise this number.
+ * The highest level that this release supports. A release that changes the effect of any command must raise this
+ * number. No release has had level 2 or 3.
  */
 export const FEATURE_LEVEL = 5
-/** The first level at which a coordination service can be durable. */
-export const DURABLE_LEVEL = 2
-/** The first level with the service time and with absent owners. */
-export const TIMED_LEVEL = 3
 /** The highest level of version 0.1.0. */
 export const V0_1_LEVEL = 4
 /** The level of all changes in version 0.2.0. Below it, nothing is stored or sent that version 0.1.0 cannot read. */
 export const V0_2_LEVEL = 5
+
+/**
+ * True for the rules from before version 0.1.0. They lack durable services, the service time, absent owners, the newer
+ * operations of maps and queues, and fencing in the availability manager.
+ */
+export function isBaseLevel(level: number): boolean {
+  return level <= BASE_LEVEL
+}
 
 interface LevelStart {
   readonly level: number

@@ -6,7 +6,7 @@
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { Attendance, type AttendanceChange } from './attendance.js'
 import { isBookkeeping } from './command-parts.js'
-import { BASE_LEVEL, LogFeatures } from './features.js'
+import { BASE_LEVEL, isBaseLevel, LogFeatures } from './features.js'
 import {
   REPLICA_ID_BYTES,
   type ReplicaId,
@@ -317,7 +317,7 @@ export class ReplicaLog {
     const length = this.#point.length + 1
     const words = [kind, term.era, term.seq, term.nodeId, term.round, from.nodeId, from.pid, from.incarnation, number]
     // At the base feature level, omit the payload: witnesses and older replicas must get the same checksum without it.
-    if (this.features.level > BASE_LEVEL) words.push(checksumOfBytes(entry.data))
+    if (!isBaseLevel(this.features.level)) words.push(checksumOfBytes(entry.data))
     this.#point = { term, length, fingerprint: addToFingerprint(this.#point.fingerprint, words) }
     this.#tail.push(entry)
     return true

@@ -21,14 +21,14 @@
 //   STORED   41  home 12, length f64
 //   LEAVE    42  sure u32, point 36
 //   CATCH_UP 43  counter u32, receiver 12, point 36
-//   RECORD   44  a COMMAND of a state that waits for disks, from feature level 3 on
+//   RECORD   44  a COMMAND of a state that waits for disks, from feature level 4 on
 //   RELEASE  45  supported level u32, levels held back u32, version as text
 //
 // Replicas that predate feature levels ignore unknown flags, unknown types, and messages with the optional fields.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { BASE_LEVEL } from './features.js'
+import { isBaseLevel } from './features.js'
 import type { LogBound } from './journal.js'
 import { EntryKind, type EntryKindCode } from './log.js'
 import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from './replica-id.js'
@@ -309,7 +309,7 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       for (const list of [message.homes, message.holders, message.members]) {
         fields.list(list, replica => writeReplicaId(fields, replica))
       }
-      if (message.level === undefined || message.level === BASE_LEVEL) break
+      if (message.level === undefined || isBaseLevel(message.level)) break
       fields.u32(message.level)
       fields.u32(message.mayHaveLost ? 1 : 0)
       break

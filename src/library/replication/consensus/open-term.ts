@@ -4,7 +4,7 @@
 import type { ReplicaStatus } from './choice.js'
 import type { HaltReason, ReplicaContext } from './context.js'
 import { Donor } from './donor.js'
-import { BASE_LEVEL } from './features.js'
+import { BASE_LEVEL, isBaseLevel } from './features.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode, type ReplicaLog } from './log.js'
 import {
   type CatchUpMarker,
@@ -404,7 +404,7 @@ export class OpenTerm {
     const served = group.transferBegan(replica => keepsState(replica) !== isForWitnesses)
     if (sameReplica(sender, options.self)) {
       const { level } = this.#context.memory.log.features
-      const isForOlder = level === BASE_LEVEL && served.some(({ report }) => report.supportedLevel === 0)
+      const isForOlder = isBaseLevel(level) && served.some(({ report }) => report.supportedLevel === 0)
       this.#giving.sendSnapshot(counter, isForWitnesses, isForOlder)
     } else if (keepsState(options.self) !== isForWitnesses) this.#expect(sender, counter, false)
   }

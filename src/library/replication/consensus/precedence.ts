@@ -2,7 +2,7 @@
 // replicas' status reports. Out: the same reports, with `remembers` cleared for replicas of the losing state.
 
 import type { ReplicaStatus } from './choice.js'
-import { BASE_LEVEL } from './features.js'
+import { BASE_LEVEL, isBaseLevel } from './features.js'
 import type { StatusReport } from './messages.js'
 import { compareTerms, sameFingerprint } from './term.js'
 import { winsOverUnrelated } from './unrelated.js'
@@ -32,7 +32,7 @@ export function isVoter({ replica, report }: ReplicaStatus): boolean {
  * a state before the servers are up. It wins only if it comes from a forced recovery, which starts a later era.
  */
 export function outlasts(a: Reported, b: Reported): boolean {
-  const isDurableService = a.isDurable && (a.details?.level ?? BASE_LEVEL) > BASE_LEVEL
+  const isDurableService = a.isDurable && !isBaseLevel(a.details?.level ?? BASE_LEVEL)
   // rule: durable-state-outlasts-memory
   return (
     isDurableService && !b.isDurable && !sameFingerprint(a.stateId, b.stateId) && a.point.term.era >= b.point.term.era

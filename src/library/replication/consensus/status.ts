@@ -1,7 +1,7 @@
 // Builds the status report of a replica from its memory. choice.ts reads the reports.
 
 import type { ReplicaContext } from './context.js'
-import { BASE_LEVEL } from './features.js'
+import { BASE_LEVEL, isBaseLevel } from './features.js'
 import type { LogBound } from './journal.js'
 import type { ReplicaLog } from './log.js'
 import { GroupMessage, type ReleaseMessage, type StatusReport } from './messages.js'
@@ -39,7 +39,7 @@ export function reportedLog(log: ReplicaLog, unreadable?: LogBound): ReportedLog
     written,
   } = log
   const { level, restoredAt, root } = log.features
-  const details = level > BASE_LEVEL || unreadable ? { level, restoredAt, root, written, unreadable } : undefined
+  const details = !isBaseLevel(level) || unreadable ? { level, restoredAt, root, written, unreadable } : undefined
   return {
     stateId,
     point,

@@ -3,7 +3,7 @@
 
 import type { ReplicaStatus } from './choice.js'
 import type { ReplicaContext, ServiceOptions } from './context.js'
-import { BASE_LEVEL, V0_1_LEVEL } from './features.js'
+import { BASE_LEVEL, isBaseLevel, V0_1_LEVEL } from './features.js'
 import { NO_REPLICA, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 
 /**
@@ -81,7 +81,7 @@ function absentVoters(context: ReplicaContext, voters: readonly number[]): reado
   const { service } = options
   // A takeover removes a voter only until it returns, perhaps with its old release.
   // rule: takeover-keeps-level
-  const mayReturn = service?.followsQuorum === true && memory.log.features.level > BASE_LEVEL
+  const mayReturn = service?.followsQuorum === true && !isBaseLevel(memory.log.features.level)
   return withoutMember(context, mayReturn ? [...voters, ...options.voters] : voters).map((nodeId): LevelLimit => {
     if (options.excluded?.().includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'behind' }
     if (!nodes.includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'down' }
@@ -119,5 +119,5 @@ export function durableHomes(
   statuses: readonly ReplicaStatus[],
 ): readonly ReplicaId[] {
   const homes = homesOf(statuses)
-  return level > BASE_LEVEL && withoutHome(voters, homes).length === 0 ? homes : []
+  return !isBaseLevel(level) && withoutHome(voters, homes).length === 0 ? homes : []
 }

@@ -2,7 +2,7 @@
 
 import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
-import { DURABLE_LEVEL } from '../consensus/features.js'
+import { V0_1_LEVEL } from '../consensus/features.js'
 import { hasDurableWrites } from '../consensus/status.js'
 import { homesOf, withoutHome } from '../consensus/upgrade.js'
 import type { ReplicaHealth } from '../machine/types.js'
@@ -37,7 +37,7 @@ function memoryOnlyReason({ group, memory, options, follows }: ConsensusCore): s
     return `node ${options.self.nodeId} has no directory`
   }
   if (!follows) return 'this node does not have the state yet'
-  const older = group.members.find(member => group.isOutdated(member, DURABLE_LEVEL))
+  const older = group.members.find(member => group.isOutdated(member, V0_1_LEVEL))
   if (older !== undefined) return `process ${older.pid} on node ${older.nodeId} runs an older release`
   const { voters } = memory.log
   const absent = group.withoutHolder(voters)

@@ -6,10 +6,8 @@
 import { clock } from '../../coordination/common/clock.js'
 import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { FIRST_CONNECTION } from '../../coordination/state/connections.js'
-import type { Owner } from '../../coordination/state/tickets.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { includesMember } from '../../core/members.js'
 import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import type { SaClient } from '../common/client.js'
 import { reportExit, submitAs } from '../common/client-replica.js'
@@ -58,11 +56,6 @@ export class CheckpointState {
       began: (deadline: CheckpointDeadline) =>
         this.#overdue.add(deadline, deadline.number, this.#isOwnOrServed(deadline) ? 0 : OWNER_FIRST_MS),
       ended: (deadline: CheckpointDeadline) => this.#overdue.delete(deadline),
-      restarted: (replicas: readonly Owner[]): void => {
-        if (!includesMember(replicas, this.replica.self)) return
-        // rule: checkpoints-count-downtime
-        this.#overdue.countDowntime(deadline => this.replica.machine.sinceOf(deadline))
-      },
     }
     this.replica = new ServiceReplica(cluster, SERVICE, () => new CheckpointTable(output), {
       replaced: () => {},

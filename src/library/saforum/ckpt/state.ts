@@ -34,8 +34,6 @@ export interface CheckpointDeadline extends Ticket {
 export interface CheckpointDeadlineOutput {
   began(deadline: CheckpointDeadline): void
   ended(deadline: CheckpointDeadline): void
-  /** Called after a full cluster restart, with the replicas that restored the state. */
-  restarted?(replicas: readonly Owner[]): void
 }
 
 interface Opening extends Ticket {
@@ -182,13 +180,8 @@ export class CheckpointTable {
     return this.#openings.stakeOf(owner)
   }
 
-  restarted(replicas: readonly Owner[]): boolean {
-    this.#output.restarted?.(replicas)
-    return false
-  }
-
-  /** Returns the deadline's start time in wall-clock microseconds, if it is known. Used below feature level 3. */
-  sinceOf({ number, checkpoint, section, ttlMs }: CheckpointDeadline): number | undefined {
+  /** Returns the deadline's start time in wall-clock microseconds, if it is known. Used at feature level 1. */
+  #sinceOf({ number, checkpoint, section, ttlMs }: CheckpointDeadline): number | undefined {
     if (section === undefined) return this.retainedSince.get(number)
     const end = this.#checkpoints.get(checkpoint)?.sections.find(section)?.expirationTime
     return end === undefined
@@ -424,7 +417,7 @@ export class CheckpointTable {
     this.stored.bytes = 0
     this.#last = last
     for (const saved of checkpoints) this.#restoreCheckpoint(saved, before)
-    for (const [number, deadline] of this.#deadlines) this.starts.begin(number, this.sinceOf(deadline) ?? 0)
+    for (const [number, deadline] of this.#deadlines) this.starts.begin(number, this.#sinceOf(deadline) ?? 0)
     for (const [number, deadline] of before) if (!this.#deadlines.has(number)) this.#output.ended(deadline)
     for (const [number, deadline] of this.#deadlines) if (!before.has(number)) this.#output.began(deadline)
   }

@@ -97,9 +97,4 @@ export class RetentionWatch<Item extends Expiring> {
     // rule: first-call-sees-nothing-expired
     if (expired.length > 0) await this.#replica.submit(this.#expireCommand(expired)).catch(() => {})
   }
-
-  /** Counts cluster downtime towards the retention times; see `ExpiryWatch`. */
-  countDowntime(sinceOf: (item: Item) => number | undefined): void {
-    this.#expiry.countDowntime(({ item }) => sinceOf(item))
-  }
 }

@@ -8,7 +8,6 @@ import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { FeatureKey } from '../../core/context.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { includesMember } from '../../core/members.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
@@ -62,10 +61,6 @@ export class EvtState {
       new ChannelTable({
         published: event => this.#published(event),
         forgotten: event => this.#forgotten(event),
-        restarted: replicas => {
-          // rule: events-count-downtime
-          if (includesMember(replicas, this.replica.self)) this.#overdue.countDowntime(event => event.publishTime)
-        },
         closed: open => {
           const user = this.replica.isOwn(open) ? this.#users.get(open.number) : undefined
           if (user !== undefined) this.#doubt([user])

@@ -41,8 +41,6 @@ export interface ChannelOutput {
   forgotten(event: ServiceEvent): void
   /** The owner closed the handle or left. */
   closed(open: Ticket): void
-  /** Called after a full cluster restart, with the replicas that restored the state. */
-  restarted?(replicas: readonly Owner[]): void
 }
 
 interface Channel {
@@ -161,11 +159,6 @@ export class ChannelTable {
   stakeOf(owner: Owner): Stake {
     // rule: absent-owner-keeps-sa-channels
     return this.#opens.stakeOf(owner)
-  }
-
-  restarted(replicas: readonly Owner[]): boolean {
-    this.#output.restarted?.(replicas)
-    return false
   }
 
   #growthOf(bytes: Uint8Array): number {

@@ -6,7 +6,6 @@ import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { firstNumberOf } from '../../coordination/state/tickets.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { includesMember } from '../../core/members.js'
 import { RetentionWatch } from '../common/retention-watch.js'
 import { type MsgAskOptions, MsgCalls } from './calls.js'
 import { encodeMsgCommand, MSG_PRIORITIES, type MsgAnswer, type MsgBody } from './commands.js'
@@ -128,11 +127,6 @@ export class MsgState {
       queueChanged: queue => {
         this.#watchRetention(table, queue)
         this.#forgetCapacity(table, queue.name)
-      },
-      restarted: replicas => {
-        // rule: sa-queues-count-downtime
-        if (includesMember(replicas, this.replica.self))
-          this.#retained.countDowntime(({ id }) => table.retainedSince.get(id))
       },
       groupChanged: ({ name }) => {
         this.#forgetCapacity(table, name)

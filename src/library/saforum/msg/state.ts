@@ -39,8 +39,6 @@ import { MSG_CLIENT, MSG_REQUEST, type MsgClient, type MsgRequest, MsgRequests }
 export interface MsgOutput extends FlowOutput, GroupOutput {
   /** Called when a queue is opened, closed or deleted. */
   queueChanged(queue: MsgQueue): void
-  /** Called after a full cluster restart, with the replicas that restored the state. */
-  restarted?(replicas: readonly Owner[]): void
 }
 
 interface Asking {
@@ -166,11 +164,6 @@ export class MsgTable {
   stakeOf(owner: Owner): Stake {
     // rule: absent-owner-keeps-sa-queues
     return this.#requests.client(owner) === undefined ? 'none' : 'kept'
-  }
-
-  restarted(replicas: readonly Owner[]): boolean {
-    this.#output.restarted?.(replicas)
-    return false
   }
 
   #growthOf(bytes: Uint8Array): number {

@@ -15,7 +15,7 @@ export interface ClusterPlan {
   readonly setup: Setup
   readonly nodes: readonly number[]
   readonly voters: readonly number[]
-  /** The nodes that have a data directory once they run at feature level 2. */
+  /** The nodes that have a data directory once they run at feature level 4. */
   readonly onDisk: readonly number[]
   /** If true, a node stops together with its replica. Otherwise its daemon stays in the ring. */
   readonly isEmbedded: boolean

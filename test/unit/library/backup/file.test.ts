@@ -14,7 +14,7 @@ import { SERVICE_NAMES } from '../../../../src/library/services/services.js'
 
 const MAPS: ServiceSnapshot = {
   service: 'maps',
-  featureLevel: 2,
+  featureLevel: 4,
   restoredAt: 0,
   state: restoredState('maps', undefined, 1, { takenAt: 1, featureLevel: 1 }),
 }

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Cluster } from '../../../../src/library/cluster/cluster.js'
-import { ConnectedMachine } from '../../../../src/library/coordination/state/connections.js'
 import { ckptStateOf } from '../../../../src/library/saforum/ckpt/replica.js'
 import { evtStateOf } from '../../../../src/library/saforum/evt/replica.js'
 import { lckStateOf } from '../../../../src/library/saforum/lck/replica.js'
@@ -106,23 +105,6 @@ describe('retention times', { timeout: 215_000 }, () => {
     assert.equal((await checkpoints.open('checkpoint', undefined).answer).refusal, 'missing')
     const request = { kind: 'open', name: 'queue', attributes: undefined, isEmptied: false } as const
     assert.equal((await messages.ask(messages.connect(), request)).state, 'absent')
-  })
-
-  it('count the downtime by the time of day before the switch', async t => {
-    const { featureLevelChanged } = ConnectedMachine.prototype
-    t.mock.method(ConnectedMachine.prototype, 'featureLevelChanged', function (this: unknown, level: number) {
-      featureLevelChanged.call(this, Math.min(level, 2))
-    })
-    const cluster = await createTestCluster({ nodes: 1 })
-    t.after(() => cluster.close())
-    const node = cluster.node(1)
-    t.mock.method(Date, 'now', () => cluster.now() - 2 * HOUR_MS)
-    await cluster.advanceUntil(retain(node, HOUR_MS))
-    await cluster.advance(2000)
-    assert.deepEqual(await present(node), ALL)
-    for (const { machine, self } of replicasOf(node)) machine.restarted([self])
-    await cluster.advance(100)
-    assert.deepEqual(await present(node), [])
   })
 })
 

@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { fenceDelayMs, needsFence } from '../../../../../src/library/availability/manager/fencing.js'
 import { AmfManager, amfCommand } from '../../../../../src/library/availability/manager/manager.js'
+import { BASE_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../support/availability/manager-side.js'
 
@@ -76,7 +77,7 @@ describe('a node with a fence agent', () => {
   })
 
   it('keeps the older rules below their feature level', () => {
-    const side = new ManagerSide(FENCED, { quorum: 'split' }, 3).start()
+    const side = new ManagerSide(FENCED, { quorum: 'split' }, BASE_LEVEL).start()
     side.lose(1)
     assert.throws(() => claim(side), /unknown command: fence/)
     side.expire(`lost ${N1}`)

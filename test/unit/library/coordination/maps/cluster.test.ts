@@ -204,14 +204,14 @@ describe('maps of three nodes', () => {
   })
 })
 
-describe('maps before the switch to feature level 3', () => {
+describe('maps before the switch to feature level 4', () => {
   it('refuse new operations, count downtime, and keep their TTLs after it', async t => {
     const { featureLevelChanged } = ConnectedMachine.prototype
     const delayed = t.mock.method(
       ConnectedMachine.prototype,
       'featureLevelChanged',
       function (this: never, to: number) {
-        featureLevelChanged.call(this, Math.min(to, 2))
+        featureLevelChanged.call(this, Math.min(to, 1))
       },
     )
     const cluster = await createTestCluster({ nodes: 1 })
@@ -236,7 +236,7 @@ describe('maps before the switch to feature level 3', () => {
     replica.machine.restarted([replica.self])
     assert.deepEqual([...(await map.page()).entries.keys()], ['long'])
 
-    for (const call of delayed.mock.calls) featureLevelChanged.call(call.this, 3)
+    for (const call of delayed.mock.calls) featureLevelChanged.call(call.this, 4)
     const { ttlMs } = (await map.getEntry('long'))!
     assert.ok(Math.abs(ttlMs! - 7000) < 100, `${ttlMs} ms are left`)
     assert.equal(await map.increment('long'), 2)

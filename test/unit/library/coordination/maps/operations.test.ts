@@ -52,7 +52,7 @@ describe('the deadline of an entry', () => {
   })
 
   it('from before the switch counts from its write, or from now if the clock of the writer was ahead', () => {
-    const old = new TimedMaps(2)
+    const old = new TimedMaps(1)
     old.set('a', 1, { ttlMs: 100 })
     old.set('b', 1, { ttlMs: 100, clock: 2 * MAPS_START })
     const restored = new TimedMaps().copyFrom(old)
@@ -114,9 +114,9 @@ describe('a transaction', () => {
   })
 })
 
-describe('below feature level 3', () => {
+describe('at feature level 1', () => {
   it('new commands are unknown, deletes take no version, and snapshots have the first format', () => {
-    const maps = new TimedMaps(2)
+    const maps = new TimedMaps(1)
     assert.throws(() => maps.increment('a'), /unknown command: 5/)
     assert.throws(() => maps.transact({}, []), /unknown command: 4/)
     const { version } = maps.set('a', 1, { isEphemeral: true })

@@ -78,7 +78,7 @@ describe('a watch', () => {
   })
 
   it('beyond the history gets a resync, or fails if it has named a revision', async () => {
-    const [maps, behind] = [new TimedMaps(3, 2), new TimedMaps(3, 2)]
+    const [maps, behind] = [new TimedMaps(4, 2), new TimedMaps(4, 2)]
     const { version } = maps.set('gone', 1)
     behind.copyFrom(maps)
     const [plain, quiet, resumed] = [behind.watch(), behind.watch(undefined, 'q'), behind.watch(version)]
@@ -100,7 +100,7 @@ describe('a watch', () => {
   })
 
   it('of a quiet map continues and resumes, whatever other maps drop from the history', async () => {
-    const [maps, behind] = [new TimedMaps(3, 2), new TimedMaps(3, 2)]
+    const [maps, behind] = [new TimedMaps(4, 2), new TimedMaps(4, 2)]
     const flood = () => {
       for (let i = 0; i < 3; i++) maps.set('n', i, { map: 'busy' })
     }
@@ -122,10 +122,10 @@ describe('a watch', () => {
   })
 
   it('does not resume in a map that the history has forgotten', () => {
-    const maps = new TimedMaps(3, 2)
+    const maps = new TimedMaps(4, 2)
     const { version } = maps.set('a', 1)
     for (let i = 0; i < 6; i++) maps.set('n', i, { map: `other ${i}` })
-    const copy = new TimedMaps(3, 2).copyFrom(maps)
+    const copy = new TimedMaps(4, 2).copyFrom(maps)
     for (const lost of [0, version]) assert.throws(() => copy.watch(lost), RevisionUnavailableError)
     assert.equal(copy.watch(copy.watch().revision).entries.size, 1)
   })
@@ -162,7 +162,7 @@ describe('a watch', () => {
   })
 
   it('before the switch gets a resync from a snapshot, and revisions after it', async () => {
-    const [maps, behind] = [new TimedMaps(2), new TimedMaps(2)]
+    const [maps, behind] = [new TimedMaps(1), new TimedMaps(1)]
     const watch = behind.watch()
     for (const each of [maps, behind]) each.set('a', 1)
     behind.copyFrom(maps)

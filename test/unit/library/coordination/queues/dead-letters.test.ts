@@ -115,9 +115,9 @@ describe('job queues', () => {
   it('skip an undecodable job without losing it, and refuse new operations, before the switch', async t => {
     const { replica } = jobsOf(cluster.node(1))
     const submit = replica.submit.bind(replica)
-    t.mock.getter(replica, 'level', () => 2)
+    t.mock.getter(replica, 'level', () => 1)
     t.mock.method(replica, 'submit', async (command: Parameters<typeof submit>[0]) =>
-      submit(typeof command === 'function' ? command(2) : command),
+      submit(typeof command === 'function' ? command(1) : command),
     )
     const [queue, raw] = [queueOn(1, 'early'), cluster.node(2).queue('early', { bytes: true })]
     await raw.put(Uint8Array.of(0x7b))

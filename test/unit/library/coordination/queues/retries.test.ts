@@ -1,4 +1,4 @@
-// The state machine of job queues at feature level 3, on a service time that the tests set.
+// The state machine of job queues at feature level 4, on a service time that the tests set.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -45,12 +45,12 @@ function addCommand(value: number, options: PutOptions, clock = 0): Uint8Array {
 
 /** One worker with one ticket at a time. Every command is applied to a table that was just restored. */
 class Timed {
-  table = tableAt(3)
+  table = tableAt(4)
   ms = 0
   #number = 0
 
   apply(command: Uint8Array) {
-    this.table = tableAt(3, this.table.snapshot())
+    this.table = tableAt(4, this.table.snapshot())
     this.table.advance(START + this.ms * 1000)
     return this.table.apply(command, WORKER)
   }
@@ -152,7 +152,7 @@ describe('the backoff of a job', () => {
     const queue = new Timed()
     queue.put(1, { backoffMs: 10 })
     queue.take()
-    const table = tableAt(3, queue.table.snapshot())
+    const table = tableAt(4, queue.table.snapshot())
     table.advance(0)
     table.left([WORKER])
     assert.equal(table.state('q').delayed[0]?.at, START + 10_000)
@@ -271,9 +271,9 @@ describe('the TTL of a taken job', () => {
   })
 })
 
-describe('queues below feature level 3', () => {
+describe('queues at feature level 1', () => {
   it('refuse the new commands as an older replica does', () => {
-    assert.throws(() => tableAt(2).apply(addCommand(1, {}), WORKER), { message: 'unknown command: 8' })
+    assert.throws(() => tableAt(1).apply(addCommand(1, {}), WORKER), { message: 'unknown command: 8' })
   })
 
   it('lose nothing of a newer backup while they prepare its restore', () => {
@@ -281,9 +281,9 @@ describe('queues below feature level 3', () => {
     queue.put(1, { maxAttempts: 1 })
     queue.put(2, { delayMs: 5 })
     queue.take()
-    const offline = tableAt(2, queue.table.snapshot())
+    const offline = tableAt(1, queue.table.snapshot())
     offline.prepareRestore(0)
-    const { dead, delayed } = tableAt(3, offline.snapshot()).state('q')
+    const { dead, delayed } = tableAt(4, offline.snapshot()).state('q')
     assert.deepEqual([dead.length, delayed.length], [1, 1])
   })
 })
@@ -327,9 +327,9 @@ describe('random commands', () => {
   it('keep a restored replica and the copy of an older client in step', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const prng = new Prng(seed, 'queues')
-      const [table, old] = [tableAt(3), tableAt(1)]
+      const [table, old] = [tableAt(4), tableAt(1)]
       for (let step = 0; step < 150; step++) {
-        const late = tableAt(3, table.snapshot())
+        const late = tableAt(4, table.snapshot())
         for (const replica of [table, late]) replica.advance(START + step * 1000)
         const owner = { nodeId: 1 + prng.int(2), pid: 7 }
         const { bytes, isOld } = randomCommand(prng, table, step)

@@ -104,7 +104,7 @@ describe('an absent replica', () => {
       },
       () => {},
     )
-    machine.featureLevelChanged(3)
+    machine.featureLevelChanged(4)
     const [absent, healthy] = [
       { nodeId: 1, pid: 7, incarnation: 1 },
       { nodeId: 2, pid: 7, incarnation: 1 },

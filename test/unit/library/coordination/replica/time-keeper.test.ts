@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { TimeKeeper } from '../../../../../src/library/coordination/replica/time-keeper.js'
 import { ClockOffsets } from '../../../../../src/library/coordination/state/clock-offsets.js'
-import { TIMED_LEVEL } from '../../../../../src/library/coordination/state/connections.js'
+import { V0_1_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
 
 const SELF = { nodeId: 1, pid: 1 }
 const OTHER = { nodeId: 2, pid: 2 }
@@ -25,7 +25,7 @@ async function timeAfterLateStart(usedMs?: number, storedMicros = START_MICROS):
     submit: (_: Uint8Array, resolve: () => void) => commits.push(resolve),
   }
   const time = { micros: storedMicros, timeOfDay: 0, isRunning: true }
-  const machine = { level: TIMED_LEVEL, time, timeEpoch: 0, offsets: new ClockOffsets(), observers: new Set() }
+  const machine = { level: V0_1_LEVEL, time, timeEpoch: 0, offsets: new ClockOffsets(), observers: new Set() }
   const driver = { algorithm, timers, relayedCommands: 0 }
   const keeper = new TimeKeeper({ machine, driver, self: SELF, configured: () => [1], warn: assert.fail } as never)
   keeper.settle()
@@ -57,7 +57,7 @@ describe('a late start of the service time', () => {
 
 describe('a stamp from before a replica has joined', () => {
   it('does not set its clock', () => {
-    const machine = { level: TIMED_LEVEL, time: { micros: START_MICROS }, observers: new Set() }
+    const machine = { level: V0_1_LEVEL, time: { micros: START_MICROS }, observers: new Set() }
     const driver = { algorithm: { state: 'electing' }, status: {}, timers: { now: () => 0 } }
     const keeper = new TimeKeeper({ machine, driver, self: SELF } as never)
     keeper.stamped({ reading: START_MICROS, timeOfDay: 0 }, OTHER, undefined, false)

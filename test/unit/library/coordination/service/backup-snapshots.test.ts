@@ -7,7 +7,7 @@ import { snapshotServices } from '../../../../../src/library/coordination/servic
 import type { AnyServiceReplica } from '../../../../../src/library/coordination/service/service-replica.js'
 import { NoQuorumError, ResultUnknownError } from '../../../../../src/library/core/errors.js'
 
-function fakeReplica(index: number, featureLevel = 2) {
+function fakeReplica(index: number, featureLevel = 4) {
   const algorithm = {
     index,
     markers: 0,

@@ -1,4 +1,4 @@
-// The services at feature level 2: the size limit, a stop of all nodes, and a restore from a backup.
+// The services at feature level 4: the size limit, a stop of all nodes, and a restore from a backup.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -73,7 +73,7 @@ describe('maps', () => {
   it('have no limit at feature level 1, and can shrink afterwards', () => {
     const maps = new ServedMachine(create, { ...LIMIT, level: 1 })
     maps.apply(set('a', 20_000))
-    maps.connected.featureLevelChanged(2)
+    maps.connected.featureLevelChanged(4)
     assert.throws(() => maps.apply(set('a', 20_001)), FULL)
     assert.equal(maps.apply(set('a', 19_000)).isDone, true)
   })
@@ -189,14 +189,16 @@ describe('checkpoints', () => {
     const { served, run, open, deadlines } = setUp()
     const checkpoint = open('open', 1)
     const expirationTime = BigInt(NOW + 7_000_000) * 1000n
+    served.advance(NOW + 1000)
     run({ kind: 'create', checkpoint, section, expirationTime, data: bytes(3), clock: NOW + 1000 })
     open('closed', 2)
+    served.advance(NOW + 2000)
     run({ kind: 'close', numbers: [2], clock: NOW + 2000 })
     const restored = served.restored(0)
     served.restartAll()
     for (const { table } of [served, restored]) {
       assert.deepEqual(
-        Array.from(deadlines.values(), each => table.sinceOf(each)),
+        Array.from(deadlines.values(), each => table.retainedSince.get(each.number)),
         [NOW + 1000, NOW + 2000, undefined],
       )
       assert.deepEqual(
@@ -261,6 +263,7 @@ describe('SA Forum message queues', () => {
     const { served, run, send, a, b } = setUp()
     send('a')
     run({ kind: 'get', queue: a, open: 1, room: ANY_ROOM, mayWait: false })
+    served.advance(NOW + 5)
     run({ kind: 'abandon', requests: [2], connections: [] })
     const restored = served.restored(0)
     served.restartAll()

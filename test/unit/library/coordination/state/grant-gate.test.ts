@@ -17,7 +17,7 @@ const HOUR = 3_600_000_000
 class Locks extends ServedMachine<LockTable> {
   #number = 0
 
-  constructor(level = 2) {
+  constructor(level = 4) {
     super(() => new LockTable(IGNORED), { level })
   }
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TIMED_LEVEL } from '../../../../../src/library/coordination/state/connections.js'
 import { RetentionStarts } from '../../../../../src/library/coordination/state/retention-starts.js'
+import { V0_1_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
 
 function timed(micros: number): RetentionStarts {
   const starts = new RetentionStarts()
-  starts.featureLevelChanged(TIMED_LEVEL)
+  starts.featureLevelChanged(V0_1_LEVEL)
   starts.advance(micros)
   return starts
 }
@@ -17,7 +17,7 @@ describe('the start of a retention', () => {
     starts.beginStored(2, 20)
     starts.beginStored(3, 0)
     assert.deepEqual([[...starts.since], starts.expiresAt(2, 1)], [[[2, 20]], undefined])
-    starts.featureLevelChanged(TIMED_LEVEL)
+    starts.featureLevelChanged(V0_1_LEVEL)
     starts.advance(500)
     assert.deepEqual(
       [1, 2, 3].map(id => starts.expiresAt(id, 1)),

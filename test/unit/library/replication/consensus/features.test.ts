@@ -13,9 +13,9 @@ const upgrade = (level: number): LogEntry => ({ ...common, kind: EntryKind.UPGRA
 const ENTRIES = [command(1), upgrade(4), command(2), upgrade(5), command(3)]
 
 /** Returns the level at which each entry is replayed, if the first `inImage` are the image's uncommitted tail. */
-function replayedLevels(inImage: number) {
+function replayedLevels(inImage: number, firstLevel = 1) {
   const log = new ReplicaLog()
-  log.begin({ stateId: [7, 7], voters: [1], homes: [self], level: 3 })
+  log.begin({ stateId: [7, 7], voters: [1], homes: [self], level: firstLevel })
   for (const entry of ENTRIES.slice(0, inImage)) log.append(entry)
   const fields = new FieldWriter()
   log.write(fields)
@@ -42,6 +42,10 @@ function replayedLevels(inImage: number) {
 describe('a stored log that spans three feature levels', () => {
   it('replays each entry at its own level, wherever the image was taken', () => {
     for (let inImage = 0; inImage <= ENTRIES.length; inImage++)
-      assert.deepEqual(replayedLevels(inImage), [3, 4, 4, 5, 5])
+      assert.deepEqual(replayedLevels(inImage), [1, 4, 4, 5, 5])
+  })
+
+  it('is refused at a level that no release has had', () => {
+    assert.throws(() => replayedLevels(0, 3), /of a development build/)
   })
 })

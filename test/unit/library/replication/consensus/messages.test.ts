@@ -33,7 +33,7 @@ const SAMPLES: readonly AnyGroupMessage[] = [
     homes: [{ nodeId: 1, pid: 2, incarnation: 3 }],
     home: { nodeId: 2, pid: 2, incarnation: 3 },
     promised: { ...header.term, round: 0xffffffff },
-    supportedLevel: 2,
+    supportedLevel: 4,
     heldBack: 1,
     isUnused: true,
     hasRestarted: false,
