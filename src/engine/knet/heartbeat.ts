@@ -26,7 +26,7 @@ const REPEATS = 48
 /** The first repeat waits for this many repeat intervals, so that a peer that is merely busy gets none. */
 const FIRST_REPEAT_STEPS = 16
 const REPEAT_MIN_MS = 2
-/** A ping is lost once a ping that was sent this much later has been answered. */
+/** A ping is lost once the pong arrives for a ping that was sent this much later. */
 const REORDERING_MS = 50
 
 /**
@@ -39,7 +39,7 @@ const Fate = { none: 0, waiting: 1, answered: 2 } as const
 
 export class Heartbeat {
   connected = false
-  /** The send time of the newest ping that was answered. */
+  /** The send time of the newest ping whose pong has arrived. */
   confirmedAt = Number.NEGATIVE_INFINITY
   /** The time of the first pong after the last outage, even if an extended timeout kept the link up. */
   resumedAt = Number.NEGATIVE_INFINITY
@@ -248,7 +248,7 @@ export class Heartbeat {
     stats.latency_ave = Math.round(this.#latencyMs * 1000)
   }
 
-  /** Updates the loss statistics, counting only pings that were answered or are lost. */
+  /** Updates the loss statistics, counting only pings that have a pong or are lost. */
   #measureLoss(now: number): void {
     const until = Math.max(now - this.#parameters.pingTimeoutMs, this.confirmedAt - REORDERING_MS) * 1000
     let answered = 0

@@ -32,7 +32,7 @@ const HOLD_MAX_MS = 320_000
 
 /** A link is saturated if its pings queue for twice as long as those on another link, plus this time. */
 const QUEUED_MS = 2
-/** After loss has ended with the traffic that caused it, loss during bulk traffic is ignored for this long. */
+/** If loss stops together with the traffic that caused it, loss during bulk traffic is ignored for this long. */
 const CONGESTION_MS = 600_000
 /** Pings that are found lost this soon after a verdict may still have met the queue. */
 const DRAIN_MS = 500
