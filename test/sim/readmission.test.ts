@@ -2,8 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { ClusterNode } from '../../src/engine/node/node.js'
 import type { Fault } from '../../src/sim/faults.js'
 import { defaultTimers } from '../../src/sim/scenario.js'
+import type { Simulation } from '../../src/sim/simulation.js'
 import { assertBetween, at, LONG, pause, powerOff, repeat, timesOf, watch } from '../support/sim/sick-cluster.js'
 import { eventsOf } from '../support/sim/watched-cluster.js'
 
@@ -72,8 +74,25 @@ describe('a failed node', () => {
       const seen = watch({ nodes: 3 }, [...OFFENDER, at(51_000, fault)], 61_000)
       assert.deepEqual(seen.rings.get(1), [1, 3], fault.kind)
       assert.ok(!seen.lostQuorum.includes(1), fault.kind)
+      const change = eventsOf(seen, 'membershipFormed').find(({ nodeId, left }) => nodeId === 1 && left.includes(2))
+      assert.deepEqual(change?.joined, [3], fault.kind)
       assertBetween(timesOf(seen, 'left', 2)[0], 51_000, fault.kind === 'leave' ? 51_300 : 59_500)
     }
+  })
+
+  it('stops waiting when a reload turns remove_slow_nodes off', () => {
+    const reload = ({ hosts, scenario }: Simulation, now: number) => {
+      for (const host of hosts.slice(0, 2)) {
+        const node = host.node as ClusterNode
+        host.now = now
+        node.setTotemParameters(host.clock.local(now), { ...scenario.totem, removesSlowNodes: false })
+        host.touched()
+      }
+    }
+    // After its fourth pause, node 3 would wait from 12.5 s to 16.5 s.
+    const setting = { nodes: 3, totem: { removesSlowNodes: true }, actions: [[13_000, reload]] } as const
+    const seen = watch(setting, repeat(pause(2, 500), 4, 4000), 17_000)
+    assertBetween(timesOf(seen, 'joined', 3)[3], 13_000, 13_500)
   })
 
   it('is not kept out of a ring with a C daemon', () => {

@@ -178,17 +178,21 @@ describe('no node is removed early', () => {
   })
 
   it('if the network suddenly delays all packets', () => {
-    for (const extraMs of [250, 400]) {
+    for (const [nodes, extraMs] of [
+      [3, 250],
+      [5, 300],
+      [5, 600],
+    ] as const) {
       const slow: Fault = {
         kind: 'link',
         link: 0,
-        senders: hosts(3),
-        receivers: hosts(3),
+        senders: hosts(nodes),
+        receivers: hosts(nodes),
         loss: 0,
         extraMs,
         forMs: 4000,
       }
-      assertKept(watch({ nodes: 3, links: 1 }, [slow], 6000))
+      assertKept(watch({ nodes, links: 1 }, [slow], 6000))
     }
   })
 

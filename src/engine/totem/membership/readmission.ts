@@ -161,13 +161,16 @@ export class Readmission {
       event({ kind: 'readmissionDelayed', ...facts, waitMs: Math.round(waitMs + Math.max(0, from - now)) })
     }
     if (membership.state !== 'operational') return
-    if (cause === 'slow') {
+    const isSettingOff = membership.features.without(membership.members, Feature.slowNodes).length > 0
+    // rule: setting-off-ends-wait
+    const isWaived = cause === 'slow' && isSettingOff
+    if (cause === 'slow' && !isWaived) {
       // After the limit, one member's word is enough.
       if (probation.hasReachedLimit || (probation.hasPassed && this.#hasPassedOnAll(processor, probation))) {
         probation.restart()
         membership.readmit([processor])
       }
-    } else if (probation.hasPassed) {
+    } else if (isWaived || probation.hasPassed) {
       probation.isOver = true
       membership.messages.sendProbeWith(membership.ring, processor, Probe.probation, [0])
       membership.otherRings.receiveMergeDetect(answer)

@@ -54,6 +54,25 @@ describe('a node explains why it lists another as failed', () => {
     })
   })
 
+  it('a member has evidence, which arrives after a C daemon has relayed the verdict', () => {
+    const { network, members } = formNoted([1, 2, 3, 4])
+    const verdict = { procList: [1, 2, 3, 4], failedList: [4], ringSeq: members[0]!.ring.ring.seq }
+    const evidence = new Map([[4, 'exited' as const]])
+    const notes = { evidence, lastRing: verdict.procList, yieldsTo: [], withoutNotes: [], relayed: [] }
+    network.pass = (_from, to) => to === 1
+    for (const sender of [{ systemFrom: 2 }, { systemFrom: 3, notes }, { systemFrom: 3, notes }]) {
+      network.inject(joinBytes({ ...verdict, ...sender }), 1)
+      network.run(1)
+    }
+    assert.deepEqual(
+      members[0]!.events.filter(({ kind }) => kind === 'heldForFailed' || kind === 'failedByEvidence'),
+      [
+        { kind: 'heldForFailed', nodeIds: [4], by: 2, because: 'names' },
+        { kind: 'failedByEvidence', nodeIds: [4], evidence: 'exited', by: 3 },
+      ],
+    )
+  })
+
   it('the other lists this node', () => {
     const { network, members, since } = formNoted([1, 2])
     network.pass = (from, to) => from === to
