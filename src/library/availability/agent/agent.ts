@@ -140,7 +140,13 @@ export class AmfAgent {
 
   async #withdraw(): Promise<void> {
     if (!this.#hasJoined) return
-    await this.submit({ do: 'withdraw' })
+    if (!this.#isActive) {
+      this.warn(
+        'its shutdown waits until this node has a majority again or its lease expires, ' +
+          'because the other nodes treat a stop without a handover as a failure',
+      )
+    }
+    await this.#whileJoined(this.submit({ do: 'withdraw' }))
     let isLogged = false
     while (this.#hasJoined && !this.manager.hasEnded(this.#service.self)) {
       if (this.#components.hasFailure && !isLogged) {
@@ -150,6 +156,13 @@ export class AmfAgent {
       }
       await pause(LOOK_MS)
     }
+  }
+
+  /** Waits for a command, unless the agent loses its lease first. There is then nothing left to hand over. */
+  async #whileJoined(command: Promise<AmfAnswer>): Promise<void> {
+    let answer: AmfAnswer | undefined
+    do answer = await Promise.race([command, pause(LOOK_MS, undefined)])
+    while (answer === undefined && this.#hasJoined)
   }
 
   #activeChanged(isActive: boolean, keepsOwnership: boolean): void {
