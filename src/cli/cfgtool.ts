@@ -2,7 +2,9 @@
 // codes match the C tool (spec: tools 3). `--json` prints machine-readable output (docs/reference/monitoring.md).
 
 import { RELOAD_ERROR_KEY } from '../engine/services/cfg/reload.js'
-import { wireOf } from '../library/health/explain/session.js'
+import { readJsonStat, wireOf } from '../library/health/explain/session.js'
+import { EXPLAIN_SICK } from '../runtime/observe/keys.js'
+import { missedReloadWarning, type SickReport } from '../runtime/observe/sickness.js'
 import { readClusterState, type StateWishes, showState } from './cfgtool-state.js'
 import { DaemonClient } from './daemon-client.js'
 import { getopt, wholeNumber } from './getopt.js'
@@ -175,7 +177,9 @@ async function reenable({ cfg }: DaemonClient, terminal: Terminal): Promise<numb
 /**
  * Reloads the configuration. A C daemon may acknowledge a partly applied reload, so the map is checked for an error.
  */
-async function reload({ cfg, map }: DaemonClient, terminal: Terminal): Promise<number> {
+async function reload({ cfg, map, stats }: DaemonClient, terminal: Terminal): Promise<number> {
+  // Read this first, because the reload may end a node's wait. A C daemon has no such report.
+  const sickness = await readJsonStat<SickReport>(stats, EXPLAIN_SICK).catch(() => undefined)
   let status = 0
   try {
     await cfg.reload()
@@ -192,6 +196,8 @@ async function reload({ cfg, map }: DaemonClient, terminal: Terminal): Promise<n
     terminal.err('Errors in applying config, corosync.conf might not match the running system')
     return 1
   }
+  const warning = sickness && missedReloadWarning(sickness)
+  if (warning !== undefined) terminal.err(warning)
   if (status === 0) terminal.out('Done')
   return status
 }

@@ -10,9 +10,11 @@ export class DaemonClient {
   readonly access: ServiceAccess = toolAccess()
   readonly cfg = new ClusterConfiguration(this.access)
   readonly map = new ConfigurationMap('default', this.access)
+  readonly stats = new ConfigurationMap('stats', this.access)
 
   close(): void {
     this.cfg.close()
     this.map.close()
+    this.stats.close()
   }
 }

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ClusterNode } from '../../src/engine/node/node.js'
 import { Explanations } from '../../src/runtime/executive/explanations.js'
-import type { SickReport } from '../../src/runtime/observe/sickness.js'
+import { keptOutAdvice, missedReloadWarning, type SickReport } from '../../src/runtime/observe/sickness.js'
 import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
 import { factoryFor, runScenario } from '../../src/sim/run.js'
-import { hosts, LONG, pause, powerOff, repeat, watch } from '../support/sim/sick-cluster.js'
+import { at, cut, hosts, LONG, pause, powerOff, repeat, watch } from '../support/sim/sick-cluster.js'
 import { eventsOf, type Setting, scenarioOf } from '../support/sim/watched-cluster.js'
 
 /** Returns each node's log, and its report when the faults end. */
@@ -119,6 +119,27 @@ describe('a crash loop', () => {
 })
 
 describe('a removal by remove_slow_nodes', () => {
+  const SLOW = { nodes: 3, totem: { removesSlowNodes: true } }
+
+  it('causes a warning at a reload, until the node is back', () => {
+    const warningsAt = (ms: number) => observe(SLOW, [pause(1, 1000)], ms).reports.map(missedReloadWarning)
+    assert.match(warningsAt(900)[0]!, /did not reach node 2, which is kept out/)
+    assert.match(warningsAt(1300)[1]!, /did not reach the other nodes, because this node is kept out/)
+    assert.deepEqual(warningsAt(2500), [undefined, undefined, undefined])
+  })
+
+  it('is no longer blamed when the other nodes have failed', () => {
+    const faults = [pause(1, 1000), at(1200, powerOff(0)), at(1200, powerOff(2))]
+    const adviceAt = (ms: number) => keptOutAdvice(observe(SLOW, faults, ms).reports[1]!)
+    assert.match(adviceAt(1300)!, /^this node is kept out/)
+    assert.equal(adviceAt(12_000), undefined)
+  })
+
+  it('is not called a readmission if that fails', () => {
+    const { logs } = observe(SLOW, [cut(1, 2), cut(2, 1), ...repeat(pause(2, 200), 12, 400, 600)], 5000)
+    assert.match(logs[0]!, /same members: node 3 stalled the ring while joining, and was not admitted/)
+  })
+
   it('is explained on both sides', () => {
     const { logs, reports } = observe(
       { nodes: 3, totem: { removesSlowNodes: true } },

@@ -235,6 +235,11 @@ export class SingleRing {
       this.#membership.enterGather('settingChanged')
   }
 
+  /** Whether another ring has kept this node out within the last membership round. */
+  get isKeptOut(): boolean {
+    return this.#membership.keptOut.wasByAny
+  }
+
   get tokenTimeoutMs(): number {
     return this.#timers.parameters.tokenTimeoutMs
   }

@@ -5,6 +5,7 @@ import { randomInt } from 'node:crypto'
 import { PACKAGE_VERSION } from '../../base/version.js'
 import type { ConfiguredNodes } from '../core/configured-nodes.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { KeptOutWatch } from '../core/kept-out-watch.js'
 import { isMajority, quorumOf } from './arguments.js'
 import type { ServiceOptions } from './consensus/context.js'
 import { FEATURE_LEVEL } from './consensus/features.js'
@@ -57,6 +58,7 @@ export function createAlgorithm<Result>(
     ...common,
     configured: cluster.nodes,
     order: recoveryHint,
+    keptOut: KeptOutWatch.of(cluster),
     configuration: () => configured?.lists,
     changing: configured?.changing,
     // With 'majority' there is no fixed minimum: the quorum follows the number of voters, which can shrink.

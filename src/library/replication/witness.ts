@@ -4,6 +4,7 @@
 import { randomInt } from 'node:crypto'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { KeptOutWatch } from '../core/kept-out-watch.js'
 import { checkWitness } from './arguments.js'
 import { FIRST_WITNESS } from './consensus/replica-id.js'
 import { ReplicaDriver } from './driver.js'
@@ -48,6 +49,7 @@ export class Witness {
               incarnation: FIRST_WITNESS + randomInt(FIRST_WITNESS),
               machine: NO_MACHINE,
               configured: cluster.nodes,
+              keptOut: KeptOutWatch.of(cluster),
               output,
             }),
           isWitness: true,

@@ -36,11 +36,21 @@ export interface AbsencesOptions {
   readonly hostsWanted: (hosts: readonly LostHost[]) => void
 }
 
+/** The numbers of pings and pongs received from a node. */
+interface Received {
+  readonly pings: number
+  readonly pongs: number
+}
+
+const NOTHING: Received = { pings: 0, pongs: 0 }
+
 interface Absence {
   readonly since: number
   askAt: number
-  /** The number of pings received up to the last check. */
-  pings: number
+  /** Up to the last check. */
+  total: Received
+  /** Between the last two checks. */
+  recent: Received
   readonly told: Set<string>
 }
 
@@ -67,10 +77,7 @@ export class Absences implements LoopWorker {
     const names = this.#listed()
     const refusals = this.#refusals(now)
     const members = this.#options.members()
-    for (const nodeId of members) {
-      this.#absent.delete(nodeId)
-      this.#formerMembers.add(nodeId)
-    }
+    this.joined(members)
     const silent = [...names.keys()].filter(nodeId => !members.includes(nodeId) && this.#look(now, nodeId, refusals))
     const { addressesOf } = this.#options.transport
     if (silent.length > 0) {
@@ -82,24 +89,45 @@ export class Absences implements LoopWorker {
     return true
   }
 
+  /** Ends the absence of these nodes. Call it for each new ring: a node may join and fail between two checks. */
+  joined(nodeIds: readonly number[]): void {
+    for (const nodeId of nodeIds) {
+      this.#absent.delete(nodeId)
+      this.#formerMembers.add(nodeId)
+    }
+  }
+
   /** Receives the result of a probe: the hosts of these nodes are up, although the nodes send nothing. */
   hostsAnswered(nodeIds: readonly number[]): void {
-    for (const nodeId of nodeIds) if (this.#absent.has(nodeId)) this.#tell(nodeId, [], 0)
+    for (const nodeId of nodeIds) if (this.#absent.has(nodeId)) this.#tell(nodeId, [], NOTHING)
   }
 
   /** Checks one absent node. Returns true if its host must be probed before anything can be reported. */
   #look(now: number, nodeId: number, refusals: readonly Refusal[]): boolean {
     const readings = this.#options.transport.readings().filter(link => link.nodeId === nodeId)
     const pings = readings.reduce((sum, link) => sum + link.pings, 0)
-    const absence = this.#absent.get(nodeId) ?? { since: now, askAt: now + PATIENCE_MS, pings, told: new Set() }
+    const pongs = readings.reduce((sum, link) => sum + link.pongs, 0)
+    const total = { pings, pongs }
+    const absence = this.#absent.get(nodeId) ?? {
+      since: now,
+      askAt: now + PATIENCE_MS,
+      total,
+      recent: NOTHING,
+      told: new Set(),
+    }
     this.#absent.set(nodeId, absence)
-    const heard = pings - absence.pings
-    absence.pings = pings
+    const earlier = absence.recent
+    const recent = { pings: pings - absence.total.pings, pongs: pongs - absence.total.pongs }
+    absence.total = total
+    absence.recent = recent
     if (now - absence.since < PATIENCE_MS) return false
-    if (heard > 0 || refusalsOf(nodeId, refusals).length > 0) {
-      this.#tell(nodeId, refusals, heard)
+    // For one interval, a daemon that starts or stops can look like a one-way cut.
+    const isSteady = recent.pings > 0 && earlier.pings > 0 && Math.sign(recent.pongs) === Math.sign(earlier.pongs)
+    if (isSteady || refusalsOf(nodeId, refusals).length > 0) {
+      this.#tell(nodeId, refusals, recent)
       return false
     }
+    if (recent.pings > 0) return false
     // An unreachable port means that no daemon runs on the node's host, so no probe is needed.
     const stopped = readings.some(link => link.down === 'unreachable')
     if (stopped || this.#formerMembers.has(nodeId) || now < absence.askAt) return false
@@ -107,7 +135,7 @@ export class Absences implements LoopWorker {
     return true
   }
 
-  #tell(nodeId: number, refusals: readonly Refusal[], heard: number): void {
+  #tell(nodeId: number, refusals: readonly Refusal[], { pings, pongs }: Received): void {
     const { transport, map, log } = this.#options
     const sickness = this.#options.sickness?.()
     // SickNodes has logged the reason.
@@ -122,7 +150,7 @@ export class Absences implements LoopWorker {
       name: this.#listed().get(nodeId) ?? '',
       addresses: transport.addressesOf(nodeId),
       unresolved: map.getString(unresolvedKey(nodeId)),
-      links: links.map(link => ({ ...link, pingsSent: 0, pingsHeard: heard })),
+      links: links.map(link => ({ ...link, pingsSent: 0, pongs, pingsHeard: pings })),
       refusals,
       transport: transportInForce(map.getString('totem.transport'), map.getString('runtime.totem.wire')),
       hostAnswers: true,

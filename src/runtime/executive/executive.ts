@@ -12,6 +12,7 @@ import type { ConfigurationRead } from '../../engine/services/cfg/types.js'
 import { LogFilter } from '../log/filter.js'
 import type { RemoteLog } from '../log/remote.js'
 import { IntervalHistogram } from '../observe/interval-histogram.js'
+import { missedReloadWarning } from '../observe/sickness.js'
 import { EngineRecorder } from '../recorder/engine-recorder.js'
 import { Absences } from './absences.js'
 import { createDeathNotice } from './death-notice.js'
@@ -255,6 +256,7 @@ export class Executive {
       totemEvent: (now, event) => {
         this.#explanations.take(now, event)
         this.#mtu.take(now, event)
+        if (event.kind === 'membershipFormed') this.#absences.joined(event.joined)
         transport.totemEvent?.(now, event)
       },
       tokenReceived: now => {
@@ -361,6 +363,8 @@ export class Executive {
   #configurationRead(read: ConfigurationRead): void {
     this.#node.advance(this.#loop.clock())
     this.#node.cfg.configurationRead(read)
+    const warning = missedReloadWarning(this.#explanations.sickness())
+    if (warning !== undefined) this.#log.log('warning', 'CFG', warning)
     this.#explanations.listed(read.kind !== 'invalid' || read.unlisted !== true)
     this.#loop.transport.releaseInput()
   }

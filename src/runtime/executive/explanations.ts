@@ -34,7 +34,7 @@ const LISTED_MAX = 64
 export interface ExplanationsOptions {
   readonly nodeId: number
   readonly transport: Pick<RingTransport, 'readings' | 'refusals' | 'addressesOf' | 'foreign'>
-  readonly ring: () => Pick<SingleRing, 'members' | 'tokenTimeoutMs' | 'tokenRotationMs' | 'stats'>
+  readonly ring: () => Pick<SingleRing, 'members' | 'tokenTimeoutMs' | 'tokenRotationMs' | 'stats' | 'isKeptOut'>
   readonly log: LogSink
   /** The loop's clock and the time of day, both in ms. */
   readonly now: () => number
@@ -99,7 +99,10 @@ export class Explanations {
   }
 
   sickness(): SickReport {
-    return this.#sick.report(this.#options.now())
+    const { now, ring, nodeId } = this.#options
+    const report = this.#sick.report(now())
+    // The nodes that kept this node out may have stopped since.
+    return ring().isKeptOut ? report : { ...report, keptOut: report.keptOut.filter(node => node.nodeId !== nodeId) }
   }
 
   stallMsOf(nodeId: number): number {
@@ -115,8 +118,8 @@ export class Explanations {
     }))
     stats.define(EXPLAIN_FORMING, () => text(JSON.stringify(this.forming() ?? null)))
     stats.defineUnlisted(EXPLAIN_SICK, () => {
-      const { localNodeId, sick, keptOut } = this.sickness()
-      return text(JSON.stringify({ localNodeId, sick: sick.slice(-LISTED_MAX), keptOut: keptOut.slice(-LISTED_MAX) }))
+      const { sick, keptOut, ...rest } = this.sickness()
+      return text(JSON.stringify({ ...rest, sick: sick.slice(-LISTED_MAX), keptOut: keptOut.slice(-LISTED_MAX) }))
     })
     stats.defineUnlisted(EXPLAIN_AVOIDED, () => text(JSON.stringify(this.#avoidedLinks().slice(0, LISTED_MAX))))
   }

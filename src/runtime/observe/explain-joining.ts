@@ -48,9 +48,10 @@ export function explainAbsence(facts: JoiningFacts): Explanation {
   const own = refusalsOf(nodeId, facts.refusals)
   const details = [
     ...own.map(refusalLine),
+    // A pong may belong to a ping that was sent just before the counting began.
     ...links.map(
       ({ link, connected, pingsSent, pongs, pingsHeard, mtu }) =>
-        `link ${link} to ${addresses[link] ?? '?'} is ${connected ? 'up' : 'down'}: ${pongs} of ${pingsSent} pings answered, ` +
+        `link ${link} to ${addresses[link] ?? '?'} is ${connected ? 'up' : 'down'}: ${pongs} of ${Math.max(pongs, pingsSent)} pings answered, ` +
         `${pingsHeard} heard, fragments of ${mtu} bytes`,
     ),
   ]
@@ -70,18 +71,23 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
   if (departure === 'parted' && cuts !== undefined) return `was lost to a cut in the network: ${cuts.join('; ')}`
   const sick = facts.sickness && sickAbsence(facts.sickness, nodeId)
   if (sick !== undefined) return sick
+  const went =
+    departure === 'left' ? 'left cleanly' : departure === 'ended' ? 'stopped without leaving the ring' : undefined
+  // The links to a stopped daemon stay up until their timeout.
+  const isSilent = links.every(link => link.pingsHeard + link.pongs === 0 && (!link.connected || link.pingsSent > 0))
+  if (went !== undefined && isSilent) {
+    return `${went}, and has sent nothing since${hostAnswers ? '' : '; its host does not answer either'}`
+  }
   if (links.some(link => link.connected)) {
     if (departure === 'refused')
       return `was declared failed by node ${refusedBy}: the network between those two nodes is cut`
     return 'answers pings, but does not take part in forming the ring: see its log'
   }
+  if (links.some(link => link.pongs > 0)) {
+    return 'answers some pings, but no link to it is up: its daemon has just started or stopped, or the network loses packets'
+  }
   if (links.some(link => link.pingsHeard > 0)) {
     return 'sends packets, but receives none from this node: a firewall or route drops them, or that node rejects them: compare the nodelist on both nodes, and see its log'
-  }
-  const went =
-    departure === 'left' ? 'left cleanly' : departure === 'ended' ? 'stopped without leaving the ring' : undefined
-  if (went !== undefined) {
-    return `${went}, and has sent nothing since${hostAnswers ? '' : '; its host does not answer either'}`
   }
   if (facts.lostAddresses !== undefined) {
     return `is unreachable, because no active interface of this host has ${facts.lostAddresses.join(' or ')}: restore the address, or restart this node with its new one`

@@ -191,6 +191,9 @@ export function formingSentence({ members, lastingMs, state, attempts }: Forming
 
 /** Why a new ring with the same members was formed. */
 function noChange(record: MembershipRecord): string {
+  const stalling = record.grounds.flatMap(ground => (ground.kind === 'stallsRing' && ground.nodes) || [])
+  const outside = [...new Set(stalling)].filter(nodeId => !record.after.members.includes(nodeId))
+  if (outside.length > 0) return `${nodes(outside)} stalled the ring while joining, and ${wereOf(outside)} not admitted`
   if (pausedTooLong(record)) return `this node was paused for ${elapsedText(record.standstillMs)}`
   if (lossOf(record).nodes.length > 0) return lossWords(record)
   // Use the first recorded cause that names no nodes, because the texts of the others are incomplete without node
@@ -250,7 +253,7 @@ const GROUNDS: Readonly<Record<MembershipRecord['grounds'][number]['kind'], stri
   slowNode: 'a node stalls the ring',
   stallsRing: 'the ring is stalled by',
   daemonRestarted: 'a member has crashed and restarted',
-  readmission: 'a failed node is readmitted',
+  readmission: 'this node tried to readmit a failed node',
   removed: 'the other members have removed this node',
   settingChanged: 'remove_slow_nodes was changed',
   restarted: 'a join came from a new process of',

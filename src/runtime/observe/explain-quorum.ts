@@ -8,6 +8,8 @@ export interface QuorumFacts {
   /** The name of the quorum provider; '' if there is none. */
   readonly provider: string
   readonly quorate: boolean
+  /** Set while the other nodes keep this node out. */
+  readonly keptOutAdvice?: string | undefined
   /** Present only where votes are counted. */
   readonly votes?: VoteFacts
   /** Every configured node. */
@@ -128,7 +130,7 @@ function whatWouldHelp(facts: QuorumFacts): string[] {
     lines.push(`${missing} more ${missing === 1 ? 'vote is' : 'votes are'} needed`)
     if (waiting) lines.push('wait_for_all: fewer are enough if one of the nodes is already quorate')
     else lines.push(...whatWouldBreakTheTie(facts))
-    if (absent.length > 0) lines.push(`start or reconnect ${absent.map(named).join(', ')}`)
+    if (absent.length > 0) lines.push(facts.keptOutAdvice ?? `start or reconnect ${absent.map(named).join(', ')}`)
   }
   const alive = absent.filter(node => node.alive === true)
   if (missing > 0 && alive.length > 0) {

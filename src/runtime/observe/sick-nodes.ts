@@ -58,6 +58,7 @@ export class SickNodes {
   readonly #losses = new TokenLosses()
   readonly #findings = new Recent<string, Sickness>()
   readonly #keptOut = new Recent<number, KeptOutNode>()
+  readonly #removedAsSlow = new Recent<number, number>()
   readonly #logged = new Recent<string, true>()
   readonly #stallsMs = new Recent<number, number>()
   /** The crashes that have been counted since each node was last a member. */
@@ -70,7 +71,12 @@ export class SickNodes {
 
   report(now: number): SickReport {
     const found = this.#findings.values(now).filter(one => this.#isReported(now, one))
-    return { localNodeId: this.#options.nodeId, sick: found, keptOut: this.#keptOut.values(now) }
+    return {
+      localNodeId: this.#options.nodeId,
+      sick: found,
+      keptOut: this.#keptOut.values(now),
+      removedAsSlow: this.#removedAsSlow.values(now),
+    }
   }
 
   /** How long a node has stalled the ring since this node started. */
@@ -94,6 +100,7 @@ export class SickNodes {
           this.#count(now, 'unresponsive', { ...suspect, stallMs: event.stallMs })
         break
       case 'slowNodeRemoved': {
+        this.#removedAsSlow.set(event.nodeId, event.nodeId, now + SLOW_OVERDUE_MS)
         const cut = event.cutFrom.length === 0 ? '' : `: it has no connection to ${nodes(event.cutFrom)}`
         const cause = event.dropsMessages ? ': its network passes the token but drops messages; check the MTU' : cut
         const text = `node ${event.nodeId} was removed, because it stalled the ring for ${elapsedText(event.stallMs)}${cause}`
@@ -140,7 +147,10 @@ export class SickNodes {
       else if (isMajority && FAILURES.includes(how)) this.#count(now, 'flapping', incident)
       else if (how === 'left') this.#findings.delete(keyOf('crash_loop', incident))
     }
-    for (const nodeId of joined) this.#keptOut.delete(nodeId)
+    for (const nodeId of joined) {
+      this.#keptOut.delete(nodeId)
+      this.#removedAsSlow.delete(nodeId)
+    }
     if (joined.length > 0) this.#keptOut.delete(localNodeId)
     return this.report(now).sick.flatMap(({ reason, nodeId }) => (reason === 'crash_loop' ? nodeId : []))
   }

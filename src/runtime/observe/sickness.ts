@@ -35,6 +35,8 @@ export interface SickReport {
   readonly localNodeId: number
   readonly sick: readonly Sickness[]
   readonly keptOut: readonly KeptOutNode[]
+  /** The absent nodes that were removed as slow in the last minute, even those that have sent nothing since. */
+  readonly removedAsSlow?: readonly number[]
 }
 
 const CAUSES: Readonly<Record<KeptOutNode['cause'], string>> = {
@@ -83,6 +85,22 @@ export function sickAbsence({ sick, keptOut, localNodeId }: SickReport, nodeId: 
   if (sick.some(one => one.nodeId === nodeId && one.reason === 'crash_loop')) return 'is in a crash loop: see its log'
   const own = keptOut.find(node => node.nodeId === localNodeId)
   return own && `is not in this ring: this node ${keptOutWords(own)}`
+}
+
+/** Advice for a node that is kept out itself. The other nodes are running, so starting them is no remedy. */
+export function keptOutAdvice({ keptOut, localNodeId }: SickReport): string | undefined {
+  const own = keptOut.find(node => node.nodeId === localNodeId)
+  return own && `this node ${keptOutWords(own)}; check its load and its network`
+}
+
+/** A warning if a reload would miss nodes that can rejoin without a restart, and so keep their old configuration. */
+export function missedReloadWarning({ keptOut, removedAsSlow = [], localNodeId }: SickReport): string | undefined {
+  const absent = [...new Set([...keptOut.map(({ nodeId }) => nodeId), ...removedAsSlow])].sort((a, b) => a - b)
+  if (absent.length === 0) return undefined
+  const missed = absent.includes(localNodeId)
+    ? 'the other nodes, because this node is'
+    : `${nodes(absent)}, which ${absent.length === 1 ? 'is' : 'are'}`
+  return `The reload did not reach ${missed} kept out of the ring. Repeat it after the readmission.`
 }
 
 function keptOutWords({ cause, waitMs }: KeptOutNode): string {

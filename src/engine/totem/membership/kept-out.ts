@@ -60,6 +60,10 @@ export class KeptOut {
     return this.#environment.timers.now < (this.#until.get(processor) ?? Number.NEGATIVE_INFINITY)
   }
 
+  get wasByAny(): boolean {
+    return [...this.#until.keys()].some(processor => this.wasBy(processor))
+  }
+
   /** Whether the node has kept this node out within the last membership round. It then belongs to a majority. */
   wasBy(processor: Processor): boolean {
     const { now, roundMs } = this.#environment.timers

@@ -4,6 +4,7 @@ import { CsError } from '../../../base/cs-errors.js'
 import { hostAnswers } from '../../../runtime/executive/host-answers.js'
 import { explainQuorum, type QuorumFacts, quorumData } from '../../../runtime/observe/explain-quorum.js'
 import { refusalsOf } from '../../../runtime/observe/refused-packets.js'
+import { keptOutAdvice } from '../../../runtime/observe/sickness.js'
 import { ClusterError } from '../../core/errors.js'
 import { currentMembership } from './current-membership.js'
 import type { NodelistEntry } from './listed-nodes.js'
@@ -60,9 +61,11 @@ export async function explainVotes(session: ExplainSession): Promise<Explained> 
   // Check which absent nodes are alive, because an administrator may consider lowering the expected votes.
   const absent = quorate ? [] : listed.filter(({ nodeId }) => !present.includes(nodeId))
   const alive = await aliveOf(session, absent)
+  const sickness = quorate ? undefined : await session.sickness()
   const facts: QuorumFacts = {
     provider,
     quorate,
+    keptOutAdvice: sickness && keptOutAdvice(sickness),
     ...(info === undefined ? {} : { votes: await voteFacts(info, cmap) }),
     nodes: listed.map(({ nodeId, name = '', votes }) => ({
       nodeId,

@@ -31,6 +31,8 @@ interface ObstacleAdvice {
   readonly order?: string | undefined
   /** The nodes of the ring. */
   readonly ring: readonly number[]
+  /** The advice while the other nodes keep this node out of their ring. */
+  readonly keptOut?: string | undefined
   /** The nodes on which a replica runs. */
   readonly replicas: readonly number[]
   /** The nodes of replicas that the others have excluded, because they did not answer. */
@@ -55,6 +57,9 @@ export function toObstacle({ kind, nodes, silent = [] }: Obstacle, advice: Obsta
 
 function textOf(kind: Obstacle['kind'], nodes: readonly number[], advice: ObstacleAdvice): string {
   const { order = 'call forceRecovery()', replicas, isConfigurable, isOutOfSync } = advice
+  // The missing nodes are running, so any advice to start, remove or override them would be wrong.
+  if (advice.keptOut !== undefined && (kind === 'quorum' || nodes.some(node => !advice.ring.includes(node))))
+    return advice.keptOut
   const list = nodesInWords(nodes)
   const [has, them] = nodes.length === 1 ? ['has', 'it'] : ['have', 'them']
   const absent = nodes.filter(node => !replicas.includes(node))

@@ -63,6 +63,8 @@ export interface MajorityReplicaOptions<Result> {
   readonly partBytes?: number
   /** How an administrator forces a recovery, as text. The default names `forceRecovery()`. */
   readonly order?: string | undefined
+  /** Has advice for the operator while the other nodes keep this node out. */
+  readonly keptOut?: { readonly advice: string | undefined }
   /** Set for a coordination service. */
   readonly service?: ServiceOptions | undefined
   /** Set if the state machine already has a state. */
@@ -236,6 +238,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return toObstacle(obstacle, {
       order,
       ring: this.#ringNodes,
+      keptOut: this.#options.keptOut?.advice,
       replicas: this.#replicas.map(({ nodeId }) => nodeId),
       excluded: this.#excluded,
       isConfigurable: this.isBlank && configuration?.() !== undefined,

@@ -21,7 +21,7 @@ class Scene {
   answering: readonly number[] = []
   mtu: MtuReport = { key: 'totem.netmtu', adapts: false, paths: [] }
   now = 0
-  readonly #absences: Absences
+  readonly absences: Absences
 
   constructor() {
     const map = new LiveMap()
@@ -30,7 +30,7 @@ class Scene {
       map.set(`nodelist.node.${id - 1}.name`, { type: 'str', value: `n${id}` })
     }
     let pings = 0
-    this.#absences = new Absences({
+    this.absences = new Absences({
       nodeId: 1,
       map,
       members: () => this.members,
@@ -52,9 +52,9 @@ class Scene {
   pass(ms: number): string[] {
     for (const end = this.now + ms; this.now < end; this.now += 1000) {
       const before = this.asked.length
-      this.#absences.work(this.now)
+      this.absences.work(this.now)
       const answering = this.asked.slice(before).filter(nodeId => this.answering.includes(nodeId))
-      if (answering.length > 0) this.#absences.hostsAnswered(answering)
+      if (answering.length > 0) this.absences.hostsAnswered(answering)
     }
     return this.lines.splice(0)
   }
@@ -131,6 +131,18 @@ describe('no line is written', () => {
     scene.answering = [2, 3]
     assert.deepEqual(scene.pass(LATER), [])
   })
+
+  for (const wasMember of [false, true])
+    it(`about a daemon that ran briefly${wasMember ? ', and was a member between two checks' : ''}`, () => {
+      const scene = new Scene()
+      scene.members = [1, 2]
+      scene.pass(LATER)
+      scene.pings = 5
+      assert.deepEqual(scene.pass(5000), [])
+      if (wasMember) scene.absences.joined([3])
+      else scene.pings = 0
+      assert.deepEqual(scene.pass(10_000), [])
+    })
 
   it('about nodes that find each other in time, or a packet that came late', () => {
     const scene = new Scene()

@@ -45,6 +45,14 @@ describe('quorum', () => {
     assert.ok(details.includes('start or reconnect node 3 (n3), node 4 (n4), node 5 (n5)'))
   })
 
+  it('that is missing on a kept-out node does not blame the others', () => {
+    const { details } = explainQuorum({ ...quorum(1), keptOutAdvice: 'this node is kept out' })
+    assert.deepEqual(
+      details.filter(line => /kept out|reconnect/.test(line)),
+      ['this node is kept out'],
+    )
+  })
+
   it('is not to be had by fewer expected votes while the others may be alive', () => {
     const facts = quorum(2)
     const advice = (alive: boolean) =>
@@ -289,6 +297,12 @@ describe('a node that does not join', () => {
       { ...facts, refusals: [{ cause: 'address', from: '10.0.0.2', listedAs: 2, nodeId: 3, count: 9, last: 0 }] },
       /its daemon is not running/,
     ],
+    ['has just started', { ...facts, links: [{ ...link, pingsHeard: 3, pongs: 1 }] }, /has just started or stopped/],
+    [
+      'was killed a moment ago',
+      { ...facts, departure: 'ended', links: [{ ...link, connected: true, pingsSent: 2 }] },
+      /stopped without leaving/,
+    ],
     ['does not hear this one', { ...facts, links: [{ ...link, pingsHeard: 3 }] }, /receives none from this node/],
     [
       'answers, but its ring does not',
@@ -336,5 +350,13 @@ describe('links to members', () => {
       summary: 'The network loses packets.',
       details: ['link 1 to node 2 loses 12 % of pings'],
     })
+  })
+})
+
+describe('the pong of a ping from before the observation', () => {
+  it('counts with its ping', () => {
+    const links = [{ link: 0, connected: true, mtu: 0, pingsSent: 1, pongs: 2, pingsHeard: 1 }]
+    const facts = { nodeId: 3, name: '', addresses: ['n3'], links, refusals: [], transport: 'knet', hostAnswers: true }
+    assert.match(explainAbsence(facts).details[0]!, / 2 of 2 pings/)
   })
 })

@@ -1,11 +1,15 @@
 // Agents with a real component on the fake ring. Their lease is longer than the test may take.
 
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { AmfAgent } from '../../../../../src/library/availability/agent/agent.js'
+import { hostClock } from '../../../../../src/library/availability/agent/host-clock.js'
+import { NodeLease } from '../../../../../src/library/availability/agent/lease.js'
 import { amfServiceOf } from '../../../../../src/library/availability/agent/manager-service.js'
+import { AGENT_CLOSE_MS } from '../../../../../src/library/availability/manager/times.js'
 import { RING_TIMER_KEYS, SLOW_NODES_KEY } from '../../../../../src/library/core/ring-change-time.js'
+import { EXPLAIN_SICK } from '../../../../../src/runtime/observe/keys.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
 import { fakeCluster, quiesce } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
@@ -19,31 +23,63 @@ const SETTINGS = {
   [SLOW_NODES_KEY]: 'yes',
 }
 
+async function removedAgent(t: TestContext) {
+  const cpg = new FakeCpg()
+  const until = async (isDone: () => unknown) => {
+    for (await quiesce(cpg); !isDone(); await quiesce(cpg)) await pause(5)
+  }
+  const clusters = [1, 2, 3].map(nodeId => fakeCluster(cpg, nodeId).cluster)
+  for (const cluster of clusters) new ListedNodesMap({ 1: 'yes', 2: 'yes', 3: 'yes' }).serve(cluster, SETTINGS)
+  cpg.reconfigure([[1, 2, 3]])
+  for (const cluster of clusters) amfServiceOf(cluster).load(MODEL)
+  const service = amfServiceOf(clusters[0]!)
+  const agent = new AmfAgent(clusters[0]!, NODE, () => assert.fail())
+  t.after(async () => {
+    const closed = t.mock.fn()
+    agent.close().then(closed)
+    await until(() => closed.mock.callCount())
+  })
+  await until(() => [...(agent.manager.state?.parts.values() ?? [])].some(({ state }) => state === 'active'))
+  cpg.reconfigure([[1], [2, 3]])
+  await until(() => !service.isActive)
+  return { cpg, until, service, agent, cluster: clusters[0]! }
+}
+
 describe('an agent whose node is removed as slow', { timeout: 100_000 }, () => {
   it('keeps its component running', async t => {
-    const cpg = new FakeCpg()
-    const until = async (isDone: () => unknown) => {
-      for (await quiesce(cpg); !isDone(); await quiesce(cpg)) await pause(5)
-    }
-    const clusters = [1, 2, 3].map(nodeId => fakeCluster(cpg, nodeId).cluster)
-    for (const cluster of clusters) new ListedNodesMap({ 1: 'yes', 2: 'yes', 3: 'yes' }).serve(cluster, SETTINGS)
-    cpg.reconfigure([[1, 2, 3]])
-    for (const cluster of clusters) amfServiceOf(cluster).load(MODEL)
-    const service = amfServiceOf(clusters[0]!)
-    const agent = new AmfAgent(clusters[0]!, NODE, () => assert.fail())
-    t.after(async () => {
-      const closed = t.mock.fn()
-      agent.close().then(closed)
-      await until(() => closed.mock.callCount())
-    })
-    await until(() => [...(agent.manager.state?.parts.values() ?? [])].some(({ state }) => state === 'active'))
-    cpg.reconfigure([[1], [2, 3]])
-    await until(() => !service.isActive)
+    const { cpg, until, service, agent } = await removedAgent(t)
     const { mock } = t.mock.method(agent, 'submit')
     cpg.reconfigure([[1, 2, 3]])
     await until(() => service.isActive && mock.callCount() > 0)
     // An agent that has stopped its components joins again, and sends no heartbeat before that.
     assert.equal(mock.calls[0]!.arguments[0].do, 'alive')
     assert.ok(agent.manager.hasJoined(service.self))
+  })
+
+  it('is blocked because it is kept out, not because the other nodes are down', async t => {
+    const { cpg, until, service, cluster } = await removedAgent(t)
+    const keptOut = [{ nodeId: 1, cause: 'unknown', waitMs: 4000 }]
+    t.mock.method(cluster.replicaStats, 'get', async (key: string) =>
+      key === EXPLAIN_SICK ? { type: 'str', value: JSON.stringify({ localNodeId: 1, sick: [], keptOut }) } : undefined,
+    )
+    cluster.emit('ring', { type: 'ring', ring: cluster.ring, members: [1] })
+    const reason = () => service.replica.driver?.algorithm.obstacle?.text
+    await until(() => reason()?.startsWith('this node is kept out until it has answered steadily for 4'))
+    keptOut.pop()
+    await until(() => reason()?.endsWith('start or reconnect nodes 2 3'))
+    cpg.reconfigure([[1, 2, 3]])
+  })
+
+  it('says why its shutdown waits, and waits no longer than its lease', { timeout: AGENT_CLOSE_MS }, async t => {
+    const begin = t.mock.method(NodeLease.prototype, 'begin')
+    const { until, agent } = await removedAgent(t)
+    const warn = t.mock.method(agent, 'warn')
+    t.mock.method(agent, 'submit', () => new Promise(() => {}))
+    const closed = t.mock.fn()
+    agent.close().then(closed)
+    assert.match(warn.mock.calls[0]!.arguments[0], /shutdown waits until this node has a majority again/)
+    const lease = begin.mock.calls[0]!.this as NodeLease
+    lease.begin(hostClock() - 1_000_000)
+    await until(() => closed.mock.callCount())
   })
 })
