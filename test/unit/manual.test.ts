@@ -8,6 +8,7 @@ import { after, describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../support/processes/child.js'
+import { eventually } from '../support/processes/eventually.js'
 import { freeUdpPort } from '../support/processes/free-port.js'
 import { exampleOf } from '../support/tools/page-examples.js'
 
@@ -66,7 +67,7 @@ describe('the tutorial', { timeout: 240_000, skip: process.platform !== 'linux' 
 
     const printed = second.stdout.length
     await nodes.find(node => node !== first && node !== second)!.stop()
-    while (!second.stdout.includes('lost the lock', printed)) await pause(20, undefined, { signal: t.signal })
+    await eventually(() => second.stdout.includes('lost the lock', printed))
     const majority = [second, start(nodes.indexOf(first))]
     await counter(majority)
 

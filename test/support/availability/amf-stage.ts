@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { AmfAgent } from '../../../src/library/availability/agent/agent.js'
 import type { Cluster } from '../../../src/library/cluster/cluster.js'
 import { keepReplica } from '../../../src/library/services/services.js'
-import { fakeCluster, turn } from '../library/fake-cluster.js'
+import { fakeCluster, runUntil, turn } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
 import { amfModel, readModel, type ShortModel } from './amf-models.js'
 
@@ -70,13 +70,9 @@ export class AmfStage {
 
   /** Waits for the first line that matches the pattern, skipping the first `after` lines. */
   async until(pattern: RegExp, after = 0): Promise<RegExpExecArray> {
-    for (;;) {
-      for (const line of this.lines.slice(after)) {
-        const found = pattern.exec(line)
-        if (found !== null) return found
-      }
-      await turn(this.cpg)
-    }
+    const find = (): string | undefined => this.lines.slice(after).find(line => pattern.test(line))
+    await runUntil(this.cpg, find)
+    return pattern.exec(find()!)!
   }
 
   /** Waits until the manager has no pending orders. */
@@ -96,7 +92,7 @@ export class AmfStage {
       isSettled = true
     }
     promise.then(settle, settle)
-    while (!isSettled) await turn(this.cpg)
+    await runUntil(this.cpg, () => isSettled)
     return promise
   }
 

@@ -7,6 +7,7 @@ import { ClusterError } from '../../../src/library/core/errors.js'
 import type { GroupEvent } from '../../../src/library/core/events.js'
 import type { Group } from '../../../src/library/core/group.js'
 import { InlineConnection } from '../../../src/library/embedded/inline-connection.js'
+import { pause } from '../processes/eventually.js'
 import type { FakeCpg, FakeNode } from './fake-cpg.js'
 
 export interface FakeCluster {
@@ -73,6 +74,18 @@ export async function quiesce(cpg: FakeCpg): Promise<void> {
   for (let idle = 0; idle < IDLE_TURNS; idle++) if (await turn(cpg)) idle = -1
 }
 
+/** After this number of idle turns, the test waits for a timer or another process, and need not occupy a core. */
+const BUSY_TURNS = 100
+const IDLE_PAUSE_MS = 2
+
+/** Runs the ring until the condition holds. */
+export async function runUntil(cpg: FakeCpg, isTrue: () => unknown): Promise<void> {
+  for (let idle = 0; !isTrue(); idle++) {
+    if (await turn(cpg)) idle = 0
+    else if (idle > BUSY_TURNS) await pause(IDLE_PAUSE_MS)
+  }
+}
+
 /** Waits for a promise while the ring works. */
 export async function settled<T>(cpg: FakeCpg, promise: Promise<T>): Promise<T> {
   let done = false
@@ -80,7 +93,8 @@ export async function settled<T>(cpg: FakeCpg, promise: Promise<T>): Promise<T> 
     done = true
   }
   promise.then(finish, finish)
-  while (!done) await quiesce(cpg)
+  await runUntil(cpg, () => done)
+  await quiesce(cpg)
   return promise
 }
 

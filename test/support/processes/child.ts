@@ -1,6 +1,7 @@
 // A program under test as a child process, with its collected output and bounded waits for output and exit.
 
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
+import { WAIT_MS } from './eventually.js'
 
 export interface Ended {
   readonly code: number | null
@@ -44,7 +45,7 @@ export class Child {
   }
 
   /** Waits until stdout or stderr matches the pattern. */
-  async until(pattern: RegExp, timeoutMs = 10_000): Promise<void> {
+  async until(pattern: RegExp, timeoutMs = WAIT_MS): Promise<void> {
     const deadline = performance.now() + timeoutMs
     while (!pattern.test(this.stdout) && !pattern.test(this.stderr)) {
       const left = deadline - performance.now()

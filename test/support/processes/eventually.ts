@@ -1,11 +1,38 @@
-// Waits for a condition, for long enough that only a defect makes it time out.
+// Polls for a condition in real time, even in a test that mocks the timers.
 
-import { until } from '../testbed/testbed.js'
-
-const WAIT_MS = 60_000
+/** Long enough that only a defect makes a wait time out, even on an overloaded machine. */
+export const WAIT_MS = 60_000
 const POLL_MS = 5
+const { setTimeout } = globalThis
 
-/** `seen` describes the last state, for the error after a timeout. */
-export async function eventually(what: string, isTrue: () => unknown, seen?: () => string): Promise<void> {
+export function pause(ms: number): Promise<void> {
+  return new Promise(resolve => setTimeout(resolve, ms))
+}
+
+/** Returns the first result of `look` other than undefined. `seen` describes the last state after a timeout. */
+export async function until<T>(
+  what: string,
+  timeoutMs: number,
+  look: () => T | undefined | Promise<T | undefined>,
+  seen: () => string = () => '',
+  everyMs = 50,
+): Promise<T> {
+  const began = performance.now()
+  for (;;) {
+    const value = await look()
+    if (value !== undefined) return value
+    if (performance.now() - began > timeoutMs) {
+      const last = seen()
+      throw new Error(`gave up after ${timeoutMs} ms waiting for ${what}${last === '' ? '' : `; last seen: ${last}`}`)
+    }
+    await pause(everyMs)
+  }
+}
+
+type Condition = [isTrue: () => unknown, seen?: () => string]
+
+/** `until` with the usual timeout. Without `what`, the error quotes the source of the condition. */
+export async function eventually(...args: Condition | [what: string, ...Condition]): Promise<void> {
+  const [what, isTrue, seen] = (typeof args[0] === 'string' ? args : [`${args[0]}`, ...args]) as [string, ...Condition]
   await until(what, WAIT_MS, async () => ((await isTrue()) ? true : undefined), seen, POLL_MS)
 }

@@ -4,10 +4,10 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import type { IpcStatistics } from '../../../src/runtime/ipc/types.js'
+import { WAIT_MS } from '../processes/eventually.js'
 import type { EchoOptions } from './ipc-echo.js'
 
 const PROGRAM = fileURLToPath(new URL('ipc-echo.js', import.meta.url))
-const EVENT_MS = 10_000
 
 export interface EchoEvent {
   readonly event: 'listening' | 'admit' | 'connected' | 'disconnected' | 'log' | 'report'
@@ -66,7 +66,7 @@ export class EchoProcess {
 
   /** Waits for the first matching event, including past ones. */
   async until(wanted: (event: EchoEvent) => boolean, from = 0): Promise<EchoEvent> {
-    const deadline = performance.now() + EVENT_MS
+    const deadline = performance.now() + WAIT_MS
     for (;;) {
       const found = this.events.slice(from).find(wanted)
       if (found !== undefined) return found

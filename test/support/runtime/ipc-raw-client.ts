@@ -10,10 +10,7 @@ import {
   ConnectionResponse,
   RingHeader,
 } from '../../../src/base/wire/ipc-transport.js'
-import { pause } from '../testbed/testbed.js'
-
-const ANSWER_MS = 10_000
-const POLL_MS = 1
+import { eventually } from '../processes/eventually.js'
 
 /** The abstract socket name of a service, padded to full length as C clients do. */
 export function abstractName(name: string): string {
@@ -79,17 +76,9 @@ export class RawStream {
     return Buffer.concat(this.#chunks)
   }
 
-  async until(condition: () => boolean, what: string): Promise<void> {
-    const deadline = performance.now() + ANSWER_MS
-    while (!condition()) {
-      if (performance.now() > deadline) throw new Error(`no ${what} within ${ANSWER_MS} ms`)
-      await pause(POLL_MS)
-    }
-  }
-
   async handshake(maxMessage: number): Promise<RawHandshake> {
     this.socket.write(connectionRequest(maxMessage))
-    await this.until(() => this.received >= ConnectionResponse.bytes || this.closed, 'answer to the handshake')
+    await eventually('answer to the handshake', () => this.received >= ConnectionResponse.bytes || this.closed)
     const bytes = this.bytes()
     if (bytes.length < ConnectionResponse.bytes) throw new Error('closed without an answer')
     return {
@@ -213,7 +202,7 @@ export class RawClient {
 
   /** The next answer or event, header and all. */
   async take(ring: RawRing): Promise<Buffer> {
-    await this.stream.until(() => ring.headerWord(RingHeader.semaphore) > 0 || this.stream.closed, 'message')
+    await eventually('message', () => ring.headerWord(RingHeader.semaphore) > 0 || this.stream.closed)
     if (ring.headerWord(RingHeader.semaphore) === 0) throw new Error('the server has closed')
     ring.setHeaderWord(RingHeader.semaphore, ring.headerWord(RingHeader.semaphore) - 1)
     const at = ring.position
@@ -235,7 +224,7 @@ export class RawClient {
   }
 
   async untilClosed(): Promise<void> {
-    await this.stream.until(() => this.stream.closed, 'end of the connection')
+    await eventually('end of the connection', () => this.stream.closed)
   }
 
   close(): void {

@@ -8,6 +8,9 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pause, until } from '../processes/eventually.js'
+
+export { pause, until }
 
 /** How long a host may take to come up, and how long the programs in it may take to end when asked. */
 const SETUP_MS = 10_000
@@ -46,33 +49,6 @@ export interface CommandResult {
   readonly code: number | null
   readonly stdout: string
   readonly stderr: string
-}
-
-/**
- * Waits until `look` gives something other than undefined; says what it waited for, and what it saw last, when it gives
- * up.
- */
-export async function until<T>(
-  what: string,
-  timeoutMs: number,
-  look: () => T | undefined | Promise<T | undefined>,
-  seen: () => string = () => '',
-  everyMs = 50,
-): Promise<T> {
-  const began = performance.now()
-  for (;;) {
-    const value = await look()
-    if (value !== undefined) return value
-    if (performance.now() - began > timeoutMs) {
-      const last = seen()
-      throw new Error(`gave up after ${timeoutMs} ms waiting for ${what}${last === '' ? '' : `; last seen: ${last}`}`)
-    }
-    await pause(everyMs)
-  }
-}
-
-export function pause(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
 }
 
 /** A program on a host. */

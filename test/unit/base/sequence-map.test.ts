@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { SequenceMap } from '../../../src/base/sequence-map.js'
+import { fc } from '../../support/properties.js'
 
 describe('a map of sequence numbers', () => {
   it('behaves like a Map', () => {

@@ -21,6 +21,7 @@ import {
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
 import { Child } from '../../support/processes/child.js'
+import { eventually } from '../../support/processes/eventually.js'
 import { freeTcpPort } from '../../support/processes/free-port.js'
 
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
@@ -282,7 +283,7 @@ describe('corosync-services --force-recovery', {
     try {
       assert.equal(await recover(), 'no service is waiting for missing nodes\n')
       const lock = cluster.lock('printer')
-      while (!(await cluster.cpg.groups()).includes('corosync-ts locks')) await pause(20)
+      await eventually(async () => (await cluster.cpg.groups()).includes('corosync-ts locks'))
       assert.equal(await recover(), 'locks: continuing without the missing nodes\n')
       assert.equal((await lock).name, 'printer')
       const [held] = await cluster.locks()

@@ -11,6 +11,7 @@ import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { SA_AIS_OK, SA_AMF_HA_ACTIVE, saAmfFinalize, saAmfHAStateGet, saAmfInitialize } from '../../../src/sa.js'
 import { SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
+import { eventually } from '../../support/processes/eventually.js'
 import { freeTcpPort } from '../../support/processes/free-port.js'
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'
@@ -74,12 +75,12 @@ function started(): readonly number[] {
 }
 
 async function nextStart(before: number): Promise<number> {
-  while (started().length <= before) await pause(10)
+  await eventually(() => started().length > before)
   return started()[before]!
 }
 
 async function gone(pid: number): Promise<void> {
-  while (runs(pid)) await pause(10)
+  await eventually(() => !runs(pid))
 }
 
 describe('a daemon with applications', { skip, timeout: 120_000 }, () => {
@@ -103,7 +104,7 @@ describe('a daemon with applications', { skip, timeout: 120_000 }, () => {
       assert.equal(rc, SA_AIS_OK)
       const isActive = async () =>
         (await saAmfHAStateGet(amfHandle, COMPONENT, 'safCsi=p,safSi=w,safApp=a')).haState === SA_AMF_HA_ACTIVE
-      while (!(await isActive())) await pause(10)
+      await eventually(async () => await isActive())
       await saAmfFinalize(amfHandle)
       const [, agent] = /Started the agent of the availability manager\. pid=(\d+)/.exec(daemon.child.stderr) ?? []
       process.kill(Number(agent), 'SIGKILL')

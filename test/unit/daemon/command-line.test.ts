@@ -3,19 +3,14 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSy
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
-import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { configurationText } from '../../../src/library/embedded/node-description.js'
 import { Child } from '../../support/processes/child.js'
+import { eventually } from '../../support/processes/eventually.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
 
 const COROSYNC = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
-const WAIT_MS = 30_000
-
-async function until(isTrue: () => boolean): Promise<void> {
-  for (const deadline = Date.now() + WAIT_MS; !isTrue(); await delay(20)) assert.ok(Date.now() < deadline, `${isTrue}`)
-}
 
 describe('the command line of the daemon', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
   let folder: string
@@ -43,13 +38,13 @@ describe('the command line of the daemon', { skip: isSupportedPlatform() ? false
     const env = { PATH: process.env.PATH, COROSYNC_IPC_PREFIX: `corosync-command-line-${process.pid}-` }
     const child = new Child(process.execPath, [...command, ...args], { cwd, env })
     try {
-      await until(() => read(join(folder, 'log')).includes('ready to provide service'))
+      await eventually(() => read(join(folder, 'log')).includes('ready to provide service'))
       const pid = Number(read(pidFile))
       assert.equal(read(`/proc/${pid}/comm`), 'corosync\n')
       return read(`/proc/${pid}/cmdline`).replace(/\0+$/, '').split('\0')
     } finally {
       if (Number(read(pidFile)) > 0) process.kill(Number(read(pidFile)), 'SIGTERM')
-      await until(() => !existsSync(pidFile))
+      await eventually(() => !existsSync(pidFile))
       await child.stop()
     }
   }

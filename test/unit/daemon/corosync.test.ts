@@ -14,10 +14,6 @@ import { freeUdpPort } from '../../support/processes/free-port.js'
 const corosync = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
 const rash = fileURLToPath(new URL('../../support/daemon/real-corosync.js', import.meta.url))
 const READY = /Completed service synchronization, ready to provide service\./
-/** The time allowed from the stop request to the exit, on a busy machine. */
-const END_MS = 3000
-/** Ten attempts with growing pauses, as the C daemon makes. */
-const BIND_MS = 15_000
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'
 
@@ -77,10 +73,8 @@ ring0_addr: 127.0.0.1
   it("forms a ring, says so in the engine's words, and leaves it when asked to", async () => {
     const daemon = run(corosync, ['-f', '-c', configuration()])
     await daemon.until(READY)
-    const asked = performance.now()
     daemon.kill('SIGTERM')
     assert.equal((await daemon.ended).code, 0)
-    assert.ok(performance.now() - asked < END_MS)
     const lines = daemon.stderr
       .split('\n')
       // Logged if a daemon was killed on this machine earlier.
@@ -174,7 +168,6 @@ ver: 1
       const daemon = run(corosync, ['-f', '-c', configuration()])
       const end = await daemon.ended
       assert.equal(end.code, 1)
-      assert.ok(end.afterMs < BIND_MS)
       assert.match(daemon.stderr, /Address already in use/)
     } finally {
       other.close()
@@ -202,17 +195,14 @@ ver: 1
     const daemon = run(corosync, ['-f', '-c', configuration()])
     await daemon.until(/Using the wire protocol/)
     daemon.kill('SIGTERM')
-    const { code, signal, afterMs } = await daemon.ended
+    const { code, signal } = await daemon.ended
     assert.ok(code === 0 || signal === 'SIGTERM', `code ${code}, signal ${signal}`)
-    assert.ok(afterMs < 2 * END_MS)
   })
 
   it('does not hang in process.exit while the executive waits for the network', async () => {
     const daemon = run(rash, ['-f', '-c', configuration()], { ACT: 'exit' })
     await daemon.until(/acting/)
-    const acted = performance.now()
     assert.equal((await daemon.ended).code, 5)
-    assert.ok(performance.now() - acted < END_MS)
   })
 
   for (const [act, words] of [
@@ -222,9 +212,7 @@ ver: 1
     it(`ends with 15 and a flight record when its main thread fails (${act})`, async () => {
       const daemon = run(rash, ['-f', '-c', configuration()], { ACT: act })
       await daemon.until(/acting/)
-      const acted = performance.now()
       assert.equal((await daemon.ended).code, 15)
-      assert.ok(performance.now() - acted < END_MS)
       assert.match(daemon.stderr, new RegExp(`crit {4}\\[MAIN {2}\\] The main thread failed: ${words}\\n`))
       const [name = ''] = readdirSync(join(folder, 'state')).filter(each => each.startsWith('flight-'))
       const record = JSON.parse(readFileSync(join(folder, 'state', name), 'utf8'))

@@ -6,12 +6,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { ConfigurationError, startNode } from '../../../src/index.js'
 import { READY } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
+import { eventually } from '../../support/processes/eventually.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
 
 const TOO_MANY = /The nodelist has 385 nodes; a ring can have 384/
@@ -100,14 +100,10 @@ describe('the limit of 384 nodes', { skip: isSupportedPlatform() ? false : 'need
       list([...upTo(381), 501, 502, 503])
       assert.equal((await tool('corosync-cfgtool', '-R')).code, 0)
       if (transport === 'udpu') await daemon.until(new RegExp(`adding new UDPU member \\{${addressOf(503)}`), WAIT_MS)
-      const deadline = performance.now() + WAIT_MS
       const lastLink = 'stats.knet.node503.link7.enabled'
-      while (transport === 'knet') {
-        const { output } = await tool('corosync-cmapctl', '-m', 'stats', lastLink)
-        if (output.includes(`${lastLink} (u8) = 1`)) break
-        assert.ok(performance.now() < deadline, 'the last new node has no links')
-        await pause(100)
-      }
+      const hasLinks = async () =>
+        (await tool('corosync-cmapctl', '-m', 'stats', lastLink)).output.includes(`${lastLink} (u8) = 1`)
+      if (transport === 'knet') await eventually('the links of the last new node', hasLinks)
       assert.doesNotMatch(daemon.stderr, /too many members/)
     })
   }

@@ -9,6 +9,7 @@ import { programPath, ServicePrograms } from '../../../src/daemon/service-progra
 import { Logger } from '../../../src/runtime/log/logger.js'
 import { DEFAULT_LOGGING } from '../../../src/runtime/log/settings.js'
 import { Child } from '../../support/processes/child.js'
+import { eventually } from '../../support/processes/eventually.js'
 
 const scriptedDaemon = fileURLToPath(new URL('../../support/daemon/scripted-daemon.js', import.meta.url))
 const PLACE = { file: 'corosync.conf', line: 1, column: 1 }
@@ -62,18 +63,13 @@ function create(services: readonly (readonly [name: string, version: number])[],
 
 const story = () => readFileSync(join(folder, 'story'), 'utf8')
 
-async function until(condition: () => boolean): Promise<void> {
-  for (let i = 0; i < 400 && !condition(); i++) await new Promise(resolve => setTimeout(resolve, 25))
-  assert.ok(condition())
-}
-
 describe('a program of a service section', () => {
   it('is started once, and ended with the daemon', async () => {
     install(OBEDIENT)
     const started = create([['pacemaker', 0]])
     started.start()
     started.start()
-    await until(() => story() === 'started\n')
+    await eventually(() => story() === 'started\n')
     assert.equal(started.running, true)
     await started.stop()
     assert.equal(story(), 'started\nstopped\n')
@@ -112,7 +108,7 @@ describe('a program of a service section', () => {
     install('exit 7\n')
     const started = create([['pacemaker', 0]])
     started.start()
-    await until(() => lines.length === 2)
+    await eventually(() => lines.length === 2)
     assert.equal(lines[1], 'error   [MAIN  ] pacemakerd exited with status 7. pid=N')
     started.start()
     assert.equal(started.running, false)
@@ -122,7 +118,7 @@ describe('a program of a service section', () => {
     install('')
     writeFileSync(join(folder, 'pacemakerd'), '#!/no/such/interpreter\n')
     create([['pacemaker', 0]]).start()
-    await until(() => lines.length > 0)
+    await eventually(() => lines.length > 0)
     assert.match(lines[0] ?? '', /^error {3}\[MAIN {2}\] pacemakerd could not be started: .*ENOENT/)
   })
 
@@ -130,14 +126,14 @@ describe('a program of a service section', () => {
     install(STUBBORN)
     const started = create([['pacemaker', 0]], 300)
     started.start()
-    await until(() => story() === 'started\n')
+    await eventually(() => story() === 'started\n')
     await started.stop()
     assert.match(
       lines.at(-1) ?? '',
       /^error .* pacemakerd did not stop within 300 ms; this node leaves the ring without waiting for it/,
     )
     writeFileSync(join(folder, 'go'), '')
-    await until(() => !started.running)
+    await eventually(() => !started.running)
   })
 })
 
@@ -152,7 +148,7 @@ describe('a daemon with a program', () => {
   it('starts it when it provides its services, and ends it before it leaves', async () => {
     install(OBEDIENT)
     const started = run()
-    await until(() => story() === 'started\n')
+    await eventually(() => story() === 'started\n')
     started.kill('SIGTERM')
     assert.equal((await started.ended).code, 0)
     assert.equal(story(), 'started\nstopped\n')

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../support/processes/child.js'
+import { eventually } from '../../support/processes/eventually.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
 
 const EXAMPLES = new URL('../../../examples/', import.meta.url)
@@ -34,7 +34,7 @@ if (process.platform === 'linux') {
         const [, lost, next] = /Node (\d) has .* The node is killed\.\n.*Node (\d) welcomes/.exec(story.stdout) ?? []
         assert.notEqual(next, lost, story.stdout)
         assert.match(story.stdout, /Nobody is forgotten/)
-        while (leftOver(port).length > 0) await pause(20)
+        await eventually(() => leftOver(port).length === 0)
       } finally {
         await story.stop()
       }

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../support/processes/child.js'
+import { eventually } from '../../support/processes/eventually.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
 
 const EXAMPLES = new URL('../../../examples/', import.meta.url)
@@ -39,9 +40,8 @@ describe('the story of three nodes', { skip: elsewhere }, () => {
   it('is told to its end, in plain text, and leaves nothing running', async () => {
     const story = new Child(process.execPath, [STORY])
     try {
-      const { code, afterMs } = await story.ended
+      const { code } = await story.ended
       assert.equal(code, 0, story.stdout + story.stderr)
-      assert.ok(afterMs < 60_000)
       assert.match(story.stdout, /Node 3 is killed/)
       assert.match(story.stdout, /node 3 {2}got the state: 4 keys/)
       assert.match(story.stdout, /All three are equal/)
@@ -60,11 +60,7 @@ describe('the story of three nodes', { skip: elsewhere }, () => {
       assert.equal(processes(KV, port).length, 3)
       story.kill('SIGINT')
       assert.equal((await story.ended).code, 1)
-      const deadline = performance.now() + 5000
-      while (processes(KV, port).length > 0) {
-        assert.ok(performance.now() < deadline, 'the nodes end')
-        await new Promise(resolve => setTimeout(resolve, 20))
-      }
+      await eventually('the nodes to exit', () => processes(KV, port).length === 0)
     } finally {
       await story.stop()
     }

@@ -4,12 +4,12 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { afterEach, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../support/processes/child.js'
+import { eventually } from '../../support/processes/eventually.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
 
 const EXAMPLES = new URL('../../../examples/together/', import.meta.url)
 const SOURCES = new URL('../../../../examples/together/', import.meta.url)
 const LINES_MAX = 20
-const PATIENCE_MS = 30_000
 
 const children: Child[] = []
 afterEach(async () => {
@@ -31,13 +31,9 @@ async function start(name: string, ...typed: readonly string[]): Promise<readonl
 const outputOf = (programs: readonly Child[]) => programs.map(({ stdout }) => stdout).join('')
 
 async function until(programs: readonly Child[], pattern: RegExp): Promise<RegExpExecArray> {
-  const deadline = performance.now() + PATIENCE_MS
-  for (;;) {
-    const found = pattern.exec(outputOf(programs))
-    if (found !== null) return found
-    assert.ok(performance.now() < deadline, `no ${pattern} in:\n${outputOf(programs)}${programs.map(p => p.stderr)}`)
-    await new Promise(resolve => setTimeout(resolve, 20))
-  }
+  const seen = () => `${outputOf(programs)}${programs.map(({ stderr }) => stderr)}`
+  await eventually(`${pattern}`, () => pattern.test(outputOf(programs)), seen)
+  return pattern.exec(outputOf(programs))!
 }
 
 const elsewhere = process.platform === 'linux' ? false : 'needs Linux'

@@ -5,7 +5,6 @@ import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import {
   ClosedError,
@@ -17,6 +16,7 @@ import {
 } from '../../../src/index.js'
 import { nodeDirectoryPath } from '../../../src/library/coordination/replica/service-directories.js'
 import { Child } from '../../support/processes/child.js'
+import { eventually } from '../../support/processes/eventually.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
 
 const DEPLOYED_NODE = fileURLToPath(new URL('../../support/library/deployed-node.js', import.meta.url))
@@ -133,7 +133,7 @@ describe('embedded nodes with a state directory', { timeout: 120_000 }, () => {
   it('continue with a majority after all have stopped', async t => {
     const { start, startAll, stateDir, warnings } = await site(t, 4, 1)
     const nodes = await startAll({ stateDir })
-    while ((await storageOf(nodes[0]!)).join() !== 'disk') await pause(10)
+    await eventually(async () => (await storageOf(nodes[0]!)).join() === 'disk')
     await nodes[3]!.map('carts').set('bob', 2)
     const { fence } = await nodes[0]!.lock('printer')
     await Promise.all(nodes.map(cluster => cluster.close()))
@@ -155,7 +155,7 @@ describe('embedded nodes with a state directory', { timeout: 120_000 }, () => {
     assert.deepEqual([warnings, await node.cpg.groups()], [[], []])
     await user.map('carts').set('bob', 4)
     await user.queue('mails').put(1)
-    while (warnings.length === 0) await pause(5)
+    await eventually(() => warnings.length > 0)
     await node.ready(WAIT)
     assert.equal(warnings.length, 1, warnings.join('\n'))
     assert.match(warnings[0]!, /in memory only: startNode has no stateDir/)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { describeRate, HostClock } from '../../../src/sim/clock.js'
+import { fc } from '../../support/properties.js'
 
 /** A day: no scenario is as long. */
 const LONGEST_MS = 86_400_000

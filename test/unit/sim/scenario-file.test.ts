@@ -5,13 +5,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { LEGACY_NAMES } from '../../../src/base/wire/legacy-behaviour.js'
 import { loadScenario } from '../../../src/cli/sim/scenario-file.js'
 import { QUIET_NETWORK } from '../../../src/sim/network.js'
 import { DataError } from '../../../src/sim/plain-data.js'
 import { generateScenario, SHORT_TIMERS, TRANSPORTS } from '../../../src/sim/scenario.js'
 import { readScenario } from '../../../src/sim/scenario-file.js'
+import { fc } from '../../support/properties.js'
 
 // biome-ignore lint/suspicious/noExplicitAny: what a test does to it is wrong on purpose
 type Wrong = any

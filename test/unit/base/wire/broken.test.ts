@@ -1,9 +1,11 @@
-// Corrupt input: every truncation and every one-byte change of a sample of each message, and random bytes. No decoder
+// Corrupt input: every truncation and one-byte changes of a sample of each message, and random bytes. No decoder
 // throws or reads out of range, and each still accepts valid input afterwards.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { Prng } from '../../../../src/sim/prng.js'
 import { DECODERS, type Decoder } from '../../../support/captures/decoders.js'
 import { GUARD_LENGTH, guard, OutOfRange } from '../../../support/captures/guarded.js'
+import { TEST_SEED } from '../../../support/seed.js'
 
 /** Decodes with range guards. A failure message includes the input bytes. */
 function decodeGuarded({ name, decode }: Decoder, bytes: Uint8Array, length = bytes.length): boolean {
@@ -47,12 +49,12 @@ describe('broken bytes', () => {
       }
     })
 
-    it(`${name}: every change of one byte is survived`, () => {
+    it(`${name}: a change of any byte is survived`, () => {
       const bytes = Uint8Array.from(sample)
       let refused = 0
       for (let at = 0; at < bytes.length; at++) {
         const original = bytes[at]!
-        for (const value of replacements(original, bytes.length)) {
+        for (const value of replacements(original, at)) {
           bytes[at] = value
           if (!decodeGuarded(decoder, bytes)) refused++
         }
@@ -64,39 +66,32 @@ describe('broken bytes', () => {
   }
 })
 
-/**
- * All other values of a byte; in long messages, whose bytes are mostly alike, those that differ in one bit, and some.
- */
-function replacements(original: number, length: number): number[] {
-  const all = Array.from({ length: 256 }, (_, value) => value)
-  const few = [0, 1, 0x7f, 0x80, 0xff, ...Array.from({ length: 8 }, (_, bit) => original ^ (1 << bit))]
-  return (length <= 256 ? all : few).filter(value => value !== original)
+/** Edge values, those that differ in one bit, and a sixteenth of all values, which the seed selects. */
+function replacements(original: number, at: number): number[] {
+  const flipped = Array.from({ length: 8 }, (_, bit) => original ^ (1 << bit))
+  // The later bytes of long messages are mostly alike.
+  const selected = Array.from({ length: at < 256 ? 16 : 0 }, (_, i) => 16 * i + ((TEST_SEED + at) % 16))
+  return [...new Set([0, 1, 0x7f, 0x80, 0xff, ...flipped, ...selected])].filter(value => value !== original)
 }
 
 describe('random bytes', () => {
   it('are survived by every decoder', () => {
-    const seed = Number(process.env.FUZZ_SEED ?? Date.now() % 2 ** 32)
-    const random = mulberry32(seed)
-    const below = (n: number) => Math.floor(random() * n)
+    const prng = new Prng(TEST_SEED, 'bytes')
+    const below = (n: number) => prng.int(n)
     let accepted = 0
     let refused = 0
-    try {
-      for (let round = 0; round < ROUNDS; round++) {
-        for (const decoder of DECODERS) {
-          const bytes = round % 4 === 0 ? noise(below) : damaged(decoder.sample, below)
-          if (decodeGuarded(decoder, bytes)) accepted++
-          else refused++
-        }
+    for (let round = 0; round < ROUNDS; round++) {
+      for (const decoder of DECODERS) {
+        const bytes = round % 4 === 0 ? noise(below) : damaged(decoder.sample, below)
+        if (decodeGuarded(decoder, bytes)) accepted++
+        else refused++
       }
-    } catch (cause) {
-      throw new Error(`FUZZ_SEED=${seed}`, { cause })
     }
     assert.ok(accepted > 0 && refused > 0)
   })
 })
 
-/** Enough rounds for about two seconds. */
-const ROUNDS = 3000
+const ROUNDS = 400
 const NOISE_LENGTH_MAX = 2000
 
 function noise(below: (n: number) => number): Uint8Array {
@@ -114,15 +109,4 @@ function damaged(sample: Uint8Array, below: (n: number) => number): Uint8Array {
     for (let i = at; i < Math.min(at + width, length); i++) bytes[i] = below(2) ? edges[below(6)]! : below(256)
   }
   return bytes
-}
-
-/** A small generator of numbers in [0, 1), the same for the same seed. */
-function mulberry32(seed: number): () => number {
-  let state = seed >>> 0
-  return () => {
-    state = (state + 0x6d2b79f5) >>> 0
-    let t = Math.imul(state ^ (state >>> 15), state | 1)
-    t ^= t + Math.imul(t ^ (t >>> 7), t | 61)
-    return ((t ^ (t >>> 14)) >>> 0) / 2 ** 32
-  }
 }

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import {
   encodeFlightRecord,
   FLIGHT_TEXT_MAX,
@@ -12,6 +11,7 @@ import {
 } from '../../../../src/base/wire/flight-data.js'
 import { storedText } from '../../../../src/base/wire/stored-format.js'
 import { flightSample } from '../../../support/captures/flight-samples.js'
+import { fc } from '../../../support/properties.js'
 
 const formats = flightSample('formats').file
 

@@ -1,7 +1,6 @@
 // The 3.x messages: samples read by hand, both byte orders, bounds, refusals.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import {
   createCommitToken,
   createJoin,
@@ -16,6 +15,7 @@ import {
 } from '../../../../src/base/wire/generation.js'
 import { announcerOf, createGeneration3 } from '../../../../src/base/wire/generation3.js'
 import * as samples from '../../../support/captures/wire-samples.js'
+import { fc } from '../../../support/properties.js'
 
 const little = createGeneration3({ littleEndian: true })
 const big = createGeneration3({ littleEndian: false })

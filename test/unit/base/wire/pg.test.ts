@@ -1,9 +1,9 @@
 // The packet header and the group header of the process-group layer.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import * as pg from '../../../../src/base/wire/pg.js'
 import { bytes, MCAST, MCAST_HEADER_LENGTH } from '../../../support/captures/wire-samples.js'
+import { fc } from '../../../support/properties.js'
 
 describe('a process-group packet', () => {
   it('reads as captured', () => {

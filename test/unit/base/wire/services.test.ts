@@ -1,7 +1,6 @@
 // The messages behind the group header: synchronisation, cpg, cmap. Samples read by hand, both byte orders, bounds.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import {
   CMAP_ITEMS_MAX,
   CMAP_MCAST_LENGTH_MAX,
@@ -14,6 +13,7 @@ import { PROCESSOR_COUNT_MAX } from '../../../../src/base/wire/generation.js'
 import * as service from '../../../../src/base/wire/service.js'
 import * as sync from '../../../../src/base/wire/sync.js'
 import * as samples from '../../../support/captures/wire-samples.js'
+import { fc } from '../../../support/properties.js'
 
 const BARRIER = samples.MCAST.subarray(samples.BARRIER_OFFSET)
 const GRP = Uint8Array.from(Buffer.from('grp'))

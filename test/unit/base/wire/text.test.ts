@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { readText, textBytes, textLength } from '../../../../src/base/wire/text.js'
+import { fc } from '../../../support/properties.js'
 
 const read = (...bytes: number[]) => readText(Uint8Array.from(bytes), 0, bytes.length)
 

@@ -1,11 +1,11 @@
 // The cluster messages of votequorum and what programs ask it: samples read by hand, both byte orders, bounds.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import * as quorumIpc from '../../../../src/base/wire/quorum-ipc.js'
 import * as votequorum from '../../../../src/base/wire/votequorum.js'
 import * as ipc from '../../../../src/base/wire/votequorum-ipc.js'
 import { hex } from '../../../support/engine/library-client.js'
+import { fc } from '../../../support/properties.js'
 
 const u32 = fc.integer({ min: 0, max: 0xffffffff })
 /** A valid name field: any nonzero bytes. */

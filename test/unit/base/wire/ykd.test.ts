@@ -2,8 +2,8 @@
 // in services/captured.test.ts.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import * as ykd from '../../../../src/base/wire/ykd.js'
+import { fc } from '../../../support/properties.js'
 
 const node = fc.integer({ min: 1, max: 0xffffffff })
 const session = fc.record(

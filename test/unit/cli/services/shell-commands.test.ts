@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import {
   shellRecord,
   storedShellValue,
@@ -10,6 +9,7 @@ import {
   unquotedValue,
 } from '../../../../src/cli/services/shell-values.js'
 import { servicesTool } from '../../../../src/cli/services.js'
+import { fc } from '../../../support/properties.js'
 
 process.env.COROSYNC_SERVICES_SOCKET = ''
 

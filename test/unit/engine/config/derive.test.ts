@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { frameMtu } from '../../../../src/engine/config/derive.js'
 import { DEFAULT_TOTEM_PARAMETERS } from '../../../../src/engine/totem/parameters.js'
 import { configured, firstProblem, loadText } from '../../../support/engine/config-host.js'
+import { fc } from '../../../support/properties.js'
 
 function file(totem: string, nodes = 1): string {
   const node = (i: number) => `node {\nring0_addr: 127.0.0.${i + 1}\nnodeid: ${i + 1}\n}\n`

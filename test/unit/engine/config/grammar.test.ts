@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { textBytes } from '../../../../src/base/wire/text.js'
 import { FILE_LINE_BYTES_MAX, PATH_LENGTH_LIMIT, parseText } from '../../../../src/engine/config/grammar.js'
 import { loadConfiguration } from '../../../../src/engine/config/index.js'
 import { namesToResolve } from '../../../../src/engine/config/localnode.js'
 import { fakeHost } from '../../../support/engine/config-host.js'
+import { fc } from '../../../support/properties.js'
 
 function parse(text: string | Uint8Array) {
   return parseText(typeof text === 'string' ? Buffer.from(text) : text)

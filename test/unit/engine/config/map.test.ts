@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { ConfigMap, KEY_LENGTH_MAX, type MapValue, VALUE_LENGTH_MAX } from '../../../../src/engine/config/map.js'
+import { fc } from '../../../support/properties.js'
 
 const u32 = (value: number): MapValue => ({ type: 'u32', value })
 const str = (value: string): MapValue => ({ type: 'str', value })

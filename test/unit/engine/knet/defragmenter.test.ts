@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { Defragmenter, PACKETS_AT_ONCE } from '../../../../src/engine/knet/defragmenter.js'
 import { KNET_PACKET_MAX } from '../../../../src/engine/knet/types.js'
+import { fc } from '../../../support/properties.js'
 
 interface Fragment {
   readonly number: number

@@ -3,11 +3,11 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { BulkTraffic } from '../../../../src/engine/knet/bulk-traffic.js'
 import { PACKETS_AT_ONCE } from '../../../../src/engine/knet/defragmenter.js'
 import { KnetHost } from '../../../../src/engine/knet/host.js'
 import { Prng } from '../../../../src/sim/prng.js'
+import { fc } from '../../../support/properties.js'
 
 const NUMBERS = 65_535
 

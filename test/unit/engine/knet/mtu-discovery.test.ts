@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { MtuDiscovery } from '../../../../src/engine/knet/mtu-discovery.js'
+import { fc } from '../../../support/properties.js'
 
 const exactly = (size: number) => size
 /** Probes for packets of 54 bytes and more, which are known to work. */

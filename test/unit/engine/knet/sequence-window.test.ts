@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { SequenceWindow } from '../../../../src/engine/knet/sequence-window.js'
+import { fc } from '../../../support/properties.js'
 
 /** Returns true the first time that a number is seen. */
 function take(window: SequenceWindow, number: number): boolean {

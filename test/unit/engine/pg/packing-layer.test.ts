@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { GROUP_SERVICES, GROUP_SYNC, packetContinuation, packetFragmented } from '../../../../src/base/wire/pg.js'
 import { MESSAGE_SIZE_MAX, type Packer } from '../../../../src/engine/pg/packer.js'
 import { ASSEMBLY_SIZE_MAX, type Reassembly } from '../../../../src/engine/pg/reassembly.js'
@@ -8,6 +7,7 @@ import { GroupBits } from '../../../../src/engine/pg/types.js'
 import { FakeQueue } from '../../../support/engine/fake-ring.js'
 import { grouped, packetOf, text } from '../../../support/engine/messages.js'
 import { PackingLayer } from '../../../support/engine/packing-layer.js'
+import { fc } from '../../../support/properties.js'
 
 const ORIGIN = 7
 const NOTHING = new Uint8Array(0)

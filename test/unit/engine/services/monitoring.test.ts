@@ -78,10 +78,11 @@ describe('the monitor of resources', () => {
 
   it('sees at once that a long text is no limit', () => {
     const mon = new MonService({ map, log, readings })
-    const began = performance.now()
+    const before = process.cpuUsage()
     map.set('resources.system.load_15min.max', str(`${'1'.repeat(16_383)}x`))
     // A backtracking parser would need two seconds here, longer than a ring waits for its token.
-    assert.ok(performance.now() - began < 200)
+    // The steps of a regular expression cannot be counted, but its processor time does not depend on the load.
+    assert.ok(process.cpuUsage(before).user < 200_000)
     assert.equal(mon.nextDeadline(), Number.POSITIVE_INFINITY)
   })
 

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { CsError } from '../../../../src/base/cs-errors.js'
 import { packetContinuation, packetFragmented } from '../../../../src/base/wire/pg.js'
 import { CpgIteration } from '../../../../src/engine/services/cpg/iteration.js'
@@ -14,6 +13,7 @@ import type {
 } from '../../../../src/engine/services/cpg/types.js'
 import { FakeCluster, type Packet } from '../../../support/engine/fake-ring.js'
 import { type ServiceNode, startNode } from '../../../support/engine/service-node.js'
+import { fc } from '../../../support/properties.js'
 
 const NODES = [1, 2, 3]
 

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { amfModel } from '../../../support/availability/amf-models.js'
-import { fakeCluster, settled, turn } from '../../../support/library/fake-cluster.js'
+import { fakeCluster, runUntil, settled, turn } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'
 
 const MODEL = amfModel({ group: 'saAmfSGRedundancyModel=2n', units: ['n1', 'n2'], work: ['w'] })
@@ -93,7 +93,7 @@ describe('the availability manager for programs', { timeout: 60_000 }, () => {
     const opening = clusters.map(cluster => cluster.availability({ node: 'n1', model: MODEL }))
     const agents = await settled(cpg, Promise.all(opening))
     const owner = () => settled(cpg, agents[0]!.manager()).then(({ state }) => state!.nodes.get('safAmfNode=n1')!.owner)
-    while (!lines.some(line => /waits, because process \d+ on node \d is the agent of/.test(line))) await turn(cpg)
+    await runUntil(cpg, () => lines.some(line => /waits, because process \d+ on node \d is the agent of/.test(line)))
     const first = (await owner())!.nodeId
     await settled(cpg, agents[first - 1]!.close())
     while ((await owner())?.nodeId !== 3 - first) await turn(cpg)

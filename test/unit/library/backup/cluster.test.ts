@@ -6,7 +6,6 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   type Cluster,
   type NodeDescription,
@@ -19,6 +18,7 @@ import { MapTable } from '../../../../src/library/coordination/maps/state.js'
 import { QueueTable } from '../../../../src/library/coordination/queues/state.js'
 import { ConnectedMachine, type OwnedMachine } from '../../../../src/library/coordination/state/connections.js'
 import { SERVICE_NAMES, serviceReplica } from '../../../../src/library/services/services.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 import { codeBySection } from '../../../support/tools/page-code.js'
 
@@ -58,13 +58,7 @@ async function closeAll(): Promise<void> {
   running.clear()
 }
 
-async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + WAIT_MS
-  while (!(await condition())) {
-    assert.ok(performance.now() < deadline, `no ${what}:\n${log.join('\n')}`)
-    await sleep(10)
-  }
-}
+const until = (what: string, isTrue: () => unknown) => eventually(what, isTrue, () => log.join('\n'))
 
 const examples = codeBySection('how-to/operations.md', 'js')
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { FieldReader, FieldWriter } from '../../../../src/library/codecs/fields.js'
 import { keptBytes, pooledBytes } from '../../../../src/library/codecs/pooled-bytes.js'
+import { fc } from '../../../support/properties.js'
 
 describe('fields of messages', () => {
   it('come back as they were written, whatever room there was at first', () => {

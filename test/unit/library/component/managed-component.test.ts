@@ -5,13 +5,13 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { ClusterError, managedComponent } from '../../../../src/index.js'
 import { ComponentServer } from '../../../../src/library/availability/agent/component-server.js'
 import { AmfStage, type StagedModel } from '../../../support/availability/amf-stage.js'
-import { turn } from '../../../support/library/fake-cluster.js'
+import { runUntil } from '../../../support/library/fake-cluster.js'
 import { Child } from '../../../support/processes/child.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { isAlive } from '../../../support/processes/is-alive.js'
 
 const PROGRAM = fileURLToPath(new URL('../../../support/availability/managed-program.js', import.meta.url))
@@ -78,7 +78,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     await stage.until(/u1 remove p/)
     while (!(await order('lock-instantiation')).isDone);
     await stage.until(/u1 terminate/)
-    while (isAlive(Number(pid))) await pause(5)
+    await eventually(() => !isAlive(Number(pid)))
     assert.equal(stage.agents[0]!.manager.state!.components.get(`safComp=c,${name}`)!.attempts, 0)
   })
 
@@ -89,7 +89,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     await server.listen(path)
     const env = { SA_AMF_COMPONENT_NAME: 'safComp=c,safSu=u1,safSg=g,safApp=a', COROSYNC_AMF_SOCKET: path }
     const program = new Child(process.execPath, [PROGRAM, log], { env })
-    while (!existsSync(log) || readFileSync(log).length === 0) await pause(5)
+    await eventually(() => existsSync(log) && readFileSync(log).length > 0)
     await server.close()
     assert.equal((await program.ended).signal, 'SIGKILL')
     assert.match(readFileSync(log, 'latin1'), /u1 lost/)
@@ -124,7 +124,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
   it('has to register in time', async () => {
     const stage = start(1, { component: 'saAmfCompInstantiateTimeout = 1', group: 'saAmfSGRedundancyModel=2n' })
     const reasons = () => stage.agents[0]!.manager.state?.events.flatMap(({ reason }) => reason ?? []) ?? []
-    while (reasons().length === 0) await turn(stage.cpg)
+    await runUntil(stage.cpg, () => reasons().length > 0)
     assert.match(reasons()[0]!, /^has not registered within 1 ms, by managedComponent\(\).ready\(\)/)
   })
 
@@ -137,8 +137,8 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     const pid = Number(/u1 started (\d+)/.exec(agent.stdout)?.[1])
     assert.equal(isAlive(pid), true)
     await agent.stop()
-    while (isAlive(pid)) await pause(5)
-    while (readdirSync(folder).some(name => name.startsWith('corosync-amf-'))) await pause(5)
+    await eventually(() => !isAlive(pid))
+    await eventually(() => !readdirSync(folder).some(name => name.startsWith('corosync-amf-')))
     rmSync(folder, { recursive: true })
   })
 })

@@ -6,16 +6,15 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { type Cluster, startNode } from '../../../../src/index.js'
 import { readRingChangeMs } from '../../../../src/library/core/ring-change-time.js'
 import { ckptStateOf } from '../../../../src/library/saforum/ckpt/replica.js'
 import { evtStateOf } from '../../../../src/library/saforum/evt/replica.js'
 import { msgStateOf } from '../../../../src/library/saforum/msg/replica.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 import { copyStateFiles } from '../../../support/replication/copy-files.js'
 
-const WAIT_MS = 20_000
 const HOUR_MS = 3_600_000
 const HOUR_NS = 3_600_000_000_000n
 
@@ -56,14 +55,6 @@ async function threeNodes(t: TestContext) {
   }
 }
 
-async function until(isMet: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + WAIT_MS
-  while (!(await isMet())) {
-    assert.ok(performance.now() < deadline, `not met after ${WAIT_MS} ms: ${isMet}`)
-    await pause(10)
-  }
-}
-
 describe('after a power cut of all nodes', { timeout: 60_000 }, () => {
   it('tokens rise although the clock was set back, and the first grant waits for a missing node', async t => {
     const { first, setClock, cutPower } = await threeNodes(t)
@@ -72,7 +63,7 @@ describe('after a power cut of all nodes', { timeout: 60_000 }, () => {
     assert.ok(held.fence >= beforeMicros && held.fence <= Date.now() * 1000, 'tokens follow the clock')
     setClock(HOUR_MS)
     let last = 0
-    await until(async () => {
+    await eventually(async () => {
       const lock = await first.lock('other')
       last = lock.fence
       await lock.release()
@@ -122,7 +113,7 @@ describe('after a power cut of all nodes', { timeout: 60_000 }, () => {
       ...Array.from((await evtStateOf(next).replica.sync()).retained(saChannel), ({ publisherName }) => publisherName),
       ...Array.from((await msgStateOf(next).replica.sync()).queues, ({ name }) => name),
     ]
-    await until(async () => !(await names()).includes('1 h'))
+    await eventually(async () => !(await names()).includes('1 h'))
     assert.deepEqual(await names(), ['3 h', '3 h', '3 h'])
   })
 })

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { type Cluster, type Group, type SafeGroupEvent, startNode } from '../../../../src/index.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 
 const MESSAGES = 100
@@ -14,7 +15,7 @@ before(async () => {
   // A long token timeout, so that a busy machine does not break the ring. A clean leave is still immediate.
   const config = { nodes, port, token: 10_000 }
   clusters.push(...(await Promise.all(nodes.map(({ nodeId }) => startNode({ config: { nodeId, ...config } })))))
-  while (clusters.some(cluster => cluster.members.length < 3)) await new Promise(resolve => setTimeout(resolve, 5))
+  await eventually(() => !clusters.some(cluster => cluster.members.length < 3))
   groups = await Promise.all(clusters.map(({ cpg }) => cpg.join('orders', { delivery: 'safe' })))
 })
 after(() => Promise.all(clusters.map(cluster => cluster.close())))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { UnreadEvents } from '../../../../src/library/core/unread-events.js'
+import { fc } from '../../../support/properties.js'
 
 describe('unread events', () => {
   it('come in order, and count without the largest of them', () => {

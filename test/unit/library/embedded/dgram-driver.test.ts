@@ -5,6 +5,7 @@ import { afterEach, describe, it, mock } from 'node:test'
 import { DgramDriver } from '../../../../src/library/embedded/dgram-driver.js'
 import { RingLoop } from '../../../../src/runtime/executive/loop.js'
 import { type DriverOptions, TransportError } from '../../../../src/runtime/net/driver.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 import { FakeNode, keptLog, MemoryRingId, unicastTransport } from '../../../support/runtime/fake-node.js'
 
@@ -22,14 +23,6 @@ async function driverOf(node: FakeNode, partial: Partial<DriverOptions> & Pick<D
   open.push(driver)
   await driver.open(node)
   return driver
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  const limit = performance.now() + 5000
-  while (!condition()) {
-    assert.ok(performance.now() < limit, 'waited too long')
-    await new Promise(resolve => setImmediate(resolve))
-  }
 }
 
 const addresses = ['127.0.0.1', '127.0.0.2']
@@ -69,7 +62,7 @@ describe('the node:dgram driver', () => {
       else driver.multicast(frame, 0, frame.length)
       // Send in batches that fit into an unprivileged receive buffer.
       if (i % 10 !== 9) continue
-      await until(() => {
+      await eventually(() => {
         loop.turn(0)
         return back.length === sent.length
       })
@@ -88,7 +81,7 @@ describe('the node:dgram driver', () => {
       transport: unicastTransport(1, ['127.0.0.9', '127.0.0.1'], port),
     })
     stranger.multicast(new Uint8Array(20), 0, 20)
-    await until(() => driver.stats.rejectedSource === 1)
+    await eventually(() => driver.stats.rejectedSource === 1)
     assert.ok(lines.includes('debug [TOTEM] Packet rejected from 127.0.0.9'))
   })
 
@@ -97,7 +90,7 @@ describe('the node:dgram driver', () => {
     const deadline = performance.now() + 30
     node.deadline = deadline
     await driverOf(node, { transport: unicastTransport(1, addresses, await freeUdpPort()) })
-    await until(() => node.expirations === 1)
+    await eventually(() => node.expirations === 1)
     assert.ok(node.expiredAt >= deadline, `${deadline - node.expiredAt} ms early`)
   })
 
@@ -113,12 +106,12 @@ describe('the node:dgram driver', () => {
       if (received === 1) discarded = receiver.discardInput()
     }
     for (let i = 0; i < 100; i++) sender.multicast(new Uint8Array(50), 0, 50)
-    await until(() => received + receiver.stats.discarded === 100)
+    await eventually(() => received + receiver.stats.discarded === 100)
     assert.equal(received, 1)
     assert.ok(discarded > 0)
     await new Promise(resolve => setTimeout(resolve, 20))
     sender.multicast(new Uint8Array(50), 0, 50)
-    await until(() => received === 2)
+    await eventually(() => received === 2)
   })
 
   it('does without an interface: sends fail, are counted, and nothing else happens', async () => {
@@ -126,7 +119,7 @@ describe('the node:dgram driver', () => {
     const members = [...addresses, '240.0.0.1']
     const driver = await driverOf(node, { transport: unicastTransport(1, members, await freeUdpPort()) })
     driver.unicast(3, new Uint8Array(20), 0, 20)
-    await until(() => driver.stats.sendFailures === 1)
+    await eventually(() => driver.stats.sendFailures === 1)
     assert.equal(node.interfaceChanges, 0)
   })
 

@@ -10,6 +10,7 @@ import { DgramDriver } from '../../../../src/library/embedded/dgram-driver.js'
 import { DgramSocket, growBuffer, SEND_QUEUE_MAX } from '../../../../src/library/embedded/dgram-socket.js'
 import { TransportStats } from '../../../../src/runtime/net/stats.js'
 import type { KnetTransportConfig } from '../../../../src/runtime/net/transport.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 import { FakeNode, keptLog, MemoryRingId } from '../../../support/runtime/fake-node.js'
 
@@ -25,14 +26,6 @@ const cryptoWith = (byte: number) =>
   }) as KnetTransportConfig['crypto'] & {}
 const membersAt = (...addresses: string[]) =>
   addresses.map((list, i) => ({ nodeId: i + 1, addresses: list.split(' ') }))
-
-async function until(condition: () => boolean): Promise<void> {
-  const limit = performance.now() + 20_000
-  while (!condition()) {
-    assert.ok(performance.now() < limit, `waited too long for ${condition}`)
-    await new Promise(resolve => setTimeout(resolve, 2))
-  }
-}
 
 async function open(t: TestContext, nodeId: number, port: number, more: Partial<KnetTransportConfig> = {}) {
   const { lines, log } = keptLog()
@@ -72,17 +65,17 @@ async function pair(t: TestContext, first: Partial<KnetTransportConfig> = {}, se
 describe('knet on the portable engine', () => {
   it('carries the largest packet in datagrams that macOS and BSD can send', async t => {
     const { a, b } = await pair(t)
-    await until(() => b.linksUp() === 1 && a.driver.transport.readings()[0]?.mtu === 8885)
+    await eventually(() => b.linksUp() === 1 && a.driver.transport.readings()[0]?.mtu === 8885)
     const packet = Uint8Array.from({ length: 65_536 }, (_, i) => i % 251)
     a.driver.multicast(packet, 0, packet.length)
-    await until(() => b.packets.length === 1)
+    await eventually(() => b.packets.length === 1)
     assert.deepEqual(b.packets, [packet])
     assert.deepEqual(a.driver.transport.linkStatus().ringStatus(), [{ name: '0 127.0.0.1', status: 'n3' }])
   })
 
   it('rejects a peer with another key, and says so', async t => {
     const { a, b } = await pair(t, {}, { crypto: cryptoWith(2) })
-    await until(() => a.driver.transport.refusals().length > 0 && b.driver.stats.receivedDatagrams > 5)
+    await eventually(() => a.driver.transport.refusals().length > 0 && b.driver.stats.receivedDatagrams > 5)
     assert.equal(a.driver.transport.refusals()[0]?.listedAs, 2)
     assert.match(a.lines.join('\n'), /127\.0\.0\.2.*key/)
     assert.deepEqual([a.linksUp(), b.linksUp()], [0, 0])
@@ -90,16 +83,16 @@ describe('knet on the portable engine', () => {
 
   it('reports a peer that has no address yet, and follows it to each new one', async t => {
     const { port, a, b } = await pair(t, { members: membersAt('127.0.0.1', '') }, {})
-    await until(() => a.seen.unknown.has('2 127.0.0.2'))
+    await eventually(() => a.seen.unknown.has('2 127.0.0.2'))
     assert.equal(a.driver.stats.sentDatagrams, 0)
     a.driver.setMembers(membersAt('127.0.0.1', '127.0.0.2'))
-    await until(() => a.linksUp() === 1)
+    await eventually(() => a.linksUp() === 1)
     await b.driver.close()
     const members = membersAt('127.0.0.1', '127.0.0.3')
     const moved = await open(t, 2, port, { members })
-    await until(() => a.seen.unknown.has('2 127.0.0.3'))
+    await eventually(() => a.seen.unknown.has('2 127.0.0.3'))
     a.driver.setMembers(members)
-    await until(() => a.linksUp() === 1 && moved.linksUp() === 1)
+    await eventually(() => a.linksUp() === 1 && moved.linksUp() === 1)
     a.driver.setMembers(membersAt('127.0.0.1'))
     assert.deepEqual(a.driver.transport.readings(), [])
   })
@@ -108,7 +101,7 @@ describe('knet on the portable engine', () => {
     const { port, a, b } = await pair(t, { members: membersAt('127.0.0.1') }, {})
     a.driver.sendSide('127.0.0.2', port, Uint8Array.of(...SIDE_MAGIC, 1))
     b.driver.sendSide('127.0.0.1', port, SIDE_MAGIC)
-    await until(() => a.seen.side.length + b.seen.side.length === 2)
+    await eventually(() => a.seen.side.length + b.seen.side.length === 2)
     assert.deepEqual([a.seen.side, b.seen.side], [[`8 127.0.0.2 ${port}`], [`9 127.0.0.1 ${port}`]])
   })
 
@@ -118,13 +111,13 @@ describe('knet on the portable engine', () => {
     await once(blocker.bind(port, '127.0.0.3'), 'listening')
     const members = membersAt('127.0.0.1 127.0.0.3', '127.0.0.2 127.0.0.4')
     const [a] = [await open(t, 1, port, { members }), await open(t, 2, port, { members })]
-    await until(() => a.linksUp() === 1)
+    await eventually(() => a.linksUp() === 1)
     assert.match(
       a.lines.join('\n'),
       /error .*A link stays down: cannot open 127\.0\.0\.3 port \d+ \(knet\): .*EADDRINUSE/,
     )
     blocker.close()
-    await until(() => a.linksUp() === 2)
+    await eventually(() => a.linksUp() === 2)
   })
 })
 

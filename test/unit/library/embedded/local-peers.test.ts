@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import dgram from 'node:dgram'
 import { once } from 'node:events'
 import { describe, it, type TestContext } from 'node:test'
-import { setTimeout } from 'node:timers/promises'
 import { SIDE_DATAGRAM_MAX, SIDE_MAGIC } from '../../../../src/base/wire/side-datagram.js'
 import { Cluster } from '../../../../src/library/cluster/cluster.js'
 import { ConfiguredNodes } from '../../../../src/library/core/configured-nodes.js'
@@ -13,6 +12,7 @@ import type { NodeDescription } from '../../../../src/library/embedded/node-desc
 import { WorkerConnection } from '../../../../src/library/embedded/worker-connection.js'
 import { startConfiguration } from '../../../../src/library/startup/start.js'
 import { executiveSetup } from '../../../../src/runtime/executive/setup.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 
 const KINDS = ['native udpu', 'native knet', 'dgram udpu'] as const
@@ -38,16 +38,8 @@ async function start(t: TestContext, kind: (typeof KINDS)[number], config: NodeD
   return { cluster, peers: engine.peers!, value }
 }
 
-async function until(what: string, condition: () => boolean | Promise<boolean>) {
-  const limit = performance.now() + 60_000
-  while (!(await condition())) {
-    assert.ok(performance.now() < limit, what)
-    await setTimeout(5)
-  }
-}
-
 const ringOf = (members: string, ...nodes: { cluster: Cluster }[]) =>
-  until(`a ring of ${members}`, () => nodes.every(({ cluster }) => cluster.members.join() === members))
+  eventually(`a ring of ${members}`, () => nodes.every(({ cluster }) => cluster.members.join() === members))
 
 describe('the peers of an embedded node', { concurrency: true }, () => {
   for (const kind of KINDS) {
@@ -56,14 +48,17 @@ describe('the peers of an embedded node', { concurrency: true }, () => {
       const one = await start(t, kind, { nodeId: 1, port, nodes: list(1) })
       const configured = await ConfiguredNodes.of(one.cluster)
       const expects = (votes: number) =>
-        until(`${votes} expected votes`, async () => (await one.cluster.votequorum.info()).highestExpected === votes)
+        eventually(
+          `${votes} expected votes`,
+          async () => (await one.cluster.votequorum.info()).highestExpected === votes,
+        )
 
       await one.peers.setNodes([{ nodeId: 3, address: '127.0.0.3', sharedState: false }, ...list(1, 2)])
       assert.deepEqual(one.cluster.nodes, [3, 1, 2])
       assert.equal(one.peers.addressOf(2), '127.0.0.2')
       assert.equal(await one.value('nodelist.local_node_pos'), 1)
       assert.equal(await one.value('runtime.config.totem.token'), 1650)
-      await until('the voters', () => JSON.stringify(configured.lists) === '{"nodes":[1,2,3],"voters":[1,2]}')
+      await eventually('the voters', () => JSON.stringify(configured.lists) === '{"nodes":[1,2,3],"voters":[1,2]}')
       await expects(3)
       const two = await start(t, kind, { nodeId: 2, port, nodes: list(1, 2, 3) })
       await ringOf('1,2', one, two)
@@ -93,7 +88,7 @@ describe('the peers of an embedded node', { concurrency: true }, () => {
       const heard: string[] = []
       one.peers.onDatagram((bytes, address, from) => heard.push(`${bytes.length} ${address} ${from}`))
       const exchange = (text: string) =>
-        until('a datagram', () => {
+        eventually('a datagram', () => {
           two.peers.send('127.0.0.1', port, side(text))
           return heard.includes(`${SIDE_MAGIC.length + text.length} 127.0.0.2 ${port}`)
         })

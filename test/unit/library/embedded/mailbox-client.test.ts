@@ -2,7 +2,6 @@
 // shows as a stall.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { CsError, type CsErrorCode } from '../../../../src/base/cs-errors.js'
 import {
   CPG_MAX_ATOMIC_LENGTH,
@@ -19,6 +18,7 @@ import {
   type SharedMemory,
 } from '../../../../src/runtime/executive/mailbox.js'
 import { BELLS_BYTES, mailboxBells } from '../../../../src/runtime/executive/mailbox-bell.js'
+import { fc } from '../../../support/properties.js'
 
 /** A service that accepts requests as the test decides, and records them. */
 class ScriptedService {

@@ -7,7 +7,6 @@ import { createServer } from 'node:http'
 import { type AddressInfo, connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, it, type TestContext } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { daemonHealth } from '../../../../src/daemon/status.js'
 import {
   PIPELINED_MAX,
@@ -16,6 +15,7 @@ import {
   WAITING_REQUESTS_MAX,
 } from '../../../../src/library/health/request-limits.js'
 import { NodeMonitor } from '../../../../src/runtime/observe/node-monitor.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { SNAPSHOT } from '../../../support/tools/snapshot.js'
 import { serveStatus } from '../../../support/tools/status-server.js'
 
@@ -51,7 +51,7 @@ async function serve(t: TestContext, kind: string) {
     return socket
   }
   const hasParsed = async (requests: number) => {
-    while (parsed.length < requests) await sleep(5)
+    await eventually(() => parsed.length >= requests)
   }
   return { send, parsed, hasParsed, hangUp }
 }

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { PROCESSOR_COUNT_MAX } from '../../../../src/base/wire/generation.js'
 import { SIDE_DATAGRAM_MAX, SIDE_MAGIC } from '../../../../src/base/wire/side-datagram.js'
 import { INCOMPLETE_MAX, MembershipDatagrams } from '../../../../src/library/membership/datagrams.js'
 import { givenList } from '../../../../src/library/membership/node-list.js'
+import { fc } from '../../../support/properties.js'
 
 const KEY = randomBytes(128)
 const welcome = (count: number) => {

@@ -15,6 +15,7 @@ import { restoredImage } from '../../../../src/library/replication/majority/rest
 import { writeRestoredDirectory } from '../../../../src/library/replication/storage/open.js'
 import { SERVICE_NAMES } from '../../../../src/library/services/services.js'
 import { createTestCluster } from '../../../../src/testing.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 
 async function site(t: TestContext, ids: readonly number[]) {
@@ -118,7 +119,7 @@ describe('a hold on the feature level', { timeout: 120_000, concurrency: true },
     await restored.close()
 
     const released = await start(1, undefined, 'second')
-    while (`${await levelsOf(released)}` !== `${FEATURE_LEVEL}`) await pause(10, undefined, { signal: t.signal })
+    await eventually(async () => `${await levelsOf(released)}` === `${FEATURE_LEVEL}`)
     await released.backup(backup)
     await released.close()
     const late = await start(1, 4, 'second')

@@ -20,10 +20,10 @@ import {
   startNode,
 } from '../../../../src/index.js'
 import { Child } from '../../../support/processes/child.js'
+import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 
 const LIBRARY_PROCESS = fileURLToPath(new URL('../../../support/library/library-process.js', import.meta.url))
-const WAIT_MS = 20_000
 
 const open: Cluster[] = []
 const directory = mkdtempSync(join(tmpdir(), 'corosync-ts-'))
@@ -32,7 +32,7 @@ after(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-function describeNodes(count: number, port: number, token = 400): (nodeId: number) => NodeDescription {
+function describeNodes(count: number, port: number, token = 3000): (nodeId: number) => NodeDescription {
   const nodes = Array.from({ length: count }, (_, i) => ({ nodeId: i + 1, address: `127.0.0.${i + 1}` }))
   return nodeId => ({ nodeId, nodes, port, token, totem: { token_coefficient: 0 } })
 }
@@ -43,16 +43,8 @@ async function start(options: StartOptions): Promise<Cluster> {
   return cluster
 }
 
-async function until(what: string, condition: () => boolean): Promise<void> {
-  const deadline = performance.now() + WAIT_MS
-  while (!condition()) {
-    assert.ok(performance.now() < deadline, `not within ${WAIT_MS} ms: ${what}`)
-    await new Promise(resolve => setTimeout(resolve, 5))
-  }
-}
-
 async function ringOf(clusters: readonly Cluster[]): Promise<void> {
-  await until(`a ring of ${clusters.length}`, () => clusters.every(c => c.members.length === clusters.length))
+  await eventually(`a ring of ${clusters.length}`, () => clusters.every(c => c.members.length === clusters.length))
 }
 
 /** The reason for the first departure of a member. */
@@ -134,7 +126,7 @@ for (const [engines, encryption] of COMBINATIONS) {
 
       await two.close()
       assert.equal(await firstLoss(groups[0]!), 'procdown')
-      await until('node 2 is off the ring', () => one.members.length === 1)
+      await eventually('node 2 is off the ring', () => one.members.length === 1)
       await one.close()
     })
   })
@@ -293,15 +285,6 @@ describe('a node in a program', () => {
   })
 
   for (const engine of ['native', 'dgram'] as const) {
-    it(`fails to start, with the reason, when its address is not there (${engine})`, async () => {
-      const nodes = [{ nodeId: 1, address: '192.0.2.1' }]
-      await assert.rejects(startNode({ config: { nodeId: 1, nodes }, engine }), (error: unknown) => {
-        assert.ok(error instanceof EngineError)
-        assert.match(error.message, /192\.0\.2\.1/)
-        return true
-      })
-    })
-
     it(`fails to start, with the reason, when it cannot keep its ring id (${engine})`, async () => {
       const describeNode = describeNodes(1, await freeUdpPort())
       const stateDir = join(directory, 'nowhere')
@@ -314,11 +297,11 @@ describe('a node in a program', () => {
 })
 
 describe('a program that ends', () => {
-  /** Longer than `until` waits, so a node that disappears in that time has left cleanly, not timed out. */
+  /** Longer than `eventually` waits, so a node that disappears in that time has left cleanly, not timed out. */
   const TOKEN_MS = 1.5 * WAIT_MS
 
-  async function other(how: string, engine = 'native') {
-    const describeNode = describeNodes(2, await freeUdpPort(), TOKEN_MS)
+  async function other(how: string, engine = 'native', tokenMs = TOKEN_MS) {
+    const describeNode = describeNodes(2, await freeUdpPort(), tokenMs)
     const one = await start({ config: describeNode(1) })
     const group = await one.cpg.join('g')
     const child = new Child(process.execPath, [LIBRARY_PROCESS, JSON.stringify(describeNode(2)), engine, how])
@@ -335,7 +318,7 @@ describe('a program that ends', () => {
         await child.until(/on the ring/)
         const ended = await child.ended
         assert.equal(ended.code, code)
-        await until('node 2 is off the ring', () => one.members.length === 1)
+        await eventually('node 2 is off the ring', () => one.members.length === 1)
       } finally {
         await child.stop()
         await one.close()
@@ -355,7 +338,7 @@ describe('a program that ends', () => {
         child.kill(signal)
         const { code, signal: ended } = await child.ended
         assert.equal(ended ?? code, expected)
-        await until('node 2 is off the ring', () => one.members.length === 1)
+        await eventually('node 2 is off the ring', () => one.members.length === 1)
       } finally {
         await child.stop()
         await one.close()
@@ -391,14 +374,14 @@ describe('a program that ends', () => {
   }
 
   it('or rather works hard for longer than the token may take does not leave the ring', async () => {
-    const { one, child } = await other('busy')
+    const { one, child } = await other('busy', 'native', 2000)
     try {
       const rings: number[] = []
       one.on('ring', ({ members }) => rings.push(members.length))
       const ended = await child.ended
       assert.equal(ended.code, 0, child.stderr)
       assert.match(child.stdout, /awake, ring of 2\nthen ring of 2/)
-      await until('node 2 is off the ring', () => one.members.length === 1)
+      await eventually('node 2 is off the ring', () => one.members.length === 1)
       // The other node joined, stayed through the three seconds, and left.
       assert.equal(rings.indexOf(1), rings.length - 1, rings.join())
     } finally {
@@ -412,7 +395,7 @@ describe('what a node has opened', () => {
   const descriptors = () => readdirSync('/proc/self/fd').length
   const skip = process.platform === 'linux' ? false : 'counts descriptors in /proc'
 
-  it('is closed when it does not start', { skip }, async () => {
+  it('is closed when it does not start, and the error names the cause', { skip }, async () => {
     const port = await freeUdpPort()
     const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
     const failing = (['native', 'dgram'] as const).flatMap((engine): StartOptions[] => [
@@ -424,7 +407,13 @@ describe('what a node has opened', () => {
         record: join(directory, `unstarted-${engine}`),
       },
     ])
-    const failAll = () => Promise.all(failing.map(options => assert.rejects(startNode(options), EngineError)))
+    const fail = (options: StartOptions) =>
+      assert.rejects(startNode(options), (error: unknown) => {
+        assert.ok(error instanceof EngineError)
+        assert.match(error.message, options.stateDir === undefined ? /192\.0\.2\.1/ : /nowhere/)
+        return true
+      })
+    const failAll = () => Promise.all(failing.map(fail))
     // The first time also opens what the process keeps.
     await failAll()
     const before = descriptors()

@@ -16,6 +16,7 @@ import {
 } from '../../../../src/library/supervision/recovery.js'
 import { type SuperviseOptions, supervise, superviseAs } from '../../../../src/library/supervision/supervise.js'
 import { Child } from '../../../support/processes/child.js'
+import { WAIT_MS } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 
 const program = (name: string) => fileURLToPath(new URL(`../../../support/saforum/${name}.js`, import.meta.url))
@@ -398,11 +399,13 @@ describe('a supervised process', TOGETHER, () => {
     const supervisor = run('supervisor-process', 'rest')
     await supervisor.until(/resting/)
     const pid = Number(/pid (\d+)/.exec(supervisor.stdout)?.[1])
-    const late = setTimeout(() => process.kill(pid, 'SIGKILL'), 10_000)
+    let wasKilled = false
+    const late = setTimeout(() => (wasKilled = process.kill(pid, 'SIGKILL')), WAIT_MS)
     supervisor.kill('SIGKILL')
     // Both write to the same pipe, which closes when both have exited.
-    assert.ok((await supervisor.ended).afterMs < 10_000)
+    await supervisor.ended
     clearTimeout(late)
+    assert.equal(wasKilled, false)
   })
 
   it('can finish and close when its supervisor has ended', async () => {

@@ -15,6 +15,7 @@ import { SealQueue, WAKE_BATCHES } from '../../../../src/runtime/crypto/seal-que
 import { SealThread, usesSealThread } from '../../../../src/runtime/crypto/seal-thread.js'
 import { createSecurity1x } from '../../../../src/runtime/crypto/security-1x.js'
 import { createSecurity2x } from '../../../../src/runtime/crypto/security-2x.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { keptLog } from '../../../support/runtime/fake-node.js'
 
 const KNET = { wire: '3', model: 'nss', cipher: 'aes256', hash: 'sha256', key: new Uint8Array(128).fill(1) } as const
@@ -141,7 +142,7 @@ describe('the encryption thread', () => {
     const { lines, log } = keptLog()
     const thread = new SealThread({ ...KNET, hash: 'md0' }, knet, traffic.sink, log)
     traffic.send(thread.queue, 20, 1400)
-    while (lines.length < 2) await setTimeout(5)
+    await eventually(() => lines.length >= 2)
     assert.match(lines[1]!, /^warning .*encryption thread failed.*md0/)
     traffic.send(thread.queue, 20, 1400)
     thread.close()

@@ -1,12 +1,14 @@
 // The executive's thread, and the main thread's handle to it.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { native } from '../../../../src/base/sys/native.js'
 import { DEFAULT_TOTEM_PARAMETERS } from '../../../../src/engine/totem/parameters.js'
 import { ExecutiveThread } from '../../../../src/runtime/executive/handle.js'
 import type { ExecutiveSetup } from '../../../../src/runtime/executive/setup.js'
 import type { ExecutiveEnd, ExecutiveHandle } from '../../../../src/runtime/executive/types.js'
 import type { LogRecord } from '../../../../src/runtime/log/record.js'
 import { levelRank } from '../../../../src/runtime/log/settings.js'
+import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 import { unicastTransport } from '../../../support/runtime/fake-node.js'
 
@@ -49,8 +51,7 @@ describe('an executive', () => {
     await synchronized
     const beat = Atomics.load(executive.heartbeat, 0)
     assert.ok(beat > 0)
-    await new Promise(resolve => setTimeout(resolve, 600))
-    assert.ok(Atomics.load(executive.heartbeat, 0) > beat)
+    await eventually(() => Atomics.load(executive.heartbeat, 0) > beat)
     executive.leave()
     executive.leave()
     assert.deepEqual(await ended, { kind: 'left', reason: undefined })
@@ -59,13 +60,17 @@ describe('an executive', () => {
     executive.leave()
   })
 
-  it('stops within a moment while the main thread waits, blocking', async () => {
+  it('is woken and stops while the main thread waits, blocking', async t => {
     const { executive, synchronized, ended } = await run()
     await synchronized
-    const began = performance.now()
-    assert.equal(executive.stopNow(500), true)
-    // The loop waits for up to 250 ms, so a faster exit shows that it was woken.
-    assert.ok(performance.now() - began < 200)
+    const wakeUps = t.mock.method(native(), 'write')
+    const { wait } = Atomics
+    const waits = t.mock.method(Atomics, 'wait', (...args: Parameters<typeof wait>) => {
+      assert.equal(wakeUps.mock.callCount(), 1)
+      return wait(...args)
+    })
+    assert.equal(executive.stopNow(WAIT_MS), true)
+    assert.equal(waits.mock.callCount(), 1)
     assert.equal((await ended).kind, 'left')
   })
 

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { LiveMap } from '../../../../src/engine/services/cmap/live-map.js'
 import type { TotemEvent } from '../../../../src/engine/totem/events.js'
 import type { MtuProbe } from '../../../../src/runtime/executive/mtu-echo.js'
 import { MEASURE_AGAIN_MS, MtuWatch, type MtuWatchOptions } from '../../../../src/runtime/executive/mtu-watch.js'
+import { fc } from '../../../support/properties.js'
 
 const RING = { nodeId: 1, seq: 8 }
 const STEP_MS = 50
@@ -100,7 +100,7 @@ describe('a network that drops large packets', () => {
         scene.stall(60_000)
         assert.deepEqual(scene.watch.report().paths, [{ nodeId: 2, address: '10.0.0.2', mtu }])
       }),
-      { numRuns: 40, seed: 1 },
+      { numRuns: 40 },
     )
   })
 

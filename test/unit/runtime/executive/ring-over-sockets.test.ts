@@ -11,6 +11,7 @@ import { DEFAULT_TOTEM_PARAMETERS } from '../../../../src/engine/totem/parameter
 import { DgramDriver } from '../../../../src/library/embedded/dgram-driver.js'
 import { RingLoop } from '../../../../src/runtime/executive/loop.js'
 import type { DriverOptions } from '../../../../src/runtime/net/driver.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 import { MemoryRingId, unicastTransport } from '../../../support/runtime/fake-node.js'
 
@@ -53,17 +54,10 @@ describe('three nodes on two kinds of driver', () => {
     })
     for (const turn of running) turn()
     await driver.open(nodes[2]!)
-    const limit = performance.now() + 20_000
-    const until = async (what: string, condition: () => boolean) => {
-      while (!condition()) {
-        assert.ok(performance.now() < limit, `waited too long for ${what}`)
-        await new Promise(resolve => setTimeout(resolve, 5))
-      }
-    }
     try {
       const whole = () =>
         nodes.every(node => node.membership.synchronised && node.membership.members.join() === '1,2,3')
-      await until('the ring', whole)
+      await eventually('the ring', whole)
 
       const group = new TextEncoder().encode('order')
       const delivered = nodes.map(() => [] as string[])
@@ -78,12 +72,12 @@ describe('three nodes on two kinds of driver', () => {
       )
       for (const connection of connections) assert.equal(connection.join(group, 1, 0), CsError.OK)
       driver.wake()
-      await until('the group', () => connections.every(connection => connection.membership().length === 3))
+      await eventually('the group', () => connections.every(connection => connection.membership().length === 3))
 
       const each = 200
       const sent = [0, 0, 0]
       const sizes = [20, 1400, 5000, 60_000]
-      await until('everything to be sent', () => {
+      await eventually('everything to be sent', () => {
         connections.forEach((connection, i) => {
           while (sent[i]! < each) {
             const size = sizes[sent[i]! % sizes.length]!
@@ -96,7 +90,7 @@ describe('three nodes on two kinds of driver', () => {
         driver.wake()
         return sent.every(count => count === each)
       })
-      await until('everything to arrive', () => delivered.every(list => list.length === 3 * each))
+      await eventually('everything to arrive', () => delivered.every(list => list.length === 3 * each))
       assert.deepEqual(delivered[1], delivered[0])
       assert.deepEqual(delivered[2], delivered[0])
       for (const nodeId of [1, 2, 3]) {
@@ -109,7 +103,7 @@ describe('three nodes on two kinds of driver', () => {
 
       driver.leave()
       await driver.close()
-      await until('the rest of the ring', () =>
+      await eventually('the rest of the ring', () =>
         nodes.slice(0, 2).every(node => node.membership.synchronised && node.membership.members.join() === '1,2'),
       )
     } finally {

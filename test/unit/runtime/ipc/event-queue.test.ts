@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { EventQueue } from '../../../../src/runtime/ipc/event-queue.js'
+import { fc } from '../../../support/properties.js'
 
 function bytes(length: number, seed: number): Uint8Array {
   return Uint8Array.from({ length }, (_, i) => i + seed)

@@ -8,6 +8,7 @@ import { after, afterEach, before, beforeEach, describe, it } from 'node:test'
 import { DISCONNECT_ID, RingHeader } from '../../../../src/base/wire/ipc-transport.js'
 import { HANDSHAKES_MAX } from '../../../../src/runtime/ipc/handshake.js'
 import { MAX_IPC_MESSAGE_BYTES } from '../../../../src/runtime/ipc/server.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { EchoProcess } from '../../../support/runtime/ipc-echo-process.js'
 import {
   abstractName,
@@ -125,13 +126,10 @@ describe('the IPC server', () => {
   afterEach(async () => {
     for (const client of clients.splice(0)) client.close()
     await isWell()
-    const deadline = performance.now() + 5000
-    for (;;) {
+    await eventually("only the listener's descriptor to remain", async () => {
       const { active, descriptors } = await server.report()
-      // Only the listener's descriptor remains.
-      if (active === 0 && descriptors === 1) break
-      assert.ok(performance.now() < deadline, `${active} connections and ${descriptors} descriptors stay`)
-    }
+      return active === 0 && descriptors === 1
+    })
     assert.deepEqual(readdirSync(directory), [])
   })
 
@@ -231,7 +229,7 @@ describe('the IPC server', () => {
       it(`messages of ${wish} bytes`, async () => {
         const raw = await stream()
         assert.equal((await raw.handshake(wish)).error, -EINVAL)
-        await raw.until(() => raw.closed, 'end')
+        await eventually('end', () => raw.closed)
       })
     }
 
@@ -241,7 +239,7 @@ describe('the IPC server', () => {
       for (const words of [connectionRequest(1 << 20).subarray(0, 23), other]) {
         const raw = await stream()
         raw.socket.write(words)
-        await raw.until(() => raw.closed, 'end')
+        await eventually('end', () => raw.closed)
         assert.equal(raw.received, 0)
       }
     })
@@ -270,7 +268,7 @@ describe('the IPC server', () => {
     }
     assert.ok(silent.every(raw => !raw.closed))
     await isWell()
-    await silent[0]!.until(() => silent[0]!.closed, 'end of the oldest')
+    await eventually('end of the oldest', () => silent[0]!.closed)
     assert.ok(silent.slice(1).every(raw => !raw.closed))
   })
 
@@ -284,8 +282,7 @@ describe('the IPC server', () => {
     renameSync(own, moved)
     symlinkSync(others, own)
     client.close()
-    const deadline = performance.now() + 5000
-    while ((await server.report()).active > 0) assert.ok(performance.now() < deadline)
+    await eventually(async () => (await server.report()).active === 0)
     assert.equal(readdirSync(others).length, 6)
     assert.equal(readdirSync(directory).includes(basename(own)), true)
     for (const path of [own, others, moved]) rmSync(path, { recursive: true, force: true })

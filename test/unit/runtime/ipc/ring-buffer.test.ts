@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Worker } from 'node:worker_threads'
-import fc from 'fast-check'
 import { MIN_RING_BYTES, RingReader, RingWriter, ringBytes } from '../../../../src/runtime/ipc/ring-buffer.js'
+import { fc } from '../../../support/properties.js'
 
 const MAX_MESSAGE = 1 << 20
 

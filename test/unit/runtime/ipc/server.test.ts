@@ -15,6 +15,7 @@ import { EventQueue } from '../../../../src/runtime/ipc/event-queue.js'
 import { HANDSHAKE_TIMEOUT_MS } from '../../../../src/runtime/ipc/handshake.js'
 import { IpcServer, type IpcServerOptions } from '../../../../src/runtime/ipc/server.js'
 import type { IpcConnection, IpcOwner, IpcRate } from '../../../../src/runtime/ipc/types.js'
+import { eventually } from '../../../support/processes/eventually.js'
 import { ServerLoop } from '../../../support/runtime/ipc-loop.js'
 import { abstractName, RawClient, RawStream } from '../../../support/runtime/ipc-raw-client.js'
 
@@ -116,12 +117,11 @@ describe('the IPC server', () => {
 
   /** Turns until the server has seen what was done to its sockets. */
   async function until(condition: () => boolean): Promise<void> {
-    const deadline = performance.now() + 5000
-    while (!condition()) {
-      assert.ok(performance.now() < deadline, owner.told.slice(-10).join('\n'))
-      turn()
-      await new Promise(resolve => setImmediate(resolve))
+    const isMet = () => {
+      if (!condition()) turn()
+      return condition()
     }
+    await eventually(`${condition}`, isMet, () => owner.told.slice(-10).join('\n'))
   }
 
   beforeEach(() => {
@@ -177,7 +177,7 @@ describe('the IPC server', () => {
       turn()
       assert.equal(loop.size, 1)
       assert.equal(server.nextDeadline(), Number.POSITIVE_INFINITY)
-      await raw.until(() => raw.closed, 'end')
+      await eventually('end', () => raw.closed)
     })
   })
 
@@ -584,7 +584,7 @@ describe('the IPC server', () => {
       const raw = await stream()
       await until(() => log.length > 0)
       assert.match(log.join(), /error Cannot accept new client connections: accept: /)
-      await raw.until(() => raw.closed, 'end')
+      await eventually('end', () => raw.closed)
       now = server.nextDeadline()
       turn()
       assert.ok(server.nextDeadline() > now, 'still nothing can be watched')
@@ -676,7 +676,7 @@ describe('the IPC server', () => {
       assert.deepEqual(owner.told.slice(-1), ['disconnected 1'])
       assert.equal(existsSync(dirname(client.handshake.request)), false)
       await client.untilClosed()
-      await raw.until(() => raw.closed, 'end')
+      await eventually('end', () => raw.closed)
       await assert.rejects(RawStream.connect(abstractName(service)), { code: 'ECONNREFUSED' })
     })
 

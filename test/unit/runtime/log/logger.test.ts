@@ -197,12 +197,15 @@ describe("the system's log", () => {
     assert.equal(state.got[0], '3')
   })
 
-  it('that never reads does not keep the process from its end', () => {
+  it('that never reads does not keep the process from its end', t => {
     const { syslog } = receiver(0)
     syslog.write('a')
-    const began = performance.now()
+    const wait = t.mock.method(Atomics, 'wait', () => 'timed-out')
     syslog.close()
-    assert.ok(performance.now() - began < 2000)
+    assert.equal(
+      wait.mock.calls.reduce((ms, call) => ms + Number(call.arguments[3]), 0),
+      200,
+    )
   })
 })
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import net from 'node:net'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { formatIp, isLinkLocal, parseIp, sameNetwork } from '../../../../src/engine/config/ip.js'
+import { fc } from '../../../support/properties.js'
 
 function bytes(text: string): string | undefined {
   const parsed = parseIp(text)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { RUN_BYTES_MAX, RUN_SEGMENTS_MAX, SegmentationMemory, SendRuns } from '../../../../src/runtime/net/send-runs.js'
+import { fc } from '../../../support/properties.js'
 
 function runsOf(sizes: readonly number[], bytes = 1 << 20): SendRuns {
   const runs = new SendRuns(new Uint8Array(bytes), 4096)

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { type ProposalFacts, proposalLines, proposeTimers } from '../../../../src/runtime/observe/propose-timers.js'
 import { configured } from '../../../support/engine/config-host.js'
+import { fc } from '../../../support/properties.js'
 
 type Numbers = Readonly<Record<string, number>>
 
@@ -154,7 +154,7 @@ describe('proposed timers', () => {
       }
       assert.deepEqual(propose({ ...site, totem: { ...site.totem, ...settings.totem } }).warnings, [])
     }
-    fc.assert(fc.property(sites, check), { numRuns: 200, seed: 1 })
+    fc.assert(fc.property(sites, check), { numRuns: 200 })
   })
 })
 

@@ -2,13 +2,13 @@
 // daemon.
 import assert from 'node:assert/strict'
 import { beforeEach, describe, it } from 'node:test'
-import fc from 'fast-check'
 import { CsError } from '../../../../../src/base/cs-errors.js'
 import { CMAP_GET_ROOM_MAX, CmapLibrary } from '../../../../../src/engine/services/cmap/library.js'
 import { CMAP_HANDLES_MAX, PROGRAM_KEYS_MAX } from '../../../../../src/engine/services/cmap/limits.js'
 import { LiveMap } from '../../../../../src/engine/services/cmap/live-map.js'
 import { ProgramLiveMap } from '../../../../../src/engine/services/cmap/program-map.js'
 import { ascii, CmapClient, TRACK, TYPE, u32 } from '../../../../support/engine/cmap-client.js'
+import { fc } from '../../../../support/properties.js'
 
 const { OK, INVALID_PARAM, BAD_HANDLE, BUSY, ACCESS, NOT_EXIST, NAME_TOO_LONG, NO_SECTIONS, NO_RESOURCES } = CsError
 const ALL = TRACK.ADD | TRACK.DELETE | TRACK.MODIFY

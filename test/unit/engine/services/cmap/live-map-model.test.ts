@@ -2,7 +2,6 @@
 // results, the same keys in the same order, and tell the same trackers of the same changes in the same order.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { CsError } from '../../../../../src/base/cs-errors.js'
 import type { MapValue } from '../../../../../src/engine/config/map.js'
 import {
@@ -11,6 +10,7 @@ import {
   MapEvent,
   type MapTracker,
 } from '../../../../../src/engine/services/cmap/live-map.js'
+import { fc } from '../../../../support/properties.js'
 
 const INTEGERS: Readonly<Record<string, readonly [bits: number, signed: boolean]>> = {
   i8: [8, true],

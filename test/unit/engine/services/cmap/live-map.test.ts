@@ -111,10 +111,17 @@ describe('trackers of a map', () => {
     const programs = Array.from({ length: 4 }, () =>
       Array.from({ length: 4096 }, () => map.track('runtime.', () => told++, { prefix: true })),
     )
-    const began = performance.now()
     map.set('runtime.x', u32(1))
+    let passes = 0
+    const other = map.track('other', () => {})
+    Object.defineProperty(other, 'gone', {
+      get() {
+        passes++
+        return false
+      },
+    })
     for (const trackers of programs) map.untrack(...trackers)
-    assert.ok(performance.now() - began < 500)
+    assert.equal(passes, programs.length, 'one pass over the trackers for each client')
     map.set('runtime.x', u32(2))
     assert.equal(told, 16_384)
   })

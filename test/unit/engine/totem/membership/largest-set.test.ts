@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { neighboursOf } from '../../../../../src/engine/totem/failure-detection/neighbours.js'
 import { largestSet } from '../../../../../src/engine/totem/membership/largest-set.js'
+import { fc } from '../../../../support/properties.js'
 
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1)
 

@@ -9,7 +9,7 @@ import { AmfAgent } from '../../../../../src/library/availability/agent/agent.js
 import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
 import { keepReplica } from '../../../../../src/library/services/services.js'
 import { amfModel } from '../../../../support/availability/amf-models.js'
-import { fakeCluster, turn } from '../../../../support/library/fake-cluster.js'
+import { fakeCluster, runUntil } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-amf-'))
@@ -49,7 +49,7 @@ describe('the availability manager on three nodes', { timeout: 60_000 }, () => {
     cpg.reconfigure([[1, 2, 3]])
     const units = ['u1', 'u2', 'u3']
     const until = async (expected: readonly string[]) => {
-      while (running(units).join() !== expected.join()) await turn(cpg)
+      await runUntil(cpg, () => running(units).join() === expected.join())
     }
     const model = amfModel({
       group: 'saAmfSGRedundancyModel=2n',
@@ -75,14 +75,14 @@ describe('the availability manager on three nodes', { timeout: 60_000 }, () => {
 
     cpg.reconfigure([[1, 2, 3]])
     const { nodes } = agents[1]!.manager.state!
-    while (![...nodes.values()].every(node => node.owner !== undefined)) await turn(cpg)
+    await runUntil(cpg, () => [...nodes.values()].every(node => node.owner !== undefined))
     assert.deepEqual(running(units), ['u2 1'])
 
     // Without a majority, no decisions are made, and all components stop.
     cpg.reconfigure([[1], [2], [3]])
     await until([])
     cpg.reconfigure([[1, 2, 3]])
-    while (running(units).length !== 1) await turn(cpg)
+    await runUntil(cpg, () => running(units).length === 1)
     await Promise.all(clusters.map(cluster => cluster.close()))
     await until([])
   })

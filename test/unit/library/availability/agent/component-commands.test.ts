@@ -5,12 +5,12 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, afterEach, describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import type { Component } from '../../../../../src/engine/config/amf/model.js'
 import { StartedByCommand } from '../../../../../src/library/availability/agent/component-commands.js'
 import { MonitoredProgram } from '../../../../../src/library/availability/agent/component-monitor.js'
 import { LocalProgram } from '../../../../../src/library/availability/agent/local-program.js'
 import { amfModel } from '../../../../support/availability/amf-models.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../support/processes/is-alive.js'
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'amf-commands-'))
@@ -41,7 +41,7 @@ function componentWith(commands: Readonly<Record<string, string>>, others = ''):
 
 async function read(name: string): Promise<string> {
   const file = join(FOLDER, name)
-  while (!existsSync(file) || !readFileSync(file, 'latin1').endsWith('\n')) await pause(5)
+  await eventually(() => existsSync(file) && readFileSync(file, 'latin1').endsWith('\n'))
   return readFileSync(file, 'latin1').trim()
 }
 
@@ -82,14 +82,14 @@ describe('a component that knows nothing of the manager', { timeout: 60_000 }, (
 
   it('has failed when that program ends by itself', async () => {
     await local(componentWith({ Instantiate: 'sleep 0.3; exit 3' })).instantiate([])
-    while (ends.length === 0) await pause(5)
+    await eventually(() => ends.length > 0)
     assert.match(ends.join('\n'), /^'\S+script\d+': exit code 3$/)
   })
 
   it('has failed when that program exits with an error, even if it has left a child', async () => {
     const program = local(componentWith({ Instantiate: 'sleep 1000 & exit 1' }))
     await program.instantiate([]).catch(({ message }) => ends.push(message))
-    while (ends.length === 0) await pause(5)
+    await eventually(() => ends.length > 0)
     assert.match(ends.join('\n'), /^'\S+script\d+': exit code 1$/)
   })
 
@@ -105,7 +105,7 @@ describe('a component that knows nothing of the manager', { timeout: 60_000 }, (
     for (const name of ['plain', 'last']) {
       await start(name)
       process.kill(Number(await read(name)), 'SIGKILL')
-      while (!ends.includes(name)) await pause(5)
+      await eventually(() => ends.includes(name))
     }
     assert.deepEqual(ends, ['plain', 'last'])
   })
@@ -127,7 +127,7 @@ describe('a component that knows nothing of the manager', { timeout: 60_000 }, (
     const program = local(componentWith({ Instantiate: 'sleep 1000 & echo $! > lost', Terminate: 'exit 0' }))
     await program.instantiate([])
     process.kill(Number(await read('lost')), 'SIGKILL')
-    while (ends.length === 0) await pause(5)
+    await eventually(() => ends.length > 0)
     assert.match(ends.join('\n'), /^'\S+script\d+': exit code 0$/)
   })
 
@@ -170,7 +170,7 @@ describe('a monitor of a component', { timeout: 60_000 }, () => {
     assert.deepEqual(failures, [])
     await program.instantiate([])
     writeFileSync(join(FOLDER, 'sick'), '')
-    while (failures.length === 0) await pause(5)
+    await eventually(() => failures.length > 0)
     assert.match(failures.join('\n'), /^'\S+script\d+': exit code 7$/)
     await program.cleanUp()
   })

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { afterEach, describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { HealthWatch } from '../../../../../src/library/availability/agent/component-health.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 
 describe('a health check', { timeout: 30_000 }, () => {
   const failures: string[] = []
@@ -22,13 +23,13 @@ describe('a health check', { timeout: 30_000 }, () => {
     start(5, async () => {
       asked++
     })
-    while (asked < 3) await pause(5)
+    await eventually(() => asked >= 3)
     assert.deepEqual(failures, [])
   })
 
   it('tells each failure', async () => {
     start(5, () => Promise.reject(new Error('the disk is full')))
-    while (failures.length < 2) await pause(5)
+    await eventually(() => failures.length >= 2)
     assert.equal(failures[0], 'the disk is full')
   })
 
@@ -36,7 +37,7 @@ describe('a health check', { timeout: 30_000 }, () => {
     const { confirm } = start(40)
     confirm?.(false)
     assert.deepEqual(failures, ['says that it is not healthy'])
-    while (failures.length < 2) await pause(5)
+    await eventually(() => failures.length >= 2)
     assert.equal(failures[1], 'has not confirmed its health within 40 ms')
   })
 
@@ -54,7 +55,7 @@ describe('a health check', { timeout: 30_000 }, () => {
     let settle = (_: Error) => {}
     const watch = start(5, () => new Promise((_, reject) => (settle = reject)))
     const idle = settle
-    while (settle === idle) await pause(5)
+    await eventually(() => settle !== idle)
     watch.stop()
     settle(new Error('too late'))
     await pause(1)

@@ -8,6 +8,7 @@ import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Fencer } from '../../../../../src/library/availability/agent/fencer.js'
 import { ManagerSide } from '../../../../support/availability/manager-side.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 
 describe('an agent that may fence', { timeout: 60_000 }, () => {
   it('spares a node that is still in the ring, and gives the parameters on standard input', async t => {
@@ -30,7 +31,7 @@ describe('an agent that may fence', { timeout: 60_000 }, () => {
     assert.equal(submit.mock.callCount(), 0)
     members = [2]
     fencer.review()
-    while (side.obey().length === 0) await pause(5)
+    await eventually(() => side.obey().length > 0)
     assert.equal(readFileSync(join(folder, 'input'), 'latin1'), 'action=reboot\nnodename=n1\nplug=n1\npassword=a b\n')
   })
 })

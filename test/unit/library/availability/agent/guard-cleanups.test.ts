@@ -6,13 +6,13 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { ComponentCleanups } from '../../../../../src/library/availability/agent/component-cleanups.js'
 import { GuardCleanups } from '../../../../../src/library/availability/agent/guard-cleanups.js'
 import type { Cleanup } from '../../../../../src/library/availability/agent/guard-messages.js'
 import { killGroups, spawnGroup } from '../../../../../src/library/availability/agent/guard-processes.js'
 import { openRunFolder, readLeftovers } from '../../../../../src/library/availability/agent/run-records.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../support/processes/is-alive.js'
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-cleanups-'))
@@ -77,7 +77,7 @@ describe('the cleanups of a guard', { timeout: 60_000 }, () => {
     cleanups.keep('c', cleanup)
     const { ended } = cleanups.spawn('c', cleanup.command!)
     const cleaning = cleanups.run('c', false)
-    while (!existsSync(join(FOLDER, 'begun'))) await pause(5)
+    await eventually(() => existsSync(join(FOLDER, 'begun')))
     writeFileSync(join(FOLDER, 'go'), '')
     assert.deepEqual([await cleaning, await ended], [undefined, 0])
     assert.equal(readFileSync(join(FOLDER, 'begun'), 'latin1'), '\n')
@@ -88,7 +88,7 @@ describe('the cleanups of a guard', { timeout: 60_000 }, () => {
     const command = shell(`! grep -qs '^State:.[RSD]' /proc/${pid}/status || { touch hung; sleep 1000; }`)
     const timers = t.mock.method(globalThis, 'setTimeout')
     const cleaning = run(stopWith('', { command }), [pid])
-    while (!existsSync(join(FOLDER, 'hung'))) await pause(5)
+    await eventually(() => existsSync(join(FOLDER, 'hung')))
     const timeOut = timers.mock.calls.find(call => call.arguments[1] === command.timeoutMs)!.arguments[0] as () => void
     timeOut()
     assert.equal(await cleaning, undefined)

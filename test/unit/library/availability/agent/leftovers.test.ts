@@ -5,10 +5,10 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { cleanUpLeftovers } from '../../../../../src/library/availability/agent/leftovers.js'
 import { readProcess } from '../../../../../src/library/availability/agent/process-table.js'
 import { Child } from '../../../../support/processes/child.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 
 const RECORDS = new URL('../../../../../src/library/availability/agent/run-records.js', import.meta.url)
 
@@ -29,9 +29,9 @@ describe('the leftovers of an agent', { timeout: 60_000 }, () => {
       rmSync(folder, { recursive: true })
     })
     await guard.until(/\d+\n/)
-    while (!readProcess(Number(guard.stdout))?.isStopped) await pause(5)
+    await eventually(() => readProcess(Number(guard.stdout))?.isStopped)
     await cleanUpLeftovers({ engine: 'daemon' } as never, () => {})
-    while (readdirSync(run).length > 0) await pause(5)
+    await eventually(() => readdirSync(run).length === 0)
     assert.deepEqual([(await guard.ended).signal, existsSync(address)], ['SIGKILL', false])
   })
 })

@@ -6,9 +6,9 @@ import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../../../support/processes/child.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../../support/processes/free-port.js'
 
 const NODE = fileURLToPath(new URL('../../../../support/availability/availability-process.js', import.meta.url))
@@ -83,11 +83,13 @@ function running(): readonly number[] {
 }
 
 async function until(isDone: (units: readonly number[]) => boolean): Promise<readonly number[]> {
-  for (let units = running(); ; units = running()) {
+  let units: readonly number[] = []
+  await eventually(`${isDone}`, () => {
+    units = running()
     assert.equal(existsSync(BOTH) ? readFileSync(BOTH, 'latin1') : '', '')
-    if (isDone(units)) return units
-    await pause(10)
-  }
+    return isDone(units)
+  })
+  return units
 }
 
 describe('applications on nodes that are lost', { timeout: 120_000 }, () => {

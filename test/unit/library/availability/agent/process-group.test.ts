@@ -5,10 +5,10 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { ProcessGroup } from '../../../../../src/library/availability/agent/process-group.js'
 import { Child } from '../../../../support/processes/child.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../support/processes/is-alive.js'
 
 const OWNER = fileURLToPath(new URL('../../../../support/availability/process-group-process.js', import.meta.url))
@@ -21,7 +21,7 @@ function start(script: string): ProcessGroup {
 /** Waits for a script to write a process id to that file. */
 async function pidIn(name: string): Promise<number> {
   const file = join(FOLDER, name)
-  while (!existsSync(file) || !readFileSync(file, 'latin1').endsWith('\n')) await pause(5)
+  await eventually(() => existsSync(file) && readFileSync(file, 'latin1').endsWith('\n'))
   return Number(readFileSync(file, 'latin1'))
 }
 
@@ -58,6 +58,6 @@ describe('a process group', { timeout: 60_000 }, () => {
     const left = await pidIn('left')
     owner.kill('SIGKILL')
     await owner.ended
-    while (isAlive(left)) await pause(5)
+    await eventually(() => !isAlive(left))
   })
 })

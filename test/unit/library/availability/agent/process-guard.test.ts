@@ -8,10 +8,10 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { guardPid, isGuarded, startGuarded } from '../../../../../src/library/availability/agent/process-guard.js'
 import { Child } from '../../../../support/processes/child.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../support/processes/is-alive.js'
 
 const OWNER = fileURLToPath(new URL('../../../../support/availability/process-group-process.js', import.meta.url))
@@ -22,7 +22,7 @@ function fileOf(name: string): string {
 }
 
 async function written(name: string): Promise<string> {
-  while (!existsSync(fileOf(name)) || !readFileSync(fileOf(name), 'latin1').endsWith('\n')) await pause(5)
+  await eventually(() => existsSync(fileOf(name)) && readFileSync(fileOf(name), 'latin1').endsWith('\n'))
   return readFileSync(fileOf(name), 'latin1').trim()
 }
 
@@ -33,7 +33,7 @@ async function startOwner(name: string, env: Readonly<Record<string, string>>) {
   await owner.until(/started; guard \S+\n/)
   const [, guard = ''] = /guard (\S+)/.exec(owner.stdout) ?? []
   const started = Number(await written(name))
-  while (!(await isGuarded(guard))) await pause(5)
+  await eventually(async () => await isGuarded(guard))
   owner.kill('SIGUSR2')
   await owner.until(/the time runs/)
   return { owner, started, guard }
@@ -45,26 +45,26 @@ describe('the guard of a program', { timeout: 60_000 }, () => {
   it('ends what a program has started that was stopped', async () => {
     const { owner, started, guard } = await startOwner('stopped', { LEASE_MS: '200' })
     owner.kill('SIGSTOP')
-    while (isAlive(started)) await pause(5)
+    await eventually(() => !isAlive(started))
     assert.equal(await isGuarded(guard), true)
     // Any local user can connect, so it keeps no connection open.
     await once(connect(`\0corosync-amf-${guard}`).resume(), 'close')
     owner.kill('SIGCONT')
     await owner.until(/the guard reports the expiry/)
     await owner.stop()
-    while (await isGuarded(guard)) await pause(5)
+    await eventually(async () => !(await isGuarded(guard)))
   })
 
   it('runs the commands that end the rest, and is there until then', async () => {
     const env = { LAST_COMMAND: `until [ -e ${fileOf('go')} ]; do sleep 0.01; done; echo done > ${fileOf('last')}` }
     const { owner, started, guard } = await startOwner('commands', env)
     owner.kill('SIGKILL')
-    while (isAlive(started)) await pause(5)
+    await eventually(() => !isAlive(started))
     assert.equal(await isGuarded(guard), true)
     assert.equal(existsSync(fileOf('last')), false)
     await new Child('/bin/touch', [fileOf('go')]).ended
     assert.equal(await written('last'), 'done')
-    while (await isGuarded(guard)) await pause(5)
+    await eventually(async () => !(await isGuarded(guard)))
     await owner.ended
   })
 
@@ -86,6 +86,6 @@ describe('the guard of a program', { timeout: 60_000 }, () => {
     const { owner, started } = await startOwner('hangs', { AWAKE_MS: '200' })
     owner.kill('SIGSTOP')
     assert.equal((await owner.ended).signal, 'SIGKILL')
-    while (isAlive(started)) await pause(5)
+    await eventually(() => !isAlive(started))
   })
 })

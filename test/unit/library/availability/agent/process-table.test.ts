@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { afterEach, describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { GroupLife, readProcess, signalGroup } from '../../../../../src/library/availability/agent/process-table.js'
 import { Child } from '../../../../support/processes/child.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 
 /** A parent that starts a shell in its own process group, and never reaps it. */
 const PARENT = `
@@ -34,7 +34,7 @@ describe('a process group', { timeout: 30_000 }, () => {
     const life = new GroupLife(group)
     assert.equal(life.isThere, true)
     process.kill(group, 'SIGKILL')
-    while (readProcess(group)?.ends === undefined) await pause(5)
+    await eventually(() => readProcess(group)?.ends !== undefined)
     assert.equal(process.kill(-group, 0), true)
     assert.equal(life.isThere, false)
   })
@@ -42,9 +42,9 @@ describe('a process group', { timeout: 30_000 }, () => {
   it('is there also without its first process', async () => {
     const group = await start('sleep 1000 & exit 0')
     const life = new GroupLife(group)
-    while (readProcess(group)?.ends === undefined) await pause(5)
+    await eventually(() => readProcess(group)?.ends !== undefined)
     assert.equal(life.isThere, true)
     process.kill(-group, 'SIGKILL')
-    while (life.isThere) await pause(5)
+    await eventually(() => !life.isThere)
   })
 })

@@ -10,7 +10,7 @@ import { AmfAgent } from '../../../../../src/library/availability/agent/agent.js
 import { RingChangeTime } from '../../../../../src/library/availability/agent/lease-times.js'
 import { loadAmfModel } from '../../../../../src/library/availability/agent/model-source.js'
 import { keepReplica } from '../../../../../src/library/services/services.js'
-import { fakeCluster, turn } from '../../../../support/library/fake-cluster.js'
+import { fakeCluster, runUntil } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 
 const COMPONENT = 'safComp=c,safSu=u,safSg=g,safApp=a'
@@ -37,9 +37,7 @@ function scene(t: TestContext, { monitor, ...scripts }: Readonly<Record<string, 
   const model = loadAmfModel({ nodes: ['n1', 'n2', 'n3'], applications: [application] } as never)
   const agents = clusters.map((cluster, i) => new AmfAgent(cluster, `n${i + 1}`, name => keepReplica(cluster, name)))
   for (const agent of agents) agent.load(model)
-  const until = async (condition: () => unknown) => {
-    while (!condition()) await turn(cpg)
-  }
+  const until = (condition: () => unknown) => runUntil(cpg, condition)
   const settle = async (work: Promise<unknown>) => {
     let isDone = false
     work.finally(() => (isDone = true))

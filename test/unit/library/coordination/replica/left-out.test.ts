@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { after, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { type Cluster, startNode } from '../../../../../src/index.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../../support/processes/free-port.js'
 
 const clusters: Cluster[] = []
@@ -13,11 +13,11 @@ it('a node that is left out has no state of the services that others use, until 
   const configs = nodes.map(({ nodeId }) => ({ nodeId, nodes, port, continueAfterMs: 2000 }))
   clusters.push(...(await Promise.all(configs.map(config => startNode({ config, engine: 'dgram' })))))
   const [one, two] = clusters as [Cluster, Cluster]
-  while (two.members.length < nodes.length) await pause(10)
+  await eventually(() => two.members.length >= nodes.length)
   const keepers = async () => [...(await two.cpg.members('corosync-ts locks'))].map(({ nodeId }) => nodeId).sort()
 
   const lock = await two.lock('printer')
-  while ((await keepers()).length < 3) await pause(10)
+  await eventually(async () => (await keepers()).length >= 3)
   assert.deepEqual(await keepers(), [2, 3, 4])
   await lock.release()
   await one.lock('printer')

@@ -6,7 +6,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { type Cluster, startNode } from '../../../../../src/index.js'
 import { serviceVoters } from '../../../../../src/library/coordination/replica/service-voters.js'
@@ -15,6 +14,7 @@ import { fakeCluster } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 import { ListedNodesMap } from '../../../../support/library/listed-nodes.js'
 import { Child } from '../../../../support/processes/child.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../../support/processes/free-port.js'
 
 const DEPLOYED_NODE = fileURLToPath(new URL('../../../../support/library/deployed-node.js', import.meta.url))
@@ -25,7 +25,7 @@ async function startPair(t: TestContext, quorum: Record<string, string | number>
   const start = (nodeId: number) => startNode({ config: { nodeId, nodes, port, quorum, token: 5000 }, engine: 'dgram' })
   const pair = await Promise.all([start(1), start(2)])
   t.after(() => Promise.all(pair.map(cluster => cluster.close())))
-  while (pair.some(cluster => cluster.members.length < 2)) await pause(10)
+  await eventually(() => !pair.some(cluster => cluster.members.length < 2))
   return pair
 }
 
@@ -42,7 +42,7 @@ describe('with "shared_state: follow", one of two nodes continues', { concurrenc
       await one.lock('printer')
       assert.equal(await two.map('settings').get('colour'), 'red')
       await one.close()
-      while (two.members.length > 1) await pause(10)
+      await eventually(() => two.members.length <= 1)
       await two.lock('printer')
       await two.map('settings').set('size', 3)
       assert.equal(await two.map('settings').get('colour'), 'red')
@@ -60,7 +60,7 @@ describe('with "shared_state: follow", one of two nodes continues', { concurrenc
     await two.until(/^20$/m, 30_000)
     await one.ready({ waitMs: 30_000 })
     two.kill('SIGSTOP')
-    while (one.members.length > 1) await pause(10)
+    await eventually(() => one.members.length <= 1)
     await one.map('counters').set('count', 0)
     await one.close()
     two.kill('SIGCONT')

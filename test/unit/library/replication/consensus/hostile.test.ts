@@ -1,6 +1,6 @@
 // A member of the group may send anything. A replica must not fail over it, whatever state it is in.
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
 import { ConfirmedDelivery } from '../../../../../src/library/replication/consensus/confirmed/delivery.js'
 import { ConsensusCore } from '../../../../../src/library/replication/consensus/core.js'
 import { Prng } from '../../../../../src/sim/prng.js'
@@ -10,6 +10,13 @@ import { runReplicaHistory } from '../../../../../src/sim/replicas/run.js'
 const HISTORIES = 12
 /** The fraction of messages that are preceded by a corrupted copy. */
 const FORGED = 0.05
+
+/** Replaces a method during a test. `t.mock` would record a stack trace for each of the many calls. */
+function replace<T extends object>(t: TestContext, target: T, name: keyof T, method: unknown): void {
+  const original = target[name]
+  Object.assign(target, { [name]: method })
+  t.after(() => Object.assign(target, { [name]: original }))
+}
 
 /** A message with up to three of its 32-bit words replaced by small, large or random numbers, sometimes cut short. */
 function forge(prng: Prng, message: Uint8Array): Uint8Array {
@@ -33,21 +40,17 @@ for (const { words, receiver, deliveries } of KINDS) {
       const prng = new Prng(1, 'forged')
       const { deliver } = receiver
       let count = 0
-      t.mock.method(
-        receiver,
-        'deliver',
-        function (this: typeof receiver, ...[from, bytes]: Parameters<typeof deliver>) {
-          if (prng.chance(FORGED)) {
-            count++
-            deliver.call(this as never, from, forge(prng, bytes))
-          }
-          deliver.call(this as never, from, bytes)
-        },
-      )
+      replace(t, receiver, 'deliver', function (this: typeof receiver, ...[from, bytes]: Parameters<typeof deliver>) {
+        if (prng.chance(FORGED)) {
+          count++
+          deliver.call(this as never, from, forge(prng, bytes))
+        }
+        deliver.call(this as never, from, bytes)
+      })
       // Replicas may commit different entries, because a lying member cannot be detected. Disable those checks so that
       // the run continues.
       for (const method of ['committed', 'restored', 'refused', 'claimed', 'synced'] as const) {
-        t.mock.method(CommitJudge.prototype, method, () => {})
+        replace(t, CommitJudge.prototype, method, () => {})
       }
       for (let seed = 1; seed <= HISTORIES; seed++) runReplicaHistory(seed, undefined, deliveries)
       assert.ok(count > 100 * HISTORIES, `${count} forged messages`)

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import { EntryKind } from '../../../../../src/library/replication/consensus/log.js'
 import {
   type AnyGroupMessage,
@@ -8,6 +7,7 @@ import {
   encodeGroupMessage,
   GroupMessage,
 } from '../../../../../src/library/replication/consensus/messages.js'
+import { fc } from '../../../../support/properties.js'
 
 const header = { incarnation: 0xfedcba98, term: { era: 1, nodeId: 3, seq: 2 ** 40, round: 2 } }
 const point = { term: header.term, length: 2 ** 33, fingerprint: [1, 0xffffffff] } as const

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import fc from 'fast-check'
 import type { CpgConnection, CpgListener } from '../../../../../src/engine/services/cpg/types.js'
 import { NoQuorumError, ResultUnknownError } from '../../../../../src/library/core/errors.js'
 import type { Member } from '../../../../../src/library/core/events.js'
 import { FakeCpg, type FakeNode } from '../../../../support/library/fake-cpg.js'
+import { fc } from '../../../../support/properties.js'
 import { type Outcome, SimReplica, settle } from '../../../../support/replication/replica-sim.js'
 
 const GROUP_NAME = new TextEncoder().encode('replicas')

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
 import type { Owner } from '../../../../../src/library/coordination/state/tickets.js'
 import {
@@ -52,6 +51,7 @@ import * as ais from '../../../../../src/library/saforum/common/ais.js'
 import { saUseCluster } from '../../../../../src/library/saforum/common/cluster.js'
 import { type Programs, threePrograms } from '../../../../support/coordination/fake-programs.js'
 import { fakeCluster, quiesce, turn } from '../../../../support/library/fake-cluster.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 import { randomFrom } from '../../../../support/testbed/faults.js'
 
 const VERSION = { releaseCode: 'B', majorVersion: 1, minorVersion: 1 }
@@ -144,10 +144,6 @@ class Service {
   async names(): Promise<readonly string[]> {
     return Array.from((await this.run(ckptStateOf(this.programs.a).known())).named(), ({ name }) => name)
   }
-
-  async until(condition: () => Promise<boolean>): Promise<void> {
-    while (!(await condition())) await pause(5)
-  }
 }
 
 // Run concurrently, so that the tests do not wait for each other's deadlines.
@@ -183,7 +179,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     const expirationTime = inMs(200)
     const set = saCkptSectionExpirationTimeSet(checkpoint, bytesOf('a'), expirationTime)
     assert.equal(await service.rc(set), ais.SA_AIS_OK)
-    await service.until(async () => (await service.read(checkpoint, 'a')) !== 'x')
+    await eventually(async () => (await service.read(checkpoint, 'a')) !== 'x')
     assert.ok(inMs(0) >= expirationTime)
     assert.equal(await service.read(checkpoint, 'a'), ais.SA_AIS_ERR_NOT_EXIST)
   })
@@ -266,7 +262,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     assert.equal(await service.read(checkpointHandle!, 'a'), 'kept')
     assert.equal(await service.rc(saCkptCheckpointRetentionDurationSet(checkpointHandle!, 5n * MS)), ais.SA_AIS_OK)
     await service.run(saCkptCheckpointClose(checkpointHandle!))
-    await service.until(async () => (await service.stateSize()) === empty)
+    await eventually(async () => (await service.stateSize()) === empty)
     assert.equal((await service.reopen()).rc, ais.SA_AIS_ERR_NOT_EXIST)
   })
 
@@ -295,11 +291,11 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     const { checkpointHandle } = await service.reopen(await initialize(third))
     assert.deepEqual(await sectionsOf(service, checkpointHandle!), ['a', 'b'])
     assert.equal(await service.read(checkpointHandle!, 'a'), 'stays')
-    await service.until(async () => (await service.read(checkpointHandle!, 'b')) === ais.SA_AIS_ERR_NOT_EXIST)
+    await eventually(async () => (await service.read(checkpointHandle!, 'b')) === ais.SA_AIS_ERR_NOT_EXIST)
     assert.equal(await service.create(checkpoint, 'b', 'again'), ais.SA_AIS_OK)
     assert.equal(await service.read(checkpointHandle!, 'b'), 'again')
     for (const handle of [checkpoint, checkpointHandle!]) await service.run(saCkptCheckpointClose(handle))
-    await service.until(async () => (await service.stateSize()) === empty)
+    await eventually(async () => (await service.stateSize()) === empty)
   })
 
   it('are closed by the death of a node (CKPT-10)', async () => {
@@ -312,7 +308,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     await service.run(saCkptCheckpointUnlink(handle, 'c'))
     cpg.crash(cpg.nodes.get(2)!)
     cpg.reconfigure([[1, 3]])
-    await service.until(async () => (await service.stateSize()) === empty)
+    await eventually(async () => (await service.stateSize()) === empty)
 
     await service.open({ retentionDuration: 2000n * MS }, { handle: service.handles[2]! })
     const second = fakeCluster(cpg, 2).cluster
@@ -323,7 +319,7 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     cpg.crash(cpg.nodes.get(3)!)
     cpg.reconfigure([[1, 2]])
     assert.notEqual(await service.stateSize(), empty)
-    await service.until(async () => (await service.stateSize()) === empty)
+    await eventually(async () => (await service.stateSize()) === empty)
   })
 
   it('are changed by the side with the quorum, and the other one has that when it is back (CKPT-11)', async () => {
@@ -541,7 +537,7 @@ describe('a handle of the checkpoint service', () => {
     assert.equal(await service.create(other, 'a'), ais.SA_AIS_OK)
     assert.equal(await service.rc(saCkptFinalize(second)), ais.SA_AIS_ERR_BAD_HANDLE)
     await service.run(saCkptCheckpointClose(other))
-    await service.until(async () => (await service.stateSize()) === empty)
+    await eventually(async () => (await service.stateSize()) === empty)
   })
 
   it('of a node that was cut off has its checkpoints open again, and not those that it has closed', async () => {
@@ -560,12 +556,12 @@ describe('a handle of the checkpoint service', () => {
     await quiesce(cpg)
     assert.equal(await service.create(lost, 'a'), ais.SA_AIS_ERR_BAD_HANDLE)
     // Both would end at the same time.
-    await service.until(async () => !(await service.names()).includes('closed'))
+    await eventually(async () => !(await service.names()).includes('closed'))
     assert.equal(await service.create(kept, 'a'), ais.SA_AIS_OK)
     const gone = saCkptCheckpointOpen(service.handles[1]!, 'closed', undefined, READ)
     assert.equal(await service.rc(gone), ais.SA_AIS_ERR_NOT_EXIST)
     await service.run(saCkptCheckpointClose(kept))
-    await service.until(async () => (await service.stateSize()) === empty)
+    await eventually(async () => (await service.stateSize()) === empty)
   })
 
   it('leaves nothing open behind, however the ring breaks while programs open and close', async () => {
@@ -601,7 +597,7 @@ describe('a handle of the checkpoint service', () => {
         await service.run(saCkptCheckpointClose(checkpoint))
       }
       await service.run(Promise.all(service.handles.map(saCkptFinalize)))
-      await service.until(async () => (await service.stateSize()) === empty)
+      await eventually(async () => (await service.stateSize()) === empty)
     }
   })
 

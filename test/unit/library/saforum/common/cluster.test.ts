@@ -1,13 +1,13 @@
 // Services of the SA Forum on a daemon of this host.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../../../src/base/sys/layout.js'
 import { SA_AIS_OK } from '../../../../../src/library/saforum/common/ais.js'
 import { evs_finalize, evs_initialize, evs_join } from '../../../../../src/library/saforum/evs/api.js'
 import { READY, SingleDaemon } from '../../../../support/daemon/single-daemon.js'
 import { Child } from '../../../../support/processes/child.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'
 
@@ -45,7 +45,7 @@ describe('a program on services of the SA Forum', { skip }, () => {
     first.child.kill('SIGKILL')
     await first.child.ended
     await start()
-    while ((await evs_join(old.handle!, ['g'])).rc === SA_AIS_OK) await pause(10)
+    await eventually(async () => (await evs_join(old.handle!, ['g'])).rc !== SA_AIS_OK)
     const next = await evs_initialize()
     assert.equal(next.rc, SA_AIS_OK)
     assert.equal((await evs_join(next.handle!, ['g'])).rc, SA_AIS_OK)
