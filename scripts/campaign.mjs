@@ -94,6 +94,12 @@ await runNamed(
       usage: '[RULE...]',
     },
     {
+      name: 'properties',
+      what: 'the randomised unit tests, with a fresh seed in each round',
+      file: 'scripts/property-campaign.mjs',
+      usage: '[ROUNDS [NAME]]',
+    },
+    {
       name: 'power-cuts',
       what: 'acknowledged writes across power cuts of a qemu guest with three nodes',
       file: 'dist/test/support/power-cuts/campaign.js',

@@ -4,7 +4,7 @@ export default async function* outcomes(events) {
   for await (const { type, data } of events) {
     if (type !== 'test:pass' && type !== 'test:fail') continue
     if (data.skip === undefined) {
-      if (data.details.type !== 'suite' && !data.name.endsWith('.test.js')) yield 'ran\n'
+      if (data.details.type !== 'suite' && !/\.test\.m?js$/.test(data.name)) yield 'ran\n'
     } else if (data.skip !== 'test name does not match pattern') {
       yield `skipped: ${data.name} # ${data.skip === true ? 'SKIP' : data.skip}\n`
     }

@@ -5,13 +5,14 @@
 // provides.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { SourceMap } from 'node:module'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { findTests, namesLike } from './test-files.mjs'
+import { groupModule } from './test-groups.mjs'
 import { batchesOf } from './test-schedule.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
@@ -67,12 +68,14 @@ const files = [...new Set(found.flat())]
 if (files.length <= LISTED) for (const file of files) console.log(`${file}.test.ts`)
 const withInterop = files.some(file => file.startsWith('test/interop/'))
 
-/** The runner sorts its files by path, so links with numbered names set their order. */
-function numberedLinks(paths, folder) {
-  return paths.map((path, index) => {
-    const link = join(folder, `${String(index).padStart(3, '0')}-${basename(path)}`)
-    symlinkSync(join(root, path), link)
-    return link
+/** The runner sorts its files by path, so numbered names set their order. A list of tests becomes one file. */
+function numberedFiles(tests, folder) {
+  return tests.map((entry, index) => {
+    const group = [entry].flat()
+    const file = join(folder, `${String(index).padStart(3, '0')}-${basename(group[0])}.test.mjs`)
+    if (group.length > 1) writeFileSync(file, groupModule(root, group))
+    else symlinkSync(join(root, 'dist', `${group[0]}.test.js`), file)
+    return file
   })
 }
 
@@ -87,12 +90,13 @@ async function runBatch({ tests, concurrency, isOrdered }) {
     ...(process.stdout.isTTY && { FORCE_COLOR: '1' }),
     // The hosts of interoperation tests have their own /run.
     ...(!withInterop && { COROSYNC_AMF_RUN_DIR: join(folder, 'amf') }),
+    // Coverage is imprecise for cached code.
+    ...(!withInterop && !process.env.NODE_V8_COVERAGE && { NODE_COMPILE_CACHE: join(folder, 'cache') }),
     ...process.env,
     // Only interoperation tests use a registry, and loading certificates more than doubles the start time of Node.js.
     ...(!withInterop && { NODE_EXTRA_CA_CERTS: undefined }),
   }
-  const compiled = tests.map(test => `dist/${test}.test.js`)
-  const paths = isOrdered ? numberedLinks(compiled, folder) : compiled
+  const paths = isOrdered ? numberedFiles(tests, folder) : tests.map(test => `dist/${test}.test.js`)
   const args = ['--test', `--test-concurrency=${concurrency}`, ...reporters, ...options, ...paths]
   const run = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'inherit'], env })
   const ended = once(run, 'close')
@@ -105,7 +109,7 @@ async function runBatch({ tests, concurrency, isOrdered }) {
 
 let status = 0
 const outcomes = []
-for (const batch of batchesOf(files)) {
+for (const batch of batchesOf(root, files)) {
   const { code, lines } = await runBatch(batch)
   if (status !== 0) console.error('tests of an earlier batch have failed: search above for "failing tests"')
   status ||= code

@@ -6,8 +6,6 @@ import { WAIT_MS } from './eventually.js'
 export interface Ended {
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
-  /** The time from the start of the process to its exit. */
-  readonly afterMs: number
 }
 
 export class Child {
@@ -15,7 +13,6 @@ export class Child {
   readonly ended: Promise<Ended>
   stdout = ''
   stderr = ''
-  readonly #begun = performance.now()
   #waiting: (() => void)[] = []
 
   /** `input` is what its standard input holds; nothing by default. */
@@ -38,7 +35,7 @@ export class Child {
     this.ended = new Promise((resolve, reject) => {
       this.process.on('error', reject)
       this.process.on('close', (code, signal) => {
-        resolve({ code, signal, afterMs: performance.now() - this.#begun })
+        resolve({ code, signal })
         this.#look()
       })
     })

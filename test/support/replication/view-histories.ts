@@ -14,9 +14,9 @@ const DELAY = 200
 /** Enough rounds for a slow replica to be excluded and to return, with a longer timeout each time. */
 const ROUNDS = 20
 
-export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number) => void>> = {
-  'members that come, go and stop in any order': (firstSeed = 1) => {
-    for (let seed = firstSeed; seed < firstSeed + MODELS; seed++) {
+export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number, models?: number) => void>> = {
+  'members that come, go and stop in any order': (firstSeed = 1, models = MODELS) => {
+    for (let seed = firstSeed; seed < firstSeed + models; seed++) {
       try {
         new ViewModel(seed).run()
       } catch (error) {

@@ -17,7 +17,7 @@ const READY = /Completed service synchronization, ready to provide service\./
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'
 
-describe('the program corosync', { skip }, () => {
+describe('the program corosync', { skip, timeout: 300_000 }, () => {
   let folder: string
   let port: number
   let child: Child | undefined

@@ -57,7 +57,7 @@ describe('a daemon that runs', () => {
   })
 })
 
-describe('a signal', () => {
+describe('a signal', { timeout: 120_000 }, () => {
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1'] as const) {
     it(`${signal} ends it in order, with status 0 and without its pid file`, async () => {
       const daemon = start('obey')
@@ -129,7 +129,7 @@ describe('an executive that ends by itself', () => {
   })
 })
 
-describe('a main thread that ends by itself', () => {
+describe('a main thread that ends by itself', { timeout: 120_000 }, () => {
   it('with an exception says so, records it, stops the executive and exits with 15', async () => {
     const daemon = start('main throws')
     assert.equal((await daemon.ended).code, 15)

@@ -81,6 +81,34 @@ describe('a pattern that no test has in its name', () => {
   })
 })
 
+describe('unit tests of one area', () => {
+  it('share a process unless they change it, and keep their hooks and failures apart', t => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-groups-'))
+    t.after(() => rmSync(folder, { recursive: true }))
+    cpSync(`${ROOT}scripts`, join(folder, 'scripts'), { recursive: true })
+    writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
+    const area = join(folder, 'dist/test/unit/area')
+    mkdirSync(area, { recursive: true })
+    writeFileSync(join(area, 'support.js'), "export default process.env.NAME = 'changed'")
+    const starts = {
+      a: "beforeEach(() => { throw new Error('in a hook') })",
+      b: "throw new Error('while loading')",
+      c: '',
+      d: "import name from './support.js'",
+    }
+    for (const [name, start] of Object.entries(starts)) {
+      const test = `import { beforeEach, it } from 'node:test'\n${start}\nit('${name} in ' + process.pid, () => {})`
+      writeFileSync(join(area, `${name}.test.js`), test)
+    }
+    const { NODE_TEST_CONTEXT: _, ...env } = process.env
+    const args = [join(folder, 'scripts/test.mjs'), 'unit']
+    const { status, stdout } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
+    assert.match(stdout, /✖ a in (\d+) .*✖ test\/unit\/area\/b.*✔ c in \1 .*✔ d in (?!\1 )/s)
+    assert.match(stdout, /while loading/)
+    assert.equal(status, 1)
+  })
+})
+
 describe('a skipped interoperation test where CI=true', () => {
   let folder: string
 

@@ -5,6 +5,7 @@ import { ViewMessage } from '../../../../../src/library/replication/consensus/co
 import { GroupMessage } from '../../../../../src/library/replication/consensus/messages.js'
 import { ReplicaStage } from '../../../../support/replication/replica-stage.js'
 import { VIEW_HISTORIES } from '../../../../support/replication/view-histories.js'
+import { TEST_SEED } from '../../../../support/seed.js'
 
 const REPLICAS = 16
 
@@ -16,7 +17,8 @@ describe('replicas that confirm by message', () => {
     ReplicaStage.delivery = 'direct'
   })
 
-  for (const [name, play] of Object.entries(VIEW_HISTORIES)) it(`keep what was answered through ${name}`, () => play())
+  for (const [name, play] of Object.entries(VIEW_HISTORIES))
+    it(`keep what was answered through ${name}`, () => play(TEST_SEED, 150))
 
   it('do not wait for a program that is stopped, and take it back', () => {
     const stage = new ReplicaStage(3).submit(1, 'a').stop(3).submit(1, 'b').settle()

@@ -1,0 +1,59 @@
+// Lets unit test files of one area share a process. Most of them would otherwise spend more time on loading and
+// compiling src/ than on their tests. A file that touches the state of its process keeps a process of its own.
+import { existsSync, readFileSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+
+/** Code that needs its own process, in a test or in the support files that it imports. */
+const PROCESS_STATE = [
+  /'node:(child_process|worker_threads|module|v8|dgram)'/,
+  /\bprocess\b(?!\.(pid|platform)\b)(\.\w|, ')/,
+  /\bglobalThis[.,]|\bmock\.timers\b|\.prototype,|\bmock\.\w+\((Date|performance)\b|\/proc\/self/,
+  // The SA Forum API has one current cluster for each process.
+  /\bsaUseCluster\b/,
+]
+/** Only reads its variable. */
+const SEED_MODULE = 'test/support/seed.js'
+
+/** The compiled test, and the files below test/ that it imports, directly or not: their texts by path. */
+function modulesOf(root, test) {
+  const modules = new Map()
+  const add = file => {
+    if (modules.has(file) || !file.startsWith(join(root, 'dist/test')) || !existsSync(file)) return
+    modules.set(file, readFileSync(file, 'utf8'))
+    for (const [, name] of modules.get(file).matchAll(/\bfrom '(\.[^']+)'/g)) add(resolve(dirname(file), name))
+  }
+  add(join(root, 'dist', `${test}.test.js`))
+  return modules
+}
+
+/** Whether TEST_SEED changes what the test does. */
+export function usesSeed(root, test) {
+  return modulesOf(root, test).has(join(root, 'dist', SEED_MODULE))
+}
+
+function needsOwnProcess(root, test) {
+  return [...modulesOf(root, test)].some(
+    ([file, text]) => !file.endsWith(SEED_MODULE) && PROCESS_STATE.some(pattern => pattern.test(text)),
+  )
+}
+
+/** Splits tests into lists that each run in one process. */
+export function groupsOf(root, tests) {
+  const groups = new Map()
+  for (const test of tests) {
+    const area = /^test\/unit\/(library\/(replication|coordination)|[^/]+)\//.exec(test)?.[0]
+    const key = area === undefined || needsOwnProcess(root, test) ? test : area
+    groups.set(key, [...(groups.get(key) ?? []), test])
+  }
+  return [...groups.values()]
+}
+
+/** A module that runs the files one after the other. Each is a suite, which confines its top-level hooks. */
+export function groupModule(root, tests) {
+  const suites = tests.map(test => {
+    const url = pathToFileURL(join(root, 'dist', `${test}.test.js`))
+    return `await describe(${JSON.stringify(`${test}.test.ts`)}, () => import(${JSON.stringify(url)}))\n`
+  })
+  return `import { describe } from 'node:test'\n${suites.join('')}`
+}
