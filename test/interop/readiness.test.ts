@@ -6,7 +6,7 @@ import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Cluster } from '../../src/index.js'
-import { followingReplicas, settledVoters } from '../../src/library/membership/local-voters.js'
+import { followingReplicas } from '../../src/library/membership/local-voters.js'
 import { addressed, changingCluster, KEY } from '../support/library/changing-cluster.js'
 import { eventually } from '../support/processes/eventually.js'
 import { freeUdpPort } from '../support/processes/free-port.js'
@@ -44,7 +44,7 @@ describe('readiness', { skip: interopSkip() }, () => {
     const [one, two, three] = await site.found(1, 2, 3)
     const four = await site.join(4)
     await firstReady(four)
-    const voters = settledVoters(followingReplicas(four))
+    const voters = followingReplicas(four).map(each => each.settledVoters())
     assert.deepEqual(voters, Array(9).fill([1, 2, 3, 4]))
     const listed = async () => (await one.health.metrics()).match(/^corosync_node_member.*/gm)?.length
     await eventually('four nodes are listed', async () => (await listed()) === 4)

@@ -10,25 +10,25 @@ import { MEMBERSHIP_SCRIPTS, playMembershipScript } from '../support/replication
 const HISTORIES = 12
 
 describe('a cluster whose node list changes', () => {
-  it('loses no write, and converges by itself', () => {
+  it('loses no write, and converges by itself', async () => {
     const counts = createReplicaCounts(HISTORY_KINDS.membership)
     for (let seed = 1; seed <= HISTORIES; seed++)
-      assert.equal(countHistory(runMembershipHistory(seed), counts), undefined)
+      assert.equal(countHistory(await runMembershipHistory(seed), counts), undefined)
     for (const sight of ['add', 'join', 'removal of itself', 'conflict of two changes', 'removed node refused']) {
       assert.ok(counts.sights[sight]! > 0, `no history with: ${sight}`)
     }
   })
 
-  it('repeats a history from its seed', () => {
-    const story = () => {
+  it('repeats a history from its seed', async () => {
+    const story = async () => {
       const lines: string[] = []
-      runMembershipHistory(7, { tell: line => lines.push(line) })
+      await runMembershipHistory(7, { tell: line => lines.push(line) })
       return lines
     }
-    assert.deepEqual(story(), story())
+    assert.deepEqual(await story(), await story())
   })
 
   for (const name of Object.keys(MEMBERSHIP_SCRIPTS)) {
-    it(`passes the script: ${name}`, () => assert.equal(playMembershipScript(name, 1), undefined))
+    it(`passes the script: ${name}`, async () => assert.equal(await playMembershipScript(name, 1), undefined))
   }
 })

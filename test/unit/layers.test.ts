@@ -66,7 +66,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/embedded library/replication library/coordination library/services library/cluster`,
   'sim':                  `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services
                            engine/node runtime/ipc runtime/recorder runtime/executive library/core
-                           library/replication library/membership`,
+                           library/replication library/membership testing`,
   'daemon':               `engine/config engine/services runtime/log runtime/recorder runtime/observe
                            runtime/executive library/remote library/coordination library/health library/availability`,
   'cli':                  `engine/totem engine/config engine/services runtime/log runtime/recorder
@@ -90,9 +90,12 @@ const PURE = [
   /^library\/saforum\/(ckpt\/(attributes|layout|sections)|evt\/(filters|messages|queue)|lck\/(commands|locks))$/,
   /^library\/coordination\/queues\/(commands|content|heap|records|snapshot)$/,
   /^library\/saforum\/msg\/(commands|flow|groups|queues|requests)$/,
-  /^library\/membership\/(changes|gossip|messages|node-list)$/,
+  /^library\/membership\/(changes|gossip|list-editor|member-checks|messages|node-list)$/,
   /^library\/availability\/manager\//,
-  /^sim\//,
+  /^library\/replication\/handover$/,
+  /^testing\/virtual-clock$/,
+  // Membership histories give the event loop a turn, so that the promises of the list editor run.
+  /^sim\/(?!replicas\/(campaign|membership\/run)$)/,
 ]
 
 /** Globals that give access to a clock, a random source or the process. */

@@ -26,7 +26,11 @@ const PROGRESS_INTERVAL_MS = 10_000
 const FAULTS_KEPT = 100
 
 /** Runs the campaign. Returns exit status 0 if it found no new fault. */
-export function runReplicas(kind: HistoryKind, options: ReplicasOptions, print: (line: string) => void): number {
+export async function runReplicas(
+  kind: HistoryKind,
+  options: ReplicasOptions,
+  print: (line: string) => void,
+): Promise<number> {
   const { histories, minutes, resume } = options
   const state = readState(kind, resume)
   const { counts } = state
@@ -34,7 +38,7 @@ export function runReplicas(kind: HistoryKind, options: ReplicasOptions, print: 
   const before = counts.faults
   let told = began
   while (state.nextSeed <= histories && Date.now() - began < minutes * 60_000) {
-    const fault = countHistory(kind.run(state.nextSeed++), counts)
+    const fault = countHistory(await kind.run(state.nextSeed++), counts)
     if (fault !== undefined) {
       if (state.faults.length < FAULTS_KEPT) state.faults.push(fault)
       print(fault)
@@ -51,8 +55,8 @@ export function runReplicas(kind: HistoryKind, options: ReplicasOptions, print: 
 }
 
 /** Prints what happens in one history. */
-export function tellReplicas(kind: HistoryKind, seed: number, print: (line: string) => void): number {
-  const { fault } = kind.run(seed, print)
+export async function tellReplicas(kind: HistoryKind, seed: number, print: (line: string) => void): Promise<number> {
+  const { fault } = await kind.run(seed, print)
   print(fault ?? `seed ${seed}: nothing is lost`)
   return fault === undefined ? 0 : 1
 }

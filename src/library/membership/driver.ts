@@ -8,6 +8,7 @@ import type { PeerControl } from '../core/peer-control.js'
 import type { Timer } from '../core/timers.js'
 import { Admission } from './admission.js'
 import { MembershipDatagrams } from './datagrams.js'
+import { editorHostOf } from './editor-host.js'
 import { NotAMemberError } from './errors.js'
 import { describeList, type GossipOutput, type KnownList, ListGossip } from './gossip.js'
 import { ListEditor } from './list-editor.js'
@@ -79,7 +80,7 @@ export class MembershipDriver {
       this.#schedule()
       return this.#applied
     }
-    this.editor = new ListEditor(cluster, { gossip: this.gossip, peers, limits, changed })
+    this.editor = new ListEditor(editorHostOf(cluster), { gossip: this.gossip, peers, limits, changed })
     this.#admission = new Admission(cluster, {
       gossip: this.gossip,
       editor: this.editor,

@@ -1,21 +1,19 @@
 // Changes the node list: for the application, for nodes that join, and in the background to complete removals. In:
-// changes. Out: committed lists, which it passes to the gossip. changes.ts has the rules.
+// changes. Out: committed lists, which it passes to the gossip. changes.ts has the rules. All I/O goes through an
+// `EditorHost`, so that the simulator runs this code.
 
-import { randomUUID } from 'node:crypto'
-import { setMaxListeners } from 'node:events'
 import { CsError } from '../../base/cs-errors.js'
+import type { LogLevel } from '../../base/log-types.js'
 import { parseIp } from '../../engine/config/ip.js'
-import { addressesOfName } from '../../runtime/executive/name-service.js'
 import { ClosedError, NoQuorumError, WaitTimeoutError } from '../core/errors.js'
-import type { ClusterHandle } from '../core/handle.js'
 import { nodesInWords } from '../core/members.js'
 import type { PeerControl } from '../core/peer-control.js'
+import type { Timers } from '../core/timers.js'
 import type { WaitOptions } from '../core/wait-options.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import { changedList, checkFree, droppableNodes, type ListChange, notListed, refusal } from './changes.js'
 import type { ListGossip } from './gossip.js'
-import { ListStore } from './list-store.js'
-import { followingReplicas, replicaThatNeeds, settledVoters, syncVoters } from './local-voters.js'
+import type { ListStore } from './list-store.js'
 import { checkedMember, type MemberLimits } from './member-checks.js'
 import { type ClusterMember, compareLists, findNode, listedVoters, type NodeList } from './node-list.js'
 
@@ -27,9 +25,38 @@ const REMOVAL_POLL_MS = 20
 /** The pause after a change in the background has failed. */
 const RETRY_MS = 1000
 
+/** A replica in this process whose voters follow the node list. */
+export interface FollowingReplica {
+  readonly name: string
+  /** Undefined while the voters are unknown or may still change. */
+  settledVoters(): readonly number[] | undefined
+  /** Resolves when the replica has every change of voters that was committed before the call. */
+  sync(): Promise<void>
+}
+
+/** The node on which the editor runs. */
+export interface EditorHost {
+  readonly nodeId: number
+  /** The nodes of the ring. */
+  readonly members: readonly number[]
+  readonly isClosed: boolean
+  readonly timers: Omit<Timers, 'timeOfDay'>
+  readonly store: Pick<ListStore, keyof ListStore>
+  followingReplicas(): readonly FollowingReplica[]
+  /** The name of a replica with fixed voters that has a majority only with this node. */
+  replicaThatNeeds(nodeId: number, staying: readonly number[]): string | undefined
+  /** How long the ring may take to exclude a node that has stopped. */
+  detectionMs(): Promise<number>
+  /** The numeric addresses of a host name; none if it does not resolve. */
+  lookUp(name: string): Promise<readonly string[]>
+  newClusterId(): string
+  log(level: LogLevel, message: string): void
+  close(): Promise<void>
+}
+
 export interface EditorParts {
   readonly gossip: ListGossip
-  readonly peers: PeerControl
+  readonly peers: Pick<PeerControl, 'addressOf'>
   readonly limits: MemberLimits
   /** Call this after each call of the gossip. Resolves when the engine has its nodes. */
   readonly changed: () => Promise<void>
@@ -38,23 +65,18 @@ export interface EditorParts {
 export class ListEditor {
   /** True once the application has called `remove` for this node. */
   isRemovingItself = false
-  readonly #cluster: ClusterHandle
+  readonly #host: EditorHost
   readonly #parts: EditorParts
-  readonly #store: ListStore
   /** Addresses that this node uses already, and commits when it has a majority. */
   readonly #moves = new Map<number, string>()
-  readonly #ended = new AbortController()
   #isBusy = false
   #retryAt = 0
   #isExcluded = false
   #hasAnnounced = false
 
-  constructor(cluster: ClusterHandle, parts: EditorParts) {
-    this.#cluster = cluster
+  constructor(host: EditorHost, parts: EditorParts) {
+    this.#host = host
     this.#parts = parts
-    this.#store = new ListStore(cluster)
-    setMaxListeners(0, this.#ended.signal)
-    cluster.once('end', () => this.#ended.abort())
   }
 
   get limits(): MemberLimits {
@@ -67,12 +89,12 @@ export class ListEditor {
 
   get hasMajority(): boolean {
     const voters = listedVoters(this.#parts.gossip.list)
-    return countVoters(voters, new Set(this.#cluster.members)) >= majorityOf(voters)
+    return countVoters(voters, new Set(this.#host.members)) >= majorityOf(voters)
   }
 
   /** True even without `hasMajority` if the absent nodes have yet to become voters. */
   get canCommit(): boolean {
-    return this.#store.isActive
+    return this.#host.store.isActive
   }
 
   async add(node: ClusterMember): Promise<void> {
@@ -92,12 +114,12 @@ export class ListEditor {
     const current = peers.addressOf(nodeId) ?? ''
     const isElsewhere = address !== gossip.addressFor(node) && !hosts.includes(current)
     // The ring may not have noticed yet that the node has stopped.
-    const until = this.#now + (isElsewhere ? await this.#detectionMs() : 0)
-    while (isElsewhere && this.#cluster.members.includes(nodeId)) {
-      if (this.#now >= until || nodeId === this.#cluster.nodeId) {
+    const until = this.#now + (isElsewhere ? PEER_REPLY_MS + (await this.#host.detectionMs()) : 0)
+    while (isElsewhere && this.#host.members.includes(nodeId)) {
+      if (this.#now >= until || nodeId === this.#host.nodeId) {
         throw refusal(CsError.BUSY, `node ${nodeId} is running at ${current}; stop it there first`)
       }
-      await this.#cluster.context.timers.pause(PEER_RETRY_MS)
+      await this.#host.timers.pause(PEER_RETRY_MS)
       this.#checkOpen()
     }
     this.#moves.delete(nodeId)
@@ -109,24 +131,17 @@ export class ListEditor {
     } else this.#moves.set(nodeId, address)
     if (this.#moves.has(nodeId)) {
       const effect = `This node uses the address ${address} for node ${nodeId}`
-      this.#cluster.context.log('notice', `${effect}, and stores it when it has a majority.`)
+      this.#host.log('notice', `${effect}, and stores it when it has a majority.`)
     }
-    if (nodeId !== this.#cluster.nodeId) gossip.giveAddress(this.#now, nodeId, address)
+    if (nodeId !== this.#host.nodeId) gossip.giveAddress(this.#now, nodeId, address)
     await changed()
-  }
-
-  /** How long the ring may take to exclude a node that has stopped. */
-  async #detectionMs(): Promise<number> {
-    const keys = ['token', 'consensus'].map(name => `runtime.config.totem.${name}`)
-    const timers = await Promise.all(keys.map(key => this.#cluster.cmap.get(key)))
-    return timers.reduce((sum, timer) => sum + Number(timer?.value ?? 0), PEER_REPLY_MS)
   }
 
   /** Throws if a running node is at that address. Resolves with the numeric addresses of a name. */
   async checkHostIsFree(nodeId: number, address: string): Promise<readonly string[]> {
     const hosts = parseIp(address) === undefined ? await this.#lookUp(address) : [address]
     const isThere = (id: number): boolean => id !== nodeId && hosts.includes(this.#parts.peers.addressOf(id) ?? '')
-    const other = this.#cluster.members.find(isThere)
+    const other = this.#host.members.find(isThere)
     if (other === undefined) return hosts
     const host = this.#parts.peers.addressOf(other)
     const name = host === address ? '' : `, to which ${address} resolves`
@@ -135,30 +150,29 @@ export class ListEditor {
 
   /** A name need not resolve: a node that is listed under it never takes the address of a running one. */
   async #lookUp(name: string): Promise<readonly string[]> {
-    const warn = (message: string): void => this.#cluster.context.log('warning', message)
     this.#checkOpen()
-    const { found } = await addressesOfName(name, { signal: this.#ended.signal, warn })
+    const found = await this.#host.lookUp(name)
     this.#checkOpen()
     return found
   }
 
   async remove(nodeId: number, { waitMs, signal }: WaitOptions): Promise<void> {
-    const cluster = this.#cluster
+    const host = this.#host
     const { gossip, changed } = this.#parts
     const limitMs = waitMs ?? REMOVAL_WAIT_MS
     const until = this.#now + limitMs
     signal?.throwIfAborted()
     await this.change(list => {
-      const staying = cluster.members.filter(id => findNode(list, id)?.isLeaving === false)
-      const name = replicaThatNeeds(cluster, nodeId, staying)
+      const staying = host.members.filter(id => findNode(list, id)?.isLeaving === false)
+      const name = host.replicaThatNeeds(nodeId, staying)
       if (name === undefined) return { kind: 'remove', nodeId }
       const advice = 'call its removeVoter first, or start it with followConfiguration'
       throw refusal(CsError.TRY_AGAIN, `the replica '${name}' has no majority without node ${nodeId}; ${advice}`)
     })
-    this.isRemovingItself ||= nodeId === cluster.nodeId
+    this.isRemovingItself ||= nodeId === host.nodeId
     for (;;) {
       const node = findNode(gossip.list, nodeId)
-      if (nodeId === cluster.nodeId ? this.#isExcluded : !gossip.nodes.some(each => each.nodeId === nodeId)) break
+      if (nodeId === host.nodeId ? this.#isExcluded : !gossip.nodes.some(each => each.nodeId === nodeId)) break
       if (node?.isLeaving === false) throw refusal(CsError.INTERRUPT, `node ${nodeId} was added again`)
       this.#checkOpen()
       signal?.throwIfAborted()
@@ -166,15 +180,14 @@ export class ListEditor {
         const reason = this.#whyNotDropped(nodeId)
         throw new WaitTimeoutError(`node ${nodeId} is still being removed after ${limitMs} ms: ${reason}`)
       }
-      await new Promise<void>(resolve => cluster.context.timers.after(REMOVAL_POLL_MS, resolve))
+      await new Promise<void>(resolve => host.timers.after(REMOVAL_POLL_MS, resolve))
     }
-    await (nodeId === cluster.nodeId ? cluster.close() : changed())
+    await (nodeId === host.nodeId ? host.close() : changed())
   }
 
   #whyNotDropped(nodeId: number): string {
-    const replicas = followingReplicas(this.#cluster)
-    const voters = settledVoters(replicas)
-    const names = replicas.filter((_, i) => voters[i]?.includes(nodeId) !== false).map(({ name }) => name)
+    const replicas = this.#host.followingReplicas()
+    const names = replicas.filter(each => each.settledVoters()?.includes(nodeId) !== false).map(({ name }) => name)
     return names.length > 0 ? `it may still be a voter of ${names.join(', ')}` : 'other nodes have yet to confirm that'
   }
 
@@ -182,10 +195,14 @@ export class ListEditor {
   async change(changeOf: (list: NodeList) => ListChange): Promise<void> {
     const { gossip, changed } = this.#parts
     await this.#checkPeers()
-    const list = await this.#store.change(committed => {
+    const list = await this.#host.store.change(committed => {
       const base = this.#baseOf(committed)
-      const clusterId = committed?.id.clusterId ?? randomUUID()
-      const next = changedList(base, changeOf(base), { present: this.#cluster.members, ...this.#store.log, clusterId })
+      const clusterId = committed?.id.clusterId ?? this.#host.newClusterId()
+      const next = changedList(base, changeOf(base), {
+        present: this.#host.members,
+        ...this.#host.store.log,
+        clusterId,
+      })
       return next === base ? undefined : next
     })
     if (list !== undefined) gossip.committed(this.#now, list)
@@ -204,7 +221,7 @@ export class ListEditor {
     const until = this.#now + PEER_REPLY_MS
     for (;;) {
       this.#checkOpen()
-      const peers = this.#cluster.members.filter(id => findNode(gossip.list, id) !== undefined)
+      const peers = this.#host.members.filter(id => findNode(gossip.list, id) !== undefined)
       const silent = peers.filter(id => gossip.listOf(id) === undefined)
       const { configVersion } = gossip.list.id
       const others = peers.filter(id => (gossip.listOf(id)?.configVersion ?? configVersion) !== configVersion)
@@ -217,16 +234,16 @@ export class ListEditor {
         throw refusal(CsError.TRY_AGAIN, `config_version differs on ${nodesInWords(others)}; finish the restart first`)
       }
       gossip.greetAll(this.#now)
-      await this.#cluster.context.timers.pause(PEER_RETRY_MS)
+      await this.#host.timers.pause(PEER_RETRY_MS)
     }
   }
 
   #checkOpen(): void {
-    if (this.#cluster.context.departure.isClosed) throw new ClosedError('the cluster')
+    if (this.#host.isClosed) throw new ClosedError('the cluster')
   }
 
   get #now(): number {
-    return this.#cluster.context.timers.now()
+    return this.#host.timers.now()
   }
 
   // Work in the background.
@@ -238,7 +255,7 @@ export class ListEditor {
   /** Records this node's address in a stored list that has another, once after each start. */
   #announceOwnAddress(): void {
     const { gossip } = this.#parts
-    const own = findNode(gossip.list, this.#cluster.nodeId)
+    const own = findNode(gossip.list, this.#host.nodeId)
     if (this.#hasAnnounced || own === undefined || gossip.list.id.version === 0) return
     this.#hasAnnounced = true
     if (gossip.addressFor(own) !== own.address) this.#moves.set(own.nodeId, gossip.addressFor(own))
@@ -253,14 +270,14 @@ export class ListEditor {
   }
 
   get #completesRemovals(): boolean {
-    const { members, nodeId } = this.#cluster
+    const { members, nodeId } = this.#host
     return listedVoters(this.#parts.gossip.list).find(voter => members.includes(voter)) === nodeId
   }
 
   /** Passes the committed list to the gossip. Resolves with false if it cannot be read. */
   async catchUp(): Promise<boolean> {
     try {
-      const list = await this.#store.change(() => undefined)
+      const list = await this.#host.store.change(() => undefined)
       if (list !== undefined) this.#parts.gossip.committed(this.#now, list)
       await this.#parts.changed()
       return true
@@ -271,7 +288,7 @@ export class ListEditor {
 
   /** Call this periodically. It also finds a list whose sender has failed before it could pass it on. */
   review(): void {
-    const { local } = this.#store
+    const { local } = this.#host.store
     if (local !== undefined) this.#parts.gossip.committed(this.#now, local)
     this.#announceOwnAddress()
     if (this.#isBusy || this.#now < this.#retryAt || !this.hasWork) return
@@ -289,7 +306,7 @@ export class ListEditor {
     if (this.#completesRemovals && this.#hasLeavingNodes) await this.#drop()
     for (const [nodeId, address] of this.#moves) {
       if (findNode(this.#parts.gossip.list, nodeId) !== undefined) {
-        await this.change(() => ({ kind: 'move', nodeId, address, isRunning: nodeId === this.#cluster.nodeId }))
+        await this.change(() => ({ kind: 'move', nodeId, address, isRunning: nodeId === this.#host.nodeId }))
       }
       if (this.#moves.get(nodeId) === address) this.#moves.delete(nodeId)
     }
@@ -298,11 +315,12 @@ export class ListEditor {
   async #drop(): Promise<void> {
     const { gossip } = this.#parts
     const { list } = gossip
-    const replicas = followingReplicas(this.#cluster)
+    const replicas = this.#host.followingReplicas()
+    const settledVoters = (): (readonly number[] | undefined)[] => replicas.map(each => each.settledVoters())
     // A node with an older list could make the leaving node a voter again.
-    if (!gossip.isListEverywhere || droppableNodes(list, settledVoters(replicas)).length === 0) return
-    await syncVoters(replicas)
-    const nodeIds = droppableNodes(list, settledVoters(replicas))
+    if (!gossip.isListEverywhere || droppableNodes(list, settledVoters()).length === 0) return
+    await Promise.all(replicas.map(each => each.sync()))
+    const nodeIds = droppableNodes(list, settledVoters())
     if (nodeIds.length > 0) await this.change(() => ({ kind: 'drop', nodeIds, version: list.id.version }))
   }
 }

@@ -7,30 +7,21 @@ import { syncReplica } from '../replication/commands.js'
 import { countVoters, majorityOf } from '../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../replication/driver.js'
 import { applicationReplicas } from '../replication/replicate.js'
-
-export interface FollowingReplica {
-  readonly name: string
-  /** Undefined while a service restarts. */
-  readonly driver: ReplicaDriver<unknown> | undefined
-}
+import type { FollowingReplica } from './list-editor.js'
 
 /** The replicas whose voters follow the node list. */
 export function followingReplicas(cluster: ClusterHandle): readonly FollowingReplica[] {
   const services = [...loadedReplicas(cluster)].filter(([, replica]) => replica.status !== undefined)
   const others = [...applicationReplicas(cluster)].filter(([, follows]) => follows)
   return [
-    ...services.map(([name, { driver }]) => ({ name, driver })),
-    ...others.map(([driver]) => ({ name: driver.name, driver })),
+    ...services.map(([name, { driver }]) => following(name, driver)),
+    ...others.map(([driver]) => following(driver.name, driver)),
   ]
 }
 
-export function settledVoters(replicas: readonly FollowingReplica[]): readonly (readonly number[] | undefined)[] {
-  return replicas.map(({ driver }) => driver?.status.settledVoters)
-}
-
-/** Resolves when the replicas have every change of voters that was committed before the call. */
-export async function syncVoters(replicas: readonly FollowingReplica[]): Promise<void> {
-  await Promise.all(replicas.map(({ driver }) => driver && syncReplica(driver)))
+/** `driver` is undefined while a service restarts. */
+function following(name: string, driver: ReplicaDriver<unknown> | undefined): FollowingReplica {
+  return { name, settledVoters: () => driver?.status.settledVoters, sync: async () => driver && syncReplica(driver) }
 }
 
 /** The name of a replica with fixed voters that has a majority only with this node. */

@@ -20,6 +20,8 @@ import { ReplicaTimeouts } from './timeouts.js'
 
 const QUORUM_TIMEOUT_MS = 10_000
 const FLUSH_POLL_MS = 5
+/** Membership events arrive through another group than a probe, so they get this long to be read after it. */
+const PROBE_GRACE_MS = 5
 const OPTIMISTIC_STATUS = {
   isDurable: false,
   featureLevel: BASE_LEVEL,
@@ -246,8 +248,11 @@ export class ReplicaDriver<Result> implements Leaver {
     const { control, state } = this.algorithm
     if (control === undefined || state === 'closed') return
     const { context } = this.#cluster
-    const roundTrip = (): Promise<boolean> => this.presence.roundTrip()
-    const result = await handOver(control, { timers: context.timers, timeoutMs, absentMs, roundTrip })
+    const now = (): number => this.timers.now()
+    const steps = handOver(control, { now, timeoutMs, absentMs, startProbe: () => this.#startProbe() })
+    let step = steps.next()
+    for (; !step.done; step = steps.next()) await this.timers.pause(step.value)
+    const result = step.value
     const isStranded = this.algorithm.obstacle?.kind === 'memory'
     if (result === 'timed out' && timeoutMs > 0) {
       const risk = control.status.isDurable ? 'be unavailable until they do' : 'be lost'
@@ -263,6 +268,15 @@ export class ReplicaDriver<Result> implements Leaver {
       const level = context.isMemoryOnly ? 'notice' : 'warning'
       context.log(level, `The last replica '${this.name}' closes. Its state is in memory only, and is discarded.`)
     }
+  }
+
+  #startProbe(): () => boolean {
+    let isBack = false
+    this.presence.roundTrip().then(async () => {
+      await this.timers.pause(PROBE_GRACE_MS)
+      isBack = true
+    })
+    return () => isBack
   }
 
   async close(): Promise<void> {

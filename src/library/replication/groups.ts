@@ -9,7 +9,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import type { Timer } from '../core/timers.js'
 import type { ReplicationAlgorithm } from './machine/types.js'
 import { ReplicaPresence } from './presence.js'
-import { concernsUpgrade } from './upgrade/messages.js'
+import { routeMessage } from './upgrade/routing.js'
 
 /** Maximum number of messages, and of bytes, that are sent before the ring accepts the first one. */
 const SEND_WINDOW = 64
@@ -81,8 +81,8 @@ export class ReplicaGroups {
   }
 
   readonly #onEvent = (event: SafeGroupEvent): void => {
-    const { front, algorithm } = this.#algorithms
-    if (event.type === 'message') (concernsUpgrade(event.data) ? front : algorithm).messageDelivered(event, event.data)
+    const { front } = this.#algorithms
+    if (event.type === 'message') routeMessage(front, event, event.data)
     else if (event.type === 'membership') front.membershipChanged(event.members, event.left, event.joined)
     else if (event.type === 'ring') front.ringChanged?.(event.ring, event.members)
     else front.uncertain?.(event.nodes, event.torn)

@@ -10,7 +10,7 @@ import { runReplicaHistory } from './run.js'
 export interface HistoryKind {
   /** The names of the coverage events that a history of this kind can report. */
   readonly sights: readonly string[]
-  run(seed: number, tell?: (line: string) => void): HistoryOutcome
+  run(seed: number, tell?: (line: string) => void): HistoryOutcome | Promise<HistoryOutcome>
 }
 
 export interface HistoryOutcome {

@@ -5,10 +5,14 @@ import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../engi
 import type { RingIdentity } from '../../engine/totem/types.js'
 import { ClusterError } from '../../library/core/errors.js'
 import { toMember, toMemberChange } from '../../library/core/events.js'
-import { MajorityReplica } from '../../library/replication/majority/replica.js'
+import type { ReplicationAlgorithm } from '../../library/replication/machine/types.js'
+import type { MajorityReplica } from '../../library/replication/majority/replica.js'
+import type { UpgradingReplica } from '../../library/replication/upgrade/replica.js'
+import { routeMessage } from '../../library/replication/upgrade/routing.js'
 import { type CommittedChecker, CommittedCopy } from '../checker/committed.js'
 import type { SimHost } from '../host.js'
 import { SimDirectory } from '../replicas/disk.js'
+import { startUpgradingReplica } from '../replicas/upgrading.js'
 import type { ReplicaPlan } from '../scenario.js'
 import { HistoryMachine } from './history-machine.js'
 import type { Applied } from './machines.js'
@@ -28,11 +32,12 @@ const QUORUM_PATIENCE = 6
 class CommittedReplica implements CpgListener, SimReplica {
   readonly host: SimHost
   readonly pid: number
-  readonly core: MajorityReplica<Applied>
   readonly connection: CpgConnection
   readonly sender: ReplicaSender
   readonly copy: CommittedCopy
   readonly machine: HistoryMachine
+  readonly #front: UpgradingReplica<Applied>
+  readonly #majority: MajorityReplica<Applied>
   readonly #context: WorkloadContext
   readonly #checker: CommittedChecker
   readonly #isAtRest: () => boolean
@@ -68,7 +73,7 @@ class CommittedReplica implements CpgListener, SimReplica {
       context.tell(host.now, host, () => `replica ${pid} has ${this.machine.place.count}: ${words}`)
       committed.told(copy, words, this.machine.place, repeated)
     })
-    this.core = new MajorityReplica<Applied>({
+    const { front, majority } = startUpgradingReplica<Applied>({
       self: { nodeId: host.nodeId, pid },
       incarnation: pid,
       machine: {
@@ -92,12 +97,19 @@ class CommittedReplica implements CpgListener, SimReplica {
         failed: error => context.fail('R4', host, `replica ${pid} cannot continue: ${error}`),
       },
     })
+    this.#front = front
+    this.#majority = majority
     this.connection = host.node!.cpg!.connect(this)
-    if (host.index < (plan.agreed ?? 0)) this.core.confirmByMessage()
+    if (host.index < (plan.agreed ?? 0)) front.confirmByMessage()
     else this.connection.deliverSafely(true)
     this.sender = new ReplicaSender(context, this)
     committed.started(copy)
     this.#watch(host.now)
+  }
+
+  /** The algorithm that currently accepts commands. */
+  get core(): ReplicationAlgorithm<Applied> {
+    return this.#front.successor ?? this.#front
   }
 
   get #standing(): string {
@@ -146,15 +158,15 @@ class CommittedReplica implements CpgListener, SimReplica {
     // Reads use a separate client id, because a replica's reads and commands may overtake each other.
     const call = this.#checker.called(`read ${this.#reads++} of ${this.pid}`, command, -this.pid, this.copy)
     this.waiting++
-    this.core[this.#reads % 2 === 0 ? 'sync' : 'read'](
-      () => {
-        this.waiting--
-        this.#checker.answeredRead(this.copy, call, audited.read(command))
-      },
-      () => {
-        this.waiting--
-      },
-    )
+    const resolve = (): void => {
+      this.waiting--
+      this.#checker.answeredRead(this.copy, call, audited.read(command))
+    }
+    const reject = (): void => {
+      this.waiting--
+    }
+    if (this.#reads % 2 === 0 || this.core.state !== 'active') this.core.sync(resolve, reject)
+    else this.#majority.read(resolve, reject)
   }
 
   leave(): boolean {
@@ -168,7 +180,7 @@ class CommittedReplica implements CpgListener, SimReplica {
     if (!this.open) return
     this.open = false
     this.#checker.ended(this.copy)
-    this.core.close(new Error('ended'))
+    this.#front.close(new Error('ended'))
     this.#disk?.close()
   }
 
@@ -179,9 +191,9 @@ class CommittedReplica implements CpgListener, SimReplica {
       if (this.host.state === 'running' && !this.#isAtRest()) {
         this.host.now = at
         this.#stuck = this.core.state === 'active' ? 0 : this.#stuck + 1
-        if (this.core.awaitsReplies) this.core.repliesTimedOut()
-        this.core.confirmationsTimedOut()
-        if (this.#stuck >= QUORUM_PATIENCE) this.core.quorumTimedOut()
+        if (this.#front.awaitsReplies) this.#front.repliesTimedOut()
+        this.#front.confirmationsTimedOut()
+        if (this.#stuck >= QUORUM_PATIENCE) this.#front.quorumTimedOut?.()
         this.host.touched()
       }
       this.#watch(at)
@@ -194,9 +206,9 @@ class CommittedReplica implements CpgListener, SimReplica {
     if (!this.#lives()) return
     this.#context.hash.add(pid ^ Math.imul(this.pid, 31))
     this.#context.hash.add(len)
-    const wasBlank = this.core.isBlank
-    this.core.messageDelivered({ nodeId, pid }, buf.slice(off, off + len))
-    if (wasBlank && !this.core.isBlank) this.#checker.sawState(this.#members)
+    const wasBlank = this.#majority.isBlank
+    routeMessage(this.#front, { nodeId, pid }, buf.slice(off, off + len))
+    if (wasBlank && !this.#majority.isBlank) this.#checker.sawState(this.#members)
   }
 
   deliverPartial(): void {
@@ -206,7 +218,7 @@ class CommittedReplica implements CpgListener, SimReplica {
   membershipChanged({ members, left, joined }: CpgMembershipChange): void {
     if (!this.#lives()) return
     this.#members = members.map(({ nodeId, pid }) => `${nodeId}:${pid}`)
-    this.core.membershipChanged(members.map(toMember), left.map(toMemberChange), joined.map(toMemberChange))
+    this.#front.membershipChanged(members.map(toMember), left.map(toMemberChange), joined.map(toMemberChange))
     // The connection is closed later, not from within the service's callback.
     if (left.some(({ nodeId, pid }) => nodeId === this.host.nodeId && pid === this.pid)) this.end()
   }
@@ -214,15 +226,15 @@ class CommittedReplica implements CpgListener, SimReplica {
   // Ring events keep arriving after the leave, until the connection is closed.
 
   ringChanged(ring: RingIdentity, members: readonly number[]): void {
-    if (this.open) this.core.ringChanged(ring, members)
+    if (this.open) this.#front.ringChanged(ring, members)
   }
 
   uncertain(nodes: readonly number[]): void {
-    if (this.open) this.core.uncertain(nodes, false)
+    if (this.open) this.#front.uncertain(nodes, false)
   }
 
   torn(): void {
-    if (this.open) this.core.uncertain([], true)
+    if (this.open) this.#front.uncertain([], true)
   }
 
   #lives(): boolean {

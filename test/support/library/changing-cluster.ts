@@ -12,7 +12,7 @@ import {
   type StartOptions,
   startNode,
 } from '../../../src/index.js'
-import { followingReplicas, settledVoters } from '../../../src/library/membership/local-voters.js'
+import { followingReplicas } from '../../../src/library/membership/local-voters.js'
 import { eventually } from '../processes/eventually.js'
 import { freeUdpPort } from '../processes/free-port.js'
 
@@ -22,7 +22,7 @@ export const idsOf = (cluster: Cluster) => cluster.nodeList().map(({ nodeId }) =
 
 /** Waits until every replica on these nodes has exactly these voters, and the nodes are ready. */
 export async function untilVoters(voters: readonly number[], ...nodes: Cluster[]) {
-  const hasVoters = (node: Cluster) => settledVoters(followingReplicas(node)).every(each => `${each}` === `${voters}`)
+  const hasVoters = (node: Cluster) => followingReplicas(node).every(each => `${each.settledVoters()}` === `${voters}`)
   await eventually(`the voters are ${voters}`, () => nodes.every(hasVoters))
   await Promise.all(nodes.map(node => node.ready({ waitMs: 60_000 })))
 }

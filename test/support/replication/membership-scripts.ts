@@ -174,10 +174,14 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
 }
 
 /** Returns the fault, if there is one. At the end, all listed nodes must recover. */
-export function playMembershipScript(name: string, seed: number, tell?: (line: string) => void): string | undefined {
+export async function playMembershipScript(
+  name: string,
+  seed: number,
+  tell?: (line: string) => void,
+): Promise<string | undefined> {
   const script = MEMBERSHIP_SCRIPTS[name]
   if (script === undefined) throw new Error(`no script '${name}'`)
   const play = (administrator: Administrator): Turns =>
     script.play(administrator, administrator.cluster.hosts as unknown as Hosts)
-  return runMembershipHistory(seed, { plan: { ...THREE, ...script.plan }, tell, script: play }).fault
+  return (await runMembershipHistory(seed, { plan: { ...THREE, ...script.plan }, tell, script: play })).fault
 }

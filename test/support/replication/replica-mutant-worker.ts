@@ -39,7 +39,7 @@ async function run({
     const { MEMBERSHIP_SCRIPTS, playMembershipScript } = await import('./membership-scripts.js')
     const play = shown in MEMBERSHIP_SCRIPTS ? playMembershipScript : playOperatorScript
     for (let seed = firstSeed; seed < firstSeed + TIMINGS; seed++) {
-      const fault = play(String(shown), seed)
+      const fault = await play(String(shown), seed)
       if (fault !== undefined) return { fault }
     }
     return {}

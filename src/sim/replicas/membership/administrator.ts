@@ -1,13 +1,19 @@
 // The steps that all membership histories share: starting nodes, calling for changes, and checking that the cluster has
 // recovered. A step is a generator that yields once for each turn of the cluster.
 
+import { ClosedError, ClusterError, NoQuorumError, WaitTimeoutError } from '../../../library/core/errors.js'
 import type { ListChange } from '../../../library/membership/changes.js'
+import type { ListEditor } from '../../../library/membership/list-editor.js'
 import { compareLists, findNode, givenList, listedVoters } from '../../../library/membership/node-list.js'
 import type { Prng } from '../../prng.js'
 import type { OperatedNode } from '../operator/cluster.js'
 import { Operator, type Turns } from '../operator/operator.js'
 import type { MemberHost, MembershipCluster } from './cluster.js'
-import type { ChangeCall } from './editor.js'
+
+/** A call of the application. `result` stays undefined if its process exits. */
+interface ChangeCall {
+  result: 'done' | 'refused' | 'failed' | undefined
+}
 
 export class Administrator {
   readonly cluster: MembershipCluster
@@ -48,15 +54,31 @@ export class Administrator {
     cluster.start(host, givenList(nodes, 0))
   }
 
-  call({ id, process }: MemberHost, change: ListChange): ChangeCall {
-    this.cluster.tell(`node ${id} is asked for ${JSON.stringify(change)}`)
-    return process?.editor.call(change) ?? { result: 'failed' }
+  /** Starts a call of a node's editor. Any error but a ClusterError is a violation. */
+  call({ id, process }: MemberHost, what: string, act: (editor: ListEditor) => Promise<void>): ChangeCall {
+    const { cluster } = this
+    cluster.tell(`node ${id} is asked to ${what}`)
+    if (process === undefined) return { result: 'failed' }
+    const call: ChangeCall = { result: undefined }
+    process.edit(act).then(
+      () => {
+        call.result = 'done'
+      },
+      (error: unknown) => {
+        cluster.tell(`  node ${id}: ${error}`)
+        if (!(error instanceof ClusterError)) this.operator.cluster.judge.violated(`node ${id} throws ${error}`)
+        const hasFailed = [ClosedError, NoQuorumError, WaitTimeoutError].some(kind => error instanceof kind)
+        call.result = hasFailed ? 'failed' : 'refused'
+        if (!hasFailed) cluster.judge.sights.add('change refused')
+      },
+    )
+    return call
   }
 
-  /** Makes a call, and waits until it ends or its process exits. */
+  /** Commits one change, and waits until the call ends or its process exits. */
   *change(caller: MemberHost, change: ListChange): Turns<ChangeCall['result']> {
     const { process } = caller
-    const call = this.call(caller, change)
+    const call = this.call(caller, `commit ${JSON.stringify(change)}`, editor => editor.change(() => change))
     yield* this.operator.waitFor(() => call.result !== undefined || caller.process !== process || !!process?.isExcluded)
     return call.result
   }

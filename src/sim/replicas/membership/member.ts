@@ -1,21 +1,23 @@
-// The process of an embedded node, without its replicas. It runs the real gossip, as membership/driver.ts does, and a
-// model of the engine's peers. Input: datagrams, rings and turns. Output: datagrams, the stored list, and the lists
-// that the engine and the services use, each with a delay.
+// The process of an embedded node, without its replicas. It runs the real gossip and editor, as membership/driver.ts
+// does, and a model of the engine's peers. Input: datagrams, rings and turns. Output: datagrams, the stored list, and
+// the lists that the engine and the services use, each with a delay.
 
 import { type GossipMessage, type GossipOutput, ListGossip } from '../../../library/membership/gossip.js'
+import { ListEditor } from '../../../library/membership/list-editor.js'
+import { KNET_NODE_ID_MAX } from '../../../library/membership/member-checks.js'
 import { type ClusterMember, leavingVoters, type NodeList } from '../../../library/membership/node-list.js'
 import type { OperatedNode } from '../operator/cluster.js'
-import { TURNS_PER_SECOND } from '../operator/process.js'
+import { MS_PER_TURN, TURNS_PER_SECOND } from '../operator/process.js'
 import type { MemberHost, MembershipCluster } from './cluster.js'
 import { DELAY_MAX_TURNS, type GossipDatagram } from './datagrams.js'
-import { EditorModel } from './editor.js'
+import { SimEditorHost } from './editor-host.js'
 
-const MS_PER_TURN = 1000 / TURNS_PER_SECOND
 /** How long a node that knows of its removal waits for a newer list. */
 const CONTACT_TURNS = 3 * TURNS_PER_SECOND
 /** The engine keeps a removed node this long, if that node is on its ring. */
 const LINGER_TURNS = TURNS_PER_SECOND
 const APPLY_TURNS = 3
+const REVIEW_TURNS = 5
 
 interface Peer {
   readonly listed: string
@@ -27,7 +29,6 @@ interface Peer {
 export class MemberProcess {
   readonly host: MemberHost
   readonly gossip: ListGossip
-  readonly editor: EditorModel
   readonly inbox: GossipDatagram[] = []
   /** The nodes of the ring, as this process has last heard. */
   present: readonly number[] = []
@@ -37,6 +38,8 @@ export class MemberProcess {
   /** True once the node has stopped as a non-member. Its replicas may still be closing. */
   isExcluded = false
   readonly #cluster: MembershipCluster
+  readonly #editorHost: SimEditorHost
+  readonly #editor: ListEditor
   readonly #startedAt: number
   #peers = new Map<number, Peer>()
   /** Changes that have yet to reach the engine or a service, in order. */
@@ -55,7 +58,13 @@ export class MemberProcess {
       isAuthenticated: cluster.plan.isAuthenticated,
       output: this.#output,
     })
-    this.editor = new EditorModel(cluster, this)
+    this.#editorHost = new SimEditorHost(cluster, this)
+    this.#editor = new ListEditor(this.#editorHost, {
+      gossip: this.gossip,
+      peers: this,
+      limits: { nodeIdMax: KNET_NODE_ID_MAX, ownAddress: host.address },
+      changed: async () => {},
+    })
     this.#setPeers(this.gossip.nodes)
     for (const replica of host.replicas) {
       configure(replica, this.gossip.nodes)
@@ -72,6 +81,12 @@ export class MemberProcess {
 
   addressOf(nodeId: number): string | undefined {
     return nodeId === this.host.id ? this.host.address : this.#peers.get(nodeId)?.address
+  }
+
+  /** Makes a call in the next turn of this process. It never settles if the process exits meanwhile. */
+  async edit(call: (editor: ListEditor) => Promise<void>): Promise<void> {
+    await this.#editorHost.timers.pause(0)
+    await call(this.#editor)
   }
 
   turn(): void {
@@ -91,7 +106,8 @@ export class MemberProcess {
     }
     if (this.inbox.length > 0) for (const each of this.inbox.splice(0)) gossip.receive(now, each.source, each.message)
     if (!this.#isConfirmed) this.#confirm()
-    this.editor.turn()
+    this.#editorHost.runTimers()
+    if ((turns + this.host.id) % REVIEW_TURNS === 0) this.#editor.review()
     if (gossip.nextDeadline <= now) gossip.expire(now)
   }
 
@@ -104,7 +120,6 @@ export class MemberProcess {
     } else if (gossip.hasHeard || turns >= CONTACT_TURNS / 10) {
       this.#isConfirmed = true
       gossip.started()
-      this.editor.announceOwnAddress()
     }
   }
 
@@ -128,13 +143,16 @@ export class MemberProcess {
       lookUp: () => {},
       block: () => {},
       nodesChanged: () => this.#apply(),
-      catchUp: done => this.editor.catchUp(done),
+      catchUp: done => {
+        this.#editor.catchUp().then(done)
+      },
       store: known => {
         cluster.judge.stored(host.id, known.list)
         if (cluster.plan.hasDisks) host.stored = known
       },
       excluded: () => {
         cluster.judge.excluded(host.id, this.#startedAt - DELAY_MAX_TURNS)
+        this.#editor.excluded()
         this.#stop()
       },
       log: (_, message) => cluster.tell(`  node ${host.id}: ${message}`),

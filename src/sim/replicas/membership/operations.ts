@@ -75,7 +75,7 @@ export class ChangeRound {
     const node = { nodeId: host.id, address: host.address, sharedState: prng.chance(0.85) }
     if (!isRunning) {
       sights.add('add')
-      administrator.call(caller, { kind: 'add', node })
+      administrator.call(caller, `add ${JSON.stringify(node)}`, editor => editor.add(node))
       // A pod may start before the call returns.
       if (prng.chance(0.2)) administrator.start(host)
     } else if ((yield* administrator.change(caller, { kind: 'add', node, isRunning })) === 'done') {
@@ -94,7 +94,7 @@ export class ChangeRound {
     judge.sights.add(isPresent ? 'removal of a present node' : 'removal of an absent node')
     if (host === caller) judge.sights.add('removal of itself')
     if (host === listed[0]) judge.sights.add('removal of the lowest node')
-    administrator.call(caller, { kind: 'remove', nodeId: host.id })
+    administrator.call(caller, `remove node ${host.id}`, editor => editor.remove(host.id, {}))
   }
 
   #takeAway(host: MemberHost): void {
@@ -110,9 +110,11 @@ export class ChangeRound {
     if (!this.#mayMove || !cluster.plan.isAuthenticated) return
     this.#mayMove = false
     cluster.crash(host, false)
-    host.address = `10.0.${cluster.turns}.${host.id}`
+    host.address = `10.${1 + (cluster.turns >> 8)}.${cluster.turns & 255}.${host.id}`
     cluster.judge.sights.add('new address')
-    if (prng.chance(0.5)) administrator.call(caller, { kind: 'move', nodeId: host.id, address: host.address })
+    const { id, address } = host
+    if (prng.chance(0.5))
+      administrator.call(caller, `move ${id} to ${address}`, editor => editor.setAddress(id, address))
     if (prng.chance(0.7)) administrator.start(host)
   }
 

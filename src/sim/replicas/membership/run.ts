@@ -1,6 +1,8 @@
 // Runs one membership history: a cluster of embedded nodes changes its node list under load and faults. Input: a seed.
-// Output: the first violation, if any, and the events covered.
+// Output: the first violation, if any, and the events covered. The editor is asynchronous, so its promises run after
+// each turn; the history still depends on its seed alone.
 
+import { setImmediate as runPromises } from 'node:timers/promises'
 import { Prng } from '../../prng.js'
 import type { HistoryOutcome } from '../campaign.js'
 import { CommitViolation } from '../judge.js'
@@ -22,7 +24,7 @@ export interface MembershipOptions {
   readonly script?: (administrator: Administrator) => Turns
 }
 
-export function runMembershipHistory(seed: number, options: MembershipOptions = {}): HistoryOutcome {
+export async function runMembershipHistory(seed: number, options: MembershipOptions = {}): Promise<HistoryOutcome> {
   const { tell = () => {}, script } = options
   const prng = new Prng(seed, 'membership')
   const plan = { ...planCluster(prng), ...options.plan }
@@ -34,6 +36,7 @@ export function runMembershipHistory(seed: number, options: MembershipOptions = 
   try {
     for (const _ of operate(new Administrator(cluster, prng), script)) {
       cluster.turn()
+      await runPromises()
       violation = cluster.violation
       if (violation !== undefined) break
     }

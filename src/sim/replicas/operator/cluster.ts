@@ -163,11 +163,7 @@ export class OperatedCluster {
     const { process } = node
     if (process === undefined || node.stopping !== undefined) return
     this.tell(`${process.name} begins to stop`)
-    const { host } = node
-    const { ring } = host
-    const sent = ring?.messages.length ?? 0
-    const isRoundTripOver = () => host.safe.told >= (host.ring === ring ? sent : 1)
-    node.stopping = { steps: process.handOver(isRoundTripOver), keepsDaemon }
+    node.stopping = { steps: process.handOver(() => startProbe(node.host, process)), keepsDaemon }
   }
 
   /** Kills the replica, as SIGKILL does. */
@@ -337,7 +333,7 @@ export class OperatedCluster {
     if (process.inbox.length > 0) for (let i = prng.int(3 * MESSAGES_PER_TURN); i > 0; i--) process.handleEvent()
     if (this.turns % REPORT_TURNS === 0) this.#exchangeHostFacts(node, process)
     process.runTimers()
-    for (let bytes = process.replica.take(); bytes !== undefined; bytes = process.replica.take()) {
+    for (let bytes = process.algorithm.take(); bytes !== undefined; bytes = process.algorithm.take()) {
       this.#bus.send(node.host, process, bytes)
     }
     if (process.failure !== undefined) this.#failed(node, process)
@@ -377,8 +373,9 @@ export class OperatedCluster {
 
   #handOver(node: OperatedNode, process: ServiceProcess): void {
     const { steps, keepsDaemon } = node.stopping!
-    const { done, value: isInTime } = steps.next()
+    const { done, value: result } = steps.next()
     if (!done) return
+    const isInTime = result !== 'timed out'
     if (!isInTime) this.timeouts++
     this.tell(`${process.name} exits${isInTime ? '' : ', because its hand-over has timed out'}`)
     this.#exit(node, keepsDaemon)
@@ -388,4 +385,11 @@ export class OperatedCluster {
     if (node.disk?.directory !== undefined) node.disk.close()
     this.#remove(node, keepsDaemon)
   }
+}
+
+/** The probe is back when the process has read all messages that the ring has ordered so far. */
+function startProbe(host: BusHost, { inbox }: ServiceProcess): () => boolean {
+  const { ring } = host
+  const sent = ring?.messages.length ?? 0
+  return () => host.safe.told >= (host.ring === ring ? sent : 1) && inbox.length === 0
 }

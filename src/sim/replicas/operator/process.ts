@@ -1,6 +1,6 @@
-// A process with a replica of a built-in service. It runs the real majority algorithm with its driver's timers, and a
-// state machine whose state is a node in the checker's state tree. Input: group events, turns and client calls. Output:
-// messages, and client-visible events for the checker.
+// A process with a replica of a built-in service. It runs the real algorithm and handover, a model of the driver's
+// timers, and a state machine whose state is a node in the checker's state tree. Input: group events, turns and client
+// calls. Output: messages, and client-visible events for the checker.
 
 import type { ChangingList, NodeLists } from '../../../library/core/configured-nodes.js'
 import type { Member, MemberChange } from '../../../library/core/events.js'
@@ -8,9 +8,13 @@ import { includesMember } from '../../../library/core/members.js'
 import type { ServiceOptions } from '../../../library/replication/consensus/context.js'
 import { FEATURE_LEVEL } from '../../../library/replication/consensus/features.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
-import type { ReplicaOutput, StateMachine } from '../../../library/replication/machine/types.js'
-import { MajorityReplica, type StateDirectory } from '../../../library/replication/majority/replica.js'
+import { type HandoverOptions, type HandoverSteps, handOver } from '../../../library/replication/handover.js'
+import type { ReplicaOutput, ReplicationAlgorithm, StateMachine } from '../../../library/replication/machine/types.js'
+import type { MajorityReplica, StateDirectory } from '../../../library/replication/majority/replica.js'
+import type { UpgradingReplica } from '../../../library/replication/upgrade/replica.js'
+import { routeMessage } from '../../../library/replication/upgrade/routing.js'
 import type { BusEvent, BusProgram } from '../bus.js'
+import { startUpgradingReplica } from '../upgrading.js'
 import type { SimHosts } from './hosts.js'
 import { type JudgedProcess, type OperatorJudge, RECOVERED } from './judge.js'
 import type { ClusterPlan } from './plan.js'
@@ -18,12 +22,12 @@ import { SimPauses } from './quorum.js'
 import type { StateNode } from './state-tree.js'
 
 export const TURNS_PER_SECOND = 100
+export const MS_PER_TURN = 1000 / TURNS_PER_SECOND
 /** The timeout for first replies, as in replication/timeouts.ts. */
 const FIRST_ANSWER_TURNS = TURNS_PER_SECOND / 10
-/** The handover timeouts: the total, the last state holder's wait for absent voters, and one round trip. */
-const HAND_OVER_TURNS = 8 * TURNS_PER_SECOND
-const ABSENT_TURNS = TURNS_PER_SECOND
-const ROTATION_TURNS = 2 * TURNS_PER_SECOND
+/** The default limits of a handover, as in core/departure.ts. */
+const HAND_OVER_MS = 8000
+const ABSENT_VOTER_MS = 1000
 
 /** The release of a process, if it is not the current one without a hold. */
 export type ReleaseOptions = Partial<Pick<ServiceOptions, 'level' | 'maxLevel' | 'version' | 'hosts'>>
@@ -68,6 +72,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   stalledUntil = 0
   /** The error with which the replica stopped, if any. */
   failure: string | undefined
+  readonly #front: UpgradingReplica<StateNode>
   readonly #judge: OperatorJudge
   readonly #commitsInMemory: boolean
   #flushing: { readonly state: StateNode; readonly isStored: () => boolean | undefined } | undefined
@@ -87,7 +92,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     this.state = judge.tree.root
     this.#judge = judge
     this.#commitsInMemory = commitsInMemory
-    this.replica = new MajorityReplica({
+    const { front, majority } = startUpgradingReplica({
       self: { nodeId, pid },
       incarnation,
       machine: this.#machine,
@@ -109,7 +114,14 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
             ...release,
           },
     })
-    if (!plan.hasSafeDelivery) this.replica.confirmByMessage()
+    this.#front = front
+    this.replica = majority
+    if (!plan.hasSafeDelivery) front.confirmByMessage()
+  }
+
+  /** The algorithm that currently accepts commands. */
+  get algorithm(): ReplicationAlgorithm<StateNode> {
+    return this.#front.successor ?? this.#front
   }
 
   get #machine(): StateMachine<StateNode> {
@@ -145,7 +157,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
       discarded: () => {},
       failed: error => {
         this.failure = error instanceof Error ? error.message : String(error)
-        this.replica.close(new Error(this.failure))
+        this.#front.close(new Error(this.failure))
       },
       lost: ({ kind }) => this.#judge.lossReported(this, kind),
       droppedBatch: () => this.#judge.sights.add('last batch dropped'),
@@ -161,17 +173,17 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
       this.#judge.acknowledged(write, !this.#commitsInMemory && this.isDurable)
       done(true)
     }
-    this.replica.submit(encoder.encode(words), acknowledged, () => done(false))
+    this.algorithm.submit(encoder.encode(words), acknowledged, () => done(false))
   }
 
   openHandle(): void {
     const ignore = () => {}
-    this.replica.submit(encoder.encode(BOOKKEEPING), ignore, ignore)
+    this.algorithm.submit(encoder.encode(BOOKKEEPING), ignore, ignore)
   }
 
   read(): void {
     const { mark } = this.#judge
-    this.replica.sync(
+    this.algorithm.sync(
       () => this.#judge.read(this, mark),
       () => {},
     )
@@ -204,23 +216,23 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   handleEvent(): void {
     const event = this.inbox.shift()
     if (event === undefined) return
-    const { replica } = this
+    const front = this.#front
     if (event.kind === 'members' || event.kind === 'ring') this.hosts.areKnown = false
     switch (event.kind) {
       case 'members':
         this.#changeMembers(event.members, event.isOfRing)
         break
       case 'ring':
-        replica.ringChanged(event.ring, event.nodes)
+        front.ringChanged(event.ring, event.nodes)
         break
       case 'uncertain':
-        replica.uncertain(event.nodes, false)
+        front.uncertain(event.nodes, false)
         break
       case 'torn':
-        replica.uncertain([], true)
+        front.uncertain([], true)
         break
       case 'message':
-        replica.messageDelivered(event.from, event.bytes)
+        routeMessage(front, event.from, event.bytes)
     }
   }
 
@@ -230,54 +242,35 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     const left = changes(this.#members, members, isOfRing ? 'nodedown' : 'procdown')
     const joined = changes(members, this.#members, isOfRing ? 'nodeup' : 'join')
     this.#members = members
-    this.replica.membershipChanged(members, left, joined)
+    this.#front.membershipChanged(members, left, joined)
   }
 
   handleDecision(): void {
     const decision = this.decisions.shift()
-    if (decision !== undefined) this.replica.quorumChanged(decision.ringSeq, decision.isQuorate)
+    if (decision !== undefined) this.#front.quorumChanged(decision.ringSeq, decision.isQuorate)
   }
 
-  /** Performs a handover like replication/handover.ts, one step per turn. Returns false on timeout. */
-  *handOver(isRoundTripOver: () => boolean): Generator<void, boolean, void> {
-    const { replica } = this
-    if (this.isOld) return true
-    const deadline = this.#turns + HAND_OVER_TURNS
-    if (!replica.hasDeparted || replica.handover === 'last')
-      yield* this.#waitFor(() => isRoundTripOver() && this.inbox.length === 0, deadline)
-    const waitTurns = replica.status.missingVoters.length > 0 ? ABSENT_TURNS : 0
-    let absentUntil = this.#turns + waitTurns
-    while (this.#turns < deadline) {
-      const { handover } = replica
-      if (handover === 'busy') absentUntil = this.#turns + waitTurns
-      else if (handover === 'done' || this.#turns >= absentUntil) break
-      yield
-    }
-    const isInTime = replica.handover !== 'busy'
-    replica.depart()
-    yield* this.#waitFor(() => replica.hasDeparted, deadline)
-    return isInTime
-  }
-
-  *#waitFor(isDone: () => boolean, deadline: number): Generator<void, void, void> {
-    const until = Math.min(deadline, this.#turns + ROTATION_TURNS)
-    while (!isDone() && this.#turns < until) yield
+  /** No pause of a handover is longer than a turn, so the caller takes one step in each. */
+  *handOver(startProbe: HandoverOptions['startProbe']): HandoverSteps {
+    if (this.isOld) return 'done'
+    const now = (): number => this.#turns * MS_PER_TURN
+    return yield* handOver(this.replica, { now, timeoutMs: HAND_OVER_MS, absentMs: ABSENT_VOTER_MS, startProbe })
   }
 
   /** Advances the process's timers by one turn. */
   runTimers(): void {
-    const { replica } = this
+    const front = this.#front
     const now = ++this.#turns
     this.#watchFlush()
     if (now % TURNS_PER_SECOND === 0) {
       this.pauses.refresh(() => {})
-      replica.confirmationsTimedOut()
+      front.confirmationsTimedOut()
     }
-    if (!replica.awaitsReplies) this.#repliesDueAt = undefined
+    if (!front.awaitsReplies) this.#repliesDueAt = undefined
     else if (this.#repliesDueAt === undefined) this.#repliesDueAt = now + FIRST_ANSWER_TURNS
     else if (now >= this.#repliesDueAt) {
       this.#repliesDueAt = now + TURNS_PER_SECOND
-      replica.repliesTimedOut()
+      front.repliesTimedOut()
     }
   }
 }
