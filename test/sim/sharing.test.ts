@@ -25,6 +25,15 @@ describe('programs that share things', () => {
     for (const name of EVENTS) assert.match(stdout, new RegExp(`[:,] ${name} \\d`))
   })
 
+  for (const kind of ['embedded', 'server'] as const) {
+    it(`use all services at once on a ring that breaks and merges (${kind})`, () =>
+      new SharingHistory(1, undefined, {
+        kind,
+        services: ['locks', 'maps', 'queues'],
+        faults: ['partition', 'kill'],
+      }).run())
+  }
+
   it('have the same history for the same seed', async () => {
     const storyOf = async (): Promise<readonly string[]> => {
       const lines: string[] = []

@@ -17,13 +17,14 @@ const SPEEDS = [1, 0.8, 0.5] as const
 class StorageDisk implements NodeDisk {
   directory: ReplicaDirectory | undefined
   isInUse = false
-  readonly #files: SimulatedFiles
+  readonly #files = new SimulatedFiles()
+  readonly #prng: Prng
   readonly #speed: number
   readonly #failed: (error: unknown) => void
   #restored: RestoredLog | undefined
 
   constructor(prng: Prng, restored: RestoredLog | undefined, failed: (error: unknown) => void) {
-    this.#files = new SimulatedFiles(prng)
+    this.#prng = prng
     this.#speed = prng.pick(SPEEDS)
     this.#restored = restored
     this.#failed = failed
@@ -43,7 +44,7 @@ class StorageDisk implements NodeDisk {
   }
 
   work(): void {
-    this.#files.work(this.#speed)
+    this.#files.work(this.#prng, this.#speed)
   }
 
   close(): void {
@@ -54,13 +55,13 @@ class StorageDisk implements NodeDisk {
   }
 
   crash(isPowerCut: boolean): void {
-    this.#files.crash(isPowerCut)
+    this.#files.crash(this.#prng, isPowerCut)
     this.directory = undefined
     this.isInUse = false
   }
 
   damage(): string {
-    return this.#files.damage()
+    return this.#files.damage(this.#prng)
   }
 }
 

@@ -1,46 +1,94 @@
-// A file system for one directory, whose writes finish under the simulator's control. It models power cuts: any sectors
-// of each unsynced write may survive, and any prefix of the directory changes.
+// The directory of a replica in memory, with a page cache as Linux has. A test uses it directly, makes a chosen call
+// fail, and lists what a power cut may leave. A random history mounts it, and the seed decides when writes finish, what
+// survives a crash, and what is damaged.
 
 import type { StorageFile, StorageFiles } from '../../../src/library/replication/storage/files.js'
 import type { Prng } from '../../../src/sim/prng.js'
 
-const SECTOR_BYTES = 512
+export const SECTOR_BYTES = 512
 const PAGE_BYTES = 4096
 
+/** Which of `count` dirty sectors reach the disk. */
+const TEARS: readonly ((i: number, count: number) => boolean)[] = [
+  i => i === 0,
+  i => i > 0,
+  (i, count) => i === count - 1,
+  (i, count) => i < count - 1,
+  (i, count) => i === 0 || i === count - 1,
+  i => i % 2 === 1,
+]
+
+function resized(bytes: Uint8Array, length: number): Uint8Array {
+  const copy = new Uint8Array(length)
+  copy.set(bytes.subarray(0, length))
+  return copy
+}
+
+/** The offsets of the sectors that overlap a range of bytes. */
+function sectorsOf(from: number, to: number): readonly number[] {
+  const offsets: number[] = []
+  for (let at = from - (from % SECTOR_BYTES); at < to; at += SECTOR_BYTES) offsets.push(at)
+  return offsets
+}
+
+/** Its arrays are never changed in place, so copies of a directory share them. */
 class Inode {
-  bytes: Uint8Array = new Uint8Array()
-  /** The content at the last sync; undefined if nothing has changed since. */
-  synced: Uint8Array | undefined
+  /** The content that reads return. */
+  bytes: Uint8Array
+  synced: Uint8Array
+  /** The sectors that the next sync writes. */
+  readonly dirty: Set<number>
+
+  constructor(bytes: Uint8Array, synced = bytes, dirty: Iterable<number> = []) {
+    this.bytes = bytes
+    this.synced = synced
+    this.dirty = new Set(dirty)
+  }
 
   write(data: Uint8Array, at: number): void {
-    if (at + data.length > this.bytes.length) this.resize(at + data.length)
+    this.bytes = resized(this.bytes, Math.max(at + data.length, this.bytes.length))
     this.bytes.set(data, at)
+    for (const sector of sectorsOf(at, at + data.length)) this.dirty.add(sector)
   }
 
-  resize(length: number): void {
-    const bytes = new Uint8Array(length)
-    bytes.set(this.bytes.subarray(0, length))
-    this.bytes = bytes
+  truncate(length: number): void {
+    for (const sector of sectorsOf(length, this.bytes.length)) this.dirty.add(sector)
+    this.bytes = resized(this.bytes, length)
   }
 
-  willChange(): void {
-    this.synced ??= this.bytes.slice()
+  /** The file on disk, once these sectors have been written. */
+  withSectors(sectors: readonly number[], length = this.bytes.length): Uint8Array {
+    const result = resized(this.synced, length)
+    for (const at of sectors)
+      if (at < length) result.set(this.bytes.subarray(at, Math.min(at + SECTOR_BYTES, length)), at)
+    return result
   }
 
-  cutPower(prng: Prng): void {
-    const { synced } = this
-    if (synced === undefined) return
+  torn(isWritten: (typeof TEARS)[number]): Uint8Array {
+    const dirty = sectorsOf(0, this.bytes.length).filter(at => this.dirty.has(at))
+    return this.withSectors(dirty.filter((_, i) => isWritten(i, dirty.length)))
+  }
+
+  /** Any dirty sectors may survive a power cut, and the old or the new length. */
+  randomlyTorn(prng: Prng): Uint8Array {
+    const { bytes, synced } = this
+    if (this.dirty.size === 0 && bytes.length === synced.length) return synced
     const keptShare = prng.pick([0, 0.5, 0.9, 1])
-    for (let at = 0; at < this.bytes.length; at += SECTOR_BYTES) {
-      if (prng.chance(keptShare)) continue
-      const sector = this.bytes.subarray(at, at + SECTOR_BYTES).fill(0)
-      sector.set(synced.subarray(at, at + sector.length))
-    }
-    if (this.bytes.length < synced.length) {
-      if (prng.chance(0.5)) this.bytes = synced
-    } else if (prng.chance(0.5)) this.resize(synced.length)
-    this.synced = undefined
+    const kept = sectorsOf(0, bytes.length).filter(() => prng.chance(keptShare))
+    if (!prng.chance(0.5)) return this.withSectors(kept)
+    return bytes.length < synced.length ? synced : this.withSectors(kept, synced.length)
   }
+
+  damage(change: (copy: Uint8Array) => Uint8Array): void {
+    this.bytes = change(this.bytes.slice())
+    this.synced = change(this.synced.slice())
+  }
+}
+
+type Names = Map<string, Inode>
+
+function mapValues<From, To>(map: ReadonlyMap<string, From>, convert: (value: From) => To): Map<string, To> {
+  return new Map([...map].map(([name, value]) => [name, convert(value)]))
 }
 
 interface PendingCall {
@@ -49,144 +97,233 @@ interface PendingCall {
   readonly finish: () => void
 }
 
-export class SimulatedFiles {
-  readonly #prng: Prng
-  #names = new Map<string, Inode>()
+export class SimulatedFiles implements StorageFiles {
+  readonly path = '/memory'
+  calls = 0
+  syncs = 0
+  /** The call that fails. With `isForEver`, all later calls fail too, as if the process had died there. */
+  failsAt: { readonly call: number; readonly isForEver: boolean } | undefined
+  /** If true, no file can grow. */
+  isFull = false
+  #files: Names
   /** The names on disk, and after each change since. */
-  #versions = [new Map<string, Inode>()]
-  #pending: PendingCall[] = []
+  #versions: Names[]
+  #isLocked = false
+  readonly #pending: PendingCall[] = []
   /** Incremented by each crash. Calls of an earlier process never return. */
   #process = 0
 
-  constructor(prng: Prng) {
-    this.#prng = prng
+  constructor(files: ReadonlyMap<string, Uint8Array> = new Map()) {
+    this.#files = mapValues(files, bytes => new Inode(bytes))
+    this.#versions = [new Map(this.#files)]
   }
 
-  /** Each pending call finishes with this probability. */
-  work(speed: number): void {
-    const pending = this.#pending
-    this.#pending = []
-    for (const call of pending) {
-      if (this.#prng.chance(speed)) call.finish()
+  // The file system. Each call takes effect before it returns its promise.
+
+  #call(): void {
+    if (++this.calls === this.failsAt?.call || this.#isDead)
+      throw new Error(`no space left on device (call ${this.calls})`)
+  }
+
+  get #isDead(): boolean {
+    return this.failsAt?.isForEver === true && this.calls >= this.failsAt.call
+  }
+
+  async list(): Promise<readonly string[]> {
+    this.#call()
+    return [...this.#files.keys()]
+  }
+
+  async read(name: string): Promise<Uint8Array> {
+    this.#call()
+    return this.#files.get(name)!.bytes
+  }
+
+  async open(name: string, isSynced = false): Promise<StorageFile> {
+    this.#call()
+    if (!this.#files.has(name)) this.#versions.push(new Map(this.#files.set(name, new Inode(new Uint8Array()))))
+    const file = this.#files.get(name)!
+    return {
+      write: async (bytes, at) => {
+        this.#call()
+        const end = at + bytes.length
+        if (this.isFull && end > file.bytes.length) throw new Error('no space left on device')
+        file.write(bytes, at)
+        if (isSynced) this.#sync(file, sectorsOf(at, end), Math.max(end, file.synced.length))
+      },
+      sync: async () => this.#sync(file, [...file.dirty], file.bytes.length),
+      truncate: async length => {
+        this.#call()
+        file.truncate(length)
+      },
+      close: async () => {},
+    }
+  }
+
+  #sync(file: Inode, sectors: readonly number[], length: number): void {
+    this.syncs++
+    try {
+      this.#call()
+      file.synced = file.withSectors(sectors, length)
+    } finally {
+      // Linux marks the pages clean even if the disk has failed.
+      if (!this.#isDead) for (const sector of sectors) file.dirty.delete(sector)
+    }
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    this.#call()
+    this.#files.set(to, this.#files.get(from)!)
+    this.#files.delete(from)
+    this.#versions.push(new Map(this.#files))
+  }
+
+  async remove(name: string): Promise<void> {
+    this.#call()
+    this.#files.delete(name)
+    this.#versions.push(new Map(this.#files))
+  }
+
+  async syncNames(): Promise<void> {
+    this.syncs++
+    this.#call()
+    this.#versions = [new Map(this.#files)]
+  }
+
+  async lock(): Promise<boolean> {
+    if (this.#isLocked) return false
+    this.#isLocked = true
+    return true
+  }
+
+  async unlock(): Promise<void> {
+    this.#isLocked = false
+  }
+
+  // Copies, for tests that try every outcome.
+
+  /** The current file contents. Copy them before modifying them. */
+  get contents(): Map<string, Uint8Array> {
+    return mapValues(this.#files, ({ bytes }) => bytes)
+  }
+
+  /** The directory as a restarted process finds it, with the same page cache. */
+  restarted(): SimulatedFiles {
+    const files = this.#versions.flatMap(names => [...names.values()])
+    const copies = new Map(files.map(file => [file, new Inode(file.bytes, file.synced, file.dirty)]))
+    const next = new SimulatedFiles()
+    next.#versions = this.#versions.map(names => mapValues(names, file => copies.get(file)!))
+    next.#files = new Map(next.#versions.at(-1))
+    return next
+  }
+
+  /** What a power cut may leave: only what was synced, or also some sectors and some changes of names. */
+  *powerCuts(): Generator<SimulatedFiles> {
+    const onDisk = this.#versions[0]!
+    const nameSets = [onDisk]
+    for (const name of new Set([...onDisk.keys(), ...this.#files.keys()])) {
+      const file = this.#files.get(name)
+      const isRenamed = file === undefined && [...this.#files.values()].includes(onDisk.get(name)!)
+      if (file === onDisk.get(name) || isRenamed) continue
+      const names = new Map([...onDisk].filter(([other, each]) => other !== name && each !== file))
+      nameSets.push(file === undefined ? names : names.set(name, file))
+    }
+    if (nameSets.length > 2) nameSets.push(this.#files)
+    for (const names of nameSets) {
+      yield new SimulatedFiles(mapValues(names, ({ synced }) => synced))
+      if ([...names.values()].every(({ dirty }) => dirty.size === 0)) continue
+      for (const isWritten of TEARS) yield new SimulatedFiles(mapValues(names, file => file.torn(isWritten)))
+    }
+  }
+
+  // Random histories.
+
+  /** The view of one process, until its crash. With `isImmediate`, calls do not wait for `work`. */
+  mount(isImmediate = false): StorageFiles {
+    const process = this.#process
+    const now = <T>(call: () => Promise<T>): Promise<T> => (process === this.#process ? call() : new Promise(() => {}))
+    const later = (call: () => Promise<void>, interrupt = () => {}): Promise<void> =>
+      now(
+        isImmediate
+          ? call
+          : () => new Promise(resolve => this.#pending.push({ interrupt, finish: () => resolve(call()) })),
+      )
+    const open = async (name: string, isSynced?: boolean): Promise<StorageFile> => {
+      const file = await this.open(name, isSynced)
+      const inode = this.#files.get(name)!
+      return {
+        write: (data, at) => {
+          const write = (): Promise<void> => file.write(data, at)
+          return isSynced ? later(write, () => inode.write(data, at)) : now(write)
+        },
+        sync: () => later(file.sync),
+        truncate: length => now(() => file.truncate(length)),
+        close: () => now(file.close),
+      }
+    }
+    return {
+      path: this.path,
+      list: () => now(() => this.list()),
+      read: name => now(() => this.read(name)),
+      open: (name, isSynced) => now(() => open(name, isSynced)),
+      rename: (from, to) => now(() => this.rename(from, to)),
+      remove: name => now(() => this.remove(name)),
+      syncNames: () => later(() => this.syncNames()),
+      lock: () => now(async () => true),
+      unlock: () => now(async () => {}),
+    }
+  }
+
+  /** Each pending call finishes with the probability `speed`. */
+  work(prng: Prng, speed: number): void {
+    for (const call of this.#pending.splice(0)) {
+      if (prng.chance(speed)) call.finish()
       else this.#pending.push(call)
     }
   }
 
-  crash(isPowerCut: boolean): void {
+  /** Any prefix of the changes of names may survive a power cut. */
+  crash(prng: Prng, isPowerCut: boolean): void {
     this.#process++
-    for (const { interrupt } of this.#pending.splice(0)) if (this.#prng.chance(0.8)) interrupt()
+    for (const { interrupt } of this.#pending.splice(0)) if (prng.chance(0.8)) interrupt()
     if (!isPowerCut) return
-    this.#names = new Map(this.#prng.pick(this.#versions))
-    this.#versions = [new Map(this.#names)]
-    for (const inode of this.#names.values()) inode.cutPower(this.#prng)
+    this.#files = mapValues(prng.pick(this.#versions), file => new Inode(file.randomlyTorn(prng)))
+    this.#versions = [new Map(this.#files)]
   }
 
   /** Damages one byte, sector or page of a file, truncates it, or removes it. Returns what it did. */
-  damage(): string {
-    const prng = this.#prng
-    const names = [...this.#names.keys()].filter(name => !name.startsWith('damaged-'))
+  damage(prng: Prng): string {
+    const names = [...this.#files.keys()].filter(name => !name.startsWith('damaged-'))
     if (names.length === 0) return 'nothing'
     const lastLog = names.findLast(name => name.startsWith('log-'))
     const name = lastLog !== undefined && prng.chance(0.5) ? lastLog : prng.pick(names)
-    const inode = this.#names.get(name)!
-    const at = this.#placeIn(inode.bytes)
+    const inode = this.#files.get(name)!
+    const at = placeIn(prng, inode.bytes)
     const roll = prng.float()
     if (roll < 0.1 || inode.bytes.length === 0) {
-      for (const version of [this.#names, ...this.#versions]) version.delete(name)
+      for (const version of [this.#files, ...this.#versions]) version.delete(name)
       return `${name} is removed`
     }
     if (roll < 0.2) {
-      inode.resize(at)
+      inode.damage(copy => copy.subarray(0, at))
       return `${name} is truncated at byte ${at}`
     }
     if (roll < 0.35) {
       const size = prng.pick([SECTOR_BYTES, PAGE_BYTES])
       const from = at - (at % size)
-      inode.bytes.fill(0, from, from + size)
+      inode.damage(copy => copy.fill(0, from, from + size))
       return `${size} bytes of ${name} are zeroed at byte ${from}`
     }
-    inode.bytes[at]! ^= 1 << prng.int(8)
+    const flipped = inode.bytes[at]! ^ (1 << prng.int(8))
+    inode.damage(copy => copy.fill(flipped, at, at + 1))
     return `a bit of byte ${at} of ${name} is flipped`
   }
+}
 
-  /** Most of a file is padding, so most places are chosen among the other bytes, and many near their end. */
-  #placeIn(bytes: Uint8Array): number {
-    const prng = this.#prng
-    const used: number[] = []
-    for (let at = 1; at < bytes.length; at++) if (bytes[at] !== bytes[at - 1]) used.push(at)
-    if (used.length === 0 || prng.chance(0.1)) return prng.int(bytes.length)
-    return prng.pick(prng.chance(0.5) ? used.slice(-100) : used)
-  }
-
-  /** The view of one process. With `isImmediate`, calls do not wait for `work`. */
-  mount(isImmediate = false): StorageFiles {
-    const process = this.#process
-    const now = <T>(action: () => T): Promise<T> =>
-      process === this.#process ? Promise.resolve(action()) : new Promise(() => {})
-    const later = (action: () => void, interrupt = () => {}): Promise<void> =>
-      isImmediate
-        ? now(action)
-        : new Promise(resolve => {
-            if (process === this.#process) this.#pending.push({ interrupt, finish: () => resolve(action()) })
-          })
-    const changeNames = (change: () => void): void => {
-      change()
-      this.#versions.push(new Map(this.#names))
-    }
-    const open = (name: string, isSynced = false): StorageFile => {
-      if (!this.#names.has(name)) changeNames(() => this.#names.set(name, new Inode()))
-      const inode = this.#names.get(name)!
-      const writeToCache = (data: Uint8Array, at: number): void => {
-        inode.willChange()
-        inode.write(data, at)
-      }
-      const writeToDisk = (data: Uint8Array, at: number): void => {
-        inode.write(data, at)
-        if (inode.synced === undefined) return
-        const disk = new Inode()
-        disk.write(inode.synced, 0)
-        disk.write(data, at)
-        inode.synced = disk.bytes
-      }
-      return {
-        write: (data, at) =>
-          isSynced
-            ? later(
-                () => writeToDisk(data, at),
-                () => writeToCache(data, at),
-              )
-            : now(() => writeToCache(data, at)),
-        sync: () =>
-          later(() => {
-            inode.synced = undefined
-          }),
-        truncate: length =>
-          now(() => {
-            inode.willChange()
-            inode.resize(length)
-          }),
-        close: () => now(() => {}),
-      }
-    }
-    return {
-      path: '/simulated',
-      list: () => now(() => [...this.#names.keys()]),
-      read: name => now(() => this.#names.get(name)!.bytes.slice()),
-      open: (name, isSynced) => now(() => open(name, isSynced)),
-      rename: (from, to) =>
-        now(() =>
-          changeNames(() => {
-            this.#names.set(to, this.#names.get(from)!)
-            this.#names.delete(from)
-          }),
-        ),
-      remove: name => now(() => changeNames(() => this.#names.delete(name))),
-      syncNames: () =>
-        later(() => {
-          this.#versions = [new Map(this.#names)]
-        }),
-      lock: () => now(() => true),
-      unlock: () => now(() => {}),
-    }
-  }
+/** Most of a file is padding, so most places are chosen among the other bytes, and many near their end. */
+function placeIn(prng: Prng, bytes: Uint8Array): number {
+  const used: number[] = []
+  for (let at = 1; at < bytes.length; at++) if (bytes[at] !== bytes[at - 1]) used.push(at)
+  if (used.length === 0 || prng.chance(0.1)) return prng.int(bytes.length)
+  return prng.pick(prng.chance(0.5) ? used.slice(-100) : used)
 }

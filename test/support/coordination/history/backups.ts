@@ -24,11 +24,11 @@ export function backUp(scene: Scene, host: Host): Promise<SceneBackup> {
 
 /** Stops all hosts, empties their disks, restores on one, and starts them all. */
 export async function restore(scene: Scene, host: Host, backup: SceneBackup): Promise<void> {
-  const { setup, prng, now } = scene.stage
+  const { setup, now } = scene.stage
   const service = setup.services[0]!
   scene.stopAll()
   for (const { disks } of scene.hosts) disks.clear()
-  const files = new SimulatedFiles(prng)
+  const files = new SimulatedFiles()
   host.disks.set(service, files)
   const restoredAt = Math.max((host.clockStartMs + now) * 1000, backup.takenAt) + 1
   const identity = { name: `${SHARED_GROUP_PREFIX}${service}`, home: { nodeId: host.nodeId, pid: 1, incarnation: 1 } }

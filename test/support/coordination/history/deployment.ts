@@ -235,7 +235,7 @@ export class Deployment {
   #mountDisks({ disks, nodeId }: Host, cluster: Cluster): void {
     const { prng } = this.#options
     storageOf(cluster).open = (service, name, batchMs) => {
-      const files = disks.get(service) ?? new SimulatedFiles(prng)
+      const files = disks.get(service) ?? new SimulatedFiles()
       disks.set(service, files)
       const self = { nodeId, pid: process.pid, incarnation: prng.int(FIRST_WITNESS) }
       return ReplicaDirectory.open(files.mount(true), { name, self, isSynced: true, replacesDamaged: true, batchMs })
@@ -284,7 +284,7 @@ export class Deployment {
   killKeeper(host: Host): void {
     const { process } = host.keeper!
     host.keeper = undefined
-    for (const disk of host.disks.values()) disk.crash(false)
+    for (const disk of host.disks.values()) disk.crash(this.#options.prng, false)
     if (host.client?.process === process) this.killClient(host)
     process.kill()
     this.markCutOff(host.client)
@@ -296,7 +296,7 @@ export class Deployment {
     host.daemon = undefined
     host.keeper = undefined
     host.client = undefined
-    for (const disk of host.disks.values()) disk.crash(false)
+    for (const disk of host.disks.values()) disk.crash(this.#options.prng, false)
     if (client !== undefined) client.isEnding = true
     client?.cutOff.set(true)
     client?.stalled.set(true)
@@ -308,7 +308,7 @@ export class Deployment {
     const processes = [host.client?.process, host.keeper?.process]
     this.killDaemon(host, false)
     for (const process of processes) process?.kill()
-    for (const disk of host.disks.values()) disk.crash(true)
+    for (const disk of host.disks.values()) disk.crash(this.#options.prng, true)
   }
 
   /** The client and the server close their clusters and exit, and then the node leaves. */

@@ -12,21 +12,11 @@ import { NoQuorumError } from '../../../../src/library/core/errors.js'
 import { JSON_VALUES, type ValueFormat } from '../../../../src/library/core/values.js'
 import { serviceReplica } from '../../../../src/library/services/services.js'
 import { threePrograms } from '../../../support/coordination/fake-programs.js'
-import { SharingModel } from '../../../support/coordination/sharing-model.js'
 import { fakeCluster, quiesce } from '../../../support/library/fake-cluster.js'
-
-/** With the library's own channels. Many more histories, without these, are in test/sim/sharing.test.ts. */
-const MODELS = 4
 
 const locks = () => threePrograms(cluster => cluster.locks())
 const maps = () => threePrograms(cluster => cluster.map('m').entries())
 const queues = () => threePrograms(cluster => cluster.queue('q').info())
-
-describe('programs on a ring that breaks and merges', () => {
-  it('change nothing with the fence of another one, and lose no count and no job', async () => {
-    for (let seed = 1; seed <= MODELS; seed++) await new SharingModel(seed).run()
-  })
-})
 
 describe('a node', () => {
   it('does not mind a group whose name is that of no service', async () => {

@@ -21,10 +21,10 @@ describe('the first call of a new cluster', () => {
       })
       for (let steps = 0, isSettled = false; !isSettled; steps++) {
         const scene = new Scene('maps', { kind, nodes: [nodeId], isDurable: true })
-        const { deployment, scheduler } = scene.stage
+        const { deployment, prng, scheduler } = scene.stage
         const [host] = scene.hosts
         const work = (): void => {
-          host.disks.get('maps')?.work(1)
+          host.disks.get('maps')?.work(prng, 1)
           scheduler.after(DISK_STEP_MS, host.keeper!.process, work)
         }
         await scene.stage.run(async () => {

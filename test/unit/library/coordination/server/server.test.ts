@@ -22,11 +22,8 @@ import {
 import { NoQuorumError, QueueFullError } from '../../../../../src/library/core/errors.js'
 import type { StateLostEvent } from '../../../../../src/library/core/handle.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
-import { SharingModel } from '../../../../support/coordination/sharing-model.js'
 import { fakeCluster, quiesce } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
-
-const MODELS = 4
 
 async function threeHosts(t: TestContext) {
   const { cpg, shared, run } = await CoordinationServers.start(t)
@@ -405,20 +402,5 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     for (let i = 0; i < 30; i++) await pass()
     assert.equal(attempts, 3)
     await cluster.close()
-  })
-})
-
-describe('hosts of shared services on a ring that breaks and merges', { timeout: 60_000 }, () => {
-  it('serve programs', async () => {
-    for (let seed = 1; seed <= MODELS; seed++) {
-      const cpg = new FakeCpg()
-      const shared = new CoordinationServers(cpg)
-      cpg.reconfigure([[1, 2, 3]])
-      await shared.listen()
-      const programs = [1, 1, 2, 3].map(node => shared.program(node))
-      await new SharingModel(seed, cpg, programs).run()
-      await Promise.all(programs.map(program => program.close()))
-      await shared.close()
-    }
   })
 })

@@ -5,10 +5,10 @@ import { describe, it } from 'node:test'
 import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
 import { lockServiceOf } from '../../../../../src/library/coordination/locks/api.js'
 import { NoQuorumError } from '../../../../../src/library/core/errors.js'
+import { Scene } from '../../../../support/coordination/history/scene.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
 import { fakeCluster, quiesce, settled } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
-import { VirtualTime } from '../../../../support/library/virtual-time.js'
 
 describe('locks of which a node is missing', () => {
   it('begin by order, and not without a need', async () => {
@@ -24,26 +24,14 @@ describe('locks of which a node is missing', () => {
   })
 
   it('say what can be done', async () => {
-    const cpg = new FakeCpg()
-    const { cluster } = fakeCluster(cpg, 1)
-    cpg.reconfigure([[1]])
-    const time = new VirtualTime()
-    time.install()
-    try {
-      const lock = cluster.lock('x')
-      let refusal: unknown
-      lock.catch(error => {
-        refusal = error
-      })
-      while (refusal === undefined) {
-        await quiesce(cpg)
-        time.advance(1000)
-      }
+    const scene = new Scene('locks')
+    const [host] = scene.hosts
+    await scene.stage.run(async () => {
+      await scene.stage.deployment.start(host)
+      const refusal = await scene.on(host, cluster => cluster.lock('x').catch((error: unknown) => error))
       assert.ok(refusal instanceof NoQuorumError)
-      assert.match(refusal.reason, /may have one: start or reconnect nodes 2 3$/)
-    } finally {
-      time.uninstall()
-    }
+      assert.match(refusal.reason, /may have one: start or reconnect nodes 2 3, or take them out of the nodelist$/)
+    })
   })
 
   it('begin by order to a host', async () => {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import type { FoundFiles } from '../../../../../src/library/replication/storage/read-files.js'
-import { MemoryFiles, SECTOR_BYTES } from '../../../../support/replication/memory-files.js'
+import { SECTOR_BYTES, SimulatedFiles } from '../../../../support/replication/simulated-files.js'
 import { open, type Reopened, SELF, settle, TERM } from '../../../../support/replication/stored-writer.js'
 
 /** Written by real processes of the last release with version 1, each in two starts. */
@@ -15,8 +15,8 @@ const LONG = 'x'.repeat(9000)
 type Contents = ReadonlyMap<string, Uint8Array>
 
 /** Two log files; the last batch has these commands, in a later term. */
-async function written(last: readonly string[]): Promise<Reopened & { readonly files: MemoryFiles }> {
-  const files = new MemoryFiles()
+async function written(last: readonly string[]): Promise<Reopened & { readonly files: SimulatedFiles }> {
+  const files = new SimulatedFiles()
   const first = await open(files)
   first.writer.begin().append('a').directory.promise(TERM)
   await settle()
@@ -30,7 +30,7 @@ async function written(last: readonly string[]): Promise<Reopened & { readonly f
   return { ...next, files }
 }
 
-async function resume(files: MemoryFiles): Promise<Reopened> {
+async function resume(files: SimulatedFiles): Promise<Reopened> {
   const opened = await open(files)
   opened.writer.log = opened.writer.read(opened.found)
   return opened
@@ -39,7 +39,7 @@ async function resume(files: MemoryFiles): Promise<Reopened> {
 /** Undefined if the directory is refused as damaged. */
 async function savedOf(contents: Contents): Promise<FoundFiles['saved'] | undefined> {
   try {
-    return (await open(new MemoryFiles(contents))).found.saved
+    return (await open(new SimulatedFiles(contents))).found.saved
   } catch (error) {
     assert.match(String(error), /^ReplicaFilesError: \/memory\/\S+ is (damaged|missing|truncated).*Move \/memory away/)
     return undefined
@@ -99,9 +99,9 @@ function* faultsOf(contents: Contents): Generator<Fault> {
 
 /** Stops `act` at each of its calls in turn, and yields what the next start may find. */
 async function* crashes(
-  start: MemoryFiles,
-  act: (files: MemoryFiles) => Promise<unknown>,
-): AsyncGenerator<MemoryFiles> {
+  start: SimulatedFiles,
+  act: (files: SimulatedFiles) => Promise<unknown>,
+): AsyncGenerator<SimulatedFiles> {
   for (let call = 1, isDone = false; !isDone; call++) {
     const files = start.restarted()
     files.failsAt = { call, isForEver: true }
@@ -141,7 +141,7 @@ describe('a damaged directory', () => {
     const files = (await written(['c'])).files.restarted()
     ;(await resume(files)).writer.append('d')
     await settle()
-    await assert.rejects(open(new MemoryFiles(without(files.contents, 'log-4'))), /log-4 is missing/)
+    await assert.rejects(open(new SimulatedFiles(without(files.contents, 'log-4'))), /log-4 is missing/)
   })
 
   it('knows the bound of its last batch after any one sector or page of it is zeroed', async () => {
@@ -168,7 +168,7 @@ describe('a damaged directory', () => {
   it('repairs one bad copy of the promise, and logs that', async () => {
     let { contents }: { contents: Contents } = (await written(['c'])).files
     for (const at of [20, 4096 + 20, 20]) {
-      const files = new MemoryFiles(changed(contents, 'promise', copy => copy[at]!++))
+      const files = new SimulatedFiles(changed(contents, 'promise', copy => copy[at]!++))
       const lines: string[] = []
       const { found } = await open(files, { log: (_, line) => lines.push(line) })
       assert.deepEqual(found.saved.promised, LATER)
@@ -183,7 +183,7 @@ describe('a damaged directory', () => {
     const options = { replacesDamaged: true, self: { ...SELF, incarnation: 4 } }
     for (const name of ['replica', 'log-3']) {
       const damaged = without(contents, name)
-      for await (const files of crashes(new MemoryFiles(damaged), each => open(each, options))) {
+      for await (const files of crashes(new SimulatedFiles(damaged), each => open(each, options))) {
         const { found, writer } = await open(files, options)
         assert.deepEqual(
           [found.saved.isDamaged, found.saved.image, writer.directory.home],
@@ -192,7 +192,7 @@ describe('a damaged directory', () => {
         for (const [kept, bytes] of damaged) assert.deepEqual(files.contents.get(`damaged-${kept}`), bytes)
       }
     }
-    let files = new MemoryFiles(without(contents, 'state-2'))
+    let files = new SimulatedFiles(without(contents, 'state-2'))
     for (let round = 0; round < 3; round++) {
       const lines: string[] = []
       const { writer } = await open(files, { ...options, log: (level, line) => lines.push(`${level} ${line}`) })
@@ -208,20 +208,20 @@ describe('a damaged directory', () => {
       await settle()
       assert.equal((await savedOf(files.contents))?.isDamaged, false)
       assert.ok(files.contents.size <= 10, 'one set of damaged files is kept')
-      files = new MemoryFiles(without(files.contents, 'state-3'))
+      files = new SimulatedFiles(without(files.contents, 'state-3'))
     }
   })
 })
 
 describe('an unreadable last batch', () => {
-  async function unreadable(): Promise<MemoryFiles> {
+  async function unreadable(): Promise<SimulatedFiles> {
     const { contents } = (await written(['c', 'd', LONG])).files
-    return new MemoryFiles(changed(contents, 'log-3', copy => copy[5000]!++))
+    return new SimulatedFiles(changed(contents, 'log-3', copy => copy[5000]!++))
   }
   const bound = { term: LATER, length: 5 }
 
   it('is reported after every restart, until the log has reached its bound', async () => {
-    const act = async (files: MemoryFiles): Promise<void> => {
+    const act = async (files: SimulatedFiles): Promise<void> => {
       const { writer } = await resume(files)
       writer.term = LATER
       writer.append('c', 'd').renewImage()
@@ -320,12 +320,12 @@ describe('a directory of version 1', () => {
     ['unsynced', 'cd'],
   ] as const) {
     it(`is migrated, wherever that crashes: ${name}`, async () => {
-      const files = new MemoryFiles(sample(name))
+      const files = new SimulatedFiles(sample(name))
       const first = await resume(files)
       assert.equal(first.commands.join('').replace(/[^a-d]/g, ''), commands)
       assert.deepEqual([first.found.saved.unreadable, first.found.saved.promised.seq > 0], [undefined, true])
       assert.notDeepEqual(first.writer.directory.home, SELF)
-      for await (const left of crashes(new MemoryFiles(sample(name)), open)) {
+      for await (const left of crashes(new SimulatedFiles(sample(name)), open)) {
         const { found, writer } = await open(left)
         assert.deepEqual([found.saved, writer.directory.home], [first.found.saved, first.writer.directory.home])
       }

@@ -16,7 +16,7 @@ import { fakeCluster, quiesce, settled } from '../../../../support/library/fake-
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 import { copyStateFiles } from '../../../../support/replication/copy-files.js'
 import { Diary } from '../../../../support/replication/diary.js'
-import { MemoryFiles } from '../../../../support/replication/memory-files.js'
+import { SimulatedFiles } from '../../../../support/replication/simulated-files.js'
 import { open, SELF, STATE_BYTES, settle, TERM, Writer } from '../../../../support/replication/stored-writer.js'
 
 /** Written by the release that had these files first. */
@@ -79,7 +79,7 @@ describe('the files of a replica', () => {
   })
 
   it('tell apart the logs of two cores, one after the other', async () => {
-    const files = new MemoryFiles()
+    const files = new SimulatedFiles()
     const { writer } = await open(files)
     writer.begin().append('a', 'b')
     await settle()
@@ -93,16 +93,16 @@ describe('the files of a replica', () => {
     next.append('c')
     await settle()
     assert.ok(!stored.includes(1))
-    assert.deepEqual((await open(new MemoryFiles(files.contents))).commands, ['a', 'b'])
+    assert.deepEqual((await open(new SimulatedFiles(files.contents))).commands, ['a', 'b'])
     finish({ history: new Uint8Array(), state: new Uint8Array() })
     await settle()
     assert.ok(stored.includes(1))
-    assert.deepEqual((await open(new MemoryFiles(files.contents))).commands, ['c'])
+    assert.deepEqual((await open(new SimulatedFiles(files.contents))).commands, ['c'])
   })
 
   it('have all that was said to be on disk, whenever the power fails', async () => {
     for (let call = 1, isDone = false; !isDone; call++) {
-      const files = new MemoryFiles()
+      const files = new SimulatedFiles()
       files.failsAt = { call, isForEver: true }
       const opened = await open(files).catch(() => undefined)
       if (opened === undefined) {
@@ -114,7 +114,7 @@ describe('the files of a replica', () => {
       await writer.directory.close()
       isDone = files.calls < call
       for (const left of files.powerCuts()) await checkLeft(left, writer, `power cut at call ${call}`)
-      await checkLeft(new MemoryFiles(files.contents), writer, `end at call ${call}`)
+      await checkLeft(new SimulatedFiles(files.contents), writer, `end at call ${call}`)
     }
   })
 
@@ -122,7 +122,7 @@ describe('the files of a replica', () => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     let failures = 0
     for (let call = 1, isDone = false; !isDone; call++) {
-      const files = new MemoryFiles()
+      const files = new SimulatedFiles()
       const opened = await open(files)
       const { writer } = opened
       files.failsAt = { call: files.calls + call, isForEver: false }
@@ -161,7 +161,7 @@ describe('the files of a replica', () => {
   })
 
   it('take one sync for a batch, and none for a start after a clean close', async () => {
-    const files = new MemoryFiles()
+    const files = new SimulatedFiles()
     const { writer } = await open(files)
     writer.begin()
     await settle()
@@ -176,7 +176,7 @@ describe('the files of a replica', () => {
   })
 
   it('stay few, however often the replica starts', async () => {
-    const files = new MemoryFiles()
+    const files = new SimulatedFiles()
     for (let start = 0; start < 40; start++) {
       const { writer, found } = await open(files)
       if (start === 0) writer.begin()
@@ -191,7 +191,7 @@ describe('the files of a replica', () => {
 
   it('collect commands for batchMs, but not at a close', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
-    const files = new MemoryFiles()
+    const files = new SimulatedFiles()
     const { writer } = await open(files, { batchMs: 50 })
     writer.begin()
     await settle()
@@ -209,7 +209,7 @@ describe('the files of a replica', () => {
 
   it('open and store promises on a full disk, and do not fill it with failed attempts', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
-    const before = new MemoryFiles()
+    const before = new SimulatedFiles()
     ;(await open(before)).writer.begin().append('a')
     await settle()
     const files = before.restarted()
@@ -309,21 +309,21 @@ describe('the files of a replica', () => {
   })
 
   it('are refused when they belong to something else', async () => {
-    const files = new MemoryFiles()
+    const files = new SimulatedFiles()
     await open(files)
-    const again = () => new MemoryFiles(files.contents)
+    const again = () => new SimulatedFiles(files.contents)
     await assert.rejects(open(again(), { name: 'other' }), /belongs to the state 'state', not 'other'/)
     await assert.rejects(open(again(), { self: { ...SELF, nodeId: 2 } }), /belongs to node 1, and this is node 2/)
     const newer = files.contents.get('replica')!.slice()
     newer[6] = 3
     new DataView(newer.buffer).setUint32(12, crc32(newer.subarray(16), crc32(newer.subarray(0, 12))), true)
-    const later = new MemoryFiles(new Map([['replica', newer]]))
+    const later = new SimulatedFiles(new Map([['replica', newer]]))
     await assert.rejects(open(later), /replica was written by a later release/)
   })
 
   it('of the first format can be read', async () => {
     const names = readdirSync(SAMPLE)
-    const files = new MemoryFiles(new Map(names.map(name => [name, readFileSync(join(SAMPLE, name))])))
+    const files = new SimulatedFiles(new Map(names.map(name => [name, readFileSync(join(SAMPLE, name))])))
     const { writer, commands, found } = await open(files)
     assert.deepEqual([commands, found.saved.promised], [['a', 'b'], TERM])
     assert.deepEqual(found.saved.image?.state, new Uint8Array(STATE_BYTES))
