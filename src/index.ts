@@ -28,16 +28,8 @@ export type {
   SubscribeOptions,
 } from './library/coordination/channels/api.js'
 export type { UpgradeStatus } from './library/coordination/client/server-requests.js'
-export type {
-  ElectionOptions,
-  Lead,
-  Leader,
-  LeaderEvent,
-  Lock,
-  LockHolder,
-  LockInfo,
-  LockOptions,
-} from './library/coordination/locks/api.js'
+export type { ElectionOptions, Lead, Lock, LockOptions } from './library/coordination/locks/api.js'
+export type { Leader, LeaderEvent, LockHolder, LockInfo } from './library/coordination/locks/store.js'
 export type { EntryInfo, MapPage, SharedMap, TransactionResult } from './library/coordination/maps/api.js'
 export type { VersionCondition } from './library/coordination/maps/commands.js'
 export type {
@@ -50,14 +42,7 @@ export type {
   TransactionWrite,
 } from './library/coordination/maps/options.js'
 export { type EntryChange, type MapTracking, RevisionUnavailableError } from './library/coordination/maps/watchers.js'
-export type {
-  DeadLetter,
-  DeadLetterInfo,
-  Job,
-  JobInfo,
-  JobQueue,
-  QueueInfo,
-} from './library/coordination/queues/api.js'
+export type { DeadLetter, Job, JobQueue } from './library/coordination/queues/api.js'
 export type {
   DeadLetterOptions,
   DeadLetterSelection,
@@ -65,6 +50,7 @@ export type {
   PutOptions,
   TakeOptions,
 } from './library/coordination/queues/options.js'
+export type { DeadLetterInfo, JobInfo, QueueInfo } from './library/coordination/queues/store.js'
 export type { ServiceStatus } from './library/coordination/replica/service-status.js'
 export type { Bytes } from './library/core/arguments.js'
 export type { ClusterConfiguration, ShutdownKind, ShutdownQuestion } from './library/core/cfg.js'

@@ -85,7 +85,7 @@ const PURE = [
   /^library\/codecs\//,
   /^library\/core\/(arguments|errors|events|members)$/,
   /^library\/replication\/(consensus|machine|majority|optimistic|upgrade)\//,
-  /^library\/coordination\/(state\/|maps\/(catch-up|commands|counter|history(-slot)?|legacy|snapshot|key-index)$)/,
+  /^library\/coordination\/(state\/|locks\/kind$|maps\/(catch-up|commands|counter|history(-slot)?|legacy|snapshot|key-index)$)/,
   /^library\/(coordination\/\w+|saforum\/\w+|evs)\/state$/,
   /^library\/saforum\/(ckpt\/(attributes|layout|sections)|evt\/(filters|messages|queue)|lck\/(commands|locks))$/,
   /^library\/coordination\/queues\/(commands|content|heap|records|snapshot)$/,
@@ -228,6 +228,28 @@ describe('the layers of src/', () => {
       probes.filter(file => loaded.has(file)),
       ['library/startup/connect'],
     )
+  })
+
+  it('load no engine, replication or state machine with the remote stores and the code above them', () => {
+    const parts =
+      /^library\/coordination\/(\w+\/remote|(maps|locks|queues)\/(api|service)|client\/connection|service\/backend-lifecycle)$/
+    const loaded = new Set([...valueImports.keys()].filter(file => parts.test(file)))
+    assert.equal(loaded.size, 12)
+    for (const file of loaded) for (const target of valueImports.get(file) ?? []) loaded.add(target)
+    const forbidden =
+      /^(engine|runtime|base\/sys(?!\/errno)|library\/replication)\/|coordination\/((replica|compat|calls)\/|\w+\/(state|local|writes)$)/
+    assert.deepEqual(
+      [...loaded].filter(file => forbidden.test(file)),
+      [],
+    )
+  })
+
+  it('hide from the API and the service of a feature which store it has', () => {
+    const found = files
+      .filter(({ file }) => /^library\/coordination\/\w+\/(api|service)$/.test(file))
+      .flatMap(({ file, source }) => importsOf(source).map(each => `${file} imports ${resolve(file, each)}`))
+      .filter(line => /\/(client|compat|replica)\/|\/(local|remote|state)$|replica$/.test(line))
+    assert.deepEqual(found, [])
   })
 
   it('have no import cycle', () => {

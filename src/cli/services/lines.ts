@@ -1,7 +1,7 @@
 // The text listing of corosync-services. In: an overview of the coordination services. Out: lines. A long list is cut
 // to a limit, with busy or contended items first, followed by a count of the rest.
 
-import type { LockHolder, LockInfo } from '../../library/coordination/locks/api.js'
+import type { LockHolder, LockInfo } from '../../library/coordination/locks/store.js'
 import { linesByText, type ServiceStatus } from '../../library/coordination/replica/service-status.js'
 import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from '../../library/services/sa-overview.js'
 import type { SharedOverview, UncertainService } from './overview.js'

@@ -3,7 +3,8 @@
 
 import { SHARED_COUNTS, SHARED_TIME_KEY, type SharedCounts, sharedCountKey } from '../../base/wire/shared-counts.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
-import { LockKind, type LockTable } from '../../library/coordination/locks/state.js'
+import { LockKind } from '../../library/coordination/locks/kind.js'
+import type { LockTable } from '../../library/coordination/locks/state.js'
 import type { MapTable } from '../../library/coordination/maps/state.js'
 import type { QueueTable } from '../../library/coordination/queues/state.js'
 import type { AnyServiceReplica } from '../../library/coordination/service/service-replica.js'

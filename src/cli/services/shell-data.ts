@@ -1,7 +1,7 @@
 // The commands get, set, delete, watch and put of corosync-services. In: parsed arguments. Out: calls of the
 // coordination server, their results as text or JSON, and an exit status.
 
-import { completeResult } from '../../library/coordination/calls/long-results.js'
+import { completeResult } from '../../library/coordination/common/call-protocol.js'
 import { ConnectionLostError } from '../../library/core/errors.js'
 import { durationOption, integerOption, ShellOutcome, servicesFailure } from './options.js'
 import type { ShellArguments } from './shell-arguments.js'

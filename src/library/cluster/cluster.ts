@@ -2,20 +2,23 @@
 // methods only delegate. Locks, maps, queues and channels each have a folder in coordination/.
 
 import type { Availability, AvailabilityOptions } from '../availability/api.js'
-import { type EventChannel, openChannel } from '../coordination/channels/api.js'
+import type { EventChannel } from '../coordination/channels/api.js'
+import { openChannel } from '../coordination/channels/replica.js'
 import type { UpgradeStatus } from '../coordination/client/server-requests.js'
 import {
+  acquireLead,
+  acquireLock,
   type ElectionOptions,
   type Lead,
-  type Leader,
-  type LeaderEvent,
   type Lock,
-  type LockInfo,
   type LockOptions,
-  lockServiceOf,
 } from '../coordination/locks/api.js'
-import { openMap, type SharedMap } from '../coordination/maps/api.js'
-import { type JobQueue, openQueue } from '../coordination/queues/api.js'
+import { locksOf } from '../coordination/locks/replica.js'
+import type { Leader, LeaderEvent, LockInfo } from '../coordination/locks/store.js'
+import type { SharedMap } from '../coordination/maps/api.js'
+import { openMap } from '../coordination/maps/replica.js'
+import type { JobQueue } from '../coordination/queues/api.js'
+import { openQueue } from '../coordination/queues/replica.js'
 import type { ServiceStatus } from '../coordination/replica/service-status.js'
 import type { Tracking } from '../core/event-stream.js'
 import { ClusterHandle } from '../core/handle.js'
@@ -101,12 +104,12 @@ export class Cluster extends ClusterHandle {
    * than `waitMs`. Without a majority, it rejects with the same errors as `Replica.submit`.
    */
   lock(name: string, options?: LockOptions): Promise<Lock> {
-    return lockServiceOf(this).lock(name, options)
+    return acquireLock(locksOf(this).service, name, options)
   }
 
   /** Lists all locks that are held, with their waiters. */
   locks(): Promise<readonly LockInfo[]> {
-    return lockServiceOf(this).list()
+    return locksOf(this).service.list()
   }
 
   /**
@@ -114,17 +117,17 @@ export class Cluster extends ClusterHandle {
    * time.
    */
   elect(name: string, options?: ElectionOptions): Promise<Lead> {
-    return lockServiceOf(this).elect(name, options)
+    return acquireLead(locksOf(this).service, name, options)
   }
 
   /** Returns the current leader of the election with this name, or undefined if there is none. */
   leader(name: string): Promise<Leader | undefined> {
-    return lockServiceOf(this).leader(name)
+    return locksOf(this).service.leader(name)
   }
 
   /** Watches an election: yields the current leader, and then every change of leader. */
   followLeader(name: string): Promise<Tracking<LeaderEvent>> {
-    return lockServiceOf(this).followLeader(name)
+    return locksOf(this).service.followLeader(name)
   }
 
   /** The replicated map of that name. Values are JSON, or byte arrays with the option `bytes`. */

@@ -2,8 +2,8 @@
 // that compute the next list. Out: committed lists. Reading the local copy does not count as a use of the service.
 
 import { encodeWith, recordOf, tryDecodeWith, U53, versioned } from '../codecs/codecs.js'
-import { mapServiceOf } from '../coordination/maps/api.js'
 import type { VersionedValue } from '../coordination/maps/history.js'
+import { mapsOf } from '../coordination/maps/replica.js'
 import { CommandOutdatedError, ResultUnknownError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { LIST_RECORD, type NodeList } from './node-list.js'
@@ -22,17 +22,17 @@ export class ListStore {
 
   /** The list in this node's replica, which may be stale. */
   get local(): NodeList | undefined {
-    const { replica } = mapServiceOf(this.#cluster)
+    const { replica } = mapsOf(this.#cluster)
     return replica.isActive ? this.#listOf(replica.machine.find(NODE_LIST_MAP, KEY)) : undefined
   }
 
   get isActive(): boolean {
-    return mapServiceOf(this.#cluster).replica.isActive
+    return mapsOf(this.#cluster).replica.isActive
   }
 
   /** The voters and the era of the log. */
   get log(): { readonly voters: readonly number[]; readonly era: number } {
-    const { driver } = mapServiceOf(this.#cluster).replica
+    const { driver } = mapsOf(this.#cluster).replica
     return { voters: driver?.algorithm.voters ?? [], era: driver?.status.era ?? 0 }
   }
 
@@ -50,12 +50,12 @@ export class ListStore {
     }
     for (;;) {
       try {
-        await mapServiceOf(this.#cluster).modify(NODE_LIST_MAP, KEY, decide, {})
+        await mapsOf(this.#cluster).service.modify(NODE_LIST_MAP, KEY, decide, {})
         return result
       } catch (error) {
         // Without a majority, the read of the next attempt fails, which ends the loop.
         if (!(error instanceof ResultUnknownError || error instanceof CommandOutdatedError)) throw error
-        await mapServiceOf(this.#cluster)
+        await mapsOf(this.#cluster)
           .replica.sync()
           .catch(() => Promise.reject(error))
       }
@@ -63,7 +63,7 @@ export class ListStore {
   }
 
   get #restoredAt(): number {
-    return mapServiceOf(this.#cluster).replica.driver?.status.restoredAt ?? 0
+    return mapsOf(this.#cluster).replica.driver?.status.restoredAt ?? 0
   }
 
   #listOf(entry: VersionedValue | undefined): NodeList | undefined {

@@ -2,11 +2,10 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../core/assembly.js'
+import { WAITING_COMMANDS_MAX } from '../core/command-limit.js'
 import { callError, NoQuorumError, QueueFullError } from '../core/errors.js'
 import type { ReplicaDriver } from './driver.js'
 
-/** The limit of pending commands per process and replica. A caller that awaits each command never reaches it. */
-export const WAITING_COMMANDS_MAX = 16_384
 /** Leaves room for the headers of a command. */
 const COMMAND_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES - 1024
 

@@ -7,13 +7,18 @@ import { longResult } from '../coordination/calls/long-results.js'
 import { ConnectionShare } from '../coordination/calls/share.js'
 import { ServerCaller, withDates } from '../coordination/client/server-caller.js'
 import type { ScanTurn } from '../coordination/common/event-sink.js'
-import { type LockInfo, lockInfosOf } from '../coordination/locks/api.js'
-import { LockKind, type LockTable } from '../coordination/locks/state.js'
+import { LockKind } from '../coordination/locks/kind.js'
+import { lockInfosOf } from '../coordination/locks/local.js'
+import type { LockTable } from '../coordination/locks/state.js'
+import type { LockInfo } from '../coordination/locks/store.js'
 import type { MapTable } from '../coordination/maps/state.js'
-import { jobsOf, type QueueInfo, queueInfoOf } from '../coordination/queues/api.js'
+import { queueInfoOf } from '../coordination/queues/local.js'
+import { queuesOf } from '../coordination/queues/replica.js'
 import type { QueueTable } from '../coordination/queues/state.js'
+import type { QueueInfo } from '../coordination/queues/store.js'
+import { SERVER_IS_DOWN } from '../coordination/service/server-choice.js'
 import { checkWord } from '../core/arguments.js'
-import { NoQuorumError } from '../core/errors.js'
+import { ConnectionLostError, NoQuorumError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { CheckpointTable } from '../saforum/ckpt/state.js'
 import type { ChannelTable } from '../saforum/evt/state.js'
@@ -69,7 +74,7 @@ const LISTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) =>
     elections: lockInfosOf(table, LockKind.ELECTION),
   }),
   queues: (table: QueueTable, cluster) => ({
-    queues: table.names.map(name => ({ name, ...queueInfoOf(table, name, jobsOf(cluster).serviceClock()) })),
+    queues: table.names.map(name => ({ name, ...queueInfoOf(table, name, queuesOf(cluster).replica) })),
   }),
   maps: (table: MapTable) => ({ maps: sizesOf(table) }),
   events: (table: MapTable) => ({ events: sizesOf(table) }),
@@ -85,26 +90,27 @@ const LISTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) =>
 export const LISTED_SERVICES: readonly string[] = Object.keys(LISTERS)
 
 export async function listService(cluster: ClusterHandle, service: string): Promise<ServiceListing> {
+  // A server may start between the first two attempts.
+  const listing =
+    (await listIfServed(cluster, service)) ??
+    (await listCopy(cluster, service)) ??
+    (await listIfServed(cluster, service))
+  if (listing === undefined) throw new ConnectionLostError(SERVER_IS_DOWN)
+  return listing
+}
+
+/** Undefined without a coordination server that has this call. */
+async function listIfServed(cluster: ClusterHandle, service: string): Promise<ServiceListing | undefined> {
   const path = cluster.context.serverSocket
-  if (path === undefined) return listCopy(cluster, service)
-  const unknown = (error: unknown): ServiceListing => {
-    if (!(error instanceof NoQuorumError)) throw error
-    return { uncertain: [{ service, isKnown: false, reason: error.reason }] }
-  }
+  if (path === undefined) return undefined
   const server = new ServerCaller(cluster, path)
   try {
     await server.greet()
     return await listOnServer(server, service)
   } catch (error) {
-    if (server.absenceOf(error) === undefined) return unknown(error)
-    // A server may start at any moment.
-    const replica = (await serviceReplica(cluster, service))!
-    return replica
-      .query(
-        later => listOnServer(later, service),
-        () => listCopy(cluster, service),
-      )
-      .catch(unknown)
+    if (server.absenceOf(error) !== undefined) return undefined
+    if (!(error instanceof NoQuorumError)) throw error
+    return { uncertain: [{ service, isKnown: false, reason: error.reason }] }
   } finally {
     server.client.close()
   }
@@ -117,7 +123,8 @@ async function listOnServer(server: ServerCaller, service: string): Promise<Serv
   return listing
 }
 
-async function listCopy(cluster: ClusterHandle, service: string, turn?: ScanTurn): Promise<ServiceListing> {
+/** Undefined if this process has become the client of a coordination server, and has no copy. */
+async function listCopy(cluster: ClusterHandle, service: string, turn?: ScanTurn): Promise<ServiceListing | undefined> {
   const replica = (await serviceReplica(cluster, service))!
   const uncertain: UncertainService[] = []
   const table = await replica.sync().catch(async error => {
@@ -126,8 +133,9 @@ async function listCopy(cluster: ClusterHandle, service: string, turn?: ScanTurn
     uncertain.push({ service, isKnown: known !== undefined, reason: error.reason })
     return known
   })
+  if (table !== undefined && !replica.hasState) return undefined
   await turn?.()
-  return { ...(table && LISTERS[service]!(replica.checkCopy(table) as never, cluster)), uncertain }
+  return { ...(table && LISTERS[service]!(table as never, cluster)), uncertain }
 }
 
 /** A queue may have millions of jobs, so its items travel in a list of their own, which is sent in parts. */
@@ -153,7 +161,7 @@ export const LISTING_CALLS: CallTable = defineCall<{ readonly service: string }>
     try {
       return longResult(
         session,
-        withQueueItems(await listCopy(session.cluster, service, ConnectionShare.of(session).turn)),
+        withQueueItems((await listCopy(session.cluster, service, ConnectionShare.of(session).turn))!),
       )
     } finally {
       clearInterval(keepalive)

@@ -5,10 +5,10 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
 import { type ReplicatedService, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
-import { channelServiceOf } from '../coordination/channels/api.js'
-import { lockServiceOf } from '../coordination/locks/api.js'
-import { mapServiceOf } from '../coordination/maps/api.js'
-import { jobsOf } from '../coordination/queues/api.js'
+import { channelsOf } from '../coordination/channels/replica.js'
+import { locksOf } from '../coordination/locks/replica.js'
+import { mapsOf } from '../coordination/maps/replica.js'
+import { queuesOf } from '../coordination/queues/replica.js'
 import { serviceFolderName } from '../coordination/replica/service-directories.js'
 import { storageOf } from '../coordination/replica/service-storage.js'
 import { isServiceConfigured } from '../coordination/replica/service-voters.js'
@@ -43,10 +43,10 @@ const MODULES = {
 }
 
 const SERVICES: ReadonlyMap<string, LoadService> = new Map<ReplicatedService, LoadService>([
-  ['locks', lockServiceOf],
-  ['maps', mapServiceOf],
-  ['queues', jobsOf],
-  ['events', cluster => channelServiceOf(cluster).retained],
+  ['locks', locksOf],
+  ['maps', mapsOf],
+  ['queues', queuesOf],
+  ['events', channelsOf],
   ['amf', async cluster => (await MODULES.amf()).amfServiceOf(cluster)],
   ['sa checkpoints', async cluster => (await MODULES.ckpt()).ckptStateOf(cluster)],
   ['sa events', async cluster => (await MODULES.evt()).evtStateOf(cluster)],

@@ -268,7 +268,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'refuse the new commands': [['job options apply before the switch', force('job-options-begin-at-switch', true)]],
     'the copy of an older client': [['older clients miss retries', skip('old-queue-copy-gets-snapshot')]],
   }),
-  ...caughtIn('coordination/queues/dead-letters', {
+  ...caughtIn('coordination/stores', {
     'a cancelled take': [
       [
         'a cancelled take uses an attempt',

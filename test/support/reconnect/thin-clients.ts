@@ -6,9 +6,9 @@ import { execFileSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { connect, RevisionUnavailableError } from '../../../src/index.js'
 import { CallClient } from '../../../src/library/calls/client.js'
-import type { EventBatch } from '../../../src/library/coordination/calls/streams.js'
 import { askServerStatus, type ServerStatus } from '../../../src/library/coordination/client/server-requests.js'
-import { mapServiceOf } from '../../../src/library/coordination/maps/api.js'
+import type { EventBatch } from '../../../src/library/coordination/common/call-protocol.js'
+import { mapsOf } from '../../../src/library/coordination/maps/replica.js'
 import { thinServicesOf } from '../../../src/library/coordination/service/server-choice.js'
 import { eventually } from '../processes/eventually.js'
 import { collect, nextReconnect, type Site } from './site.js'
@@ -23,11 +23,11 @@ async function serverReleases(site: Site): Promise<void> {
   const exact = collect(await map.watch('k', { afterRevision: watch.revision }))
   for (const [round, isThin] of [true, false, true].entries()) {
     await site.stopServer('SIGTERM')
-    await eventually('the outage', () => !mapServiceOf(cluster).replica.isActive)
+    await eventually('the outage', () => !mapsOf(cluster).replica.isActive)
     if (isThin) thin.add('maps').add('locks')
     else thin.clear()
     await Promise.all([map.update('k', (count = 0) => count + 1), map.set('other', 0), site.startServer()])
-    assert.equal(mapServiceOf(cluster).replica.machine.names.length, isThin ? 0 : 1)
+    assert.equal(mapsOf(cluster).replica.machine.names.length, isThin ? 0 : 1)
     const { term } = await cluster.elect('e')
     await eventually('the leader', () => leaders.events.at(-1)?.leader?.term === term)
     await eventually('the change', () => changes.events.length > round && exact.events.length > round)

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { runInNewContext } from 'node:vm'
@@ -26,6 +27,13 @@ import { BROKEN_RULES as MANAGER_RULES } from '../library/availability/manager/b
 import { BROKEN_RULES as COORDINATION_RULES } from '../library/coordination/broken-rules.js'
 
 const SRC = fileURLToPath(new URL('../../../../src/', import.meta.url))
+
+/** A test file, with the parts that it imports from its folder. */
+function textOfSuite(file: string): string {
+  const text = readFileSync(file, 'utf8')
+  const parts = Array.from(text.matchAll(/from ['"](\.\/[^'"]+)/g), ([, path]) => join(file, '..', path!))
+  return [text, ...parts.map(part => readFileSync(part, 'utf8'))].join('\n')
+}
 
 describe('the switch points in src/', () => {
   const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, BROKEN_OPERATOR_RULES, MANAGER_RULES, COORDINATION_RULES]
@@ -68,7 +76,7 @@ describe('the switch points in src/', () => {
       ...SICK_NODE_MUTATIONS,
       ...REMOVAL_MUTATIONS,
     ])
-      assert.ok(readFileSync(test.file, 'utf8').includes(test.name), test.name)
+      assert.ok(textOfSuite(test.file).includes(test.name), test.name)
   })
 })
 

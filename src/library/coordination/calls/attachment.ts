@@ -1,50 +1,40 @@
 // A connection that is an owner in the state of one service (spec: coordination-calls 8). In: notifications of the
 // server's replica. Out: events with the replica's status and the connection's own tickets, and nothing of the others.
 
+import { CsError } from '../../../base/cs-errors.js'
 import type { CallSession } from '../../calls/session.js'
-import { ClosedError } from '../../core/errors.js'
+import { ClosedError, ClusterError, CommandOutdatedError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
+import type { AttachmentEvent, ClientTicket } from '../common/call-protocol.js'
 import { LeaseLength } from '../common/lease.js'
-import type { StateIdentity } from '../common/service-backend.js'
-import type { QueuedJob } from '../queues/records.js'
+import type { CommandSource } from '../common/service-backend.js'
+import type { CommandSink } from '../common/store-access.js'
+import { grantsResumed } from '../replica/grant-keeper.js'
 import type { StateFollower } from '../replica/served-clients.js'
 import type { AnyServiceReplica } from '../service/service-replica.js'
+import { GrantsPausedError } from '../state/grant-gate.js'
 import type { Owner } from '../state/tickets.js'
 
 /** The status is compared at this interval. While calls are blocked it is repeated, to show that the server runs. */
 const STATUS_MS = 1000
 
-/** The fields that a client needs of its request for a lock or a job. */
-export interface ClientTicket {
-  readonly number: number
-  readonly expiresAt?: number | undefined
-  readonly fence?: number | undefined
-  /** Sent once for each grant. */
-  readonly job?: QueuedJob | undefined
+const attachments = new WeakMap<CallSession, ServiceAttachment>()
+
+/** True if the connection has called `service.attach` for that service, even if it has been detached since. */
+export function hasAttached(session: CallSession, replica: AnyServiceReplica): boolean {
+  return attachments.get(session)?.replica === replica
 }
 
-type AnyEvent =
-  | {
-      readonly event: 'status'
-      /** Why no command is committed. Absent while the replica is active. */
-      readonly reason: string | undefined
-      readonly keepsOwnership: boolean
-      readonly level: number
-      readonly leaseMs: number
-      readonly identity: StateIdentity | undefined
-      readonly nowMicros: number | undefined
-    }
-  | {
-      readonly event: 'tickets'
-      /** Applied before `changed`. */
-      readonly removed: readonly number[]
-      readonly changed: readonly ClientTicket[]
-      readonly nowMicros: number | undefined
-    }
-  | { readonly event: 'stateLost'; readonly message: string }
-  | { readonly event: 'detached' }
-
-export type AttachmentEvent<Name = AnyEvent['event']> = Extract<AnyEvent, { readonly event: Name }>
+/** Throws CS_ERR_BAD_HANDLE unless the connection is attached: to that service, if one is given. */
+export function attachmentOf(session: CallSession, replica?: AnyServiceReplica): ServiceAttachment {
+  const attachment = attachments.get(session)
+  if (attachment?.state !== 'attached')
+    throw new ClusterError(CsError.BAD_HANDLE, 'this connection is not attached to a service')
+  if (replica !== undefined && attachment.replica !== replica)
+    throw new ClusterError(CsError.BAD_HANDLE, 'this connection is attached to another service')
+  attachment.reportUntilDurable()
+  return attachment
+}
 
 export class ServiceAttachment implements StateFollower {
   readonly replica: AnyServiceReplica
@@ -52,12 +42,15 @@ export class ServiceAttachment implements StateFollower {
   state: 'opening' | 'attached' | 'closed' = 'opening'
   readonly #send: (event: AttachmentEvent) => void
   /** The tickets that the client knows, each with the job that it was sent. */
-  readonly #known = new Map<number, QueuedJob | undefined>()
+  readonly #known = new Map<number, object | undefined>()
   readonly #unreported = new Set<number>()
   #status: AttachmentEvent<'status'> | undefined
   #timer: Timer | undefined
 
   constructor(session: CallSession, replica: AnyServiceReplica) {
+    if (attachments.has(session)) throw new ClusterError(CsError.EXIST, 'a connection can attach only once')
+    attachments.set(session, this)
+    session.state('attachment', () => this)
     this.replica = replica
     this.self = { nodeId: session.cluster.nodeId, pid: session.connection }
     this.#send = session.notify
@@ -71,8 +64,27 @@ export class ServiceAttachment implements StateFollower {
     await replica.open()
     if (this.state === 'closed') throw new ClosedError('the connection')
     this.state = 'attached'
-    replica.clients.thin.set(this.self.pid, number => this.#ticketChanged(number))
+    replica.clients.owners.set(this.self.pid, number => this.#ticketChanged(number))
     replica.clients.add(this)
+  }
+
+  /** With `isOwner`, the connection owns what the command creates. Other commands are the server's, and are batched. */
+  sink<Result>(isOwner: boolean): CommandSink<Result> {
+    return { service: this.replica, submit: command => this.#submit(command, isOwner) as Promise<Result> }
+  }
+
+  /** It never starts a replica: the client has given up on its writes when the last one closed. */
+  async #submit(command: CommandSource, isOwner: boolean): Promise<unknown> {
+    const { clients, timers } = this.replica
+    if (clients.replica === undefined) throw new ClosedError('the service')
+    try {
+      return await clients.replica.submit(command, undefined, isOwner ? this.self.pid : undefined)
+    } catch (error) {
+      if (!(error instanceof GrantsPausedError)) throw error
+      // The client repeats the request at once.
+      await grantsResumed(error, timers)
+      throw new CommandOutdatedError()
+    }
   }
 
   #poll(): void {

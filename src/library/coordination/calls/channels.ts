@@ -4,7 +4,8 @@ import type { CallTable } from '../../calls/session.js'
 import { checkBoolean } from '../../core/arguments.js'
 import { checkName } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
-import { channelServiceOf, EventChannel } from '../channels/api.js'
+import { EventChannel } from '../channels/api.js'
+import { channelsOf } from '../channels/replica.js'
 import {
   CALL_VALUES,
   type CallValue,
@@ -30,7 +31,7 @@ export const CHANNEL_CALLS: CallTable = {
   ...defineCall<{ readonly name: string }>('channel.open', {
     required: { name: checkName },
     async run({ name }, { session }) {
-      const service = channelServiceOf(session.cluster)
+      const service = channelsOf(session.cluster).service
       return { handle: session.add(new ServedChannel(service, name, CALL_VALUES, await service.open(name))) }
     },
   }),

@@ -40,6 +40,10 @@ export function checkCallValue(name: string, value: unknown): void {
   else if (!(value instanceof Uint8Array)) throw wrongArgument(name, 'a byte string or text', value)
 }
 
+export function checkCallBytes(name: string, value: unknown): void {
+  if (!(value instanceof Uint8Array)) throw wrongArgument(name, 'a byte string', value)
+}
+
 /** Returns a table with one call. An argument that is null counts as absent. */
 export function defineCall<Args>(
   name: string,

@@ -1,46 +1,82 @@
 // The calls that only the Node.js library makes (spec: coordination-calls 8). It tracks its own requests and leases, as
-// it does with a replica in its process, so it submits commands and follows their effect on its tickets.
+// it does with a replica in its process, so it sends each request and follows the effect on its tickets.
 
-import { CsError } from '../../../base/cs-errors.js'
-import type { CallSession, CallTable } from '../../calls/session.js'
-import { checkWord, wrongArgument } from '../../core/arguments.js'
-import { ClusterError, CommandOutdatedError } from '../../core/errors.js'
+import type { CallMessage } from '../../calls/messages.js'
+import type { CallTable } from '../../calls/session.js'
+import {
+  checkBoolean,
+  checkObject,
+  checkText,
+  checkWhole,
+  checkWord,
+  U32_MAX,
+  wrongArgument,
+} from '../../core/arguments.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { STRICT } from '../../core/ignored-input.js'
+import { checkOptions } from '../../core/options.js'
 import { checkName } from '../../core/values.js'
-import { channelServiceOf } from '../channels/api.js'
-import { lockServiceOf } from '../locks/api.js'
-import { LockKind, type LockKindCode } from '../locks/state.js'
-import { mapServiceOf } from '../maps/api.js'
-import { makesEphemeral } from '../maps/commands.js'
-import { type MapAnswer, MapTable } from '../maps/state.js'
-import { jobsOf } from '../queues/api.js'
+import { checkTime } from '../../core/wait-options.js'
+import { channelsOf } from '../channels/replica.js'
+import { RETAINED_WRITES } from '../channels/writes.js'
+import type { AttachReply } from '../common/call-protocol.js'
+import type { WriteArguments } from '../common/store-access.js'
+import type { LockKindCode } from '../locks/kind.js'
+import { LockKind } from '../locks/kind.js'
+import { locksOf } from '../locks/replica.js'
+import { LOCK_WRITES } from '../locks/writes.js'
+import { mapsOf } from '../maps/replica.js'
+import { JOB_DELAY_MAX_MS, JOB_ERROR_LENGTH_MAX } from '../queues/options.js'
+import { DELIVERY_OUTCOMES } from '../queues/records.js'
+import { queuesOf } from '../queues/replica.js'
+import { QUEUE_WRITES } from '../queues/writes.js'
 import type { AnyServiceReplica } from '../service/service-replica.js'
-import { GrantsPausedError } from '../state/grant-gate.js'
-import { ServiceAttachment } from './attachment.js'
-import { defineCall } from './define.js'
+import { attachmentOf, ServiceAttachment } from './attachment.js'
+import { checkCallBytes, defineCall } from './define.js'
 import { entriesResult, turnForValue } from './maps.js'
 import { ConnectionShare } from './share.js'
+import { sinkOf, ticketCalls } from './writes.js'
 
 const SERVICES: Readonly<Record<string, (cluster: ClusterHandle) => { readonly replica: AnyServiceReplica }>> = {
-  locks: lockServiceOf,
-  maps: mapServiceOf,
-  queues: jobsOf,
-  events: cluster => channelServiceOf(cluster).retained,
+  locks: locksOf,
+  maps: mapsOf,
+  queues: queuesOf,
+  events: channelsOf,
 }
 
-function notAttached(): never {
-  throw new ClusterError(CsError.BAD_HANDLE, 'this connection is not attached to a service')
+function checkRequestNumber(name: string, value: unknown): void {
+  checkWhole(name, value, 0, Number.MAX_SAFE_INTEGER)
 }
 
-function attachmentOf(session: CallSession): ServiceAttachment {
-  const attachment = session.state<ServiceAttachment>('attachment', notAttached)
-  if (attachment.state !== 'attached') notAttached()
-  attachment.reportUntilDurable()
-  return attachment
+/** The arguments that requests for locks and for jobs share. */
+const REQUEST_CHECKS = {
+  number: checkRequestNumber,
+  mayWait: checkBoolean,
+  pid: (name: string, value: unknown): void => checkWhole(name, value, 0, U32_MAX),
+  ttlMs: (name: string, value: unknown): unknown => value === 0 || checkTime(name, value),
 }
 
-function checkCommand(name: string, value: unknown): void {
-  if (!(value instanceof Uint8Array) || value.length === 0) throw wrongArgument(name, 'at least one byte', value)
+function checkListOf(check: (name: string, item: unknown) => void): (name: string, value: unknown) => void {
+  return (name, value) => {
+    if (!Array.isArray(value)) throw wrongArgument(name, 'an array', value)
+    for (const [index, item] of value.entries()) check(`${name}[${index}]`, item)
+  }
+}
+
+function checkLockKind(name: string, value: unknown): void {
+  checkWord(name, value, Object.values(LockKind))
+}
+
+function checkDeliveryEnd(name: string, value: unknown): void {
+  checkObject(name, value)
+  const { number, outcome, error, delayMs, ...unknown } = value as CallMessage
+  checkOptions(unknown, {}, name, STRICT)
+  checkRequestNumber(`${name}.number`, number)
+  checkWord(`${name}.outcome`, outcome, DELIVERY_OUTCOMES)
+  if (delayMs !== undefined) checkWhole(`${name}.delayMs`, delayMs, 0, JOB_DELAY_MAX_MS)
+  if (error === undefined) return
+  checkText(`${name}.error`, error)
+  checkWhole(`the length of ${name}.error`, error.length, 0, JOB_ERROR_LENGTH_MAX)
 }
 
 export const LIBRARY_CALLS: CallTable = {
@@ -48,26 +84,8 @@ export const LIBRARY_CALLS: CallTable = {
     required: { service: (name, value) => checkWord(name, value, Object.keys(SERVICES)) },
     async run({ service }, { session }) {
       const attachment = new ServiceAttachment(session, SERVICES[service]!(session.cluster).replica)
-      if (session.state('attachment', () => attachment) !== attachment) {
-        throw new ClusterError(CsError.EXIST, 'a connection can attach only once')
-      }
       await attachment.open()
-      return attachment.self
-    },
-  }),
-  ...defineCall<{ readonly command: Uint8Array }>('service.submit', {
-    required: { command: checkCommand },
-    async run({ command }, { session }) {
-      const { clients, machine } = attachmentOf(session).replica
-      // The server's own commands are batched.
-      const asOwn = machine instanceof MapTable && !makesEphemeral(command) ? clients.replica : undefined
-      try {
-        const result = (await (asOwn?.submit(command) ??
-          clients.submit(session.connection, 0, command))) as Partial<MapAnswer>
-        return result.versions === undefined ? result : { ...result, versions: [...result.versions] }
-      } catch (error) {
-        throw error instanceof GrantsPausedError ? new CommandOutdatedError() : error
-      }
+      return { ...attachment.self, namedWrites: true } satisfies AttachReply
     },
   }),
   ...defineCall('service.sync', {
@@ -77,23 +95,52 @@ export const LIBRARY_CALLS: CallTable = {
   }),
   ...defineCall('service.heartbeat', { run: (_, { session }) => attachmentOf(session).replica.heartbeat() }),
   ...defineCall<{ readonly kind: LockKindCode; readonly name: string }>('service.holder', {
-    required: { kind: (name, value) => checkWord(name, value, Object.values(LockKind)), name: checkName },
-    run: ({ kind, name }, { session }) => ({ text: lockServiceOf(session.cluster).describeHolder(kind, name) }),
+    required: { kind: checkLockKind, name: checkName },
+    run: async ({ kind, name }, { session }) => ({
+      text: await locksOf(session.cluster).replica.store.describeHolder(kind, name),
+    }),
   }),
   ...defineCall<{ readonly map: string; readonly key: string }>('service.entry', {
     required: { map: checkName, key: checkName },
     async run({ map, key }, { session }) {
-      const maps = mapServiceOf(session.cluster)
       await turnForValue(session, map, key)
-      const entry = await maps.entryToModify(await maps.table(true), map, key)
+      const entry = await mapsOf(session.cluster).replica.serve(async store => {
+        await store.table(true)
+        return store.entryToUpdate(map, key)
+      })
       return entry && { value: entry.value, version: entry.version }
     },
   }),
   ...defineCall<{ readonly channel: string }>('service.retained', {
     required: { channel: checkName },
     async run({ channel }, { session }) {
-      const { retained } = channelServiceOf(session.cluster)
-      return entriesResult(session, await retained.entries(channel, '', false, ConnectionShare.of(session).turn))
+      const { turn } = ConnectionShare.of(session)
+      return entriesResult(
+        session,
+        await channelsOf(session.cluster).replica.serve(store => store.events(channel, turn)),
+      )
     },
+  }),
+  ...defineCall<WriteArguments<(typeof RETAINED_WRITES)['retained.add']>>('retained.add', {
+    required: { channel: checkName, id: checkName, value: checkCallBytes },
+    optional: { ttlMs: checkTime },
+    run: (args, { session }) =>
+      RETAINED_WRITES['retained.add'](sinkOf(session, channelsOf(session.cluster).replica), args),
+  }),
+  ...defineCall<{ readonly channel: string }>('retained.clear', {
+    required: { channel: checkName },
+    run: (args, { session }) =>
+      RETAINED_WRITES['retained.clear'](sinkOf(session, channelsOf(session.cluster).replica), args),
+  }),
+  ...ticketCalls(locksOf, LOCK_WRITES, {
+    'lock.request': { ...REQUEST_CHECKS, kind: checkLockKind, name: checkName, isShared: checkBoolean },
+    'lock.renew': { number: checkRequestNumber },
+    'lock.release': { numbers: checkListOf(checkRequestNumber) },
+  }),
+  ...ticketCalls(queuesOf, QUEUE_WRITES, {
+    'queue.request': { ...REQUEST_CHECKS, queue: checkName },
+    'queue.renew': { number: checkRequestNumber },
+    'queue.acknowledge': { number: checkRequestNumber },
+    'queue.release': { ends: checkListOf(checkDeliveryEnd) },
   }),
 }

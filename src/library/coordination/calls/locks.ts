@@ -5,8 +5,10 @@ import type { CallTable, RunningCall } from '../../calls/session.js'
 import { checkAmount, checkBoolean } from '../../core/arguments.js'
 import { checkName } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
-import { type LockOptions, lockInfosOf, lockServiceOf } from '../locks/api.js'
-import { LockKind, type LockKindCode } from '../locks/state.js'
+import type { LockOptions } from '../locks/api.js'
+import type { LockKindCode } from '../locks/kind.js'
+import { LockKind } from '../locks/kind.js'
+import { locksOf } from '../locks/replica.js'
 import { defineCall } from './define.js'
 import { longResult } from './long-results.js'
 import { ServedClaim } from './ownership.js'
@@ -26,20 +28,19 @@ async function acquire(
   { session, signal }: RunningCall,
 ): Promise<CallMessage> {
   const { name, ttlMs = 0, shared = false } = args
-  const service = lockServiceOf(session.cluster)
-  const claim = await service.claim(
+  const locks = locksOf(session.cluster)
+  const claim = await locks.service.claim(
     { kind, name, ttlMs, isShared: shared, clientPid: session.peer.pid },
     { ...args, signal },
   )
-  const served = new ServedClaim(service, claim)
+  const served = new ServedClaim(locks, claim)
   const validMs = served.promiseMs()
   return { handle: session.add(served), [kind === LockKind.LOCK ? 'fence' : 'term']: claim.ticket!.fence, validMs }
 }
 
 async function list(kind: LockKindCode, { session }: RunningCall): Promise<CallMessage> {
-  const table = await lockServiceOf(session.cluster).replica.sync()
-  await ConnectionShare.of(session).turn()
-  return longResult(session, { locks: lockInfosOf(table, kind) })
+  const { turn } = ConnectionShare.of(session)
+  return longResult(session, { locks: await locksOf(session.cluster).replica.serve(store => store.list(kind, turn)) })
 }
 
 export const LOCK_CALLS: CallTable = {
@@ -59,12 +60,12 @@ export const LOCK_CALLS: CallTable = {
   ...defineCall('election.list', { run: (_, call) => list(LockKind.ELECTION, call) }),
   ...defineCall<Named>('election.leader', {
     required: NAME,
-    run: async ({ name }, { session }) => ({ leader: await lockServiceOf(session.cluster).leader(name) }),
+    run: async ({ name }, { session }) => ({ leader: await locksOf(session.cluster).service.leader(name) }),
   }),
   ...defineCall<Named>('election.observe', {
     required: NAME,
     async run({ name }, { session }) {
-      return { handle: session.add(await lockServiceOf(session.cluster).follow(name, CallStream.creator(session))) }
+      return { handle: session.add(await locksOf(session.cluster).service.follow(name, CallStream.creator(session))) }
     },
   }),
 }

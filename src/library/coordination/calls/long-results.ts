@@ -1,10 +1,11 @@
-// Results with long lists, which travel in parts (spec: coordination-calls 1), for both ends. The server keeps
+// Results with long lists, which travel in parts (spec: coordination-calls 1). The server keeps
 // references to the remaining items, so all parts show the same moment.
 
 import { CsError } from '../../../base/cs-errors.js'
 import type { CallMessage } from '../../calls/messages.js'
 import type { CallSession, CallTable } from '../../calls/session.js'
 import { ClusterError } from '../../core/errors.js'
+import { NO_ROOM_FOR_LIST } from '../common/call-protocol.js'
 import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
 import { type Backlog, CONNECTION_UNREAD_BYTES_MAX, ConnectionShare } from './share.js'
 
@@ -14,7 +15,6 @@ export const REPLY_PART_BYTES = 1 << 20
 export const ITEM_OVERHEAD_BYTES = 256
 /** Listed items share their memory with the state, so only this fraction of their size counts. */
 const LISTED_SHARE = 1 / 16
-export const NO_ROOM_FOR_LIST = 'this connection has too many unread lists and events; read or close them first'
 
 interface SizedItem {
   readonly key?: string
@@ -102,17 +102,3 @@ export const LIST_CALLS: CallTable = defineCall<HandleArguments>('more', {
     }
   },
 })
-
-/** For a client: fetches the remaining parts of a result, and appends them to its lists. */
-export async function completeResult<Result extends object>(
-  client: { call(call: string, args: object): Promise<CallMessage> },
-  first: Result,
-): Promise<Result> {
-  let { more, ...result } = first as CallMessage
-  while (more !== undefined) {
-    const part = await client.call('more', { handle: more })
-    for (const [name, list] of Object.entries(result)) if (Array.isArray(list)) list.push(...(part[name] as unknown[]))
-    more = part.more
-  }
-  return result as Result
-}

@@ -6,12 +6,15 @@ import { checkBoolean, checkWhole } from '../../core/arguments.js'
 import { ClosedError } from '../../core/errors.js'
 import { unchecked } from '../../core/options.js'
 import { checkName } from '../../core/values.js'
-import { mapServiceOf } from '../maps/api.js'
-import { transactCommand } from '../maps/commands.js'
+import { checkTime } from '../../core/wait-options.js'
+import type { CommandSink } from '../common/store-access.js'
+import type { LocalMapStore } from '../maps/local.js'
 import {
   checkedTransaction,
+  checkRevision,
   ENTRY_CHECKS,
   type EntryOptions,
+  finiteTtlOf,
   INCREMENT_CHECKS,
   type IncrementOptions,
   type MapTransaction,
@@ -22,13 +25,16 @@ import {
   type ReadOptions,
   WATCH_CHECKS,
 } from '../maps/options.js'
-import { findMapEntry, hasMapEntry, readPage } from '../maps/reads.js'
+import { mapsOf } from '../maps/replica.js'
+import type { MapAnswer } from '../maps/state.js'
 import { entriesBefore, type KeyedValue, watchStartOf, withPrefix } from '../maps/watchers.js'
-import type { ServedClients } from '../replica/served-clients.js'
-import { CALL_VALUES, type CallValue, checkCallValue, defineCall } from './define.js'
+import type { SwapArguments } from '../maps/writes.js'
+import { MAP_WRITES } from '../maps/writes.js'
+import { CALL_VALUES, type CallValue, checkCallBytes, checkCallValue, defineCall } from './define.js'
 import { longResult } from './long-results.js'
 import { ConnectionShare } from './share.js'
 import { CallStream } from './streams.js'
+import { sinkOf } from './writes.js'
 
 interface InMap {
   readonly map: string
@@ -48,42 +54,17 @@ const UNPACED_BYTES_MAX = 8192
 const MAP = { map: checkName }
 const KEY = { ...MAP, key: checkName }
 
-/** A connection as the owner of ephemeral entries. */
-class EntryOwner {
-  readonly #clients: ServedClients
-  readonly #connection: number
-  readonly #writes = new Set<Promise<unknown>>()
-
-  constructor({ cluster, connection }: CallSession) {
-    this.#clients = mapServiceOf(cluster).replica.clients
-    this.#connection = connection
-    this.#clients.thin.set(connection, this.#clients.thin.get(connection))
-  }
-
-  track<Result>(write: Promise<Result>): Promise<Result> {
-    this.#writes.add(write)
-    return write.finally(() => this.#writes.delete(write))
-  }
-
-  async close(): Promise<void> {
-    // A write that followed the release would leave an entry that is never deleted.
-    await Promise.allSettled(this.#writes)
-    this.#clients.release(this.#connection)
-  }
+function read<Value>({ cluster }: CallSession, action: (store: LocalMapStore) => Promise<Value>): Promise<Value> {
+  return mapsOf(cluster).replica.serve(action)
 }
 
-function write<Result>(
-  session: CallSession,
-  isEphemeral: boolean,
-  submit: (connection?: number) => Promise<Result>,
-): Promise<Result> {
-  if (!isEphemeral) return submit()
-  return session.state('entry owner', () => new EntryOwner(session)).track(submit(session.connection))
+function sink(session: CallSession, isEphemeral?: boolean): CommandSink<MapAnswer> {
+  return sinkOf(session, mapsOf(session.cluster).replica, isEphemeral)
 }
 
 /** Paces the reads of large values, so that concurrent ones do not all copy them into replies at once. */
 export function turnForValue(session: CallSession, map: string, key: string): Promise<void> | undefined {
-  const bytes = mapServiceOf(session.cluster).replica.machine.find(map, key)?.value.length ?? 0
+  const bytes = mapsOf(session.cluster).replica.machine.find(map, key)?.value.length ?? 0
   return bytes > UNPACED_BYTES_MAX ? ConnectionShare.of(session).turn() : undefined
 }
 
@@ -93,21 +74,20 @@ export function entriesResult(session: CallSession, entries: readonly KeyedValue
 
 async function watch(args: WatchArguments, { session, signal }: RunningCall): Promise<CallMessage> {
   const { map, prefix = '', afterRevision, requireQuorum = false, entries = true, progress } = args
-  const maps = mapServiceOf(session.cluster)
-  const table = await maps.settled(
-    table => (entries ? withPrefix(table, map, prefix) : []),
-    false,
-    ConnectionShare.of(session).turn,
+  const { replica, service } = mapsOf(session.cluster)
+  const { turn } = ConnectionShare.of(session)
+  const table = await replica.serve(store =>
+    store.settled(table => (entries ? withPrefix(table, map, prefix) : []), false, turn),
   )
   signal.throwIfAborted()
-  if (maps.replica.driver === undefined || table !== maps.replica.machine) throw new ClosedError('the service of maps')
-  if (afterRevision !== undefined) maps.checkLevel('watch with afterRevision')
+  if (replica.driver === undefined || table !== replica.machine) throw new ClosedError('the service of maps')
+  if (afterRevision !== undefined) replica.checkUpgraded('watch with afterRevision')
   const passed = progress ? (revision: number): void => stream.progress(revision) : undefined
   const request = { map, prefix, afterRevision, requireQuorum, format: CALL_VALUES, passed }
   const { revision, changes } = watchStartOf(table, request)
-  const stream: CallStream = maps.watchers.add(request, changes, CallStream.creator(session)).stream
+  const stream: CallStream = service.watchers.add(request, changes, CallStream.creator(session)).stream
   const handle = session.add(stream)
-  if (requireQuorum) maps.monitorQuorum()
+  if (requireQuorum) service.monitorQuorum()
   if (afterRevision !== undefined) passed?.(table.revisionOf(map))
   try {
     return { handle, revision, ...(entries && entriesResult(session, entriesBefore(table, request, changes))) }
@@ -122,21 +102,21 @@ export const MAP_CALLS: CallTable = {
     required: KEY,
     optional: READ_CHECKS,
     run: ({ map, key, local = false }, { session }) =>
-      findMapEntry(mapServiceOf(session.cluster), map, key, local, () => turnForValue(session, map, key)),
+      read(session, store => store.get(map, key, local, () => turnForValue(session, map, key))),
   }),
   ...defineCall<AtKey & ReadOptions>('map.has', {
     required: KEY,
     optional: READ_CHECKS,
     async run({ map, key, local = false }, { session }) {
-      return { exists: await hasMapEntry(mapServiceOf(session.cluster), map, key, local) }
+      return { exists: await read(session, store => store.has(map, key, local)) }
     },
   }),
   ...defineCall<InMap & PageOptions>('map.entries', {
     required: MAP,
     optional: { ...READ_CHECKS, prefix: checkName },
-    async run({ map, prefix, local }, { session }) {
+    async run({ map, prefix = '', local = false }, { session }) {
       const { turn } = ConnectionShare.of(session)
-      return entriesResult(session, await mapServiceOf(session.cluster).entries(map, prefix, local, turn))
+      return entriesResult(session, await read(session, store => store.entries(map, prefix, local, turn)))
     },
   }),
   ...defineCall<InMap & PageOptions>('map.page', {
@@ -144,28 +124,38 @@ export const MAP_CALLS: CallTable = {
     optional: PAGE_CHECKS,
     async run(args, { session }) {
       const { turn } = ConnectionShare.of(session)
-      const { entries, next } = await readPage(mapServiceOf(session.cluster), args.map, args, turn)
+      const { entries, next } = await read(session, store => store.page(args.map, args, turn))
       return { ...entriesResult(session, entries), next }
     },
   }),
   ...defineCall<AtKey & EntryOptions & { readonly value: CallValue }>('map.set', {
     required: { ...KEY, value: checkCallValue },
     optional: ENTRY_CHECKS,
-    async run(args, { session }) {
-      const { map, key, value, ephemeral = false } = args
-      const maps = mapServiceOf(session.cluster)
-      await write(session, ephemeral, owner => maps.set(map, key, CALL_VALUES.encode(value), args, owner))
+    run: ({ map, key, value, ttlMs, ephemeral }, { session }) =>
+      MAP_WRITES['map.set'](sink(session, ephemeral), {
+        map,
+        key,
+        value: CALL_VALUES.encode(value),
+        ttlMs: finiteTtlOf(ttlMs),
+        ephemeral,
+      }),
+  }),
+  ...defineCall<SwapArguments>('map.swap', {
+    required: { ...KEY, version: checkRevision },
+    optional: {
+      value: checkCallBytes,
+      ephemeral: checkBoolean,
+      ttlMs: (name, time) => time === 0 || time === 'keep' || checkTime(name, time),
     },
+    run: (args, { session }) => MAP_WRITES['map.swap'](sink(session, args.ephemeral), args),
   }),
   ...defineCall<AtKey>('map.delete', {
     required: KEY,
-    async run({ map, key }, { session }) {
-      return { existed: await mapServiceOf(session.cluster).change(map, key, undefined, 'any') }
-    },
+    run: (args, { session }) => MAP_WRITES['map.delete'](sink(session), args),
   }),
   ...defineCall<InMap>('map.clear', {
     required: MAP,
-    run: ({ map }, { session }) => mapServiceOf(session.cluster).clear(map),
+    run: (args, { session }) => MAP_WRITES['map.clear'](sink(session), args),
   }),
   ...defineCall<AtKey & IncrementOptions & { readonly by?: number }>('map.increment', {
     required: KEY,
@@ -173,22 +163,15 @@ export const MAP_CALLS: CallTable = {
       ...INCREMENT_CHECKS,
       by: (name, by) => checkWhole(name, by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
     },
-    async run({ map, key, by = 1, ttlMs }, { session }) {
-      return { count: await mapServiceOf(session.cluster).increment(map, key, by, ttlMs) }
-    },
+    run: (args, { session }) => MAP_WRITES['map.increment'](sink(session), { ...args, ttlMs: finiteTtlOf(args.ttlMs) }),
   }),
   ...defineCall<InMap & MapTransaction<CallValue>>('map.transaction', {
     required: MAP,
     optional: { conditions: unchecked, writes: unchecked },
-    async run({ map, ...transaction }, { session }) {
+    run({ map, ...transaction }, { session }) {
       const { conditions, writes } = checkedTransaction(transaction, CALL_VALUES)
-      const command = transactCommand(map, conditions, writes)
-      const maps = mapServiceOf(session.cluster)
-      const isEphemeral = writes.some(each => each.isEphemeral)
-      const { isDone, versions } = await write(session, isEphemeral, owner =>
-        maps.submitTimed('transaction', command, owner),
-      )
-      return { succeeded: isDone, versions: Array.from(versions!, ([key, version]) => ({ key, version })) }
+      const isEphemeral = writes.some(({ ephemeral }) => ephemeral)
+      return MAP_WRITES['map.transaction'](sink(session, isEphemeral), { map, conditions, writes })
     },
   }),
   ...defineCall<WatchArguments>('map.watch', {

@@ -4,24 +4,28 @@
 import type { CallTable } from '../../calls/session.js'
 import type { Timer } from '../../core/timers.js'
 import { unlessAborted } from '../../core/wait-options.js'
-import { isBaseLevel } from '../../replication/consensus/features.js'
 import type { Claim, ClaimRequest } from '../service/claim.js'
-import type { ExpiringClaims } from '../service/expiring-claims.js'
-import type { TimedTicket } from '../state/tickets.js'
+import type { ExpiringClaims, ExpiringTicket } from '../service/expiring-claims.js'
+import type { AnyServiceReplica } from '../service/service-replica.js'
 import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
 
-export class ServedClaim<Request extends ClaimRequest, Held extends TimedTicket> {
+export class ServedClaim<Request extends ClaimRequest, Held extends ExpiringTicket> {
   readonly claim: Claim<Request, Held>
   readonly #service: ExpiringClaims<Request, Held>
+  readonly #replica: AnyServiceReplica
   /** The calls that wait for the claim to be lost or released. */
   readonly #waiters = new Set<() => void>()
   /** The end of the longest validity that the client was given, on the monotonic clock. */
   #promisedUntil = Number.NEGATIVE_INFINITY
   #releaseTimer: Timer | undefined
 
-  constructor(service: ExpiringClaims<Request, Held>, claim: Claim<Request, Held>) {
+  constructor(
+    { service, replica }: { readonly service: ExpiringClaims<Request, Held>; readonly replica: AnyServiceReplica },
+    claim: Claim<Request, Held>,
+  ) {
     this.claim = claim
     this.#service = service
+    this.#replica = replica
     if (claim.signal.aborted) this.#lose()
     else claim.signal.addEventListener('abort', () => this.#lose())
   }
@@ -34,7 +38,7 @@ export class ServedClaim<Request extends ClaimRequest, Held extends TimedTicket>
   }
 
   get #promisedMs(): number {
-    return Math.max(0, Math.floor(this.#promisedUntil - this.#service.replica.timers.now()))
+    return Math.max(0, Math.floor(this.#promisedUntil - this.#replica.timers.now()))
   }
 
   async renew(): Promise<void> {
@@ -55,9 +59,8 @@ export class ServedClaim<Request extends ClaimRequest, Held extends TimedTicket>
       this.#waiters.delete(wake)
     }
     if (!claim.signal.aborted) return { reason: 'the handle was closed', validMs: 0 }
-    const { driver, level, machine, self } = this.#service.replica
-    const isReserved =
-      driver?.isClosed === false && !isBaseLevel(level) && machine.find(self, claim.number) !== undefined
+    const { driver, isUpgraded, machine, self } = this.#replica
+    const isReserved = driver?.isClosed === false && isUpgraded && machine.find(self, claim.number) !== undefined
     return { reason: claim.signal.reason.message, validMs: isReserved ? this.#promisedMs : 0 }
   }
 
@@ -78,7 +81,7 @@ export class ServedClaim<Request extends ClaimRequest, Held extends TimedTicket>
 
   #lose(): void {
     const release = (): unknown => this.#service.releaseLost(this.claim)
-    this.#releaseTimer = this.#service.replica.timers.after(this.#promisedMs + 1, release).unref()
+    this.#releaseTimer = this.#replica.timers.after(this.#promisedMs + 1, release).unref()
     this.#wakeAll()
   }
 

@@ -6,24 +6,27 @@ import { STRICT } from '../../core/ignored-input.js'
 import { unchecked } from '../../core/options.js'
 import { checkName } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
-import { isBaseLevel } from '../../replication/consensus/features.js'
-import { deadLettersOf, jobsOf, queueInfoOf } from '../queues/api.js'
+import type { CommandSink } from '../common/store-access.js'
 import {
+  checkedPutOptions,
   DEAD_LETTER_CHECKS,
   type DeadLetterOptions,
   type DeadLetterSelection,
   FAIL_CHECKS,
   type FailOptions,
   failureOf,
-  jobSettingsOf,
   PUT_CHECKS,
   type PutOptions,
   selectedIds,
   type TakeOptions,
 } from '../queues/options.js'
-import { attemptsOf, type JobTicket, PUT_BACK } from '../queues/records.js'
+import { attemptsOf, PUT_BACK } from '../queues/records.js'
+import { type QueueReplica, queuesOf } from '../queues/replica.js'
 import type { JobClaim, Jobs } from '../queues/service.js'
-import { DEPARTED, type QueueTable } from '../queues/state.js'
+import type { QueueAnswer } from '../queues/state.js'
+import { DEPARTED } from '../queues/state.js'
+import type { OwnJobTicket } from '../queues/store.js'
+import { QUEUE_WRITES } from '../queues/writes.js'
 import {
   CALL_VALUES,
   type CallValue,
@@ -35,6 +38,7 @@ import {
 import { longResult } from './long-results.js'
 import { ServedClaim } from './ownership.js'
 import { ConnectionShare } from './share.js'
+import { sinkOf } from './writes.js'
 
 interface InQueue {
   readonly queue: string
@@ -42,12 +46,12 @@ interface InQueue {
 
 const QUEUE = { queue: checkName }
 
-class ServedJob extends ServedClaim<JobClaim['request'], JobTicket> {
+class ServedJob extends ServedClaim<JobClaim['request'], OwnJobTicket> {
   readonly #jobs: Jobs
 
-  constructor(jobs: Jobs, claim: JobClaim) {
-    super(jobs, claim)
-    this.#jobs = jobs
+  constructor(queues: QueueReplica, claim: JobClaim) {
+    super(queues, claim)
+    this.#jobs = queues.service
   }
 
   override close(): Promise<void> {
@@ -63,21 +67,17 @@ function endJob(
 ): Promise<void> {
   const served = session.get(handle, ServedJob)
   session.remove(handle)
-  return served.finish(() => end(jobsOf(session.cluster), served.claim))
+  return served.finish(() => end(queuesOf(session.cluster).service, served.claim))
 }
 
-async function tableToScan(session: CallSession): Promise<QueueTable> {
-  const table = await jobsOf(session.cluster).replica.sync()
-  await ConnectionShare.of(session).turn()
-  return table
+function sink(session: CallSession): CommandSink<QueueAnswer> {
+  return sinkOf(session, queuesOf(session.cluster).replica)
 }
 
-function deadLetterCall(kind: 'requeueDead' | 'removeDead'): CallTable {
-  return defineCall<InQueue & { readonly ids: DeadLetterSelection }>(`queue.${kind}Letters`, {
+function deadLetterCall(name: 'queue.requeueDeadLetters' | 'queue.removeDeadLetters'): CallTable {
+  return defineCall<InQueue & { readonly ids: DeadLetterSelection }>(name, {
     required: { ...QUEUE, ids: unchecked },
-    async run({ queue, ids }, { session }) {
-      return { count: await jobsOf(session.cluster).changeDead(kind, queue, selectedIds(ids)) }
-    },
+    run: ({ queue, ids }, { session }) => QUEUE_WRITES[name](sink(session), { queue, ids: selectedIds(ids) }),
   })
 }
 
@@ -85,8 +85,9 @@ export const QUEUE_CALLS: CallTable = {
   ...defineCall<InQueue & PutOptions & { readonly value: CallValue }>('queue.put', {
     required: { ...QUEUE, value: checkCallValue },
     optional: PUT_CHECKS,
-    async run({ queue, value, ...options }, { session }) {
-      return { id: await jobsOf(session.cluster).put(queue, CALL_VALUES.encode(value), jobSettingsOf(options, STRICT)) }
+    run({ queue, value, ...options }, { session }) {
+      const job = { queue, value: CALL_VALUES.encode(value), ...checkedPutOptions(options, STRICT) }
+      return QUEUE_WRITES['queue.put'](sink(session), job)
     },
   }),
   ...defineCall<InQueue & TakeOptions>('queue.take', {
@@ -94,11 +95,11 @@ export const QUEUE_CALLS: CallTable = {
     optional: { waitMs: checkAmount, ttlMs: checkTime },
     kind: 'claim',
     async run({ queue, ...options }, { session, signal }) {
-      const jobs = jobsOf(session.cluster)
-      const served = await jobs.take(
+      const queues = queuesOf(session.cluster)
+      const served = await queues.service.take(
         queue,
         { ...options, signal },
-        claim => new ServedJob(jobs, claim),
+        claim => new ServedJob(queues, claim),
         session.peer.pid,
       )
       const validMs = served.promiseMs()
@@ -117,9 +118,8 @@ export const QUEUE_CALLS: CallTable = {
     run({ handle, error, ...options }, { session }) {
       // A call that is refused leaves the handle open.
       const failure = failureOf(error, options, STRICT)
-      const { replica } = jobsOf(session.cluster)
-      if (session.get(handle, ServedJob).claim.state === 'held' && isBaseLevel(replica.level))
-        throw replica.unsupported('job.fail')
+      if (session.get(handle, ServedJob).claim.state === 'held')
+        queuesOf(session.cluster).replica.checkUpgraded('job.fail')
       return endJob(session, handle, (jobs, claim) => jobs.end(claim, failure))
     },
   }),
@@ -130,22 +130,24 @@ export const QUEUE_CALLS: CallTable = {
   ...defineCall<InQueue>('queue.info', {
     required: QUEUE,
     async run({ queue }, { session }) {
-      const info = queueInfoOf(await tableToScan(session), queue, jobsOf(session.cluster).serviceClock())
+      const { turn } = ConnectionShare.of(session)
+      const info = await queuesOf(session.cluster).replica.serve(store => store.info(queue, turn))
       return longResult<object>(session, { ...info })
     },
   }),
   ...defineCall<InQueue>('queue.clear', {
     required: QUEUE,
-    run: ({ queue }, { session }) => jobsOf(session.cluster).clear(queue),
+    run: (args, { session }) => QUEUE_WRITES['queue.clear'](sink(session), args),
   }),
   ...defineCall<InQueue & DeadLetterOptions>('queue.deadLetters', {
     required: QUEUE,
     optional: DEAD_LETTER_CHECKS,
-    async run({ queue, ...options }, { session }) {
-      const table = await tableToScan(session)
-      return longResult(session, { jobs: deadLettersOf(jobsOf(session.cluster), table, queue, options) })
+    async run({ queue, after, limit }, { session }) {
+      const { turn } = ConnectionShare.of(session)
+      const jobs = await queuesOf(session.cluster).replica.serve(store => store.deadLetters(queue, after, limit, turn))
+      return longResult(session, { jobs })
     },
   }),
-  ...deadLetterCall('requeueDead'),
-  ...deadLetterCall('removeDead'),
+  ...deadLetterCall('queue.requeueDeadLetters'),
+  ...deadLetterCall('queue.removeDeadLetters'),
 }

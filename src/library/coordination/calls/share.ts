@@ -6,12 +6,11 @@ import { Fifo } from '../../../base/fifo.js'
 import type { CallSession } from '../../calls/session.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClosedError } from '../../core/errors.js'
+import { EXECUTING_CALLS_MAX } from '../common/call-protocol.js'
 import { commandLimitOf } from '../replica/local-replica.js'
 
 const CONNECTION_SHARES = new FeatureKey<ServerShares>()
 
-/** Further calls wait, so that the commands of other clients are not queued behind a flood. */
-export const EXECUTING_CALLS_MAX = 4096
 export const CONNECTION_UNREAD_BYTES_MAX = 128 << 20
 export const SERVER_UNREAD_BYTES_MAX = 512 << 20
 

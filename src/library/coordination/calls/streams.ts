@@ -7,6 +7,7 @@ import type { CallSession, CallTable } from '../../calls/session.js'
 import { ClusterError } from '../../core/errors.js'
 import type { Timer, Timers } from '../../core/timers.js'
 import { unlessAborted } from '../../core/wait-options.js'
+import type { EventBatch } from '../common/call-protocol.js'
 import type { CreateSink, EventSink } from '../common/event-sink.js'
 import { defineCall, HANDLE_CHECKS, type HandleArguments } from './define.js'
 import { listCharge, REPLY_PART_BYTES, sizeOfItem } from './long-results.js'
@@ -16,13 +17,6 @@ import { type Backlog, CONNECTION_UNREAD_BYTES_MAX, ConnectionShare } from './sh
 const PROGRESS_MS = 250
 /** A single event may exceed the limits, and must not make a client that reads promptly appear slow. */
 const EVENT_CHARGE_MAX = CONNECTION_UNREAD_BYTES_MAX / 4
-
-export interface EventBatch<Event> {
-  readonly events: readonly Event[]
-  /** With `progress`: the watch has reported every change up to this revision. */
-  readonly revision?: number | undefined
-  readonly done?: true
-}
 
 export class CallStream implements EventSink<object>, Backlog {
   readonly #what: string

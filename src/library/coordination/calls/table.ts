@@ -8,6 +8,7 @@ import { LIST_CALLS } from './long-results.js'
 import { MAP_CALLS } from './maps.js'
 import { OWNERSHIP_CALLS } from './ownership.js'
 import { QUEUE_CALLS } from './queues.js'
+import { RAW_COMMAND_CALLS } from './raw-commands.js'
 import { STREAM_CALLS } from './streams.js'
 
 export const COORDINATION_CALLS: CallTable = {
@@ -19,4 +20,5 @@ export const COORDINATION_CALLS: CallTable = {
   ...QUEUE_CALLS,
   ...CHANNEL_CALLS,
   ...LIBRARY_CALLS,
+  ...RAW_COMMAND_CALLS,
 }

@@ -6,7 +6,7 @@
 import { randomInt } from 'node:crypto'
 import { CHANNEL_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { checkBoolean, checkFunction, U32_MAX } from '../../core/arguments.js'
-import { type ClusterContext, FeatureKey } from '../../core/context.js'
+import type { ClusterContext } from '../../core/context.js'
 import { ClosedError, ConnectionError, withFate } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { Member, MessageEvent } from '../../core/events.js'
@@ -15,15 +15,13 @@ import type { ClusterHandle } from '../../core/handle.js'
 import { checkOptions, type OptionChecks } from '../../core/options.js'
 import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import type { ValueFormat } from '../../core/values.js'
-import { type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
 import { clock, dateOf } from '../common/clock.js'
 import type { CreateSink, EventSink, ScanTurn } from '../common/event-sink.js'
-import { MapService } from '../maps/api.js'
+import { finiteTtlOf } from '../maps/options.js'
 import type { KeyedValue } from '../maps/watchers.js'
 import { decodePublished, encodePublished, type PublishedEvent } from './message.js'
-
-const CHANNELS = new FeatureKey<ChannelService>()
+import type { RetainedAccess } from './store.js'
 
 export interface PublishOptions {
   /** Retains the event for this long, for clients that subscribe later. `Infinity` retains it until `clear`. */
@@ -85,31 +83,16 @@ class ChannelGroup {
   }
 }
 
-/** Returns the channel service of a cluster handle, which tracks the channels that this process uses. */
-export function channelServiceOf(cluster: ClusterHandle): ChannelService {
-  return cluster.context.feature(CHANNELS, () => new ChannelService(cluster))
-}
-
-export async function openChannel<Value>(
-  cluster: ClusterHandle,
-  name: string,
-  options?: ValueOptions,
-): Promise<EventChannel<Value>> {
-  const format = valueFormatOf<Value>(name, options, 'channel', cluster.context)
-  const service = channelServiceOf(cluster)
-  return new EventChannel(service, name, format, await service.open(name))
-}
-
 export class ChannelService {
   readonly #cluster: ClusterHandle
-  readonly retained: MapService
+  readonly retained: RetainedAccess
   readonly #incarnation = randomInt(U32_MAX)
   readonly #groups = new Map<string, ChannelGroup>()
   #last = 0
 
-  constructor(cluster: ClusterHandle) {
-    this.#cluster = cluster
-    this.retained = new MapService(cluster, 'events')
+  constructor(retained: RetainedAccess) {
+    this.#cluster = retained.cluster
+    this.retained = retained
   }
 
   get context(): ClusterContext {
@@ -191,8 +174,13 @@ export class EventChannel<Value> {
     const retainMs = options.retainMs ?? undefined
     const bytes = encodePublished(event)
     if (retainMs !== undefined) {
-      const time = retainMs === Number.POSITIVE_INFINITY ? {} : { ttlMs: retainMs }
-      await this.#channels.retained.change(this.name, idOf(this.#channels.self, event), bytes, 'any', time)
+      const id = idOf(this.#channels.self, event)
+      await this.#channels.retained.write('retained.add', {
+        channel: this.name,
+        id,
+        value: bytes,
+        ttlMs: finiteTtlOf(retainMs),
+      })
     }
     await group.send(bytes).catch(error => {
       // Later subscribers get a retained event although it was not sent.
@@ -234,10 +222,12 @@ export class EventChannel<Value> {
     subscribers.add(subscriber)
     streams.add(stream)
     if (options.retained === true) {
-      const retained = await this.#channels.retained.entries(this.name, '', false, turn).catch(async error => {
-        await stream.stop()
-        throw error
-      })
+      const retained = await this.#channels.retained
+        .read(store => store.events(this.name, turn))
+        .catch(async error => {
+          await stream.stop()
+          throw error
+        })
       for (const { key } of retained) seen.add(key)
       stream.beginWith(this.#retained(stream, retained, options.filter), retained)
     }
@@ -250,7 +240,7 @@ export class EventChannel<Value> {
   /** Deletes all retained events of the channel. */
   async clear(): Promise<void> {
     checkSurplusArguments('channel.clear', arguments, [], this.#channels.context, 'It deletes all retained events.')
-    await this.#channels.retained.clear(this.name)
+    await this.#channels.retained.write('retained.clear', { channel: this.name })
   }
 
   /** Closes this handle. Closing the process's last handle of the channel ends all its subscriptions. */

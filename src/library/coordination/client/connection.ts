@@ -1,60 +1,59 @@
 // A client's connection to one service of the coordination server, without a copy of the state (spec:
-// coordination-calls 8). In: commands. Out: their results, the replica's status, and the tickets of this client.
+// coordination-calls 8). In: writes. Out: their results, the replica's status, and the tickets of this client.
 
-import { CsError } from '../../../base/cs-errors.js'
 import { ShortLivedMap } from '../../../base/short-lived-map.js'
-import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
-import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
-import { WAITING_COMMANDS_MAX } from '../../replication/commands.js'
-import { BASE_LEVEL } from '../../replication/consensus/features.js'
+import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
+import { ClosedError, ConnectionLostError, QueueFullError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
-import type { AttachmentEvent, ClientTicket } from '../calls/attachment.js'
+import type { AttachmentEvent, AttachReply, ClientTicket } from '../common/call-protocol.js'
 import { LeaseLength } from '../common/lease.js'
-import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
+import type { StateIdentity } from '../common/service-backend.js'
 import { ServiceClock } from '../common/service-clock.js'
-import type { ServerConnectionOptions } from '../compat/server-connection.js'
 import type { Owner } from '../state/tickets.js'
 import { ServerCaller } from './server-caller.js'
 
-export interface ThinConnectionOptions<Result> extends Omit<ServerConnectionOptions<Result>, 'machine' | 'welcomed'> {
-  readonly welcomed: (self: Owner, connection: ThinConnection<unknown>) => void
-  readonly ticketChanged: (number: number) => void
+export interface ServiceConnectionOptions {
+  /** The connection closes when this cluster handle closes. */
+  readonly cluster: ClusterHandle
+  readonly path: string
+  readonly service: string
+  /** Reports the client's identity as an owner. Called once, before anything is applied. */
+  readonly welcomed: (self: Owner) => void
+  /** A later state has replaced the current one. */
+  readonly replaced: () => void
+  /**
+   * Reports the replica's state. With `keepsOwnership`, this client keeps its locks and jobs although it is not active.
+   */
+  readonly changed: (state: ReplicaState, keepsOwnership: boolean) => void
+  /** Reports why the server cannot commit commands. */
+  readonly blocked?: (reason: string) => void
+  readonly levelChanged?: (level: number) => void
+  /** Acknowledged writes are lost, or may be. */
+  readonly lost?: (message: string) => void
+  /** Called when the connection closes. Before `open` has returned, `open` rejects instead. */
+  readonly ended: (error: Error) => void
 }
 
-export class ThinConnection<Result> implements ServiceBackend<Result> {
+export class ThinConnection {
   readonly server: ServerCaller
   /** This client's requests for locks or jobs, as the replicated state has them. */
   readonly tickets = new ShortLivedMap<number, ClientTicket>()
   state: ReplicaState = 'joining'
   identity: StateIdentity | undefined
-  readonly #options: ThinConnectionOptions<Result>
+  /** Called when one of `tickets` was added, changed or removed. */
+  onTicketChange: (number: number) => void = () => {}
+  /** The feature level of the state. The server reports it before the connection opens. */
+  protected level = 0
+  protected hasNamedWrites = false
+  readonly #options: ServiceConnectionOptions
   readonly #clock: ServiceClock
-  #level = BASE_LEVEL
-  #commands = 0
+  #writes = 0
   /** The last status before the reply to `service.attach`. */
   #firstStatus: AttachmentEvent<'status'> | undefined
   #hasClusterEnded = false
 
-  /** Like `ServerConnection.open`. 'older' if the server supports only clients that replicate. */
-  static async open<Result>(
-    options: ThinConnectionOptions<Result>,
-  ): Promise<ThinConnection<Result> | 'ending' | 'older' | undefined> {
-    const connection = new ThinConnection(options)
-    const { server } = connection
-    try {
-      await server.greet()
-      connection.#attached(await server.call('service.attach', { service: options.service }))
-      return connection
-    } catch (error) {
-      server.client.close()
-      const absence = server.absenceOf(error)
-      if (absence === 'absent') return undefined
-      if (absence === undefined || connection.#hasClusterEnded) throw error
-      return absence
-    }
-  }
-
-  private constructor(options: ThinConnectionOptions<Result>) {
+  constructor(options: ServiceConnectionOptions) {
     const { cluster, path } = options
     this.#options = options
     this.#clock = new ServiceClock(cluster.context.timers)
@@ -64,24 +63,34 @@ export class ThinConnection<Result> implements ServiceBackend<Result> {
     cluster.once('disconnect', this.#clusterEnded)
   }
 
+  /** Undefined if no server listens, 'ending' if it is exiting, and 'older' if its clients must replicate. */
+  async open(): Promise<this | 'ending' | 'older' | undefined> {
+    const { server } = this
+    try {
+      await server.greet()
+      this.#attached(await server.call('service.attach', { service: this.#options.service }))
+      return this
+    } catch (error) {
+      server.client.close()
+      const absence = server.absenceOf(error)
+      if (absence === 'absent') return undefined
+      if (absence === undefined || this.#hasClusterEnded) throw error
+      return absence
+    }
+  }
+
   now(): number | undefined {
     return this.#clock.now()
   }
 
-  async submit(source: CommandSource): Promise<Result> {
-    const command = typeof source === 'function' ? source(this.#level) : source
-    if (this.#commands >= WAITING_COMMANDS_MAX) throw new QueueFullError(`${WAITING_COMMANDS_MAX} commands`)
-    if (command.length > MAX_GROUP_MESSAGE_BYTES) {
-      const words = `commands have less than ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${command.length}`
-      throw callError(CsError.TOO_BIG, `the service of ${this.#options.service}`, words)
-    }
-    this.#commands++
+  /** Sends a write. The server starts the calls of a connection in order. */
+  async write<Result>(name: string, args: object): Promise<Result> {
+    if (this.#writes >= WAITING_COMMANDS_MAX) throw new QueueFullError(`${WAITING_COMMANDS_MAX} commands`)
+    this.#writes++
     try {
-      const result = await this.server.call('service.submit', { command }, true)
-      if (Array.isArray(result.versions)) result.versions = new Map(result.versions)
-      return result as Result
+      return await this.server.call<Result>(name, args, true)
     } finally {
-      this.#commands--
+      this.#writes--
     }
   }
 
@@ -93,8 +102,9 @@ export class ThinConnection<Result> implements ServiceBackend<Result> {
     return this.server.call('service.heartbeat')
   }
 
-  #attached(self: Owner): void {
-    this.#options.welcomed(self, this)
+  #attached({ nodeId, pid, namedWrites }: AttachReply): void {
+    this.hasNamedWrites = namedWrites === true
+    this.#options.welcomed({ nodeId, pid })
     this.#options.replaced()
     this.state = 'readonly'
     if (this.#firstStatus !== undefined) this.#setState(this.#firstStatus)
@@ -106,7 +116,7 @@ export class ThinConnection<Result> implements ServiceBackend<Result> {
       case 'status':
         this.#observe(message.nowMicros)
         this.identity = message.identity ?? this.identity
-        this.#level = message.level
+        this.level = message.level
         LeaseLength.of(options.cluster).ms = message.leaseMs
         options.levelChanged?.(message.level)
         if (message.reason !== undefined) options.blocked?.(message.reason)
@@ -131,8 +141,8 @@ export class ThinConnection<Result> implements ServiceBackend<Result> {
   #update({ changed, removed }: AttachmentEvent<'tickets'>): void {
     for (const number of removed) this.tickets.delete(number)
     for (const ticket of changed) this.tickets.set(ticket.number, { ...this.tickets.get(ticket.number), ...ticket })
-    for (const number of removed) this.#options.ticketChanged(number)
-    for (const { number } of changed) this.#options.ticketChanged(number)
+    for (const number of removed) this.onTicketChange(number)
+    for (const { number } of changed) this.onTicketChange(number)
   }
 
   #observe(nowMicros: number | undefined): void {

@@ -8,8 +8,7 @@ import { CallClient } from '../../calls/client.js'
 import type { CallMessage } from '../../calls/messages.js'
 import { ClusterError, ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { completeResult, NO_ROOM_FOR_LIST } from '../calls/long-results.js'
-import { EXECUTING_CALLS_MAX } from '../calls/share.js'
+import { completeResult, EXECUTING_CALLS_MAX, NO_ROOM_FOR_LIST } from '../common/call-protocol.js'
 import { ServerWatchdog } from './server-watchdog.js'
 
 const LIST_RETRY_MS = 50

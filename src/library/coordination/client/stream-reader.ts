@@ -1,6 +1,6 @@
 // Reads a stream of the coordination server as fast as this process can (spec: coordination-calls 2).
 
-import type { EventBatch } from '../calls/streams.js'
+import type { EventBatch } from '../common/call-protocol.js'
 import type { ServerCaller } from './server-caller.js'
 
 export class ServerStreamReader<Event> {

@@ -5,11 +5,11 @@ import { connect, type Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
 import { FrameReader } from '../../calls/frame-reader.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
+import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
 import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
-import type { ClusterHandle } from '../../core/handle.js'
-import { WAITING_COMMANDS_MAX } from '../../replication/commands.js'
 import { BASE_LEVEL, isBaseLevel } from '../../replication/consensus/features.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
+import type { ServiceConnectionOptions } from '../client/connection.js'
 import { ServerWatchdog } from '../client/server-watchdog.js'
 import { LeaseLength } from '../common/lease.js'
 import {
@@ -26,27 +26,8 @@ import { ServiceClock } from '../common/service-clock.js'
 import type { OwnedMachine } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 
-export interface ServerConnectionOptions<Result> {
-  /** The connection closes when this cluster handle closes. */
-  readonly cluster: ClusterHandle
-  readonly path: string
-  readonly service: string
+export interface ServerConnectionOptions<Result> extends ServiceConnectionOptions {
   readonly machine: OwnedMachine<Result>
-  /** Reports the client's identity as an owner. Called once, before anything is applied. */
-  readonly welcomed: (self: Owner) => void
-  /** A later state has replaced the current one. */
-  readonly replaced: () => void
-  /**
-   * Reports the replica's state. With `keepsOwnership`, this client keeps its locks and jobs although it is not active.
-   */
-  readonly changed: (state: ReplicaState, keepsOwnership: boolean) => void
-  /** Reports why the server cannot commit commands. */
-  readonly blocked?: (reason: string) => void
-  readonly levelChanged?: (level: number) => void
-  /** Acknowledged writes are lost, or may be. */
-  readonly lost?: (message: string) => void
-  /** Called when the connection closes. Before `open` has returned, `open` rejects instead. */
-  readonly ended: (error: Error) => void
 }
 
 interface Waiting<Value> {

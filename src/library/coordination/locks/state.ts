@@ -34,9 +34,8 @@ import {
   type TimedTicket,
 } from '../state/tickets.js'
 import { WaitQueue } from '../state/wait-queue.js'
-
-export const LockKind = { LOCK: 0, ELECTION: 1 } as const
-export type LockKindCode = (typeof LockKind)[keyof typeof LockKind]
+import type { LockKindCode } from './kind.js'
+import { LockKind } from './kind.js'
 
 export interface LockRequest {
   readonly number: number

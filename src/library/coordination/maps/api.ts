@@ -1,24 +1,22 @@
-// The API of replicated maps. It checks arguments and converts values. A write submits a command to the state machine
-// (state.ts); a read waits until this node's copy is up to date, and then reads that (service.ts).
+// The API of replicated maps. It checks arguments and converts values. store.ts lists the reads that it makes, and
+// writes.ts the writes.
 
 // biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
 
 import { isDeepStrictEqual } from 'node:util'
 import { checkFunction, checkWhole } from '../../core/arguments.js'
-import { FeatureKey } from '../../core/context.js'
-import type { ClusterHandle } from '../../core/handle.js'
 import { STRICT } from '../../core/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../../core/options.js'
 import { checkSurplusArguments } from '../../core/surplus-arguments.js'
-import { checkName, type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
+import { checkName, type ValueFormat } from '../../core/values.js'
 import { unlessAborted } from '../../core/wait-options.js'
-import { transactCommand } from './commands.js'
 import { decodeMapValue } from './decoding.js'
 import type { VersionedValue } from './history.js'
 import {
   checkedTransaction,
   ENTRY_CHECKS,
   type EntryOptions,
+  finiteTtlOf,
   INCREMENT_CHECKS,
   type IncrementOptions,
   type MapTransaction,
@@ -29,14 +27,11 @@ import {
   type ReadOptions,
   WATCH_CHECKS,
 } from './options.js'
-import { type FoundEntry, findMapEntry, hasMapEntry, readPage } from './reads.js'
-import { MapService } from './service.js'
+import type { MapService } from './service.js'
+import type { FoundEntry, MapAccess } from './store.js'
 import type { KeyedValue, MapTracking } from './watchers.js'
 
-const MAPS = new FeatureKey<MapService>()
-
 export type { ReadOptions }
-export { MapService }
 
 export interface EntryInfo<Value> {
   readonly value: Value
@@ -61,23 +56,17 @@ export interface TransactionResult {
   readonly versions: ReadonlyMap<string, number>
 }
 
-export function mapServiceOf(cluster: ClusterHandle): MapService {
-  return cluster.context.feature(MAPS, () => new MapService(cluster, 'maps'))
-}
-
-export function openMap<Value>(cluster: ClusterHandle, name: string, options?: ValueOptions): SharedMap<Value> {
-  return new SharedMap(mapServiceOf(cluster), name, valueFormatOf<Value>(name, options, 'map', cluster.context))
-}
-
 export class SharedMap<Value> {
   readonly name: string
   readonly #maps: MapService
+  readonly #access: MapAccess
   readonly #format: ValueFormat<Value>
 
   /** Use `cluster.map()` to create an instance. */
   constructor(maps: MapService, name: string, format: ValueFormat<Value>) {
     this.name = name
     this.#maps = maps
+    this.#access = maps.access
     this.#format = format
   }
 
@@ -91,14 +80,15 @@ export class SharedMap<Value> {
     checkSurplusArguments('map.has', arguments, ['key', 'options'], this.#maps.strictness)
     checkName('key', key)
     this.#check('map.has', options, READ_CHECKS)
-    return hasMapEntry(this.#maps, this.name, key, options.local === true)
+    const mayBeStale = options.local === true
+    return this.#access.read(store => store.has(this.name, key, mayBeStale))
   }
 
   /** The value with its version and its remaining time to live. Undefined if there is no such entry. */
   async getEntry(key: string, options: ReadOptions = {}): Promise<EntryInfo<Value> | undefined> {
     checkSurplusArguments('map.getEntry', arguments, ['key', 'options'], STRICT)
     const entry = await this.#find('map.getEntry', key, options)
-    this.#maps.checkLevel('getEntry')
+    this.#access.checkUpgraded('getEntry')
     if (entry === undefined) return undefined
     const { value, version, ttlMs, ephemeral } = entry
     return { value: this.#decode(key, value), version, ttlMs, ephemeral }
@@ -109,14 +99,16 @@ export class SharedMap<Value> {
     checkSurplusArguments('map.entries', arguments, ['prefix', 'options'], this.#maps.strictness)
     checkName('prefix', prefix)
     this.#check('map.entries', options, READ_CHECKS)
-    return this.#valuesOf(await this.#maps.entries(this.name, prefix, options.local === true))
+    const mayBeStale = options.local === true
+    return this.#valuesOf(await this.#access.read(store => store.entries(this.name, prefix, mayBeStale)))
   }
 
   /** The next entries with a key prefix, in key order. Each page is a separate read. */
   async page(options: PageOptions = {}): Promise<MapPage<Value>> {
     checkSurplusArguments('map.page', arguments, ['options'], STRICT)
     this.#check('map.page', options, PAGE_CHECKS)
-    const { entries, next } = await readPage(this.#maps, this.name, options)
+    const { prefix, after, limit, local } = options
+    const { entries, next } = await this.#access.read(store => store.page(this.name, { prefix, after, limit, local }))
     return { entries: this.#valuesOf(entries), next }
   }
 
@@ -125,7 +117,13 @@ export class SharedMap<Value> {
     checkSurplusArguments('map.set', arguments, ['key', 'value', 'options'], this.#maps.strictness)
     checkName('key', key)
     this.#check('map.set', options, ENTRY_CHECKS)
-    await this.#maps.set(this.name, key, this.#format.encode(value), options)
+    await this.#access.write('map.set', {
+      map: this.name,
+      key,
+      value: this.#format.encode(value),
+      ttlMs: finiteTtlOf(options.ttlMs),
+      ephemeral: options.ephemeral ?? undefined,
+    })
   }
 
   /** Deletes an entry. Resolves with true if it existed. */
@@ -138,7 +136,7 @@ export class SharedMap<Value> {
       'For a conditional delete, use transaction or compareAndSet.',
     )
     checkName('key', key)
-    return this.#maps.change(this.name, key, undefined, 'any')
+    return (await this.#access.write('map.delete', { map: this.name, key })).existed
   }
 
   /** Deletes all entries. */
@@ -150,7 +148,7 @@ export class SharedMap<Value> {
       this.#maps.strictness,
       'It deletes all entries, whatever their prefix.',
     )
-    return this.#maps.clear(this.name)
+    await this.#access.write('map.clear', { map: this.name })
   }
 
   /**
@@ -162,15 +160,16 @@ export class SharedMap<Value> {
     checkName('key', key)
     checkWhole('by', by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
     this.#check('map.increment', options, INCREMENT_CHECKS)
-    return this.#maps.increment(this.name, key, by, options.ttlMs)
+    const ttlMs = finiteTtlOf(options.ttlMs)
+    return (await this.#access.write('map.increment', { map: this.name, key, by, ttlMs })).count
   }
 
   /** Applies all writes in one step if all conditions hold, and otherwise none. */
   async transaction(transaction: MapTransaction<Value>): Promise<TransactionResult> {
     checkSurplusArguments('map.transaction', arguments, ['transaction'], STRICT)
     const { conditions, writes } = checkedTransaction(transaction, this.#format)
-    const answer = await this.#maps.submitTimed('transaction', transactCommand(this.name, conditions, writes))
-    return { succeeded: answer.isDone, versions: answer.versions! }
+    const { succeeded, versions } = await this.#access.write('map.transaction', { map: this.name, conditions, writes })
+    return { succeeded, versions: new Map(versions.map(({ key, version }) => [key, version])) }
   }
 
   /**
@@ -249,7 +248,8 @@ export class SharedMap<Value> {
   #find(call: string, key: string, options: ReadOptions): Promise<FoundEntry | undefined> {
     checkName('key', key)
     this.#check(call, options, READ_CHECKS)
-    return findMapEntry(this.#maps, this.name, key, options.local === true)
+    const mayBeStale = options.local === true
+    return this.#access.read(store => store.get(this.name, key, mayBeStale))
   }
 
   #check<Options extends object>(call: string, options: Options, checks: OptionChecks<NoInfer<Options>>): void {

@@ -2,8 +2,8 @@
 // would conflict in every round. In: attempts. Out: their results, in the order of the calls.
 
 import { CsError } from '../../../base/cs-errors.js'
+import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
 import { ClusterError, QueueFullError } from '../../core/errors.js'
-import { WAITING_COMMANDS_MAX } from '../../replication/commands.js'
 
 export class KeyTurns {
   /** The calls queued behind the running one, by key. A call that is woken with false starts over. */

@@ -1,4 +1,4 @@
-// The options of the calls of a map, and their checks. In: what the application passes. Out: requests for commands, or
+// The options of the calls of a map, and their checks. In: what the application passes. Out: arguments of writes, or
 // a TypeError that names the argument.
 
 import { ArgumentError, checkBoolean, checkObject, checkWhole, wrongArgument } from '../../core/arguments.js'
@@ -6,7 +6,7 @@ import { STRICT } from '../../core/ignored-input.js'
 import { checkOptions, type OptionChecks, unchecked } from '../../core/options.js'
 import { checkName, type ValueFormat } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS } from '../../core/wait-options.js'
-import type { MapWriteRequest, VersionCondition } from './commands.js'
+import type { VersionCondition } from './commands.js'
 
 export interface EntryOptions {
   /**
@@ -58,6 +58,20 @@ export interface MapTransaction<Value> {
   readonly writes?: readonly TransactionWrite<Value>[]
 }
 
+/** A write in the form of the call protocol. It has either `value` or `delete`. */
+export interface CheckedWrite {
+  readonly key: string
+  readonly value?: Uint8Array
+  readonly delete?: true
+  readonly ttlMs?: number | 'keep' | undefined
+  readonly ephemeral?: boolean | undefined
+}
+
+export interface CheckedTransaction {
+  readonly conditions: readonly VersionCondition[]
+  readonly writes: readonly CheckedWrite[]
+}
+
 /** The maximum number of conditions, and of writes. A replica applies a transaction in one turn of its event loop. */
 export const TRANSACTION_ITEMS_MAX = 1000
 
@@ -84,16 +98,16 @@ const CONDITION_CHECKS = { key: unchecked, version: unchecked }
 const WRITE_CHECKS = { ...ENTRY_CHECKS, key: unchecked, value: unchecked, delete: checkBoolean }
 const DELETE_CHECKS = { key: unchecked, delete: unchecked }
 
-/** Converts a TTL to its form in commands, where 0 means no expiry. */
-export function commandTtlOf<Ttl extends number | 'keep'>(ttlMs: Ttl | undefined): Ttl | 0 {
-  return ttlMs === Number.POSITIVE_INFINITY ? 0 : (ttlMs ?? 0)
+/** Converts a TTL to its form in writes, where undefined means no expiry. */
+export function finiteTtlOf<Ttl extends number | 'keep'>(ttlMs: Ttl | undefined): Ttl | undefined {
+  return ttlMs === Number.POSITIVE_INFINITY ? undefined : (ttlMs ?? undefined)
 }
 
 /** Copies and encodes everything, so the application may change its objects afterwards. */
 export function checkedTransaction<Value>(
   transaction: MapTransaction<Value>,
   format: ValueFormat<Value>,
-): { readonly conditions: readonly VersionCondition[]; readonly writes: readonly MapWriteRequest[] } {
+): CheckedTransaction {
   checkObject('transaction', transaction)
   // A misspelled or misplaced condition must not make the writes unconditional.
   checkOptions(transaction, TRANSACTION_CHECKS, 'map.transaction', STRICT)
@@ -119,7 +133,7 @@ function checkedWrite<Value>(
   name: string,
   write: EntryOptions & { readonly key: string; readonly value?: Value; readonly delete?: boolean },
   format: ValueFormat<Value>,
-): MapWriteRequest {
+): CheckedWrite {
   checkObject(name, write)
   const { key, value, ttlMs, ephemeral } = write
   checkName(`${name}.key`, key)
@@ -129,18 +143,18 @@ function checkedWrite<Value>(
   if (write.delete === true) {
     if (value !== undefined) throw wrongArgument(`${name}.value`, 'absent in a delete', value)
     checkOptions<{ key: string }>(write, DELETE_CHECKS, 'a delete of map.transaction', STRICT)
-    return { key, value: undefined, isEphemeral: false, ttlMs: 0 }
+    return { key, delete: true }
   }
   checkOptions(write, WRITE_CHECKS, 'a write of map.transaction', STRICT)
   if (value === undefined) throw wrongArgument(`${name}.value`, 'given unless the write has delete: true', value)
-  return { key, value: format.encode(value), isEphemeral: ephemeral === true, ttlMs: commandTtlOf(ttlMs) }
+  return { key, value: format.encode(value), ephemeral: ephemeral ?? undefined, ttlMs: finiteTtlOf(ttlMs) }
 }
 
 function checkTtl(name: string, value: unknown): void {
   if (value !== Number.POSITIVE_INFINITY) checkTime(name, value)
 }
 
-function checkRevision(name: string, value: unknown): void {
+export function checkRevision(name: string, value: unknown): void {
   checkWhole(name, value, 0, Number.MAX_SAFE_INTEGER)
 }
 

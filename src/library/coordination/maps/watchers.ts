@@ -9,6 +9,7 @@ import type { EntryDifference } from './catch-up.js'
 import { WatchDecoder, type WatchDecoding } from './decoding.js'
 import type { StoredChange, VersionedValue } from './history.js'
 import type { MapObserver, MapTable, SharedEntry } from './state.js'
+import type { WatchCursor } from './watch-cursor.js'
 
 export interface EntryChange<Value> {
   readonly key: string
@@ -103,6 +104,10 @@ export function withPrefix(table: MapTable, map: string, prefix: string): readon
 }
 
 export class MapWatchers implements MapObserver {
+  /** The detached watches whose stream has closed. */
+  readonly interrupted = new Set<WatchCursor>()
+  /** Called after an addition to `interrupted`. */
+  onInterrupted: () => void = () => {}
   readonly #watchers = new Set<MapWatcher<unknown>>()
   /** The watches that an outage has interrupted, by the last table that they have seen. */
   readonly #suspended = new Map<MapTable, MapWatchers>()
@@ -113,8 +118,8 @@ export class MapWatchers implements MapObserver {
     return [...this.#watchers, ...this.#detached.keys()]
   }
 
-  get hasSuspended(): boolean {
-    return this.#suspended.size > 0
+  get needsResume(): boolean {
+    return this.#suspended.size + this.interrupted.size > 0
   }
 
   get isWatching(): boolean {

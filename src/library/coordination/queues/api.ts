@@ -3,69 +3,30 @@
 
 // biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
 
-import { FeatureKey } from '../../core/context.js'
-import type { ClusterHandle } from '../../core/handle.js'
 import { checkOptions } from '../../core/options.js'
 import { checkSurplusArguments } from '../../core/surplus-arguments.js'
-import { type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
-import { isBaseLevel } from '../../replication/consensus/features.js'
-import { withDates } from '../client/server-caller.js'
-import { dateOf } from '../common/clock.js'
+import type { ValueFormat } from '../../core/values.js'
 import {
+  checkedPutOptions,
   DEAD_LETTER_CHECKS,
   type DeadLetterOptions,
   type DeadLetterSelection,
   type FailOptions,
   failureOf,
-  jobSettingsOf,
   type PutOptions,
   selectedIds,
   TAKE_CHECKS,
   type TakeOptions,
 } from './options.js'
-import { attemptsOf, deliveryEnd, type JobTicket, PUT_BACK, type QueuedJob } from './records.js'
-import { type JobClaim, Jobs, type ServiceClockReading } from './service.js'
-import type { QueueTable } from './state.js'
-
-const QUEUES = new FeatureKey<Jobs>()
+import { attemptsOf, deliveryEnd, PUT_BACK } from './records.js'
+import type { JobClaim, Jobs } from './service.js'
+import type { DeadLetterInfo, QueueInfo } from './store.js'
 
 const LEFT_UNFINISHED = deliveryEnd('crashed', 'the worker left its loop or block without finishing the job')
-
-export interface JobInfo {
-  readonly id: number
-  /** How often the job has been delivered. */
-  readonly attempts: number
-}
-
-export interface DeadLetterInfo extends JobInfo {
-  /** Why the last attempt failed. */
-  readonly lastError: string
-  readonly failedAt: Date
-}
 
 export interface DeadLetter<Value> extends DeadLetterInfo {
   /** Undefined if the job is not JSON. A queue that is opened with `{ bytes: true }` lists its bytes. */
   readonly value: Value | undefined
-}
-
-export interface QueueInfo {
-  /** The pending jobs, in delivery order. */
-  readonly jobs: readonly JobInfo[]
-  /** Jobs whose delay or backoff has not passed, the earliest first. */
-  readonly delayed: readonly (JobInfo & { readonly dueAt: Date })[]
-  /** Jobs that workers have taken. */
-  readonly taken: readonly (JobInfo & { readonly nodeId: number; readonly pid: number; readonly since: Date })[]
-  readonly dead: readonly DeadLetterInfo[]
-  /** Workers that wait for a job. */
-  readonly waiting: readonly { readonly nodeId: number; readonly pid: number; readonly since: Date }[]
-}
-
-export function jobsOf(cluster: ClusterHandle): Jobs {
-  return cluster.context.feature(QUEUES, () => new Jobs(cluster))
-}
-
-export function openQueue<Value>(cluster: ClusterHandle, name: string, options?: ValueOptions): JobQueue<Value> {
-  return new JobQueue(jobsOf(cluster), name, valueFormatOf<Value>(name, options, 'queue', cluster.context))
 }
 
 export class Job<Value> {
@@ -153,8 +114,9 @@ export class JobQueue<Value> {
   /** Adds a job and resolves with its id when it is committed. For a duplicate, the id is that of the original job. */
   async put(value: Value, options: PutOptions = {}): Promise<number> {
     checkSurplusArguments('queue.put', arguments, ['value', 'options'], this.#jobs.context)
-    const settings = jobSettingsOf(options, this.#jobs.context)
-    return this.#jobs.put(this.name, this.#format.encode(value), settings)
+    const checked = checkedPutOptions(options, this.#jobs.context)
+    const job = { queue: this.name, value: this.#format.encode(value), ...checked }
+    return (await this.#jobs.access.write('queue.put', job)).id
   }
 
   /**
@@ -181,42 +143,35 @@ export class JobQueue<Value> {
   }
 
   async info(): Promise<QueueInfo> {
-    const { replica } = this.#jobs
-    return replica.query(
-      async server => withDates(await server.list<QueueInfo>('queue.info', { queue: this.name })),
-      async () => queueInfoOf(replica.checkCopy(await replica.sync()), this.name, this.#jobs.serviceClock()),
-    )
+    return this.#jobs.access.read(store => store.info(this.name))
   }
 
   /** Deletes the waiting and the delayed jobs. Dead letters and jobs that workers have taken remain. */
   async clear(): Promise<void> {
     checkSurplusArguments('queue.clear', arguments, [], this.#jobs.context, 'It deletes all waiting and delayed jobs.')
-    await this.#jobs.clear(this.name)
+    await this.#jobs.access.write('queue.clear', { queue: this.name })
   }
 
   /** The jobs that are no longer retried, ordered by id. */
   async deadLetters(options: DeadLetterOptions = {}): Promise<DeadLetter<Value>[]> {
-    const { replica, context } = this.#jobs
+    const { access, context } = this.#jobs
     checkOptions(options, DEAD_LETTER_CHECKS, 'queue.deadLetters', context)
-    const args = { queue: this.name, after: options.after, limit: options.limit }
-    const letters = await replica.query(
-      async server =>
-        withDates(await server.list<{ jobs: readonly StoredDeadLetter[] }>('queue.deadLetters', args)).jobs,
-      async () => deadLettersOf(this.#jobs, replica.checkCopy(await replica.sync()), this.name, options),
-    )
+    const { after, limit } = options
+    const letters = await access.read(store => store.deadLetters(this.name, after, limit ?? undefined))
     return letters.map(letter => ({ ...letter, value: this.#tryDecode(letter.value) }))
   }
 
   /** Appends dead letters to the queue with their attempt counts reset. Resolves with the number that it found. */
   async requeueDeadLetters(ids: DeadLetterSelection): Promise<number> {
     checkSurplusArguments('queue.requeueDeadLetters', arguments, ['ids'], this.#jobs.context, 'Pass an array of ids.')
-    return this.#jobs.changeDead('requeueDead', this.name, selectedIds(ids))
+    return (await this.#jobs.access.write('queue.requeueDeadLetters', { queue: this.name, ids: selectedIds(ids) }))
+      .count
   }
 
   /** Deletes dead letters. Resolves with the number that it found. */
   async removeDeadLetters(ids: DeadLetterSelection): Promise<number> {
     checkSurplusArguments('queue.removeDeadLetters', arguments, ['ids'], this.#jobs.context, 'Pass an array of ids.')
-    return this.#jobs.changeDead('removeDead', this.name, selectedIds(ids))
+    return (await this.#jobs.access.write('queue.removeDeadLetters', { queue: this.name, ids: selectedIds(ids) })).count
   }
 
   #tryDecode(value: Uint8Array): Value | undefined {
@@ -226,43 +181,4 @@ export class JobQueue<Value> {
       return undefined
     }
   }
-}
-
-export function queueInfoOf(table: QueueTable, name: string, clock: ServiceClockReading): QueueInfo {
-  const { jobs, delayed, dead, taken, waiting } = table.state(name)
-  const takerOf = ({ owner: { nodeId }, pid, since }: JobTicket) => ({ nodeId, pid, since: dateOf(since) })
-  const due = delayed.filter(({ at }) => at <= clock.now)
-  const pending = [...jobs, ...due]
-  // The order in which the state machine will deliver them: see `addPending` in content.ts.
-  const returned = pending.filter(({ grants }) => grants > 0).sort((a, b) => a.id - b.id)
-  return {
-    jobs: [...returned, ...pending.filter(({ grants }) => grants === 0)].map(infoOf),
-    delayed: delayed.slice(due.length).map(job => ({ ...infoOf(job), dueAt: dateOf(job.at + clock.offset) })),
-    taken: taken.map(ticket => ({ ...infoOf(ticket.job!), ...takerOf(ticket) })),
-    dead: dead.map(job => deadLetterInfoOf(job, clock)),
-    waiting: waiting.map(takerOf),
-  }
-}
-
-type StoredDeadLetter = DeadLetterInfo & { readonly value: Uint8Array }
-
-export function deadLettersOf(
-  jobs: Jobs,
-  table: QueueTable,
-  name: string,
-  options: DeadLetterOptions,
-): readonly StoredDeadLetter[] {
-  if (isBaseLevel(jobs.replica.level)) throw jobs.replica.unsupported('deadLetters')
-  const clock = jobs.serviceClock()
-  const dead = table.deadLetters(name).filter(({ id }) => id > (options.after ?? 0))
-  return dead.slice(0, options.limit ?? undefined).map(job => ({ ...deadLetterInfoOf(job, clock), value: job.value }))
-}
-
-function infoOf(job: QueuedJob): JobInfo {
-  return { id: job.id, attempts: attemptsOf(job) }
-}
-
-function deadLetterInfoOf(job: QueuedJob, { offset }: ServiceClockReading): DeadLetterInfo {
-  const lastError = job.lastError ?? 'not stored, because the queues were at their size limit'
-  return { ...infoOf(job), lastError, failedAt: dateOf(job.at + offset) }
 }

@@ -56,6 +56,9 @@ export interface DeadLetterOptions {
 /** The id of one dead letter, the ids of several, or all of a queue. */
 export type DeadLetterSelection = number | readonly number[] | 'all'
 
+/** The options of `put` in the form of the call protocol, with whole times. */
+export type CheckedPutOptions = { readonly [Name in keyof PutOptions]: PutOptions[Name] | undefined }
+
 export type JobSettings = Pick<AddJobRequest, 'delayMs' | 'retry' | 'deduplication'>
 
 export const PUT_CHECKS = {
@@ -70,7 +73,7 @@ export const FAIL_CHECKS = { retry: checkBoolean, delayMs: checkDelay }
 export const TAKE_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime }
 export const DEAD_LETTER_CHECKS = { after: checkId, limit: checkCount }
 
-export function jobSettingsOf(options: PutOptions, strictness: Strictness): JobSettings {
+export function checkedPutOptions(options: PutOptions, strictness: Strictness): CheckedPutOptions {
   checkOptions(options, PUT_CHECKS, 'queue.put', strictness)
   const maxAttempts = options.maxAttempts ?? undefined
   const backoffMs = wholeMs(options.backoffMs)
@@ -83,9 +86,15 @@ export function jobSettingsOf(options: PutOptions, strictness: Strictness): JobS
   if (backoffMs !== undefined && maxBackoffMs !== undefined && maxBackoffMs < backoffMs) {
     throw wrongArgument('maxBackoffMs', `at least backoffMs (${backoffMs})`, maxBackoffMs)
   }
+  const delayMs = wholeMs(options.delayMs)
+  return { delayMs, maxAttempts, backoffMs, maxBackoffMs, deduplicationId: id, deduplicationMs: windowMs }
+}
+
+export function jobSettingsOf(options: CheckedPutOptions): JobSettings {
+  const { delayMs = 0, maxAttempts, backoffMs, maxBackoffMs, deduplicationId: id, deduplicationMs: windowMs } = options
   const hasPolicy = (maxAttempts ?? backoffMs ?? maxBackoffMs) !== undefined
   return {
-    delayMs: wholeMs(options.delayMs) ?? 0,
+    delayMs,
     retry: hasPolicy ? { maxAttempts, backoffMs, maxBackoffMs } : undefined,
     deduplication: id === undefined ? undefined : { id, windowMs: windowMs ?? DEFAULT_DEDUPLICATION_MS },
   }
@@ -119,9 +128,9 @@ export function jobErrorText(error: unknown = 'the worker gave no reason'): stri
   return text.slice(0, JOB_ERROR_LENGTH_MAX).replace(/\p{Surrogate}/gu, '\ufffd')
 }
 
-/** Returns the selected job ids, or undefined for 'all'. */
-export function selectedIds(selection: DeadLetterSelection): readonly number[] | undefined {
-  if (selection === 'all') return undefined
+/** Returns a copy of the selected job ids, or 'all'. */
+export function selectedIds(selection: DeadLetterSelection): readonly number[] | 'all' {
+  if (selection === 'all') return selection
   if (typeof selection !== 'number' && !Array.isArray(selection)) {
     throw wrongArgument('ids', "a job id, an array of job ids or 'all'", selection)
   }

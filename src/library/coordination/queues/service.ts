@@ -1,36 +1,16 @@
-// The client side of job queues in one process. In: the calls of api.ts, whose arguments are checked. Out: commands.
+// The client side of job queues in one process. In: the calls of api.ts, whose arguments are checked. Out: writes.
 // It knows which grants have reached the application and how each delivery ended, and skips undecodable jobs.
 
-import { CsError } from '../../../base/cs-errors.js'
 import { escapeControls } from '../../../base/printable.js'
 import type { ClusterContext } from '../../core/context.js'
 import type { Requester } from '../../core/departure.js'
-import { ClusterError, OwnershipLostError } from '../../core/errors.js'
-import type { ClusterHandle } from '../../core/handle.js'
+import { OwnershipLostError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
-import { isBaseLevel } from '../../replication/consensus/features.js'
-import { clock } from '../common/clock.js'
 import type { Claim, ClaimRequest } from '../service/claim.js'
 import { ExpiringClaims } from '../service/expiring-claims.js'
-import { ServiceReplica } from '../service/service-replica.js'
-import {
-  addJobCommand,
-  clearQueueCommand,
-  deadLettersCommand,
-  doneCommand,
-  endDeliveriesCommand,
-  expireJobsCommand,
-  putCommand,
-  renewJobCommand,
-  returnCommand,
-  takeCommand,
-  wakeQueuesCommand,
-} from './commands.js'
-import type { QueueContent } from './content.js'
-import { type JobSettings, jobErrorText, type TakeOptions } from './options.js'
-import { type DeliveryEnd, deliveryEnd, type JobTicket } from './records.js'
-import { type QueueAnswer, QueueTable } from './state.js'
-import { WakeTimers } from './wake-timers.js'
+import { jobErrorText, type TakeOptions } from './options.js'
+import { type DeliveryEnd, deliveryEnd } from './records.js'
+import type { OwnJobTicket, QueueAccess } from './store.js'
 
 /**
  * At feature level 1, a worker holds undecodable jobs back, and requeues them once it has seen no new one for this
@@ -46,52 +26,29 @@ interface Request extends ClaimRequest {
   readonly queue: string
 }
 
-export type JobClaim = Claim<Request, JobTicket>
-
-/** A reading of the service clock, in microseconds. */
-export interface ServiceClockReading {
-  /** The service time; 0 if it is unknown. */
-  readonly now: number
-  /** The time of day on this host minus the service time. */
-  readonly offset: number
-}
+export type JobClaim = Claim<Request, OwnJobTicket>
 
 interface Delivery {
   readonly claim: JobClaim
   end: DeliveryEnd | undefined
 }
 
-export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requester {
-  readonly replica: ServiceReplica<QueueTable, QueueAnswer>
+export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Requester {
+  readonly access: QueueAccess
   readonly context: ClusterContext
   /** Grants that have reached the application, by claim number, until the replicated state knows how they ended. */
   readonly #deliveries = new Map<number, Delivery>()
   /** Claims for which the application has called `done`. */
   readonly #acknowledged = new WeakSet<JobClaim>()
-  readonly #wakeTimers: WakeTimers
   readonly #setAside: JobClaim[] = []
   #setAsideTimer: Timer | undefined
   #warnedAt = Number.NEGATIVE_INFINITY
 
-  constructor(cluster: ClusterHandle) {
+  constructor(access: QueueAccess) {
     super()
-    this.context = cluster.context
-    this.replica = new ServiceReplica(cluster, 'queues', () => new QueueTable(this), this)
-    this.#wakeTimers = new WakeTimers(this.replica, queues =>
-      this.replica.submitIfOpen(wakeQueuesCommand(queues, this.#clock())),
-    )
+    this.access = access
+    this.context = access.cluster.context
     this.context.departure.requesters.add(this)
-  }
-
-  async put(queue: string, value: Uint8Array, settings: JobSettings): Promise<number> {
-    const { delayMs, retry, deduplication } = settings
-    const answer = await this.replica.submit(level => {
-      if (!isBaseLevel(level)) return addJobCommand({ clock: this.#clock(), queue, value, ...settings })
-      if (delayMs > 0 || retry || deduplication) throw this.replica.unsupported('put with options')
-      return putCommand(queue, value, this.#clock())
-    })
-    if (!('id' in answer)) throw noAnswer(queue)
-    return answer.id
   }
 
   /** The next job for which `decode` does not throw. */
@@ -124,10 +81,10 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
   }
 
   async #skip(claim: JobClaim, error: Error): Promise<void> {
-    const hasDeadLetters = !isBaseLevel(this.replica.level)
+    const hasDeadLetters = this.access.isUpgraded
     this.#warn(claim, error, hasDeadLetters)
     // rule: undecodable-job-leaves-queue
-    if (hasDeadLetters) return this.end(claim, deliveryEnd('rejected', error.message))
+    if (hasDeadLetters) return this.end(claim, deliveryEnd('rejected', jobErrorText(error.message)))
     // Hold the undecodable job for a while: releasing it now would put it back at the head of the queue.
     this.#setAside.push(claim)
     this.#setAsideTimer?.cancel()
@@ -150,7 +107,7 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
   async acknowledge(claim: JobClaim): Promise<void> {
     this.checkHeld(claim)
     this.#acknowledged.add(claim)
-    const { state } = await this.finish(claim, () => this.replica.submit(doneCommand(claim.number)))
+    const { state } = await this.finish(claim, () => this.access.write('queue.acknowledge', { number: claim.number }))
     this.#deliveries.delete(claim.number)
     if (state === 'gone')
       throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost before it was acknowledged`)
@@ -160,29 +117,9 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
   async end(claim: JobClaim, end: DeliveryEnd): Promise<void> {
     if (claim.state !== 'held') return
     const needsSwitch = end.outcome === 'failed' || end.outcome === 'rejected'
-    if (needsSwitch && isBaseLevel(this.replica.level)) throw this.replica.unsupported('job.fail')
+    if (needsSwitch) this.access.checkUpgraded('job.fail')
     this.#deliveries.set(claim.number, { claim, end })
     await this.release(claim)
-  }
-
-  async clear(queue: string): Promise<void> {
-    await this.replica.submit(clearQueueCommand(queue))
-  }
-
-  /**
-   * Requeues or removes dead letters, all of the queue if `ids` is undefined. Resolves with the number that existed.
-   */
-  async changeDead(
-    kind: 'requeueDead' | 'removeDead',
-    queue: string,
-    ids: readonly number[] | undefined,
-  ): Promise<number> {
-    const answer = await this.replica.submit(level => {
-      if (isBaseLevel(level)) throw this.replica.unsupported(`${kind}Letters`)
-      return deadLettersCommand(kind, { clock: this.#clock(), queue, ids })
-    })
-    if (answer.state !== 'changed') throw noAnswer(queue)
-    return answer.count
   }
 
   /** Releases jobs that the application has not received. Otherwise other nodes would count them as attempts. */
@@ -190,38 +127,19 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
     return this.withdrawExcept(({ number }) => this.#deliveries.has(number))
   }
 
-  serviceClock(): ServiceClockReading {
-    const now = this.replica.now()
-    return now === undefined ? { now: 0, offset: 0 } : { now, offset: this.#clock() - now }
-  }
-
-  settled(queue: QueueContent): void {
-    this.#wakeTimers.update(queue)
-  }
-
-  override replaced(): void {
-    super.replaced()
-    this.#wakeTimers.reset(this.replica.machine.queues())
-  }
-
   override closed(error: Error): void {
-    this.#wakeTimers.reset([])
     super.closed(error)
     this.#deliveries.clear()
   }
 
   protected async ask({ request, number, mayWait }: JobClaim): Promise<boolean> {
-    const pid = request.clientPid ?? process.pid
-    const command = takeCommand({ ...request, number, mayWait, pid, clock: this.#clock() })
-    return (await this.replica.submit(command)).state !== 'empty'
+    const { queue, ttlMs, clientPid: pid = process.pid } = request
+    return (await this.access.write('queue.request', { number, queue, mayWait, pid, ttlMs })).state !== 'empty'
   }
 
   protected async free(numbers: readonly number[], placed: () => void): Promise<void> {
     const ends = numbers.map(number => ({ number, ...this.#endOf(number) }))
-    const command = isBaseLevel(this.replica.level)
-      ? returnCommand(numbers, this.#clock())
-      : endDeliveriesCommand(ends, this.#clock())
-    await this.replica.submitIfOpen(command, placed)
+    await this.access.writeIfOpen('queue.release', { ends }, placed)
     for (const number of numbers) this.#deliveries.delete(number)
   }
 
@@ -237,19 +155,15 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
     )
   }
 
-  #clock(): number {
-    return clock(this.context.timers)
+  protected async restartTtl({ number }: JobClaim): Promise<void> {
+    await this.access.write('queue.renew', { number })
   }
 
-  protected renewCommand(number: number): Uint8Array {
-    return renewJobCommand(number)
+  protected ticketOf(number: number): OwnJobTicket | undefined {
+    return this.access.store.ticket(number)
   }
 
-  protected expireCommand(tickets: readonly JobTicket[]): Uint8Array {
-    return expireJobsCommand(tickets, this.#clock())
-  }
-
-  protected isGranted({ job }: JobTicket): boolean {
+  protected isGranted({ job }: OwnJobTicket): boolean {
     return job !== undefined
   }
 
@@ -262,11 +176,7 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
     return 'is no longer held: fail() or putBack() was called, or its loop or block was left'
   }
 
-  protected unavailable({ queue }: Request): readonly [string] {
-    return [`there was no job in '${queue}'`]
+  protected unavailable({ queue }: Request): string {
+    return `there was no job in '${queue}'`
   }
-}
-
-function noAnswer(queue: string): ClusterError {
-  return new ClusterError(CsError.MESSAGE_ERROR, `the queue '${queue}' returned no result`)
 }

@@ -29,7 +29,7 @@ export class ServedClients implements MachineFollower {
   /** Undefined while this process has no replica of the service. */
   replica: LocalReplica<unknown> | undefined
   /** The connections that are owners, and have no copy of the state. Some follow their tickets. */
-  readonly thin = new Map<number, ((ticketNumber: number) => void) | undefined>()
+  readonly owners = new Map<number, ((ticketNumber: number) => void) | undefined>()
   readonly #service: string
   readonly #followers = new Set<StateFollower>()
   /** Closed connections that the other replicas do not know about yet. */
@@ -53,7 +53,7 @@ export class ServedClients implements MachineFollower {
 
   /** Releases everything that the client held. */
   release(connection: number): void {
-    this.thin.delete(connection)
+    this.owners.delete(connection)
     this.#disconnected.add(connection)
     this.#reportDisconnected()
   }

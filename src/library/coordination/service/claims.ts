@@ -1,5 +1,5 @@
-// The client side of locks and queues: it owns the claims of this process. A subclass supplies the replica and the
-// commands. In: calls, changes of tickets, the replica's status. Out: requests and releases. The replicated state is
+// The client side of locks and queues: it owns the claims of this process. A subclass supplies the tickets and the
+// writes. In: calls, changes of tickets, the replica's status. Out: requests and releases. The replicated state is
 // the authority: after every interruption, each claim is looked up in it again.
 
 import { ShortLivedMap } from '../../../base/short-lived-map.js'
@@ -15,12 +15,8 @@ import type { Restarter } from '../../core/restarter.js'
 import type { WaitOptions } from '../../core/wait-options.js'
 import { clock } from '../common/clock.js'
 import { Lease } from '../common/lease.js'
-import { grantsResumed } from '../replica/grant-keeper.js'
-import type { OwnedMachine } from '../state/connections.js'
-import { GrantsPausedError } from '../state/grant-gate.js'
-import type { Owner } from '../state/tickets.js'
+import type { ServiceView, StateListener } from '../common/store-access.js'
 import { Claim, type ClaimRequest } from './claim.js'
-import type { ServiceReplica, StateListener } from './service-replica.js'
 
 /** The delay before a failed release is retried, for example after a membership change. */
 const RETRY_MS = 100
@@ -29,13 +25,9 @@ const LATE_GRANT_MS = 250
 /** The longest timer of Node.js, 24 days. A longer timeout is treated as infinite. */
 const WAIT_MAX_MS = 2 ** 31 - 1
 
-export interface ClaimTable<Held> extends OwnedMachine<unknown> {
-  find(owner: Owner, number: number): Held | undefined
-}
-
 export abstract class Claims<Request extends ClaimRequest, Held> implements StateListener {
-  /** The service's replica, which has this object as its listener. */
-  abstract readonly replica: ServiceReplica<ClaimTable<Held>, unknown>
+  /** The service, whose changes of status this object must receive. */
+  abstract readonly access: ServiceView
   readonly #claims = new ShortLivedMap<number, Claim<Request, Held>>()
   /** Claims that are no longer wanted, and may still be in the replicated state. */
   readonly #abandoned = new Set<number>()
@@ -58,16 +50,18 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
    * order.
    */
   protected abstract free(numbers: readonly number[], placed: () => void): Promise<void>
+  /** The record of a claim in the replicated state. */
+  protected abstract ticketOf(number: number): Held | undefined
   protected abstract isGranted(ticket: Held): boolean
   /** For error messages: "the lock 'a'". */
   protected abstract nameOf(request: Request): string
-  /** For error messages: "the lock 'a' was not free", and who holds it. */
-  protected abstract unavailable(request: Request): readonly [text: string, reason?: string]
+  /** For error messages: "the lock 'a' was not free". */
+  protected abstract unavailable(request: Request): string
 
-  /** The lease under which this process holds its claims. Created lazily, because it needs the subclass's replica. */
+  /** The lease under which this process holds its claims. Created lazily, because it needs the subclass's `access`. */
   get lease(): Lease {
-    this.#lease ??= new Lease(this.replica.cluster, {
-      heartbeat: () => this.replica.heartbeat(),
+    this.#lease ??= new Lease(this.access.cluster, {
+      heartbeat: () => this.access.heartbeat(),
       isNeeded: () => this.needsLease(),
       changed: isValid => this.leaseChanged(isValid),
     })
@@ -81,7 +75,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
 
   protected leaseChanged(isValid: boolean): void {
     if (isValid) return
-    const cause = this.replica.blockingReason ?? 'the daemon or the coordination server of this node may be frozen'
+    const cause = this.access.blockingReason ?? 'the daemon or the coordination server of this node may be frozen'
     this.#loseAll(`no majority has confirmed its lease for ${this.lease.lengthMs} ms: ${cause}`)
   }
 
@@ -89,7 +83,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
 
   /** Resolves when the claim is granted. */
   claim(request: Request, options: WaitOptions): Promise<Claim<Request, Held>> {
-    const { restarter } = this.replica
+    const { restarter } = this.access
     if (restarter === undefined || options.waitMs === 0) return this.#claimOnce(request, options)
     return this.#claimAcrossOutages(request, options, restarter)
   }
@@ -103,7 +97,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     options: WaitOptions,
     restarter: Restarter,
   ): Promise<Claim<Request, Held>> {
-    const { timers } = this.replica
+    const { timers } = this.access
     const start = timers.now()
     for (let spentMs = 0; ; spentMs = timers.now() - start) {
       try {
@@ -123,7 +117,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const signal = options.signal ?? undefined
     signal?.throwIfAborted()
     // Numbers follow the time of day, so that a listing can show when a request was made.
-    const { timers } = this.replica
+    const { timers } = this.access
     this.#last = Math.max(this.#last + 1, clock(timers))
     this.#inherited = Math.min(this.#inherited, this.#last - 1)
     const claim = new Claim<Request, Held>(this.#last, request, waitMs !== 0)
@@ -176,7 +170,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     this.#isWithdrawn = true
     const unused = [...this.#claims.values()].filter(claim => !isInUse(claim))
     const numbers = [...this.#abandoned, ...unused.map(({ number }) => number)]
-    if (numbers.length === 0 || !(this.isActive || this.replica.keepsOwnership)) return undefined
+    if (numbers.length === 0 || !(this.isActive || this.access.keepsOwnership)) return undefined
     this.#abandoned.clear()
     return this.free(numbers, () => {})
   }
@@ -230,17 +224,17 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     claim.state = 'asking'
     // Leave the request pending during a shutdown by signal: an error could terminate the process before its handover.
     // After `close`, the request fails below.
-    if (this.#isWithdrawn && !this.replica.cluster.context.departure.isClosed) return
+    if (this.#isWithdrawn && !this.access.cluster.context.departure.isClosed) return
     try {
-      const sentAt = this.replica.timers.now()
+      const sentAt = this.access.timers.now()
       const isQueued = await this.ask(claim)
       claim.refusal = undefined
       this.lease.confirm(sentAt)
       if (!isQueued) this.#refuse(claim, this.#timeoutOf(claim, 0))
     } catch (error) {
-      if (error instanceof GrantsPausedError)
-        claim.refusal = 'no lock is granted until holders from before a restart have timed out'
-      await grantsResumed(error, this.replica.timers)
+      const pause = this.access.grantPauseOf(error)
+      if (pause !== undefined) claim.refusal = 'no lock is granted until holders from before a restart have timed out'
+      await pause
       // The request may have been granted in a part of the log that this node did not see.
       const canLookUp = error instanceof ResultUnknownError && (await this.#trySync())
       const mustAskAgain = error instanceof CommandOutdatedError
@@ -253,16 +247,10 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   }
 
   #trySync(): Promise<boolean> {
-    return this.replica.sync().then(
+    return this.access.sync().then(
       () => true,
       () => false,
     )
-  }
-
-  /** A thin client has only the fields of its tickets that describe the grant, and no others are read. */
-  #ticketOf(number: number): Held | undefined {
-    const { thin, machine, self } = this.replica
-    return thin === undefined ? machine.find(self, number) : (thin.tickets.get(number) as Held | undefined)
   }
 
   #lookUpAll(): void {
@@ -274,7 +262,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const claim = this.#claims.get(number)
     if (claim?.state === 'asking' || claim?.state === 'confirming' || claim?.state === 'over') return
     if (this.#isWithdrawn && claim?.state === 'waiting') return
-    const ticket = this.#ticketOf(number)
+    const ticket = this.ticketOf(number)
     if (claim === undefined) {
       // The request was in flight when the caller cancelled it.
       if (ticket !== undefined && number > this.#inherited) this.#abandon(number)
@@ -311,7 +299,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
       isConfirmed = true
     } catch (error) {
       if (!claim.mayWait) this.#cancel(claim, error)
-      await new Promise<void>(resolve => this.replica.timers.after(RETRY_MS, resolve))
+      await new Promise<void>(resolve => this.access.timers.after(RETRY_MS, resolve))
     }
     if (claim.state !== 'confirming') return
     claim.state = 'waiting'
@@ -329,14 +317,14 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   protected startTtl(claim: Claim<Request, Held>): void {
     const { ttlMs } = claim.request
     if (ttlMs === 0) return
-    const leftMs = this.ttlLeftMs(claim, this.#ticketOf(claim.number)) ?? ttlMs
+    const leftMs = this.ttlLeftMs(claim, this.ticketOf(claim.number)) ?? ttlMs
     const expire = (): void => this.#lose(claim, `it was held for longer than ${ttlMs} ms`)
     claim.timer?.cancel()
     // Other clients wait longer than LATE_GRANT_MS before they expire the claim, so the holder notices first.
     const delayMs = Math.max(1, Math.min(ttlMs, leftMs + LATE_GRANT_MS))
     // rule: holder-expires-first
-    claim.timer = this.replica.timers.after(delayMs, expire)
-    claim.expiresAtMs = this.replica.timers.now() + delayMs
+    claim.timer = this.access.timers.after(delayMs, expire)
+    claim.expiresAtMs = this.access.timers.now() + delayMs
   }
 
   #lose(claim: Claim<Request, Held>, reason: string): void {
@@ -387,7 +375,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
       this.free(numbers, resolve).then(resolve, () => {
         // Without a quorum, `activeChanged` retries.
         for (const number of numbers) this.#abandoned.add(number)
-        if (this.isActive) this.replica.timers.after(RETRY_MS, () => this.#flush()).unref()
+        if (this.isActive) this.access.timers.after(RETRY_MS, () => this.#flush()).unref()
         resolve()
       })
     })
@@ -397,11 +385,10 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const time = waitMs === 0 ? '' : ` within ${waitMs} ms`
     const isUnanswered = waitMs !== 0 && state !== 'waiting'
     const blocked =
-      this.replica.blockingReason ?? refusal ?? (isUnanswered ? 'the request is still in flight' : undefined)
+      this.access.blockingReason ?? refusal ?? (isUnanswered ? 'the request is still in flight' : undefined)
     if (waitMs !== 0 && blocked !== undefined) {
       return new WaitTimeoutError(`${this.nameOf(request)} was not granted${time}: ${blocked}`)
     }
-    const [text, reason] = this.unavailable(request)
-    return new WaitTimeoutError(`${text}${time}${reason === undefined ? '' : `: ${reason}`}`)
+    return new WaitTimeoutError(`${this.unavailable(request)}${time}`)
   }
 }

@@ -5,9 +5,9 @@ import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.
 import { FeatureKey } from '../../core/context.js'
 import { ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { ThinConnection } from '../client/connection.js'
 import type { ServiceBackend } from '../common/service-backend.js'
 import { ServerConnection, type ServerConnectionOptions } from '../compat/server-connection.js'
+import { SubmittingConnection } from '../compat/submitting-connection.js'
 import { isLockService } from '../replica/local-replica.js'
 import type { Owner } from '../state/tickets.js'
 
@@ -21,8 +21,8 @@ export const SERVER_IS_DOWN = 'the coordination server (corosync-services) is no
 export interface ServerChoiceOptions<Result> extends Omit<ServerConnectionOptions<Result>, 'path'> {
   /** True if the last state that this process has seen was on disk. */
   readonly wasDurable: boolean
-  readonly welcomed: (self: Owner, thin?: ThinConnection<unknown>) => void
-  readonly ticketChanged: (number: number) => void
+  /** Called before `welcomed` if the connection has no copy of the state. */
+  readonly attached?: (connection: SubmittingConnection<unknown>) => void
 }
 
 /** The services that a client uses without a copy of their state. Tests and benchmarks clear it to get a copy. */
@@ -41,9 +41,7 @@ export async function connectToServer<Result>(
     if (outage !== undefined) throw outage
     const path = context.serverSocket
     if (path === undefined) return undefined
-    const connection = await (isThin
-      ? ThinConnection.open<Result>({ ...options, path })
-      : ServerConnection.open({ ...options, path }))
+    const connection = await (isThin ? openThin(options, path) : ServerConnection.open({ ...options, path }))
     if (typeof connection === 'object') {
       context.awaitsServer = context.reconnector !== undefined
       return connection
@@ -60,6 +58,18 @@ export async function connectToServer<Result>(
     await context.timers.pause(SERVER_RETRY_MS)
     waitedMs += SERVER_RETRY_MS
   }
+}
+
+function openThin<Result>(
+  options: ServerChoiceOptions<Result>,
+  path: string,
+): Promise<ServiceBackend<Result> | 'ending' | 'older' | undefined> {
+  const welcomed = (self: Owner): void => {
+    options.attached?.(connection)
+    options.welcomed(self)
+  }
+  const connection = new SubmittingConnection<Result>({ ...options, path, welcomed })
+  return connection.open()
 }
 
 /** True if the state is on disk but no server runs. A replica in this process would start with an empty state. */

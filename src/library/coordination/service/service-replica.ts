@@ -1,71 +1,44 @@
-// The replicated state of one coordination service, such as locks or maps. It starts with the node or at the first use,
-// and again after it has closed. It connects to the coordination server if this host has one, and otherwise runs a
-// replica in this process. In: a state machine (NAME/state.ts), commands. Out: results, and changes of the status.
+// The replicated state of one coordination service, such as locks or maps. It connects to the coordination server if
+// this host has one, and otherwise runs a replica in this process; backend-lifecycle.ts decides when. In: a state
+// machine (NAME/state.ts), commands. Out: results, and changes of the status.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
-import { invokeCallback } from '../../core/callbacks.js'
 import { FeatureKey } from '../../core/context.js'
 import type { Leaver } from '../../core/departure.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { Restarter } from '../../core/restarter.js'
-import type { Timer, Timers } from '../../core/timers.js'
+import type { Restarter } from '../../core/restarter.js'
+import type { Timers } from '../../core/timers.js'
 import { BASE_LEVEL, isBaseLevel } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { isOtherClusterError } from '../../replication/majority/halt-errors.js'
-import type { ThinConnection } from '../client/connection.js'
-import type { ServerCaller } from '../client/server-caller.js'
+import { ThinConnection } from '../client/connection.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
+import type { ServiceView, StateListener } from '../common/store-access.js'
+import { grantsResumed } from '../replica/grant-keeper.js'
 import { isLockService, LocalReplica } from '../replica/local-replica.js'
 import { ServedClients } from '../replica/served-clients.js'
 import { clientStatus, replicaStatus, type ServiceStatus, unavailableStatus } from '../replica/service-status.js'
 import { storageOf } from '../replica/service-storage.js'
 import { ConnectedMachine, type MachineFollower, type OwnedMachine } from '../state/connections.js'
+import { GrantsPausedError } from '../state/grant-gate.js'
 import type { Owner, Ticket } from '../state/tickets.js'
+import { BackendLifecycle, isRefusal } from './backend-lifecycle.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
+import type { ServerChoiceOptions } from './server-choice.js'
 import { connectToServer } from './server-choice.js'
-import { StartDeadline } from './start-deadline.js'
+import { StateCopy } from './state-copy.js'
+import { StateLossReporter } from './state-loss.js'
 
 const SERVICE_REPLICAS = new FeatureKey<Map<string, AnyServiceReplica>>()
 const HALT_LISTENER = new FeatureKey<{ onOtherCluster?: (error: Error) => void }>()
 
-const RESTART_MS = 1000
-/**
- * The restart delay after a replica was refused. It will be refused again, and each attempt may cost a state transfer.
- */
-const REFUSED_RESTART_MS = 60_000
 const PARTITIONED = 'this node is partitioned from the majority'
-
-/** The backend has restarted without a copy of the state, so `query` must ask the server instead. */
-class NoCopyError extends Error {}
-
-export interface StateListener {
-  /** A later state has replaced the current one, without a notification of each change. */
-  replaced(): void
-  /** For a thin client: one of its tickets was added, changed or removed. */
-  ticketChanged?(number: number): void
-  /**
-   * Whether commands are committed on this node. If not, the other nodes may decide without it; `reason` says why.
-   * With `keepsOwnership`, this process keeps what it owns until its lease ends, as while the replica catches up.
-   * A second call without it may follow. It is never true for a state machine without `stakeOf`.
-   */
-  activeChanged(isActive: boolean, reason: string, keepsOwnership: boolean): void
-  /**
-   * The local state is gone. The next use starts the service again. With `willRestart`, it starts by itself when the
-   * outage is over; if that fails, a second call follows.
-   */
-  closed(error: Error, willRestart: boolean): void
-}
 
 // biome-ignore lint/suspicious/noExplicitAny: code that relays commands does not know their results.
 export type AnyServiceReplica = ServiceReplica<any, any>
-
-/** True if the error means that the replica has diverged, or belongs to another cluster or release. */
-function isRefusal(error: unknown): boolean {
-  return error instanceof ClusterError && error.number === CsError.BAD_OPERATION
-}
 
 /** The services that this process has loaded, by name. */
 export function loadedReplicas(cluster: ClusterHandle): Map<string, AnyServiceReplica> {
@@ -91,78 +64,62 @@ export function runningStatus(cluster: ClusterHandle): readonly ServiceStatus[] 
   return services.sort((a, b) => a.service.localeCompare(b.service))
 }
 
-export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implements Leaver {
+export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implements Leaver, ServiceView {
   /** The clients served from this replica, if this process is a coordination server. */
   readonly clients: ServedClients
   readonly cluster: ClusterHandle
-  /** The latest backend, if it is one without a copy of the state. `machine` is then empty. */
-  thin: ThinConnection<unknown> | undefined
   readonly #service: string
   readonly #create: () => Machine
   readonly #listener: StateListener
-  #machine: Machine | undefined
+  protected readonly lifecycle: BackendLifecycle<ServiceBackend<Result>>
+  readonly #losses: StateLossReporter
+  #copy: StateCopy<Machine, Result> | undefined
   #self: Owner
-  #backend: Promise<ServiceBackend<Result>> | undefined
-  /** The backend, once it has started. It may have closed since. */
-  #ready: ServiceBackend<Result> | undefined
-  /** The number of commands that wait for the backend to start. */
-  #waiting = 0
   #isActive = false
   #keepsOwnership = false
   #level = BASE_LEVEL
   /** The last reason that the coordination server gave for not committing commands. */
   #serverReason: string | undefined
-  #keepsRunning = false
-  #restartTimer: Timer | undefined
-  #isClosing = false
-  #awaitingClose: (() => void)[] = []
-  /** True once the application or a client has used the service. An unused replica logs no warnings. */
-  #isUsed = false
-  /** Why the replica closed or could not start. Cleared when it is active again. */
-  #failure: Error | undefined
-  /** True once the application has closed the cluster, or another process has taken over. */
-  #isStopped = false
-  /** The state that the last backend had, until it is compared with that of the next one. */
-  #previous: StateIdentity | undefined
   /** Resolves when the previous replica has closed its directory. */
   #released: Promise<unknown> = Promise.resolve()
-  readonly #deadline: StartDeadline
   #connected: ConnectedMachine<Result> | undefined
-  /** Set with the `reconnect` option of `connect`. */
-  readonly restarter: Restarter | undefined
 
   constructor(cluster: ClusterHandle, service: string, create: () => Machine, listener: StateListener) {
     this.clients = new ServedClients(service, this)
     this.#self = { nodeId: cluster.nodeId, pid: process.pid }
     this.cluster = cluster
-    this.#deadline = new StartDeadline(cluster)
     this.#service = service
     this.#create = create
     this.#listener = listener
-    const { reconnector } = cluster.context
-    this.restarter =
-      reconnector &&
-      new Restarter(reconnector, {
-        start: async () => {
-          while (this.#isClosing) await new Promise<void>(resolve => this.#awaitingClose.push(resolve))
-          if (this.#isStopped) return
-          this.#backend ??= this.#start()
-          await this.#backend
-        },
-        failed: error => {
-          this.#notifyClosed(error)
-          this.#restartLater(error)
-        },
-      })
-    reconnector?.beforeDisconnect.add(cause => this.#setActive(false, cause.message))
+    this.#losses = new StateLossReporter(cluster, service, this.clients)
+    this.lifecycle = new BackendLifecycle(cluster, {
+      start: () => this.#start(),
+      started: () => this.#losses.compare(this.identity),
+      used: () => this.#noteUse(),
+      closed: (error, willRestart) => this.#notifyClosed(error, willRestart),
+    })
+    cluster.context.reconnector?.beforeDisconnect.add(cause => this.#setActive(false, cause.message))
     loadedReplicas(cluster).set(service, this)
     cluster.context.departure.add(this)
   }
 
   /** The local state, which may be stale. */
   get machine(): Machine {
-    this.#machine ??= this.#create()
-    return this.#machine
+    return this.copy.machine
+  }
+
+  /** False if only the coordination server has the state. `machine` is then empty. */
+  get hasState(): boolean {
+    return !(this.#copy?.backend instanceof ThinConnection)
+  }
+
+  protected get copy(): StateCopy<Machine, Result> {
+    this.#copy ??= new StateCopy(this.#create(), () => this.#mayLackLevel)
+    return this.#copy
+  }
+
+  get restarter(): Restarter | undefined {
+    return this.lifecycle.restarter
   }
 
   /** This process as an owner of locks, jobs and entries. */
@@ -170,20 +127,17 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.#self
   }
 
-  /** True while commands are committed on this node. */
   get isActive(): boolean {
     return this.#isActive
   }
 
-  /** True if this process keeps its locks and jobs while the replica is inactive. See `StateListener`. */
   get keepsOwnership(): boolean {
     return this.#keepsOwnership
   }
 
-  /** Why no command is committed. Undefined while the replica is active. */
   get blockingReason(): string | undefined {
     if (this.#isActive) return undefined
-    const reason = this.driver?.algorithm.obstacle?.text ?? this.#serverReason ?? this.#failure?.message
+    const reason = this.driver?.algorithm.obstacle?.text ?? this.#serverReason ?? this.lifecycle.failure?.message
     return reason ?? 'this node does not have the state yet'
   }
 
@@ -196,9 +150,16 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.#level
   }
 
-  /** The service time in microseconds. Undefined at level 1, and until a command has had a time. */
+  get isUpgraded(): boolean {
+    return !isBaseLevel(this.level)
+  }
+
+  checkUpgraded(operation: string): void {
+    if (!this.isUpgraded) throw this.unsupported(operation)
+  }
+
   now(): number | undefined {
-    return this.#ready?.now()
+    return this.lifecycle.ready?.now()
   }
 
   /** The error for an operation that needs a higher feature level. */
@@ -221,7 +182,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   get identity(): StateIdentity | undefined {
-    return this.#ready?.identity
+    return this.lifecycle.ready?.identity
   }
 
   /** The status of the service. Undefined if this process does not run it. */
@@ -233,9 +194,9 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       const facts = { isExpected: storage.isResponsibleFor(service), failure: storage.failureOf(service) }
       return replicaStatus(service, driver, facts)
     }
-    if (this.#ready !== undefined) return clientStatus(service, this.#ready)
-    if (this.#backend === undefined && !this.#keepsRunning && !this.restarter?.isRestarting) return undefined
-    return unavailableStatus(service, this.#failure?.message ?? 'the service is starting')
+    if (this.lifecycle.ready !== undefined) return clientStatus(service, this.lifecycle.ready)
+    if (this.lifecycle.isIdle) return undefined
+    return unavailableStatus(service, this.lifecycle.failure?.message ?? 'the service is starting')
   }
 
   /** The state of the replica in this process, with the connections of all servers. */
@@ -255,91 +216,41 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   /** True if this process acts first when the ticket is due: it is its own, or that of a client without the state. */
   isInCharge(ticket: Ticket): boolean {
-    return this.isOwn(ticket) || (ticket.owner.nodeId === this.#self.nodeId && this.clients.thin.has(ticket.owner.pid))
+    return (
+      this.isOwn(ticket) || (ticket.owner.nodeId === this.#self.nodeId && this.clients.owners.has(ticket.owner.pid))
+    )
   }
 
-  /** Resolves when the command is committed and applied locally. Rejects like `submit` of `Replica`. */
+  /** Resolves when the command is committed and applied locally. See `ServiceBackend` for the arguments. */
   submit(command: CommandSource, placed?: () => void, connection?: number): Promise<Result> {
-    const ready = this.cluster.context.reconnector?.cause === undefined ? this.#ready : undefined
-    // Preserve order: a command must not overtake those that wait for the backend.
-    if (ready === undefined || ready.state === 'closed' || this.#waiting > 0 || !this.#isUsed || this.#isStopped) {
-      return this.#submitWhenOpen(command, placed, connection)
-    }
-    return this.#send(ready, command, placed, connection)
-  }
-
-  #send(
-    backend: ServiceBackend<Result>,
-    command: CommandSource,
-    placed?: () => void,
-    connection?: number,
-  ): Promise<Result> {
-    const result = backend.submit(command, placed, connection)
-    return this.restarter?.write(result) ?? result
-  }
-
-  async #submitWhenOpen(command: CommandSource, placed?: () => void, connection?: number): Promise<Result> {
-    this.#waiting++
-    let backend: ServiceBackend<Result>
-    try {
-      backend = await this.#use()
-    } finally {
-      this.#waiting--
-    }
-    return this.#send(backend, command, placed, connection)
+    return this.lifecycle.write(() => this.copy.submit(command, placed, connection))
   }
 
   /**
    * Submits a command that releases something, unless the replica is closed: it then holds nothing, and is not
    * restarted.
    */
-  async submitIfOpen(command: CommandSource, placed?: () => void): Promise<void> {
+  async submitIfOpen(command: CommandSource): Promise<void> {
     // Through `submit`, so that a release does not overtake the request that it cancels.
-    if (this.#backend !== undefined && !this.#isClosing && !this.#isStopped) await this.submit(command, placed)
+    if (this.lifecycle.isOpen) await this.submit(command)
   }
 
   /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
-  async sync(): Promise<Machine> {
-    // rule: sync-before-read
-    await this.#read(await this.#use())
-    return this.machine
+  sync(): Promise<Machine> {
+    return this.lifecycle.read(() => this.copy.sync())
   }
 
-  /** Reads from the coordination server if this is a thin client. `fromCopy` must pass its state to `checkCopy`. */
-  query<Value>(fromServer: (server: ServerCaller) => Promise<Value>, fromCopy: () => Promise<Value>): Promise<Value> {
-    if (this.cluster.context.serverSocket === undefined && this.thin === undefined) return fromCopy()
-    const again = async (): Promise<Value> => {
-      const backend = await this.#use()
-      if (backend !== this.thin)
-        return fromCopy().catch(error => (error instanceof NoCopyError ? again() : Promise.reject(error)))
-      const reading = fromServer(this.thin.server)
-      return this.restarter?.read(reading, again) ?? reading
-    }
-    return again()
-  }
-
-  /** Takes the result of `sync` or `open`, and returns it if it is a copy of the state. */
-  checkCopy(machine: Machine): Machine {
-    if (this.thin !== undefined) throw new NoCopyError(`this client has no copy of the ${this.#service}`)
-    return machine
-  }
-
-  #read(backend: ServiceBackend<Result>): Promise<void> {
-    const reading = backend.sync()
-    return this.restarter?.read(reading, async () => this.#read(await this.#use())) ?? reading
-  }
-
-  /** Resolves when a majority has heard from this node after the call. */
   async heartbeat(): Promise<void> {
-    await (await this.#use()).heartbeat()
+    await (await this.lifecycle.use()).heartbeat()
+  }
+
+  grantPauseOf(error: unknown): Promise<void> | undefined {
+    return error instanceof GrantsPausedError ? grantsResumed(error, this.timers) : undefined
   }
 
   /** Resolves when the state machine has a state, which may be stale. */
-  async open(): Promise<Machine> {
-    const backend = await this.#use()
-    // Without a state, this waits for a majority until the quorum timeout.
-    if ((backend.state !== 'active' && backend.state !== 'readonly') || this.#mayLackLevel) await this.#read(backend)
-    return this.machine
+  open(): Promise<Machine> {
+    return this.lifecycle.read(() => this.copy.open())
   }
 
   /** True if the replica in this process may have a new state, and has not applied the entry that sets its level. */
@@ -353,14 +264,14 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     const path = this.cluster.context.serverSocket
     const isNeeded = path === undefined ? undefined : await forceQuorumOnServer(path, this.#service)
     if (isNeeded !== undefined) return isNeeded
-    await this.#open()
+    await this.lifecycle.open()
     const { driver } = this
     return driver !== undefined && forceReplicaQuorum(driver)
   }
 
   /** Marks the service as in use and keeps its replica running, like `hold`. */
   keepRunning(): void {
-    this.#markUsed()
+    this.lifecycle.markUsed()
     this.hold()
   }
 
@@ -368,18 +279,15 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
    * Holds the state for the clients on other nodes, and restarts after errors, until the cluster closes. Resolves when
    * the first attempt has succeeded or failed.
    */
-  async hold(): Promise<void> {
-    if (this.#isStopped) return
-    this.#keepsRunning = true
-    await this.#open().catch(error => this.#restartLater(error))
+  hold(): Promise<void> {
+    return this.lifecycle.hold()
   }
 
   /** Hands over and closes permanently, because another process on this node takes over. */
   async stop(): Promise<void> {
     const { handOverMs, absentMs } = this.cluster.context.departure
-    this.#isStopped = true
-    this.#keepsRunning = false
-    await this.#backend?.catch(() => {})
+    this.lifecycle.stop()
+    await this.lifecycle.settled()
     await this.handOver(handOverMs, absentMs)
     await this.driver?.close()
   }
@@ -396,11 +304,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   /** Rejects further calls, so that the application loses its locks before other nodes can acquire them. */
   refuse(): void {
-    this.#isStopped = true
-    const error = new ClosedError(`the service of ${this.#service}`)
-    const wasRunning = this.#ready !== undefined || this.restarter?.isRestarting
-    this.restarter?.stop(error)
-    if (wasRunning) this.#notifyClosed(error)
+    this.lifecycle.refuse(new ClosedError(`the service of ${this.#service}`))
   }
 
   async handOver(timeoutMs: number, absentMs: number): Promise<void> {
@@ -411,81 +315,47 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   async release(): Promise<void> {
-    await this.#backend?.catch(() => {})
+    await this.lifecycle.settled()
     await this.driver?.release()
     await this.#released
   }
 
   // Starting and closing.
 
-  #restartLater(error: unknown): void {
-    if (!this.#keepsRunning || error instanceof ClosedError || this.cluster.context.departure.isClosed) return
-    this.#restartTimer?.cancel()
-    this.#restartTimer = this.timers
-      .after(isRefusal(error) ? REFUSED_RESTART_MS : RESTART_MS, () => this.hold())
-      .unref()
-  }
-
   /** True if any node has used the service. */
   get isInUse(): boolean {
-    return this.#isUsed || (this.driver?.algorithm.index ?? 0) > 0
+    return this.lifecycle.isUsed || (this.driver?.algorithm.index ?? 0) > 0
   }
 
-  #markUsed(): void {
-    this.#isUsed = true
+  #noteUse(): void {
     if (this.driver !== undefined) storageOf(this.cluster).noteUse()
   }
 
-  #use(): Promise<ServiceBackend<Result>> {
-    if (!this.#isUsed) this.#markUsed()
-    return this.#open(true)
-  }
-
-  async #open(isLimited = false): Promise<ServiceBackend<Result>> {
-    while (this.#isClosing) await new Promise<void>(resolve => this.#awaitingClose.push(resolve))
-    const { restarter } = this
-    // The backend closes a moment after the `disconnect` event.
-    if (restarter?.isRestarting === false) restarter.interrupted(this.cluster.context.reconnector?.cause)
-    if (restarter?.isRestarting) await restarter.wait()
-    if (this.#isStopped) throw Object.assign(new ClosedError('the cluster'), { applied: 'no' })
-    this.#backend ??= this.#start()
-    const backend = isLimited ? this.#deadline.limit(this.#backend) : this.#backend
-    if (restarter === undefined) return backend
-    // Nothing has been sent yet, so the call can wait for the restart.
-    return backend.catch(error => (restarter.interrupted(error) ? this.#open(isLimited) : Promise.reject(error)))
-  }
-
   async #start(): Promise<ServiceBackend<Result>> {
-    const machine = this.#create()
-    this.#machine = machine
-    this.thin = undefined
+    this.#copy = undefined
+    const { copy } = this
     this.#level = BASE_LEVEL
-    this.#deadline.isRunning = false
     this.#serverReason = undefined
-    try {
-      this.#ready = (await this.#connectToServer(machine)) ?? (await this.#startReplica(machine))
-    } catch (error) {
-      this.#backend = undefined
-      this.#failure = error as Error
-      throw error
-    }
-    this.#compareWithPrevious()
-    return this.#ready
+    copy.backend =
+      (await this.connect(this.#connectionOptions(copy.machine))) ?? (await this.#startReplica(copy.machine))
+    return copy.backend
   }
 
-  /** Connects to the coordination server. Resolves with undefined if this host has none. */
-  #connectToServer(machine: Machine): Promise<ServiceBackend<Result> | undefined> {
-    return connectToServer({
+  /** The first step of each start. Resolves with undefined if this host has no coordination server. */
+  protected connect(options: ServerChoiceOptions<Result>): Promise<ServiceBackend<Result> | undefined> {
+    return connectToServer(options)
+  }
+
+  #connectionOptions(machine: Machine): ServerChoiceOptions<Result> {
+    return {
       cluster: this.cluster,
       service: this.#service,
       machine,
-      wasDurable: this.#previous?.isDurable === true,
-      welcomed: (self, thin) => {
+      wasDurable: this.#losses.wasDurable,
+      welcomed: self => {
         this.#self = self
-        this.thin = thin
       },
       replaced: () => this.#listener.replaced(),
-      ticketChanged: number => this.#listener.ticketChanged?.(number),
       changed: (state, keepsOwnership) => this.#changed(state, keepsOwnership),
       blocked: reason => {
         this.#serverReason = reason
@@ -494,9 +364,9 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       levelChanged: level => {
         this.#level = level
       },
-      lost: message => this.#lost(message, false),
+      lost: message => this.#losses.report(message, false),
       ended: error => this.#closed(error),
-    })
+    }
   }
 
   async #startReplica(state: Machine): Promise<ServiceBackend<Result>> {
@@ -528,38 +398,39 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
         [...loadedReplicas(cluster).values()].some(other => other.#isUnconfirmedIn(this.driver?.ringSeq)),
       onChange: status => this.#changed(status, this.clients.replica?.keepsOwnership ?? false),
       onEnd: error => this.#closed(error ?? new ClosedError(`the service of ${this.#service}`)),
-      onLost: message => this.#lost(message, true),
+      onLost: message => this.#losses.report(message, true),
       isInUse: () => this.isInUse,
       awaitsDaemon: isWaiting => {
-        this.#deadline.isRunning = isWaiting
+        this.lifecycle.deadline.isRunning = isWaiting
       },
     })
     this.clients.replica = replica
     this.#connected = machine
-    if (this.#isUsed) this.#markUsed()
+    if (this.lifecycle.isUsed) this.#noteUse()
     return replica
   }
 
   /** True while this service may have writes on disk, and the nodes of that ring have not accepted them. */
   #isUnconfirmedIn(ringSeq: number | undefined): boolean {
-    if (this.#ready !== undefined) {
+    if (this.lifecycle.ready !== undefined) {
       const { driver } = this
       return driver?.status.hasDurableWrites === true && !(driver.status.isReady && driver.ringSeq === ringSeq)
     }
-    return this.#failure === undefined ? this.#backend !== undefined : isOtherClusterError(this.#failure)
+    return this.lifecycle.failure === undefined
+      ? this.lifecycle.hasBackend
+      : isOtherClusterError(this.lifecycle.failure)
   }
 
   #changed(state: ReplicaState, keepsOwnership: boolean): void {
-    // Make new calls wait for the close to complete; `#closed` is called next.
-    if (state === 'closed') this.#isClosing = true
-    const isActive = state === 'active' && !this.#isStopped
+    if (state === 'closed') this.lifecycle.closing()
+    const isActive = state === 'active' && !this.lifecycle.isStopped
     // Once ownership is lost, it is not regained until the replica is active again.
-    const keeps = !isActive && keepsOwnership && !this.#isStopped && (this.#isActive || this.#keepsOwnership)
+    const keeps = !isActive && keepsOwnership && !this.lifecycle.isStopped && (this.#isActive || this.#keepsOwnership)
     this.#setActive(isActive, this.cluster.context.reconnector?.cause?.message ?? PARTITIONED, keeps)
     if (state !== 'active') return
-    this.#failure = undefined
+    this.lifecycle.failure = undefined
     if (this.driver !== undefined && this.isInUse) storageOf(this.cluster).noteUse()
-    this.#compareWithPrevious()
+    this.#losses.compare(this.identity)
   }
 
   #setActive(isActive: boolean, reason: string, keepsOwnership = false): void {
@@ -570,47 +441,19 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.clients.activeChanged()
   }
 
-  /** Reports a loss if the new backend has a different state. This process may be the only one that saw the old one. */
-  #compareWithPrevious(): void {
-    const previous = this.#previous
-    const current = previous === undefined ? undefined : this.identity
-    if (previous === undefined || current === undefined) return
-    this.#previous = undefined
-    if (!previous.isUsed || current.stateId === previous.stateId || isLockService(this.#service)) return
-    const cause = previous.isDurable ? 'it was replaced' : 'it was in memory only, and its replicas have restarted'
-    this.#lost(`The state of the service '${this.#service}' is not the one that this process knew: ${cause}.`, false)
-  }
-
-  #lost(message: string, isLogged: boolean): void {
-    const cluster = this.cluster
-    const { context } = cluster
-    this.#previous = undefined
-    if (!isLogged) context.log('error', message)
-    if (context.logger === undefined && cluster.listenerCount('stateLost') === 0) process.emitWarning(message)
-    this.clients.lost(message)
-    invokeCallback(() => cluster.emit('stateLost', { service: this.#service, message }))
-  }
-
   #closed(error: Error): void {
-    this.#isClosing = false
-    for (const resolve of this.#awaitingClose.splice(0)) resolve()
-    this.#previous = this.identity ?? this.#previous
+    this.#losses.remember(this.identity)
     this.#released = Promise.allSettled([this.driver?.release()])
-    if (isRefusal(error) && error.message !== this.#failure?.message) {
+    if (isRefusal(error) && error.message !== this.lifecycle.failure?.message) {
       this.cluster.context.alert('error', `The service '${this.#service}' has stopped on this node: ${error.message}`)
     }
-    this.#failure = error
-    this.#backend = undefined
-    this.#ready = undefined
     this.#connected = undefined
     this.clients.replica = undefined
-    const willRestart = this.restarter?.interrupted(error) === true
-    this.#notifyClosed(error, willRestart)
-    if (!willRestart) this.#restartLater(error)
+    this.lifecycle.closed(error)
     if (isOtherClusterError(error)) haltListenerOf(this.cluster).onOtherCluster?.(error)
   }
 
-  #notifyClosed(error: Error, willRestart = false): void {
+  #notifyClosed(error: Error, willRestart: boolean): void {
     this.#setActive(false, error.message)
     this.#listener.closed(error, willRestart)
     this.clients.close()

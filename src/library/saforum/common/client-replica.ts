@@ -4,7 +4,7 @@
 import type { StateFollower } from '../../coordination/replica/served-clients.js'
 import type { AnyServiceReplica } from '../../coordination/service/service-replica.js'
 import { connectionCommand } from '../../coordination/state/connections.js'
-import type { Ticket } from '../../coordination/state/tickets.js'
+import type { Owner, Ticket } from '../../coordination/state/tickets.js'
 import { ClosedError } from '../../core/errors.js'
 import type { SaClient } from './client.js'
 
@@ -29,11 +29,18 @@ export function reportExit(client: SaClient, replica: AnyServiceReplica): void {
   replica.clients.remove(NO_FOLLOWER, client.connection)
 }
 
-/** A view of the replica in which the client is `self`. */
-export function replicaAs<Replica extends AnyServiceReplica>(client: SaClient, replica: Replica): Replica {
+/** An owner in a replicated state, and its commands. A replica is the one that stands for its own process. */
+export interface CommandOwner<Result> {
+  readonly self: Owner
+  isOwn(ticket: Ticket): boolean
+  submit(command: Uint8Array): Promise<Result>
+  submitIfOpen(command: Uint8Array): Promise<void>
+}
+
+export function clientAsOwner<Result>(client: SaClient, replica: AnyServiceReplica): CommandOwner<Result> {
   const self = { nodeId: replica.self.nodeId, pid: client.connection }
-  const submit = (command: Uint8Array): Promise<unknown> => client.track(submitAs(client, replica, command))
-  const own = {
+  const submit = (command: Uint8Array): Promise<Result> => client.track(submitAs(client, replica, command))
+  return {
     self,
     submit,
     submitIfOpen: async (command: Uint8Array): Promise<void> => {
@@ -41,10 +48,4 @@ export function replicaAs<Replica extends AnyServiceReplica>(client: SaClient, r
     },
     isOwn: ({ owner }: Ticket): boolean => owner.nodeId === self.nodeId && owner.pid === self.pid,
   }
-  return new Proxy(replica, {
-    get: (_, name): unknown => {
-      const member = Reflect.get(Object.hasOwn(own, name) ? own : replica, name)
-      return typeof member === 'function' ? member.bind(replica) : member
-    },
-  })
 }

@@ -3,6 +3,7 @@
 // (state.ts) is the authority: after every interruption, everything is looked up in it again.
 
 import { randomInt } from 'node:crypto'
+import type { ServiceView } from '../../coordination/common/store-access.js'
 import type { Claim, ClaimRequest } from '../../coordination/service/claim.js'
 import { Claims } from '../../coordination/service/claims.js'
 import { ServiceReplica } from '../../coordination/service/service-replica.js'
@@ -19,7 +20,8 @@ import {
   SA_AIS_ERR_TRY_AGAIN,
 } from '../common/ais.js'
 import type { SaClient } from '../common/client.js'
-import { replicaAs, reportExit } from '../common/client-replica.js'
+import type { CommandOwner } from '../common/client-replica.js'
+import { clientAsOwner, reportExit } from '../common/client-replica.js'
 import { SaError, within } from '../common/session.js'
 import {
   closeLckCommand,
@@ -110,6 +112,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   readonly replica: ServiceReplica<LckTable, LckAnswer>
   /** Set if these are the locks of a client of the coordination server. */
   readonly client: SaClient | undefined
+  readonly #owner: CommandOwner<LckAnswer>
   /** In a coordination server: the states of its clients, by connection. They share this replica. */
   readonly #served = new Map<number, LckState>()
   readonly #opened = new Map<number, OpenedLck>()
@@ -129,7 +132,12 @@ export class LckState extends Claims<WantedLck, LckLock> {
     this.replica =
       client === undefined
         ? new ServiceReplica(cluster, SERVICE, () => this.#createTable(), this)
-        : replicaAs(client, lckStateOf(cluster).replica)
+        : lckStateOf(cluster).replica
+    this.#owner = client === undefined ? this.replica : clientAsOwner(client, this.replica)
+  }
+
+  get access(): ServiceView {
+    return this.replica
   }
 
   /** The state of a client. It is an owner of its own, so that its exit leaves orphan locks behind. */
@@ -150,7 +158,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   /** Undefined for a ticket of another process. */
   #stateOf(ticket: Ticket): LckState | undefined {
     const state = this.#served.get(ticket.owner.pid) ?? this
-    return state.replica.isOwn(ticket) ? state : undefined
+    return state.#owner.isOwn(ticket) ? state : undefined
   }
 
   connect(blocked: LckUser['blocked']): LckUser {
@@ -215,7 +223,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   /** Creates a lock request. Call `granted` to submit it and wait for the result. */
   want(opened: OpenedLck, wish: LckWish): WantedLck {
     const lock: WantedLck = {
-      id: nextId(this.replica.self.nodeId),
+      id: nextId(this.#owner.self.nodeId),
       opened,
       wish,
       state: this,
@@ -270,7 +278,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   async #release(number: number): Promise<LckAnswer> {
     const command = unlockLckCommand([number])
     try {
-      return await this.replica.submit(command)
+      return await this.#owner.submit(command)
     } catch (error) {
       const answer = await this.#submit(command)
       return error instanceof ResultUnknownError ? 'done' : answer
@@ -282,7 +290,11 @@ export class LckState extends Claims<WantedLck, LckLock> {
   }
 
   protected free(numbers: readonly number[]): Promise<void> {
-    return this.replica.submitIfOpen(unlockLckCommand(numbers))
+    return this.#owner.submitIfOpen(unlockLckCommand(numbers))
+  }
+
+  protected ticketOf(number: number): LckLock | undefined {
+    return this.replica.machine.find(this.#owner.self, number)
   }
 
   protected isGranted(lock: LckLock): boolean {
@@ -293,8 +305,8 @@ export class LckState extends Claims<WantedLck, LckLock> {
     return `the lock of '${opened.name}'`
   }
 
-  protected unavailable(lock: WantedLck): readonly [string] {
-    return [`${this.nameOf(lock)} was not granted`]
+  protected unavailable(lock: WantedLck): string {
+    return `${this.nameOf(lock)} was not granted`
   }
 
   protected async ask({ number, request: lock, mayWait }: Claim<WantedLck, LckLock>): Promise<boolean> {
@@ -305,7 +317,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
     const answer = await this.#submitOpened(opened, () => {
       // The caller may have cancelled while the resource was reopened. Nothing would remove the queued request.
       if (this.#locks.get(number) !== lock) throw new SaError(SA_AIS_ERR_INTERRUPT)
-      return this.replica.submit(command)
+      return this.#owner.submit(command)
     })
     if (answer === 'granted' || answer === 'waiting') return true
     if (answer === 'full') throw new SaError(SA_AIS_ERR_NO_RESOURCES)
@@ -327,7 +339,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   async #submit(command: Uint8Array): Promise<LckAnswer> {
     for (;;) {
       try {
-        return await this.replica.submit(command)
+        return await this.#owner.submit(command)
       } catch (error) {
         // Retry if the outcome is unknown or the command was outdated. Without a majority, the retry is refused and the
         // loop ends.
@@ -359,7 +371,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   override replaced(): void {
     for (const state of this.#served.values()) state.replaced()
     super.replaced()
-    const missed = [...this.replica.machine.blockedBy(this.replica.self, this.#notifiedUpTo)]
+    const missed = [...this.replica.machine.blockedBy(this.#owner.self, this.#notifiedUpTo)]
     for (const [holder, waiter] of missed) this.#notify(holder, waiter)
     this.#reconcile()
   }
@@ -392,13 +404,13 @@ export class LckState extends Claims<WantedLck, LckLock> {
     // Changes of the same tick share one pass.
     await Promise.resolve()
     this.#isReconciling = false
-    const there = new Set(this.replica.machine.opensOf(this.replica.self).map(({ number }) => number))
+    const there = new Set(this.replica.machine.opensOf(this.#owner.self).map(({ number }) => number))
     const unwanted = [...there].filter(number => !this.#opened.has(number))
     const missing = [...this.#opened.values()].filter(({ isOpen, number }) => isOpen && !there.has(number))
     const commands = missing.map(opened => openCommand(opened, true))
     if (unwanted.length > 0) commands.push(closeLckCommand(unwanted))
     try {
-      await Promise.all(commands.map(command => this.replica.submitIfOpen(command)))
+      await Promise.all(commands.map(command => this.#owner.submitIfOpen(command)))
     } catch {
       this.replica.timers.after(RETRY_MS, () => this.#reconcile()).unref()
     }

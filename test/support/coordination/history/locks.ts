@@ -2,8 +2,9 @@
 // tokens has one writer at a time, the list agrees with the holders, and the locks of lost clients are freed in time.
 
 import assert from 'node:assert/strict'
-import { type LeaderEvent, type LockInfo, lockServiceOf } from '../../../../src/library/coordination/locks/api.js'
-import { LockKind } from '../../../../src/library/coordination/locks/state.js'
+import { LockKind } from '../../../../src/library/coordination/locks/kind.js'
+import { locksOf } from '../../../../src/library/coordination/locks/replica.js'
+import type { LeaderEvent, LockInfo } from '../../../../src/library/coordination/locks/store.js'
 import { ClusterError } from '../../../../src/library/core/errors.js'
 import { SharedResource } from '../shared-resource.js'
 import type { Client } from './deployment.js'
@@ -160,7 +161,7 @@ export class LockWorkload implements Workload {
   }
 
   async #all(client: Client): Promise<readonly LockInfo[]> {
-    const service = lockServiceOf(client.cluster)
+    const service = locksOf(client.cluster).service
     const lists = Promise.all([service.list(LockKind.LOCK), service.list(LockKind.ELECTION)])
     return (await this.#stage.call(client, 'locks', lists)).flat()
   }

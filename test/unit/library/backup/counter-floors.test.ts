@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { counterFloor } from '../../../../src/library/backup/counter-floors.js'
-import { lockServiceOf } from '../../../../src/library/coordination/locks/api.js'
+import { locksOf } from '../../../../src/library/coordination/locks/replica.js'
 import { LockTable } from '../../../../src/library/coordination/locks/state.js'
 import { backUp, restore } from '../../../support/coordination/history/backups.js'
 import type { Host } from '../../../support/coordination/history/deployment.js'
@@ -93,7 +93,7 @@ describe('fencing tokens', () => {
       }
       scene.stopAll()
       await scene.stage.deployment.start(three)
-      await scene.on(three, cluster => lockServiceOf(cluster).replica.forceQuorum())
+      await scene.on(three, cluster => locksOf(cluster).replica.forceQuorum())
       await scene.grant([three])
     })
   })

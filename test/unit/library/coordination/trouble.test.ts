@@ -4,8 +4,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { CpgReason } from '../../../../src/engine/services/cpg/types.js'
-import { ChannelService, EventChannel } from '../../../../src/library/coordination/channels/api.js'
+import { EventChannel } from '../../../../src/library/coordination/channels/api.js'
 import { encodePublished } from '../../../../src/library/coordination/channels/message.js'
+import { ChannelReplica } from '../../../../src/library/coordination/channels/replica.js'
 import { LockTable } from '../../../../src/library/coordination/locks/state.js'
 import { changeCommand, MapTable } from '../../../../src/library/coordination/maps/state.js'
 import { NoQuorumError } from '../../../../src/library/core/errors.js'
@@ -193,7 +194,7 @@ describe('a channel', () => {
     const { a, b, c, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
     await run(Promise.all([a, b, c].map(async each => (await each.channel('n')).clear())))
     // Its map of retained events cannot start, as a second replica of one process. A missing majority does the same.
-    const service = new ChannelService(c)
+    const service = new ChannelReplica(c).service
     const group = await run(service.open('other'))
     const channel = new EventChannel(service, 'other', JSON_VALUES, group)
     await assert.rejects(run(channel.subscribe({ retained: true })))
@@ -254,7 +255,7 @@ describe('a channel', () => {
 
   it('brings all retained events to a program that reads them, however many there are', async t => {
     const { a, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
-    const service = new ChannelService(a)
+    const service = new ChannelReplica(a).service
     const channel = new EventChannel(service, 'x', JSON_VALUES as ValueFormat<number>, await run(service.open('x')))
     const table = new MapTable(() => {})
     const owner = { nodeId: 1, pid: 1 }
@@ -264,7 +265,7 @@ describe('a channel', () => {
       const value = encodePublished({ incarnation: 1, number, time: 0, value: JSON_VALUES.encode(number) })
       table.apply(changeCommand({ ...request, key: `1:1:1:${number}`, value }), owner)
     }
-    t.mock.method(service.retained, 'table', async () => table)
+    t.mock.method(service.retained, 'read', async () => [...table.entries('x').values()])
     const events = await run(channel.subscribe({ retained: true, filter: value => value % 2 === 0 }))
     await run(channel.publish(count))
     await quiesce(cpg)

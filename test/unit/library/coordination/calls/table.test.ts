@@ -4,15 +4,11 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { CallClient } from '../../../../../src/library/calls/client.js'
 import { CallSession } from '../../../../../src/library/calls/session.js'
-import { completeResult } from '../../../../../src/library/coordination/calls/long-results.js'
-import {
-  CONNECTION_UNREAD_BYTES_MAX,
-  ConnectionShare,
-  EXECUTING_CALLS_MAX,
-} from '../../../../../src/library/coordination/calls/share.js'
+import { CONNECTION_UNREAD_BYTES_MAX, ConnectionShare } from '../../../../../src/library/coordination/calls/share.js'
 import { COORDINATION_CALLS } from '../../../../../src/library/coordination/calls/table.js'
-import { lockServiceOf } from '../../../../../src/library/coordination/locks/api.js'
-import { LockKind } from '../../../../../src/library/coordination/locks/state.js'
+import { completeResult, EXECUTING_CALLS_MAX } from '../../../../../src/library/coordination/common/call-protocol.js'
+import { LockKind } from '../../../../../src/library/coordination/locks/kind.js'
+import { locksOf } from '../../../../../src/library/coordination/locks/replica.js'
 import { commandLimitOf } from '../../../../../src/library/coordination/replica/local-replica.js'
 import { ClusterContext } from '../../../../../src/library/core/context.js'
 import { ClockedNodes } from '../../../../support/coordination/clocked-nodes.js'
@@ -56,7 +52,7 @@ describe('the calls of locks', { timeout: 120_000 }, () => {
   it('list the process of the client', async t => {
     const { nodes, other } = await served(t)
     const request = { kind: LockKind.LOCK, name: 'l', ttlMs: 0, isShared: false, clientPid: 4711 }
-    await nodes.run(lockServiceOf(nodes.cluster(1)).claim(request, {}))
+    await nodes.run(locksOf(nodes.cluster(1)).service.claim(request, {}))
     assert.equal((await nodes.run(other.locks()))[0]!.holders[0]!.pid, 4711)
   })
 

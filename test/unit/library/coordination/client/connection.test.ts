@@ -1,98 +1,75 @@
-// Clients of a coordination server get the results of embedded nodes, with or without a copy of the state.
+// What only the clients of a coordination server meet: its limits, and its checks of their calls.
 
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
-import type { Cluster } from '../../../../../src/index.js'
+import { after, before, describe, it } from 'node:test'
+import { CallClient } from '../../../../../src/library/calls/client.js'
 import { CallStream } from '../../../../../src/library/coordination/calls/streams.js'
-import { mapServiceOf } from '../../../../../src/library/coordination/maps/api.js'
-import { thinServicesOf } from '../../../../../src/library/coordination/service/server-choice.js'
-import { listService } from '../../../../../src/library/services/service-listing.js'
-import { ClockedNodes } from '../../../../support/coordination/clocked-nodes.js'
+import { SERVER_CALLS } from '../../../../../src/library/services/server-calls.js'
+import { StoreCluster } from '../../../../support/coordination/store-cluster.js'
 
-async function all<Event>(stream: AsyncIterable<Event>): Promise<Event[]> {
-  const events: Event[] = []
-  for await (const event of stream) events.push(event)
-  return events
-}
+describe('a thin client', { timeout: 120_000 }, () => {
+  const stores = new StoreCluster('remote')
+  before(() => stores.start(SERVER_CALLS))
+  after(() => stores.close())
 
-function reads(cluster: Cluster) {
-  const [map, queue] = [cluster.map('m'), cluster.queue('q')]
-  const failure = (error: Error) => [error.constructor, error.message]
-  return Promise.all([
-    ...['a', 'none'].flatMap(key => [map.get(key), map.has(key), map.getEntry(key)]),
-    map.entries(),
-    map.page({ limit: 1 }),
-    map.page({ after: 'b' }),
-    map.transaction({ conditions: [{ key: 'a', version: 0 }] }),
-    map.watch('', { afterRevision: 5 }).catch(failure),
-    queue.info(),
-    queue.deadLetters(),
-    cluster.locks(),
-    cluster.leader('e'),
-    cluster.lock('l', { waitMs: 0 }).catch(failure),
-    ...['queues', 'locks', 'maps'].map(service => listService(cluster, service)),
-  ])
-}
-
-for (const isThin of [true, false]) {
-  describe(isThin ? 'a thin client' : 'a replicating client', { timeout: 120_000 }, () => {
-    it('reads what its server reads', async t => {
-      const nodes = await ClockedNodes.start(t)
-      const client = await nodes.client(1)
-      if (!isThin) thinServicesOf(client).clear()
-      const [map, queue] = [client.map('m'), client.queue('q')]
-      const write = async () => {
-        await Promise.all([1, 2, 3].map(node => nodes.cluster(node).queue('q').info()))
-        await map.set('a', 1, { ttlMs: 1000, ephemeral: true })
-        for (const key of 'bcd') await map.set(key, key.repeat(600_000))
-        for (const delayMs of [0, 0, 0, 1000]) await queue.put(delayMs, { delayMs })
-        await (await queue.take()).fail('broken', { retry: false })
-        await Promise.all([queue.take(), client.lock('l'), client.elect('e')])
-      }
-      await nodes.run(write())
-      assert.deepEqual(await nodes.run(reads(client)), await nodes.run(reads(nodes.cluster(1))))
-      assert.deepEqual(mapServiceOf(client).replica.machine.names, isThin ? [] : ['m'])
-      nodes.cpg.reconfigure([[1], [2, 3]])
-      assert.equal(await nodes.run(map.get('a', { local: true })), 1)
-    })
-
-    it('runs the updates of a key once and in order, and has their changes when a watch stops', async t => {
-      const nodes = await ClockedNodes.start(t)
-      const client = await nodes.client(1)
-      if (!isThin) thinServicesOf(client).clear()
-      const map = client.map<string>('m')
-      await nodes.run(map.set('k', ' '.repeat(10_000)))
-      const watch = await nodes.run(map.watch())
-      const append = t.mock.fn((text: string, letter: string) => text + letter)
-      await nodes.run(Promise.all([...'abc'].map(letter => map.update('k', text => append(text!, letter)))))
-      await nodes.run(watch.stop())
-      assert.deepEqual(
-        (await all(watch)).map(({ value }) => value!.trim()),
-        ['a', 'ab', 'abc'],
-      )
-      assert.equal(append.mock.callCount(), 3)
-    })
-  })
-}
-
-describe('a thin client at the limits of the server', { timeout: 120_000 }, () => {
   it('resumes a watch whose events the server has dropped', async t => {
-    const nodes = await ClockedNodes.start(t)
-    const watch = await nodes.run((await nodes.client(1)).map('m').watch())
+    const changes = (await stores.on(1).map('dropped').watch())[Symbol.asyncIterator]()
     t.mock.method(CallStream.prototype, 'push', CallStream.prototype.overflow, { times: 1 })
-    const changes = watch[Symbol.asyncIterator]()
-    for (const key of 'ab') await nodes.run(nodes.cluster(2).map('m').set(key, 1))
+    for (const key of 'ab') await stores.on(2).map('dropped').set(key, 1)
     for (const key of 'ab') {
-      const { value } = await nodes.run(changes.next())
+      const { value } = await changes.next()
       assert.deepEqual([value.key, value.isResync], [key, false])
     }
   })
 
-  it('keeps its connection after a key that is too long', async t => {
-    const nodes = await ClockedNodes.start(t)
-    const map = (await nodes.client(1)).map('m')
-    await nodes.run(map.set('k', 1, { ephemeral: true }))
-    await assert.rejects(nodes.run(map.get('k'.repeat(1 << 20))), { code: 'CS_ERR_TOO_BIG' })
-    assert.equal(await nodes.run(map.get('k')), 1)
+  it('writes a key that is too long for a call, in order, and keeps its connection after reading it', async () => {
+    const map = stores.on(1).map('long')
+    const long = 'k'.repeat(1 << 20)
+    await Promise.all([map.set('a', 1, { ephemeral: true }), map.set(long, 2), map.set('b', 3)])
+    await assert.rejects(map.get(long), { code: 'CS_ERR_TOO_BIG' })
+    // This result comes in two parts.
+    assert.deepEqual([...(await map.entries()).values()], [1, 2, 3])
+  })
+
+  it('gets an error that names the cause for a malformed write', async t => {
+    const client = new CallClient(stores.on(1).context.serverSocket!)
+    t.after(() => client.close())
+    await client.ready
+    await assert.rejects(client.call('queue.renew', { number: 1 }), /not attached to a service/)
+    await client.call('service.attach', { service: 'queues' })
+    const request = { number: 1, queue: 'q', mayWait: false, pid: 1, ttlMs: 0 }
+    const ends = (fields: object) => ({ ends: [{ number: 1, outcome: 'failed', ...fields }] })
+    const cases: [string, object, RegExp][] = [
+      ['service.attach', { service: 'locks' }, /only once/],
+      ['lock.renew', { number: 1 }, /attached to another service/],
+      ['lock.request', { kind: 2 }, /kind must be/],
+      ['lock.release', { numbers: [1, -1] }, /numbers\[1\] must be/],
+      ['queue.request', { ...request, pid: 2 ** 32 }, /pid must be/],
+      ['queue.request', { ...request, ttlMs: null }, /needs the argument 'ttlMs'/],
+      ['queue.request', { ...request, clock: 1 }, /'clock'/],
+      ['queue.release', { ends: {} }, /ends must be an array/],
+      ['queue.release', { ends: [null] }, /ends\[0\] must be an object/],
+      ['queue.release', ends({ outcome: 'done' }), /ends\[0\].outcome must be/],
+      ['queue.release', ends({ delayMs: 0.5 }), /ends\[0\].delayMs must be/],
+      ['queue.release', ends({ error: 'e'.repeat(100_000) }), /length of ends\[0\].error/],
+      ['queue.release', ends({ delay: 1 }), /'delay'/],
+      ['map.swap', { map: 'm', key: 'k' }, /needs the argument 'version'/],
+      ['retained.add', { channel: 'c', id: '1', value: 5 }, /value must be a byte string/],
+    ]
+    for (const [name, args, message] of cases) await assert.rejects(client.call(name, args), message)
+    assert.deepEqual(await client.call('queue.request', request), { state: 'empty' })
+  })
+
+  it('owns its ephemeral entries, whichever call has written them', async () => {
+    const map = stores.on(3).map('owned')
+    const ephemeral = true
+    await map.set('stays', 1)
+    await map.set('set', 1, { ephemeral })
+    await map.update('updated', () => 1, { ephemeral })
+    await map.transaction({ writes: [{ key: 'transacted', value: 1, ephemeral }] })
+    const changes = await stores.on(1).map('owned').watch()
+    await stores.on(3).close()
+    await changes[Symbol.asyncIterator]().next()
+    assert.deepEqual([...(await stores.on(1).map('owned').entries()).keys()], ['stays'])
   })
 })

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { LockKind } from '../../../../../src/library/coordination/locks/kind.js'
 import {
   acquireCommand,
   expireCommand,
-  LockKind,
   LockTable,
   releaseCommand,
   renewCommand,

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { KeyTurns } from '../../../../../src/library/coordination/maps/key-turns.js'
+import { WAITING_COMMANDS_MAX } from '../../../../../src/library/core/command-limit.js'
 import { NoQuorumError, QueueFullError } from '../../../../../src/library/core/errors.js'
-import { WAITING_COMMANDS_MAX } from '../../../../../src/library/replication/commands.js'
 
 const ready = async () => {}
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners, once } from 'node:events'
 import { after, before, describe, it } from 'node:test'
-import { mapServiceOf } from '../../../../../src/library/coordination/maps/api.js'
+import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import { LENIENT } from '../../../../../src/library/core/ignored-input.js'
 import { checkSurplusArguments } from '../../../../../src/library/core/surplus-arguments.js'
 import { createTestCluster, type TestCluster } from '../../../../../src/testing.js'
@@ -85,7 +85,7 @@ describe('a watch', () => {
   it('that requires a quorum fails after a lease without a reply', async t => {
     const waiting = next(await mapOn(3, 'cache').watch('', { requireQuorum: true }))
     const start = cluster.now()
-    t.mock.method(mapServiceOf(cluster.node(3)).replica, 'sync', () => cluster.sleep(60_000))
+    t.mock.method(mapsOf(cluster.node(3)).replica, 'sync', () => cluster.sleep(60_000))
     await assert.rejects(cluster.advanceUntil(waiting), { name: 'NoQuorumError', message: /does not reply/ })
     assert.ok(cluster.now() - start < 15_000)
   })

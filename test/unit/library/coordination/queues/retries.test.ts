@@ -39,7 +39,7 @@ function tableAt(level: number, snapshot?: Uint8Array): QueueTable {
 }
 
 function addCommand(value: number, options: PutOptions, clock = 0): Uint8Array {
-  const settings = jobSettingsOf(options, { isStrict: true })
+  const settings = jobSettingsOf(options)
   return addJobCommand({ clock, queue: 'q', value: Uint8Array.of(value), ...settings })
 }
 

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { putCommand, takeCommand } from '../../../../../src/library/coordination/queues/commands.js'
+import { queuesOf } from '../../../../../src/library/coordination/queues/replica.js'
 import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
 import {
   ConnectedMachine,
@@ -89,6 +90,44 @@ describe('the worker of a queue', () => {
     const job = await queueOn(1, 'twice').take()
     await job.done()
     await assert.rejects(job.done(), { name: 'OwnershipLostError', message: /done\(\) was already called/ })
+  })
+
+  it('skips an undecodable job without losing it, and refuses new operations, before the switch', async t => {
+    const { replica } = queuesOf(cluster.node(1))
+    const local = replica.clients.replica!
+    const submit = local.submit.bind(local)
+    t.mock.getter(replica, 'level', () => 1)
+    t.mock.method(local, 'submit', async (command: Parameters<typeof submit>[0]) =>
+      submit(typeof command === 'function' ? command(1) : command),
+    )
+    const [queue, raw] = [queueOn(1, 'early'), cluster.node(2).queue('early', { bytes: true })]
+    await raw.put(Uint8Array.of(0x7b))
+    await queue.put('good')
+    const job = await queue.take({ waitMs: 0 })
+    const calls = [
+      () => job.fail('x'),
+      () => queue.put('y', { delayMs: 1 }),
+      () => queue.deadLetters(),
+      () => queue.removeDeadLetters('all'),
+    ]
+    for (const call of calls) await assert.rejects(call, { code: 'CS_ERR_NOT_SUPPORTED', applied: 'no' })
+    await job.done()
+    await assert.rejects(cluster.advanceUntil(queue.take({ waitMs: 1000 })), { code: 'CS_ERR_TIMEOUT' })
+    const bad = await cluster.advanceUntil(raw.take())
+    assert.deepEqual([bad.value, bad.attempts], [Uint8Array.of(0x7b), 2])
+    await bad.done()
+  })
+
+  it('gets a delayed job on time after a restart, and uses up an attempt by crashing', async () => {
+    const start = cluster.now()
+    await queueOn(1, 'crash').put('late', { delayMs: 40_000 })
+    await queueOn(1, 'crash').put('poison', { maxAttempts: 1 })
+    await queueOn(2, 'crash').take()
+    await cluster.kill(2)
+    await cluster.restart(2)
+    const job = await cluster.advanceUntil(queueOn(2, 'crash').take())
+    assert.deepEqual([job.value, Math.round((cluster.now() - start) / 1000)], ['late', 40])
+    assert.match((await queueOn(3, 'crash').deadLetters())[0]!.lastError, /the worker exited/)
   })
 })
 

@@ -12,7 +12,7 @@ import {
 } from '../../../../../src/library/coordination/common/server-frames.js'
 import { ServerConnection } from '../../../../../src/library/coordination/compat/server-connection.js'
 import type { Lock } from '../../../../../src/library/coordination/locks/api.js'
-import { mapServiceOf } from '../../../../../src/library/coordination/maps/api.js'
+import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import { MapTable } from '../../../../../src/library/coordination/maps/state.js'
 import { CoordinationServer } from '../../../../../src/library/coordination/server/server.js'
 import {
@@ -60,17 +60,6 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     await run(later.close())
   })
 
-  it('gives programs bytes of their own, which they may change', async t => {
-    const { program, run } = await threeHosts(t)
-    const cluster = program(1)
-    const map = cluster.map('bytes', { bytes: true })
-    await run(map.set('a', new Uint8Array([1, 2])))
-    const value = await run(map.get('a'))
-    value![0] = 9
-    assert.deepEqual(await run(map.get('a')), new Uint8Array([1, 2]))
-    await run(cluster.close())
-  })
-
   it('gives a lock to the next program when one ends, and keeps those of others', async t => {
     const { program, run } = await threeHosts(t)
     // Two clients on one machine are separate owners.
@@ -93,22 +82,6 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     await run(Promise.all([b.close(), c.close()]))
   })
 
-  it('frees what its programs had when its node is cut off, and tells them', async t => {
-    const { cpg, program, run } = await threeHosts(t)
-    const [a, b] = [program(1), program(2)]
-    const held = await run(a.lock('printer'))
-    cpg.reconfigure([[1], [2, 3]])
-    const next = await run(b.lock('printer'))
-    assert.ok(next.fence > held.fence)
-    assert.equal(held.signal.aborted, true)
-    cpg.reconfigure([[1, 2, 3]])
-    await quiesce(cpg)
-    await run(next.release())
-    // The client continues with the server's new state.
-    assert.ok((await run(a.lock('printer'))).fence > next.fence)
-    await run(Promise.all([a.close(), b.close()]))
-  })
-
   it('reports to its clients that a forced recovery has discarded their writes', async t => {
     const { cpg, program, run } = await threeHosts(t)
     const [a, b] = [program(1), program(2)]
@@ -116,7 +89,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     await run(a.map('m').entries())
     cpg.reconfigure([[1], [2, 3]])
     await run(b.map('m').set('x', 1))
-    assert.equal(await run(mapServiceOf(a).replica.forceQuorum()), true)
+    assert.equal(await run(mapsOf(a).replica.forceQuorum()), true)
     cpg.reconfigure([[1, 2, 3]])
     assert.equal((await run(lost)).service, 'maps')
     assert.equal(await run(b.map('m').get('x')), undefined)

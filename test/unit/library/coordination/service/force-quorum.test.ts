@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
-import { lockServiceOf } from '../../../../../src/library/coordination/locks/api.js'
+import { locksOf } from '../../../../../src/library/coordination/locks/replica.js'
 import { NoQuorumError } from '../../../../../src/library/core/errors.js'
 import { Scene } from '../../../../support/coordination/history/scene.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
@@ -50,5 +50,5 @@ describe('locks of which a node is missing', () => {
 })
 
 function begin(cluster: Cluster): Promise<boolean> {
-  return lockServiceOf(cluster).replica.forceQuorum()
+  return locksOf(cluster).replica.forceQuorum()
 }

@@ -1,11 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import {
-  acquireCommand,
-  LockKind,
-  LockTable,
-  releaseCommand,
-} from '../../../../../src/library/coordination/locks/state.js'
+import { LockKind } from '../../../../../src/library/coordination/locks/kind.js'
+import { acquireCommand, LockTable, releaseCommand } from '../../../../../src/library/coordination/locks/state.js'
 import { GrantsPausedError } from '../../../../../src/library/coordination/state/grant-gate.js'
 import { lockLckCommand, openLckCommand, purgeLckCommand } from '../../../../../src/library/saforum/lck/commands.js'
 import { LckTable } from '../../../../../src/library/saforum/lck/state.js'

@@ -1,36 +1,86 @@
-// Delays, retries and dead letters through the API, on a test cluster with a virtual clock.
+// What applications see of job queues. ../stores.test.ts runs it against each store.
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
-import { jobsOf } from '../../../../../src/library/coordination/queues/api.js'
+import { it } from 'node:test'
 import { JOB_DELAY_MAX_MS, JOB_ERROR_LENGTH_MAX } from '../../../../../src/library/coordination/queues/options.js'
-import { createTestCluster, type TestCluster } from '../../../../../src/testing.js'
+import type { StoreCluster } from '../../../../support/coordination/store-cluster.js'
 
 const NO_JOB = { code: 'CS_ERR_TIMEOUT' }
 
-describe('job queues', () => {
-  let cluster: TestCluster
-  const warnings: string[] = []
-  const queueOn = (nodeId: number, name: string) => cluster.node(nodeId).queue<string>(name)
-  before(async () => {
-    cluster = await createTestCluster({ nodes: 3, log: ({ message }) => warnings.push(message) })
+export function queueBehaviour(stores: StoreCluster): void {
+  const queueOn = (id: number, name: string) => stores.on(id).queue<string>(name)
+
+  it('deliver each job to one worker, in order', async () => {
+    const [a, b, c] = [queueOn(1, 'jobs'), queueOn(2, 'jobs'), queueOn(3, 'jobs')]
+    const early = c.take()
+    const ids = await Promise.all(['x', 'y', 'z'].map(job => a.put(job)))
+    assert.ok(ids[0]! < ids[1]! && ids[1]! < ids[2]!)
+    const [x, y, z] = [await early, await a.take(), await b.take({ ttlMs: 1000 })]
+    assert.deepEqual(
+      [x, y, z].map(({ id, value, attempts }) => `${ids.indexOf(id)} ${value} ${attempts}`),
+      ['0 x 1', '1 y 1', '2 z 1'],
+    )
+    await Promise.all([x.done(), y.putBack(), z.renew()])
+    const info = await b.info()
+    assert.deepEqual([info.jobs.map(({ id }) => id), info.taken.map(({ nodeId }) => nodeId)], [[y.id], [2]])
+    const again = await c.take()
+    assert.equal(again.attempts, 2)
+    assert.equal(x.signal.aborted || y.signal.aborted, false)
+    await Promise.all([z.done(), again.done()])
   })
-  after(() => cluster.close())
+
+  it('time out without a job, and keep the next job for another worker', async () => {
+    const [jobs, other] = [queueOn(1, 'empty'), queueOn(2, 'empty')]
+    await assert.rejects(jobs.take({ waitMs: 0 }), NO_JOB)
+    await assert.rejects(stores.cluster.advanceUntil(jobs.take({ waitMs: 50 })), {
+      message: "there was no job in 'empty' within 50 ms",
+    })
+    await other.put('x')
+    await (await other.take({ waitMs: 0 })).done()
+  })
+
+  it('redeliver the jobs of a partitioned node before newer ones', async () => {
+    const [isolated, jobs] = [queueOn(1, 'split'), queueOn(2, 'split')]
+    for (const job of ['x', 'y', 'z']) await jobs.put(job)
+    const [lost] = [await isolated.take(), await isolated.take()]
+    await stores.cluster.partition([1])
+    assert.match(lost.signal.reason.message, /^a job of 'split' was lost: /)
+    await assert.rejects(lost.done(), { code: 'CS_ERR_INTERRUPT' })
+    const again = await jobs.take()
+    assert.deepEqual([again.value, again.attempts], ['x', 2])
+    await stores.cluster.heal()
+    const info = await jobs.info()
+    assert.deepEqual([info.jobs.length, info.taken.length, info.waiting.length], [2, 1, 0])
+    await again.done()
+  })
+
+  it('yield jobs to a loop, and can be cleared', async () => {
+    const jobs = queueOn(1, 'loop')
+    for (const job of ['x', 'y', 'z']) await jobs.put(job)
+    const done: string[] = []
+    for await (const job of jobs) {
+      await job.done()
+      if (done.push(job.value) === 2) break
+    }
+    assert.deepEqual(done, ['x', 'y'])
+    await jobs.clear()
+    assert.deepEqual((await jobs.info()).jobs, [])
+  })
 
   it('deliver a delayed job to a waiting worker at its time', async () => {
-    const start = cluster.now()
+    const start = stores.cluster.now()
     const id = await queueOn(1, 'delay').put('x', { delayMs: 3000 })
     const { jobs, delayed } = await queueOn(3, 'delay').info()
     assert.deepEqual([jobs, delayed.map(job => job.id)], [[], [id]])
-    const job = await cluster.advanceUntil(queueOn(2, 'delay').take())
-    assert.deepEqual([job.id, Math.floor((cluster.now() - start) / 100)], [id, 30])
+    const job = await stores.cluster.advanceUntil(queueOn(2, 'delay').take())
+    assert.deepEqual([job.id, Math.floor((stores.cluster.now() - start) / 100)], [id, 30])
     await job.done()
   })
 
   it('list a job that is due as waiting, and deliver it without a wait', async () => {
     const queue = queueOn(1, 'due')
     const id = await queue.put('x', { delayMs: 0.5 })
-    await cluster.advance(5)
+    await stores.cluster.advance(5)
     assert.deepEqual(await queue.info(), { jobs: [{ id, attempts: 0 }], delayed: [], taken: [], dead: [], waiting: [] })
     await (await queue.take({ waitMs: 0 })).done()
   })
@@ -40,13 +90,13 @@ describe('job queues', () => {
     const id = await queueOn(1, 'retry').put('x', { maxAttempts: 2, backoffMs: 200 })
     await (await queue.take()).fail(new RangeError('first'))
     await assert.rejects(queue.take({ waitMs: 0 }), NO_JOB)
-    const second = await cluster.advanceUntil(queue.take())
+    const second = await stores.cluster.advanceUntil(queue.take())
     assert.deepEqual([second.attempts, second.lastError], [2, 'RangeError: first'])
     await second.fail({ status: 503 })
     await second.fail('ignored')
     const [{ failedAt, ...letter } = assert.fail()] = await queueOn(3, 'retry').deadLetters()
     assert.deepEqual(letter, { id, value: 'x', attempts: 2, lastError: '{ status: 503 }' })
-    assert.ok(Math.abs(failedAt.getTime() - cluster.node(3).context.timers.timeOfDay()) < 100)
+    assert.ok(Math.abs(failedAt.getTime() - stores.on(3).context.timers.timeOfDay()) < 100)
     assert.equal(await queue.requeueDeadLetters(id), 1)
     const third = await queue.take()
     assert.deepEqual([third.id, third.attempts], [id, 1])
@@ -71,7 +121,7 @@ describe('job queues', () => {
     const queue = queueOn(1, 'count')
     await queue.put('x', { maxAttempts: 2 })
     await queue.take({ ttlMs: 50 })
-    await cluster.advance(60)
+    await stores.cluster.advance(60)
     await assert.rejects(async () => {
       for await (const job of queue) throw new Error(job.lastError)
     }, /longer than 50 ms/)
@@ -97,44 +147,19 @@ describe('job queues', () => {
     assert.deepEqual([...others, await put(2)], [id, id, id])
     await assert.rejects(queueOn(1, 'once').take({ waitMs: 0 }), NO_JOB)
     assert.notEqual(await queueOn(1, 'elsewhere').put('x', { deduplicationId: 'a' }), id)
-    await cluster.advance(510)
+    await stores.cluster.advance(510)
     assert.notEqual(await put(3), id)
   })
 
   it('make undecodable jobs dead letters, and deliver the next one', async () => {
-    const [queue, raw] = [queueOn(1, 'bad'), cluster.node(2).queue('bad', { bytes: true })]
+    const [queue, raw] = [queueOn(1, 'bad'), stores.on(2).queue('bad', { bytes: true })]
     for (const byte of [0x7b, 0xff]) await raw.put(Uint8Array.of(byte))
     await queue.put('good')
     assert.equal((await queue.take({ waitMs: 0 })).value, 'good')
     const valuesOf = (letters: { value: unknown }[]) => letters.map(({ value }) => value)
     assert.deepEqual(valuesOf(await queue.deadLetters()), [undefined, undefined])
     assert.deepEqual(valuesOf(await raw.deadLetters()), [Uint8Array.of(0x7b), Uint8Array.of(0xff)])
-    assert.equal(warnings.filter(text => /'bad' cannot be decoded, and is now a dead letter/.test(text)).length, 1)
-  })
-
-  it('skip an undecodable job without losing it, and refuse new operations, before the switch', async t => {
-    const { replica } = jobsOf(cluster.node(1))
-    const submit = replica.submit.bind(replica)
-    t.mock.getter(replica, 'level', () => 1)
-    t.mock.method(replica, 'submit', async (command: Parameters<typeof submit>[0]) =>
-      submit(typeof command === 'function' ? command(1) : command),
-    )
-    const [queue, raw] = [queueOn(1, 'early'), cluster.node(2).queue('early', { bytes: true })]
-    await raw.put(Uint8Array.of(0x7b))
-    await queue.put('good')
-    const job = await queue.take({ waitMs: 0 })
-    const calls = [
-      () => job.fail('x'),
-      () => queue.put('y', { delayMs: 1 }),
-      () => queue.deadLetters(),
-      () => queue.removeDeadLetters('all'),
-    ]
-    for (const call of calls) await assert.rejects(call, { code: 'CS_ERR_NOT_SUPPORTED', applied: 'no' })
-    await job.done()
-    await assert.rejects(cluster.advanceUntil(queue.take({ waitMs: 1000 })), NO_JOB)
-    const bad = await cluster.advanceUntil(raw.take())
-    assert.deepEqual([bad.value, bad.attempts], [Uint8Array.of(0x7b), 2])
-    await bad.done()
+    assert.equal(stores.log.filter(text => /'bad' cannot be decoded, and is now a dead letter/.test(text)).length, 1)
   })
 
   it('reject bad arguments, and change nothing', async () => {
@@ -160,16 +185,4 @@ describe('job queues', () => {
     const { jobs, delayed } = await queue.info()
     assert.deepEqual([jobs.length, delayed.length], [0, 1])
   })
-
-  it('keep a delay through restarts, and count a crash as an attempt', async () => {
-    const start = cluster.now()
-    await queueOn(1, 'crash').put('late', { delayMs: 40_000 })
-    await queueOn(1, 'crash').put('poison', { maxAttempts: 1 })
-    await queueOn(2, 'crash').take()
-    await cluster.kill(2)
-    await cluster.restart(2)
-    const job = await cluster.advanceUntil(queueOn(2, 'crash').take())
-    assert.deepEqual([job.value, Math.round((cluster.now() - start) / 1000)], ['late', 40])
-    assert.match((await queueOn(3, 'crash').deadLetters())[0]!.lastError, /the worker exited/)
-  })
-})
+}

@@ -1,0 +1,17 @@
+// Retained events on the coordination server (spec: coordination-calls 8).
+
+import type { ServerCaller } from '../client/server-caller.js'
+import type { KeyedValue } from '../maps/watchers.js'
+import type { RetainedStore } from './store.js'
+
+export class RemoteRetainedStore implements RetainedStore {
+  readonly #server: ServerCaller
+
+  constructor(server: ServerCaller) {
+    this.#server = server
+  }
+
+  async events(channel: string): Promise<readonly KeyedValue[]> {
+    return (await this.#server.list<{ entries: readonly KeyedValue[] }>('service.retained', { channel })).entries
+  }
+}

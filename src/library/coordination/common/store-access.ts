@@ -1,0 +1,83 @@
+// How a feature reaches its state, wherever that is. Reads and watches go to a store, which is chosen once for each
+// connection. A write is a name and its arguments, the same in this process as in the call protocol.
+
+import type { ClusterHandle } from '../../core/handle.js'
+import type { Restarter } from '../../core/restarter.js'
+import type { Timers } from '../../core/timers.js'
+import type { CommandSource } from './service-backend.js'
+
+export interface StateListener {
+  /** A later state has replaced the current one, without a notification of each change. */
+  replaced(): void
+  /**
+   * Whether commands are committed on this node. If not, the other nodes may decide without it; `reason` says why.
+   * With `keepsOwnership`, this process keeps what it owns until its lease ends, as while the replica catches up.
+   * A second call without it may follow. It is never true for a state machine without `stakeOf`.
+   */
+  activeChanged(isActive: boolean, reason: string, keepsOwnership: boolean): void
+  /**
+   * The local state is gone. The next use starts the service again. With `willRestart`, it starts by itself when the
+   * outage is over; if that fails, a second call follows.
+   */
+  closed(error: Error, willRestart: boolean): void
+}
+
+/** A service as this process sees it, across restarts and reconnections. */
+export interface ServiceView {
+  readonly cluster: ClusterHandle
+  readonly timers: Timers
+  /** Set with the `reconnect` option of `connect`. */
+  readonly restarter: Restarter | undefined
+  /** True while commands are committed on this node. */
+  readonly isActive: boolean
+  /** True if this process keeps its locks and jobs while the service is inactive. See `StateListener`. */
+  readonly keepsOwnership: boolean
+  /** Why no command is committed. Undefined while the service is active. */
+  readonly blockingReason: string | undefined
+  /** False while the state is at feature level 1. */
+  readonly isUpgraded: boolean
+  /** Throws CS_ERR_NOT_SUPPORTED, naming the operation, unless `isUpgraded`. */
+  checkUpgraded(operation: string): void
+  /** The service time in microseconds. Undefined at level 1, and until a command has had a time. */
+  now(): number | undefined
+  /** Resolves when the state has every write that was acknowledged on any node before the call. */
+  sync(): Promise<unknown>
+  /** Resolves when a majority has heard from this node after the call. */
+  heartbeat(): Promise<void>
+  /** Undefined unless the error means that grants are paused. Resolves when the request may be repeated. */
+  grantPauseOf(error: unknown): Promise<void> | undefined
+}
+
+/** Submits the command of one write, on behalf of the owner of what it creates. */
+export interface CommandSink<Result> {
+  submit(command: CommandSource): Promise<Result>
+  readonly service: {
+    readonly timers: Timers
+    /** The error for an operation that needs a higher feature level. */
+    unsupported(operation: string): Error
+  }
+}
+
+/** The writes of a feature, by the names of their calls. Each submits its command before it awaits anything. */
+export type WriteTable<Result = never> = Readonly<
+  Record<string, (sink: CommandSink<Result>, args: never) => Promise<unknown>>
+>
+export type WriteArguments<Write extends WriteTable[string]> = Parameters<Write>[1] & object
+
+export interface StoreAccess<Store, Writes extends WriteTable> extends ServiceView {
+  /** The store of the latest connection, which may not have opened yet, or may have closed. */
+  readonly store: Store
+  /** Runs a read when the service has started. After an outage, a reconnecting client repeats it on the next store. */
+  read<Value>(action: (store: Store) => Promise<Value>): Promise<Value>
+  /** Resolves when the write is committed. Writes are applied in the order of the calls, and are never repeated. */
+  write<Name extends keyof Writes & string>(name: Name, args: WriteArguments<Writes[Name]>): ReturnType<Writes[Name]>
+  /**
+   * A write that releases something. A closed service holds nothing, and is not restarted for it. `placed` may be
+   * called before the commit, once the write is in the total order.
+   */
+  writeIfOpen<Name extends keyof Writes & string>(
+    name: Name,
+    args: WriteArguments<Writes[Name]>,
+    placed: () => void,
+  ): Promise<void>
+}

@@ -1,0 +1,4 @@
+// Locks and elections share one state machine, and have separate names.
+
+export const LockKind = { LOCK: 0, ELECTION: 1 } as const
+export type LockKindCode = (typeof LockKind)[keyof typeof LockKind]

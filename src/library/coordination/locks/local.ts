@@ -1,0 +1,121 @@
+// Locks on a copy of the state in this process. The coordination server serves its clients from this store, too.
+
+import type { Timer, Timers } from '../../core/timers.js'
+import { dateOf } from '../common/clock.js'
+import type { ScanTurn } from '../common/event-sink.js'
+import type { StateCopy } from '../service/state-copy.js'
+import type { Owner } from '../state/tickets.js'
+import type { LockKindCode } from './kind.js'
+import { LockKind } from './kind.js'
+import type { LockAnswer, LockState, LockTable, LockTicket } from './state.js'
+import type { Leader, LeaderObserver, LockHolder, LockInfo, LockStore, OwnLockTicket } from './store.js'
+
+/** How long `followLeader` keeps the last known leader while the replica catches up or waits for other replicas. */
+const CATCH_UP_MS = 2000
+
+/** Notifies the observers of elections. It outlives one copy of the state. */
+export class LeaderChanges {
+  hasMajority = true
+  /** The callback of each observer, with the name of its election. */
+  readonly listeners = new Map<() => void, string>()
+  readonly #timers: Timers
+  #waitTimer: Timer | undefined
+
+  constructor(timers: Timers) {
+    this.#timers = timers
+  }
+
+  activeChanged(isActive: boolean, keepsOwnership: boolean): void {
+    this.#waitTimer?.cancel()
+    if (keepsOwnership) this.#waitTimer = this.#timers.after(CATCH_UP_MS, () => this.#setMajority(false)).unref()
+    else this.#setMajority(isActive)
+  }
+
+  #setMajority(hasMajority: boolean): void {
+    this.hasMajority = hasMajority
+    this.changed(undefined)
+  }
+
+  /** Without a ticket, any election may have changed. */
+  changed(ticket: LockTicket | undefined): void {
+    if (ticket?.kind === LockKind.LOCK || this.listeners.size === 0) return
+    // Deferred until the command is applied, because the next leader may follow in the same command.
+    queueMicrotask(() => {
+      for (const [notify, name] of this.listeners) if (ticket === undefined || ticket.name === name) notify()
+    })
+  }
+}
+
+export class LocalLockStore implements LockStore {
+  readonly #copy: StateCopy<LockTable, LockAnswer>
+  readonly #replica: { readonly self: Owner }
+  readonly #changes: LeaderChanges
+
+  constructor(copy: StateCopy<LockTable, LockAnswer>, replica: { readonly self: Owner }, changes: LeaderChanges) {
+    this.#copy = copy
+    this.#replica = replica
+    this.#changes = changes
+  }
+
+  ticket(number: number): OwnLockTicket | undefined {
+    return this.#copy.machine.find(this.#replica.self, number)
+  }
+
+  async list(kind: LockKindCode, turn?: ScanTurn): Promise<readonly LockInfo[]> {
+    const table = await this.#copy.sync()
+    await turn?.()
+    return lockInfosOf(table, kind)
+  }
+
+  async leader(name: string): Promise<Leader | undefined> {
+    return leaderOf((await this.#copy.sync()).holder(LockKind.ELECTION, name))
+  }
+
+  async describeHolder(kind: LockKindCode, name: string): Promise<string | undefined> {
+    const holder = this.#copy.machine.holder(kind, name)
+    if (holder === undefined) return undefined
+    const { owner, pid, since } = holder
+    return `process ${pid} on node ${owner.nodeId} has held it since ${dateOf(since).toISOString()}`
+  }
+
+  observe(name: string, _known: Leader | undefined, changed: () => void): LeaderObserver {
+    const { machine } = this.#copy
+    const changes = this.#changes
+    return {
+      get isCurrent(): boolean {
+        return changes.hasMajority
+      },
+      get leader(): Leader | undefined {
+        return leaderOf(machine.holder(LockKind.ELECTION, name))
+      },
+      start: async () => {
+        changes.listeners.set(changed, name)
+        // The leader may have changed since the caller's read.
+        queueMicrotask(changed)
+      },
+      stop: async () => {
+        changes.listeners.delete(changed)
+      },
+    }
+  }
+}
+
+function leaderOf(holder: LockTicket | undefined): Leader | undefined {
+  return holder === undefined ? undefined : { ...holderOf(holder), term: holder.fence }
+}
+
+export function lockInfosOf(table: LockTable, wanted: LockKindCode): readonly LockInfo[] {
+  return [...table.states()].filter(({ kind }) => kind === wanted).map(infoOf)
+}
+
+function infoOf({ name, holders, waiting }: LockState): LockInfo {
+  return {
+    name,
+    holders: holders.map(ticket => ({ ...holderOf(ticket), fence: ticket.fence })),
+    waiting: waiting.map(holderOf),
+  }
+}
+
+function holderOf({ owner: { nodeId }, pid, since }: LockTicket): LockHolder {
+  return { nodeId, pid, since: dateOf(since) }
+}

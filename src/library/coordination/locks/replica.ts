@@ -1,0 +1,55 @@
+// Assembles the locks of one cluster handle from the state machine, the two stores and the service.
+
+import { FeatureKey } from '../../core/context.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { clock } from '../common/clock.js'
+import { StoreReplica } from '../service/store-replica.js'
+import { TicketReplica } from '../service/ticket-replica.js'
+import { LeaderChanges, LocalLockStore } from './local.js'
+import { RemoteLockStore } from './remote.js'
+import { LockService } from './service.js'
+import type { LockAnswer, LockTicket } from './state.js'
+import { expireCommand, LockTable } from './state.js'
+import type { LockStore } from './store.js'
+import { LOCK_WRITES } from './writes.js'
+
+const LOCKS = new FeatureKey<LockReplica>()
+
+export function locksOf(cluster: ClusterHandle): LockReplica {
+  return cluster.context.feature(LOCKS, () => new LockReplica(cluster))
+}
+
+export class LockReplica extends TicketReplica<LockTicket> {
+  readonly replica: StoreReplica<LockTable, LockAnswer, LockStore, LocalLockStore, typeof LOCK_WRITES>
+  readonly service: LockService
+  readonly #leaders: LeaderChanges
+
+  constructor(cluster: ClusterHandle) {
+    super(cluster)
+    const { timers } = cluster.context
+    this.#leaders = new LeaderChanges(timers)
+    this.replica = new StoreReplica(cluster, {
+      service: 'locks',
+      createMachine: () => new LockTable(this),
+      writes: LOCK_WRITES,
+      local: (copy): LocalLockStore => new LocalLockStore(copy, this.replica, this.#leaders),
+      remote: (connection): LockStore =>
+        new RemoteLockStore(connection, timers, number => this.service.ticketChanged(number)),
+      listener: this,
+    })
+    this.service = new LockService(this.replica)
+  }
+
+  override activeChanged(isActive: boolean, reason: string, keepsOwnership: boolean): void {
+    super.activeChanged(isActive, reason, keepsOwnership)
+    this.#leaders.activeChanged(isActive, keepsOwnership)
+  }
+
+  protected override changed(ticket: LockTicket | undefined): void {
+    this.#leaders.changed(ticket)
+  }
+
+  protected expireCommand(tickets: readonly LockTicket[]): Uint8Array {
+    return expireCommand(tickets, clock(this.replica.timers))
+  }
+}

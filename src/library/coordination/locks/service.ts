@@ -1,0 +1,168 @@
+// The locks and elections of one process: its requests, and the leaders that it follows. In: the calls of api.ts, and
+// the status of the service. Out: reads and writes on the store.
+
+import { escapeControls } from '../../../base/printable.js'
+import { WaitTimeoutError } from '../../core/errors.js'
+import type { Tracking } from '../../core/event-stream.js'
+import { EventStream } from '../../core/event-stream.js'
+import { checkName } from '../../core/values.js'
+import type { WaitOptions } from '../../core/wait-options.js'
+import type { CreateSink, EventSink } from '../common/event-sink.js'
+import type { Claim, ClaimRequest } from '../service/claim.js'
+import { ExpiringClaims } from '../service/expiring-claims.js'
+import type { LockKindCode } from './kind.js'
+import { LockKind } from './kind.js'
+import type { Leader, LeaderEvent, LeaderObserver, LockAccess, LockInfo, LockStore, OwnLockTicket } from './store.js'
+
+interface Request extends ClaimRequest {
+  readonly kind: LockKindCode
+  readonly name: string
+  readonly isShared: boolean
+}
+
+export type LockClaim = Claim<Request, OwnLockTicket>
+
+interface Follower {
+  readonly name: string
+  readonly stream: EventSink<LeaderEvent>
+  store: LockStore
+  observer: LeaderObserver
+  term: number | undefined
+}
+
+export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
+  readonly access: LockAccess
+  readonly #followers = new Set<Follower>()
+
+  constructor(access: LockAccess) {
+    super()
+    this.access = access
+  }
+
+  override claim(request: Request, options: WaitOptions): Promise<LockClaim> {
+    const claiming = super.claim(request, options)
+    return options.waitMs === undefined ? claiming : claiming.catch(error => this.#nameHolder(request, error))
+  }
+
+  /** Rethrows the error, and adds the holder to that of a timeout. */
+  async #nameHolder(request: Request, error: unknown): Promise<never> {
+    const isTaken =
+      error instanceof WaitTimeoutError && error.message.startsWith(escapeControls(this.unavailable(request)))
+    if (!isTaken) throw error
+    const holder = await this.access.store.describeHolder(request.kind, request.name)
+    throw holder === undefined ? error : new WaitTimeoutError(`${error.message}: ${holder}`)
+  }
+
+  list(kind: LockKindCode = LockKind.LOCK): Promise<readonly LockInfo[]> {
+    return this.access.read(store => store.list(kind))
+  }
+
+  async leader(name: string): Promise<Leader | undefined> {
+    checkName('name', name)
+    return this.access.read(store => store.leader(name))
+  }
+
+  followLeader(name: string): Promise<Tracking<LeaderEvent>> {
+    return this.follow(name, (what, onStop) => new EventStream<LeaderEvent>(what, onStop))
+  }
+
+  async follow<Sink extends EventSink<LeaderEvent>>(name: string, createSink: CreateSink<Sink>): Promise<Sink> {
+    const sentAt = this.access.timers.now()
+    const leader = await this.leader(name)
+    this.lease.confirm(sentAt)
+    const stream = createSink(`the leaders of '${name}'`, async () => {
+      this.#followers.delete(follower)
+      await follower.observer.stop()
+    })
+    const { store } = this.access
+    const observer = store.observe(name, leader, () => this.#notify(follower))
+    const follower: Follower = { name, stream, store, observer, term: leader?.term }
+    this.#followers.add(follower)
+    stream.push({ leader })
+    this.lease.keep()
+    await observer.start()
+    return stream
+  }
+
+  override activeChanged(isActive: boolean, reason: string, keepsOwnership = false): void {
+    super.activeChanged(isActive, reason, keepsOwnership)
+    if (isActive) for (const follower of this.#followers) this.#resume(follower)
+  }
+
+  #resume(follower: Follower): void {
+    const { store } = this.access
+    if (follower.store !== store) {
+      follower.observer.stop()
+      follower.store = store
+      follower.observer = store.observe(follower.name, undefined, () => this.#notify(follower))
+    }
+    follower.observer.start()
+  }
+
+  protected override needsLease(): boolean {
+    return this.#followers.size > 0 || super.needsLease()
+  }
+
+  protected override leaseChanged(isValid: boolean): void {
+    super.leaseChanged(isValid)
+    this.#notifyAll()
+  }
+
+  override closed(error: Error, willRestart = false): void {
+    super.closed(error)
+    this.#notifyAll()
+    if (willRestart) return
+    for (const { stream, observer } of this.#followers) {
+      stream.end(error)
+      observer.stop()
+    }
+    this.#followers.clear()
+  }
+
+  /** Deferred: if the service closes, the followers end with that cause. */
+  #notifyAll(): void {
+    queueMicrotask(() => {
+      for (const follower of this.#followers) this.#notify(follower)
+    })
+  }
+
+  #notify(follower: Follower): void {
+    const { observer } = follower
+    // rule: no-leader-without-majority
+    const isKnown = observer.isCurrent && this.lease.isValid
+    const leader = isKnown ? observer.leader : undefined
+    if (leader?.term === follower.term) return
+    follower.term = leader?.term
+    follower.stream.push({ leader })
+  }
+
+  protected async ask({ request, number, mayWait }: LockClaim): Promise<boolean> {
+    const { kind, name, isShared, ttlMs, clientPid: pid = process.pid } = request
+    const { state } = await this.access.write('lock.request', { number, kind, name, isShared, mayWait, pid, ttlMs })
+    return state !== 'busy'
+  }
+
+  protected free(numbers: readonly number[], placed: () => void): Promise<void> {
+    return this.access.writeIfOpen('lock.release', { numbers }, placed)
+  }
+
+  protected async restartTtl({ number }: LockClaim): Promise<void> {
+    await this.access.write('lock.renew', { number })
+  }
+
+  protected ticketOf(number: number): OwnLockTicket | undefined {
+    return this.access.store.ticket(number)
+  }
+
+  protected isGranted({ fence }: OwnLockTicket): boolean {
+    return fence > 0
+  }
+
+  protected nameOf({ kind, name }: Request): string {
+    return kind === LockKind.ELECTION ? `the leadership of '${name}'` : `the lock '${name}'`
+  }
+
+  protected unavailable(request: Request): string {
+    return `${this.nameOf(request)} was not free`
+  }
+}

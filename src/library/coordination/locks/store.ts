@@ -1,0 +1,57 @@
+// The interface between locks and their state. local.ts implements it on a copy in this process, and remote.ts with
+// calls to the coordination server.
+
+import type { StoreAccess } from '../common/store-access.js'
+import type { LockKindCode } from './kind.js'
+import type { LockTicket } from './state.js'
+import type { LOCK_WRITES } from './writes.js'
+
+export interface LockHolder {
+  readonly nodeId: number
+  readonly pid: number
+  /** The time of the grant, or of the request for a waiter, by the clock of the client's node. */
+  readonly since: Date
+}
+
+export interface LockInfo {
+  readonly name: string
+  readonly holders: readonly (LockHolder & { readonly fence: number })[]
+  readonly waiting: readonly LockHolder[]
+}
+
+export interface Leader extends LockHolder {
+  /** The leader's term, which increases with every new leader. */
+  readonly term: number
+}
+
+export interface LeaderEvent {
+  /** The current leader. Undefined if there is none, or if this node has no majority and cannot know. */
+  readonly leader: Leader | undefined
+}
+
+/** The fields of a ticket that its owner knows. */
+export type OwnLockTicket = Pick<LockTicket, 'fence' | 'expiresAt'>
+
+/** Follows the leader of one election, for as long as its store is open. */
+export interface LeaderObserver {
+  /** False if the other nodes may have elected another leader. */
+  readonly isCurrent: boolean
+  readonly leader: Leader | undefined
+  /** Call it at first, and whenever the service becomes active. */
+  start(): Promise<void>
+  stop(): Promise<void>
+}
+
+export interface LockStore {
+  /** The ticket of a request of this process. */
+  ticket(number: number): OwnLockTicket | undefined
+  /** The locks or elections that are held, with their waiters. */
+  list(kind: LockKindCode): Promise<readonly LockInfo[]>
+  leader(name: string): Promise<Leader | undefined>
+  /** For error messages: who holds the lock. It may be stale, needs no majority, and never rejects. */
+  describeHolder(kind: LockKindCode, name: string): Promise<string | undefined>
+  /** `known` is the result of `leader`, if there was such a read. `changed` may also be called without a change. */
+  observe(name: string, known: Leader | undefined, changed: () => void): LeaderObserver
+}
+
+export type LockAccess = StoreAccess<LockStore, typeof LOCK_WRITES>

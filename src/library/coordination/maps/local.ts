@@ -1,0 +1,180 @@
+// Maps on a copy of the state in this process. The coordination server serves its clients from this store, too, and
+// passes `turn` to pace their scans. In: reads and watches. Out: entries that have not expired.
+
+import { ClosedError, CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
+import type { ScanTurn } from '../common/event-sink.js'
+import type { ServiceReplica } from '../service/service-replica.js'
+import type { StateCopy } from '../service/state-copy.js'
+import { expireEntriesCommand } from './commands.js'
+import type { EntryExpiry } from './entry-expiry.js'
+import type { VersionedValue } from './history.js'
+import type { SharedEntry } from './snapshot.js'
+import type { MapAnswer, MapTable } from './state.js'
+import type { EntryReader, FoundEntry, MapStore, PageRequest, StoredPage } from './store.js'
+import type { KeyedValue, MapTracking, WatchRequest } from './watchers.js'
+import { type MapWatchers, withPrefix } from './watchers.js'
+
+const PAGE_ENTRIES_DEFAULT = 100
+/** A read deletes at most this many expired entries. Its command advances the service time, which hides the rest. */
+const READ_EXPIRES_MAX = 10_000
+
+type EntrySelector = (table: MapTable) => Iterable<SharedEntry | undefined>
+
+/** The parts that outlive one copy of the state. */
+export interface LocalMapOwner {
+  readonly replica: ServiceReplica<MapTable, MapAnswer>
+  readonly expiry: EntryExpiry
+}
+
+/** The reads, which retained events use, too. */
+export class MapReader {
+  protected readonly replica: ServiceReplica<MapTable, MapAnswer>
+  readonly #copy: StateCopy<MapTable, MapAnswer>
+  readonly #expiry: EntryExpiry
+
+  constructor(copy: StateCopy<MapTable, MapAnswer>, { replica, expiry }: LocalMapOwner) {
+    this.#copy = copy
+    this.replica = replica
+    this.#expiry = expiry
+  }
+
+  async get(map: string, key: string, mayBeStale: boolean, turn?: ScanTurn): Promise<FoundEntry | undefined> {
+    const table = await this.settled(table => [table.find(map, key)], mayBeStale, turn)
+    const entry = table.find(map, key)
+    if (entry === undefined || !this.#isVisible(table, entry, mayBeStale)) return undefined
+    const { value, version, ttlMs, expiresAt, isEphemeral } = entry
+    // A replica that has closed since the read has no clock.
+    const now = expiresAt === 0 ? undefined : (this.replica.now() ?? table.timeMicros)
+    const leftMs = now === undefined ? ttlMs : Math.min(ttlMs, Math.ceil((expiresAt - now) / 1000))
+    return { value, version, ttlMs: ttlMs === 0 ? undefined : Math.max(1, leftMs), ephemeral: isEphemeral }
+  }
+
+  async has(map: string, key: string, mayBeStale: boolean): Promise<boolean> {
+    return (await this.get(map, key, mayBeStale)) !== undefined
+  }
+
+  async entries(map: string, prefix: string, mayBeStale: boolean, turn?: ScanTurn): Promise<readonly KeyedValue[]> {
+    const table = await this.settled(table => withPrefix(table, map, prefix), mayBeStale, turn)
+    return withPrefix(table, map, prefix).filter(entry => this.#isVisible(table, entry, mayBeStale))
+  }
+
+  async page(map: string, options: PageRequest, turn?: ScanTurn): Promise<StoredPage> {
+    const [prefix, after] = [options.prefix ?? '', options.after ?? undefined]
+    const limit = options.limit ?? PAGE_ENTRIES_DEFAULT
+    const mayBeStale = options.local === true
+    // Read one extra entry to find out whether there is a next page.
+    const select = (table: MapTable): readonly SharedEntry[] => {
+      const entries: SharedEntry[] = []
+      for (const entry of table.sorted(map, after !== undefined && after > prefix ? after : prefix)) {
+        if (entries.length > limit || !entry.key.startsWith(prefix)) break
+        if (entry.key !== after && this.#isVisible(table, entry, mayBeStale)) entries.push(entry)
+      }
+      return entries
+    }
+    const entries = select(await this.settled(select, mayBeStale, turn))
+    return { entries: entries.slice(0, limit), next: entries.length > limit ? entries[limit - 1]!.key : undefined }
+  }
+
+  async beginUpdate(map: string, key: string): Promise<EntryReader> {
+    await this.table()
+    return () => this.entryToUpdate(map, key)
+  }
+
+  /** The entry, unless it has expired. It does not bring the copy up to date. */
+  async entryToUpdate(map: string, key: string): Promise<VersionedValue | undefined> {
+    const table = this.#copy.machine
+    await this.#expiry.purging
+    await this.#commitExpiry(table, () => [table.find(map, key)])
+    const entry = table.find(map, key)
+    return entry && this.#isVisible(table, entry) ? entry : undefined
+  }
+
+  /** Returns the state, which is up to date unless `mayBeStale`. */
+  async table(mayBeStale = false): Promise<MapTable> {
+    if (mayBeStale) return this.#copy.open()
+    const table = await this.#copy.sync()
+    if (this.#expiry.purging !== undefined) await this.#expiry.purging
+    return table
+  }
+
+  /**
+   * Returns the state for a read of the selected entries. If one of them is past its deadline, the expiry is committed
+   * first: otherwise a node whose clock is a little behind could still renew an entry that this read has reported as
+   * absent.
+   */
+  async settled(select: EntrySelector, mayBeStale = false, turn?: ScanTurn): Promise<MapTable> {
+    const table = await this.table(mayBeStale)
+    if (turn !== undefined) await turn()
+    const expiring = mayBeStale ? undefined : this.#commitExpiry(table, select)
+    if (expiring !== undefined) await expiring
+    return table
+  }
+
+  /** False for an entry that a read must not return. */
+  #isVisible(table: MapTable, entry: SharedEntry, mayBeStale = false): boolean {
+    // rule: reads-hide-expired-entries
+    if (table.hasExpired(entry)) return false
+    return !mayBeStale || entry.expiresAt === 0 || entry.expiresAt > (this.replica.now() ?? 0)
+  }
+
+  /** Commits the expiry of selected entries whose deadline has passed. Returns undefined if there are none. */
+  #commitExpiry(table: MapTable, select: EntrySelector): Promise<unknown> | undefined {
+    const now = this.replica.now() ?? 0
+    const overdue: SharedEntry[] = []
+    for (const entry of select(table)) {
+      if (entry === undefined || entry.expiresAt === 0 || entry.expiresAt > now) continue
+      if (overdue.push(entry) === READ_EXPIRES_MAX) break
+    }
+    // rule: read-commits-expiry
+    if (overdue.length > 0 || table.lacksDeadlines) return this.#expireForRead(overdue)
+    return undefined
+  }
+
+  /** Commits an expiry, retrying the idempotent command so that a membership change does not fail the read. */
+  async #expireForRead(entries: readonly SharedEntry[]): Promise<void> {
+    for (;;) {
+      try {
+        await this.#copy.submit(expireEntriesCommand(entries))
+        return
+      } catch (error) {
+        if (!(error instanceof ResultUnknownError || error instanceof CommandOutdatedError)) throw error
+        // This rejects, and ends the loop, if the service does not recover.
+        await this.#copy.sync()
+      }
+    }
+  }
+}
+
+export class LocalMapStore extends MapReader implements MapStore {
+  readonly #watchers: MapWatchers
+
+  constructor(copy: StateCopy<MapTable, MapAnswer>, owner: LocalMapOwner, watchers: MapWatchers) {
+    super(copy, owner)
+    this.#watchers = watchers
+  }
+
+  async watch<Value>(request: WatchRequest<Value>): Promise<MapTracking<Value>> {
+    const table = await this.settled(table => withPrefix(table, request.map, request.prefix))
+    request.signal?.throwIfAborted()
+    if (table !== this.replica.machine) throw new ClosedError('the service of maps')
+    if (request.afterRevision !== undefined) this.replica.checkUpgraded('watch with afterRevision')
+    const watch = this.#watchers.open(table, request)
+    // An outage may have started since the table was read.
+    if (this.replica.restarter?.isRestarting) this.#watchers.suspend(table, this.replica.blockingReason ?? '')
+    return watch
+  }
+
+  /** Reads first, because a replica that has just started may be behind the state that the watches have seen. */
+  async resumeWatches(): Promise<void> {
+    const watchers = this.#watchers
+    const table = await this.table()
+    if (table !== this.replica.machine || !this.replica.isActive) return
+    watchers.resume(table)
+    // These watches have followed a coordination server, which an older one has replaced.
+    for (const cursor of watchers.interrupted) {
+      watchers.attach(cursor.watcher)
+      cursor.catchUp(table)
+    }
+    watchers.interrupted.clear()
+  }
+}

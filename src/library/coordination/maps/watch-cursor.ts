@@ -1,0 +1,71 @@
+// How far a watch on the coordination server has come, so that it can resume. For the resync after a gap, it remembers
+// the entries under its prefix, because a restarted server does not know what it has reported.
+
+import { keptBytes } from '../../codecs/pooled-bytes.js'
+import type { ServerStreamReader } from '../client/stream-reader.js'
+import type { EventBatch } from '../common/call-protocol.js'
+import { differencesOf } from './catch-up.js'
+import type { VersionedValue } from './history.js'
+import type { MapTable } from './state.js'
+import type { EntryChange, KeyedValue } from './watchers.js'
+import { type MapWatcher, withPrefix } from './watchers.js'
+
+export interface WatchedEntries {
+  readonly revision: number
+  readonly entries: readonly KeyedValue[]
+}
+
+export class WatchCursor {
+  readonly watcher: MapWatcher<unknown>
+  reader: ServerStreamReader<EntryChange<Uint8Array>> | undefined
+  isStopped = false
+  revision = 0
+  /** Undefined for a watch with `afterRevision`, which a gap ends. */
+  #entries: Map<string, VersionedValue> | undefined
+
+  constructor(watcher: MapWatcher<unknown>, start: WatchedEntries) {
+    this.watcher = watcher
+    this.#moveTo(start)
+  }
+
+  /** Revision 0 is that of an empty state, but also of all changes at feature level 1. */
+  get canResume(): boolean {
+    return this.revision !== 0 || !this.#entries?.size
+  }
+
+  deliver({ events, revision }: EventBatch<EntryChange<Uint8Array>>): void {
+    for (const change of events) {
+      const { key, value, isResync } = change
+      this.revision = change.revision
+      if (value === undefined) this.#entries?.delete(key)
+      else this.#entries?.set(key, { value: keptBytes(value), version: isResync ? 0 : change.revision })
+      this.watcher.forward(change)
+    }
+    this.revision = revision ?? this.revision
+  }
+
+  catchUp(table: MapTable): void {
+    const { watcher } = this
+    const { map, prefix } = watcher.request
+    const missed = this.canResume && table.revision !== 0 ? table.changesAfter(map, this.revision) : undefined
+    if (missed === undefined) this.resync({ revision: table.revisionOf(map), entries: withPrefix(table, map, prefix) })
+    else for (const change of missed) if (watcher.covers(change)) watcher.changed(change)
+  }
+
+  resync(current: WatchedEntries): void {
+    const { map } = this.watcher.request
+    const [revision, before = new Map()] = [this.revision, this.#entries]
+    this.#moveTo(current)
+    const differences = differencesOf(new Map([[map, before]]), new Map([[map, this.#entries ?? new Map()]]))
+    // The changes of an earlier resync have no version, so only their values can be compared.
+    const isChange = ({ before, after }: (typeof differences)[number]): boolean =>
+      before?.version !== 0 || after === undefined || Buffer.compare(before.value, after.value) !== 0
+    this.watcher.skipped(differences.filter(isChange), revision, current.revision)
+  }
+
+  #moveTo({ revision, entries }: WatchedEntries): void {
+    this.revision = revision
+    if (this.watcher.request.afterRevision === undefined)
+      this.#entries = new Map(entries.map(entry => [entry.key, entry]))
+  }
+}

@@ -1,0 +1,36 @@
+// Job queues on the coordination server (spec: coordination-calls 5). In: reads. Out: calls.
+
+import type { ThinConnection } from '../client/connection.js'
+import { withDates } from '../client/server-caller.js'
+import type { OwnJobTicket, QueueInfo, QueueStore, StoredDeadLetter } from './store.js'
+
+export class RemoteQueueStore implements QueueStore {
+  readonly #connection: ThinConnection
+
+  constructor(connection: ThinConnection, onTicketChange: (number: number) => void) {
+    this.#connection = connection
+    connection.onTicketChange = onTicketChange
+  }
+
+  ticket(number: number): OwnJobTicket | undefined {
+    return this.#connection.tickets.get(number) as OwnJobTicket | undefined
+  }
+
+  async info(queue: string): Promise<QueueInfo> {
+    return withDates(await this.#connection.server.list<QueueInfo>('queue.info', { queue }))
+  }
+
+  async deadLetters(
+    queue: string,
+    after: number | undefined,
+    limit: number | undefined,
+  ): Promise<readonly StoredDeadLetter[]> {
+    const { server } = this.#connection
+    const { jobs } = await server.list<{ jobs: readonly StoredDeadLetter[] }>('queue.deadLetters', {
+      queue,
+      after,
+      limit,
+    })
+    return withDates(jobs)
+  }
+}

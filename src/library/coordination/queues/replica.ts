@@ -1,0 +1,72 @@
+// Assembles the job queues of one cluster handle from the state machine, the two stores and the service.
+
+import { FeatureKey } from '../../core/context.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import type { ValueOptions } from '../../core/values.js'
+import { valueFormatOf } from '../../core/values.js'
+import { clock } from '../common/clock.js'
+import { StoreReplica } from '../service/store-replica.js'
+import { TicketReplica } from '../service/ticket-replica.js'
+import { JobQueue } from './api.js'
+import { expireJobsCommand, wakeQueuesCommand } from './commands.js'
+import type { QueueContent } from './content.js'
+import { LocalQueueStore } from './local.js'
+import type { JobTicket } from './records.js'
+import { RemoteQueueStore } from './remote.js'
+import { Jobs } from './service.js'
+import type { QueueAnswer } from './state.js'
+import { QueueTable } from './state.js'
+import type { QueueStore } from './store.js'
+import { WakeTimers } from './wake-timers.js'
+import { QUEUE_WRITES } from './writes.js'
+
+const QUEUES = new FeatureKey<QueueReplica>()
+
+export function queuesOf(cluster: ClusterHandle): QueueReplica {
+  return cluster.context.feature(QUEUES, () => new QueueReplica(cluster))
+}
+
+export function openQueue<Value>(cluster: ClusterHandle, name: string, options?: ValueOptions): JobQueue<Value> {
+  return new JobQueue(queuesOf(cluster).service, name, valueFormatOf<Value>(name, options, 'queue', cluster.context))
+}
+
+export class QueueReplica extends TicketReplica<JobTicket> {
+  readonly replica: StoreReplica<QueueTable, QueueAnswer, QueueStore, LocalQueueStore, typeof QUEUE_WRITES>
+  readonly service: Jobs
+  readonly #wakeTimers: WakeTimers
+
+  constructor(cluster: ClusterHandle) {
+    super(cluster)
+    this.replica = new StoreReplica(cluster, {
+      service: 'queues',
+      createMachine: () => new QueueTable(this),
+      writes: QUEUE_WRITES,
+      local: (copy): LocalQueueStore => new LocalQueueStore(copy, this.replica),
+      remote: (connection): QueueStore =>
+        new RemoteQueueStore(connection, number => this.service.ticketChanged(number)),
+      listener: this,
+    })
+    this.service = new Jobs(this.replica)
+    this.#wakeTimers = new WakeTimers(this.replica, queues =>
+      this.replica.submitIfOpen(wakeQueuesCommand(queues, clock(this.replica.timers))),
+    )
+  }
+
+  settled(queue: QueueContent): void {
+    this.#wakeTimers.update(queue)
+  }
+
+  override replaced(): void {
+    super.replaced()
+    this.#wakeTimers.reset(this.replica.machine.queues())
+  }
+
+  override closed(error: Error, willRestart: boolean): void {
+    this.#wakeTimers.reset([])
+    super.closed(error, willRestart)
+  }
+
+  protected expireCommand(tickets: readonly JobTicket[]): Uint8Array {
+    return expireJobsCommand(tickets, clock(this.replica.timers))
+  }
+}

@@ -1,0 +1,45 @@
+// The interface between job queues and their state. local.ts implements it on a copy in this process, and remote.ts
+// with calls to the coordination server.
+
+import type { StoreAccess } from '../common/store-access.js'
+import type { JobTicket } from './records.js'
+import type { QUEUE_WRITES } from './writes.js'
+
+export interface JobInfo {
+  readonly id: number
+  /** How often the job has been delivered. */
+  readonly attempts: number
+}
+
+export interface DeadLetterInfo extends JobInfo {
+  /** Why the last attempt failed. */
+  readonly lastError: string
+  readonly failedAt: Date
+}
+
+export type StoredDeadLetter = DeadLetterInfo & { readonly value: Uint8Array }
+
+export interface QueueInfo {
+  /** The pending jobs, in delivery order. */
+  readonly jobs: readonly JobInfo[]
+  /** Jobs whose delay or backoff has not passed, the earliest first. */
+  readonly delayed: readonly (JobInfo & { readonly dueAt: Date })[]
+  /** Jobs that workers have taken. */
+  readonly taken: readonly (JobInfo & { readonly nodeId: number; readonly pid: number; readonly since: Date })[]
+  readonly dead: readonly DeadLetterInfo[]
+  /** Workers that wait for a job. */
+  readonly waiting: readonly { readonly nodeId: number; readonly pid: number; readonly since: Date }[]
+}
+
+/** The fields of a ticket that its worker knows. */
+export type OwnJobTicket = Pick<JobTicket, 'job' | 'expiresAt'>
+
+export interface QueueStore {
+  /** The ticket of a request of this process. */
+  ticket(number: number): OwnJobTicket | undefined
+  info(queue: string): Promise<QueueInfo>
+  /** The dead letters with an id above `after`, ordered by id. */
+  deadLetters(queue: string, after: number | undefined, limit: number | undefined): Promise<readonly StoredDeadLetter[]>
+}
+
+export type QueueAccess = StoreAccess<QueueStore, typeof QUEUE_WRITES>

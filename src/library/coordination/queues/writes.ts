@@ -1,0 +1,106 @@
+// The writes of job queues. In: the checked arguments of a call, from this process or from a client of the coordination
+// server. Out: a command for the state machine, and the result of the call. Each owner numbers its own requests.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { ClusterError } from '../../core/errors.js'
+import { isBaseLevel } from '../../replication/consensus/features.js'
+import { clock } from '../common/clock.js'
+import type { CommandSink } from '../common/store-access.js'
+import { submitUpgraded } from '../service/upgraded-command.js'
+import type { TakeRequest } from './commands.js'
+import {
+  addJobCommand,
+  clearQueueCommand,
+  deadLettersCommand,
+  doneCommand,
+  endDeliveriesCommand,
+  putCommand,
+  renewJobCommand,
+  returnCommand,
+  takeCommand,
+} from './commands.js'
+import type { CheckedPutOptions } from './options.js'
+import { jobSettingsOf } from './options.js'
+import type { DeliveryEnd } from './records.js'
+import type { QueueAnswer } from './state.js'
+
+type Sink = CommandSink<QueueAnswer>
+
+interface InQueue {
+  readonly queue: string
+}
+
+interface OfRequest {
+  readonly number: number
+}
+
+interface SelectedLetters extends InQueue {
+  readonly ids: readonly number[] | 'all'
+}
+
+export const QUEUE_WRITES = {
+  async 'queue.put'(
+    sink: Sink,
+    args: InQueue & CheckedPutOptions & { readonly value: Uint8Array },
+  ): Promise<{ readonly id: number }> {
+    const { queue, value } = args
+    const { delayMs, retry, deduplication } = jobSettingsOf(args)
+    const answer = await sink.submit(level => {
+      const now = clock(sink.service.timers)
+      if (!isBaseLevel(level)) return addJobCommand({ clock: now, queue, value, delayMs, retry, deduplication })
+      if (delayMs > 0 || retry || deduplication) throw sink.service.unsupported('put with options')
+      return putCommand(queue, value, now)
+    })
+    if (!('id' in answer)) throw noAnswer(queue)
+    return { id: answer.id }
+  },
+
+  async 'queue.clear'(sink: Sink, { queue }: InQueue): Promise<void> {
+    await sink.submit(clearQueueCommand(queue))
+  },
+
+  'queue.requeueDeadLetters'(sink: Sink, args: SelectedLetters): Promise<{ readonly count: number }> {
+    return changeDead(sink, 'requeueDead', args)
+  },
+
+  'queue.removeDeadLetters'(sink: Sink, args: SelectedLetters): Promise<{ readonly count: number }> {
+    return changeDead(sink, 'removeDead', args)
+  },
+
+  'queue.request'(
+    sink: Sink,
+    { number, queue, mayWait, pid, ttlMs }: Omit<TakeRequest, 'clock'>,
+  ): Promise<QueueAnswer> {
+    return sink.submit(takeCommand({ number, queue, mayWait, pid, ttlMs, clock: clock(sink.service.timers) }))
+  },
+
+  'queue.renew'(sink: Sink, { number }: OfRequest): Promise<QueueAnswer> {
+    return sink.submit(renewJobCommand(number))
+  },
+
+  'queue.acknowledge'(sink: Sink, { number }: OfRequest): Promise<QueueAnswer> {
+    return sink.submit(doneCommand(number))
+  },
+
+  'queue.release'(sink: Sink, { ends }: { readonly ends: readonly (OfRequest & DeliveryEnd)[] }): Promise<QueueAnswer> {
+    const now = clock(sink.service.timers)
+    const numbers = ends.map(({ number }) => number)
+    return sink.submit(level => (isBaseLevel(level) ? returnCommand(numbers, now) : endDeliveriesCommand(ends, now)))
+  },
+}
+
+/** The count is that of the selected dead letters that existed. */
+async function changeDead(
+  sink: Sink,
+  kind: 'requeueDead' | 'removeDead',
+  { queue, ids }: SelectedLetters,
+): Promise<{ readonly count: number }> {
+  const request = { clock: clock(sink.service.timers), queue, ids: ids === 'all' ? undefined : ids }
+  const answer = await submitUpgraded(sink, `${kind}Letters`, deadLettersCommand(kind, request))
+  if (answer.state !== 'changed') throw noAnswer(queue)
+  return { count: answer.count }
+}
+
+function noAnswer(queue: string): ClusterError {
+  return new ClusterError(CsError.MESSAGE_ERROR, `the queue '${queue}' returned no result`)
+}

@@ -1,0 +1,98 @@
+// A test cluster of three nodes with one application on each, which reaches the state in one of the possible ways.
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Cluster } from '../../../src/index.js'
+import type { CallTable } from '../../../src/library/calls/session.js'
+import { CoordinationServer } from '../../../src/library/coordination/server/server.js'
+import { thinServicesOf } from '../../../src/library/coordination/service/server-choice.js'
+import { SERVER_CALLS } from '../../../src/library/services/server-calls.js'
+import { keepReplica, serviceReplica } from '../../../src/library/services/services.js'
+import { createTestCluster, type TestCluster } from '../../../src/testing.js'
+import { fakeCluster } from '../library/fake-cluster.js'
+import { FakeCpg } from '../library/fake-cpg.js'
+
+/** `submitting` is a client of a server of version 0.1.0, and `replicating` one of a server before that. */
+export const STORE_KINDS = ['local', 'remote', 'submitting', 'replicating'] as const
+type StoreKind = (typeof STORE_KINDS)[number]
+
+function callsWithout(names: RegExp): CallTable {
+  return Object.fromEntries(Object.entries(SERVER_CALLS).filter(([name]) => !names.test(name)))
+}
+
+const CALLS: Partial<Record<StoreKind, CallTable>> = {
+  remote: callsWithout(/^service\.submit$/),
+  submitting: {
+    ...callsWithout(/^retained\.|\.(swap|request|renew|release|acknowledge)$/),
+    'service.attach': async (args, call) => ({
+      ...((await SERVER_CALLS['service.attach']!(args, call)) as object),
+      namedWrites: undefined,
+    }),
+  },
+}
+
+export class StoreCluster {
+  readonly kind: StoreKind
+  readonly log: string[] = []
+  /** The nodes, their network and their clock. */
+  cluster!: TestCluster
+  readonly #clients: Cluster[] = []
+  readonly #servers: CoordinationServer[] = []
+  #folder = ''
+
+  constructor(kind: StoreKind) {
+    this.kind = kind
+  }
+
+  async start(table = CALLS[this.kind] ?? SERVER_CALLS): Promise<void> {
+    this.#folder = mkdtempSync(join(tmpdir(), 'corosync-stores-'))
+    this.cluster = await createTestCluster({ log: ({ message }) => this.log.push(message) })
+    if (this.kind !== 'local') for (const node of this.cluster.nodes) await this.#serve(node, table)
+  }
+
+  /** The handle of the application on that node. */
+  on(nodeId: number): Cluster {
+    return this.#clients[nodeId - 1] ?? this.cluster.node(nodeId)
+  }
+
+  async #serve(node: Cluster, table: CallTable): Promise<void> {
+    const path = join(this.#folder, `${node.nodeId}`)
+    const replicaOf = (service: string) => keepReplica(node, service)
+    const server = new CoordinationServer({
+      path,
+      mode: 0o600,
+      replicaOf,
+      calls: { cluster: node, table },
+      log: assert.fail,
+    })
+    this.#servers.push(server)
+    await server.listen()
+    const client = fakeCluster(new FakeCpg(), node.nodeId).cluster
+    const { timers, logger, isStrict } = node.context
+    Object.assign(client.context, { serverSocket: path, timers, logger, isStrict })
+    // Channels use the groups of the daemon.
+    Object.defineProperty(client, 'cpg', { value: node.cpg })
+    if (this.kind === 'replicating') thinServicesOf(client).clear()
+    this.#clients.push(client)
+    // The clock does not wait for a handshake.
+    for (const service of ['maps', 'locks', 'queues', 'events']) await (await serviceReplica(client, service))!.sync()
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#clients.map(client => client.close()))
+    await Promise.all(this.#servers.map(server => server.close()))
+    await this.cluster.close()
+    rmSync(this.#folder, { recursive: true })
+  }
+
+  /** Stops a stream when the cluster is idle, and returns its events. */
+  async drain<Event>(stream: AsyncIterable<Event> & { stop(): Promise<void> }): Promise<Event[]> {
+    await this.cluster.advance(0)
+    await stream.stop()
+    const events: Event[] = []
+    for await (const event of stream) events.push(event)
+    return events
+  }
+}

@@ -1,0 +1,131 @@
+// What applications see of locks and elections. ../stores.test.ts runs it against each store.
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { OwnershipLostError } from '../../../../../src/index.js'
+import { LockTable } from '../../../../../src/library/coordination/locks/state.js'
+import type { StoreCluster } from '../../../../support/coordination/store-cluster.js'
+
+export function lockBehaviour(stores: StoreCluster): void {
+  const clients = () => [stores.on(1), stores.on(2), stores.on(3)] as const
+  const idle = () => stores.cluster.advance(0)
+
+  it('go to the waiters in order, with a higher fencing token each time', async () => {
+    const [a, b, c] = clients()
+    const first = await a.lock('printer')
+    const second = b.lock('printer')
+    await idle()
+    const third = c.lock('printer')
+    await idle()
+    const [{ holders, waiting } = assert.fail()] = await b.locks()
+    assert.deepEqual(holders, [
+      { nodeId: 1, pid: process.pid, since: new Date(stores.cluster.now()), fence: first.fence },
+    ])
+    assert.deepEqual(
+      waiting.map(({ nodeId }) => nodeId),
+      [2, 3],
+    )
+    await first.release()
+    const held = await second
+    await held[Symbol.asyncDispose]()
+    await using last = await third
+    assert.ok(first.fence < held.fence && held.fence < last.fence)
+    assert.equal(first.signal.aborted || held.signal.aborted, false)
+  })
+
+  it('name the holder after a timeout, and skip a waiter that has cancelled', async () => {
+    const [a, b, c] = clients()
+    const held = await a.lock('a')
+    await assert.rejects(b.lock('a', { waitMs: 0 }), {
+      code: 'CS_ERR_TIMEOUT',
+      message: /^the lock 'a' was not free: process \d+ on node 1 has held it since \S+Z$/,
+    })
+    await assert.rejects(stores.cluster.advanceUntil(b.lock('a', { waitMs: 5 })), /within 5 ms: process/)
+    const control = new AbortController()
+    const unwanted = b.lock('a', { signal: control.signal })
+    const next = c.lock('a')
+    await idle()
+    control.abort()
+    await assert.rejects(unwanted, { name: 'AbortError' })
+    await held.release()
+    await (await next).release()
+    assert.deepEqual(await a.locks(), [])
+  })
+
+  it('keep no request that is cancelled at once', async () => {
+    const [a, b, c] = clients()
+    await using _ = await a.lock('shared', { shared: true })
+    for (let ticks = 0; ticks < 8; ticks++) {
+      const control = new AbortController()
+      const unwanted = b.lock('shared', { signal: control.signal })
+      for (let n = 0; n < ticks; n++) await Promise.resolve()
+      control.abort()
+      await assert.rejects(unwanted, { name: 'AbortError' })
+      await idle()
+      // This request would wait if the abandoned one were still queued.
+      await (await c.lock('shared', { shared: true, waitMs: 0 })).release()
+    }
+  })
+
+  it('expire after their time to live, counted from the last renewal', async () => {
+    const [a, b] = clients()
+    const start = stores.cluster.now()
+    const held = await a.lock('ttl', { ttlMs: 1000 })
+    await stores.cluster.advance(700)
+    await held.renew()
+    await using _ = await stores.cluster.advanceUntil(b.lock('ttl'))
+    assert.equal(Math.round((stores.cluster.now() - start) / 100), 17)
+    await assert.rejects(held.renew(), /longer than 1000 ms/)
+  })
+
+  it('are lost on a partitioned node, which knows no leader until it is back', async () => {
+    const [a, b, c] = clients()
+    const lost = await a.lock('split')
+    const next = b.lock('split')
+    await using _ = await c.elect('split')
+    const leaders = await a.followLeader('split')
+    const back = a.lock('split')
+    await idle()
+    await stores.cluster.partition([1])
+    const held = await next
+    assert.ok(held.fence > lost.fence)
+    assert.ok(lost.signal.reason instanceof OwnershipLostError)
+    assert.equal(lost.signal.reason.message, "the lock 'split' was lost: this node is partitioned from the majority")
+    await stores.cluster.heal()
+    await lost.release()
+    await held.release()
+    await (await back).release()
+    assert.deepEqual(await c.locks(), [])
+    assert.deepEqual(
+      (await stores.drain(leaders)).map(({ leader }) => leader?.nodeId),
+      [3, undefined, 3],
+    )
+  })
+
+  it('elect one leader at a time, and notify only the followers of that election', async t => {
+    const [a, b, c] = clients()
+    const [leaders, others] = [await c.followLeader('x'), await c.followLeader('y')]
+    const { mock } = t.mock.method(LockTable.prototype, 'holder')
+    const first = await a.elect('x')
+    const next = b.elect('x')
+    await idle()
+    assert.deepEqual(await b.leader('x'), {
+      nodeId: 1,
+      pid: process.pid,
+      since: new Date(stores.cluster.now()),
+      term: first.term,
+    })
+    await first.resign()
+    const second = await next
+    assert.ok(second.term > first.term)
+    await idle()
+    await second.resign()
+    assert.deepEqual(
+      (await stores.drain(leaders)).map(({ leader }) => leader?.nodeId),
+      [undefined, 1, 2, undefined],
+    )
+    assert.equal(await c.leader('x'), undefined)
+    assert.deepEqual(new Set(mock.calls.map(({ arguments: [, name] }) => name)), new Set(['x']))
+    await others.stop()
+  })
+}

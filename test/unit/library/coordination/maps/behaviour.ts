@@ -1,0 +1,210 @@
+// What applications see of maps. ../stores.test.ts runs it against each store.
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { RevisionUnavailableError } from '../../../../../src/index.js'
+import { TRANSACTION_ITEMS_MAX } from '../../../../../src/library/coordination/maps/options.js'
+import type { StoreCluster } from '../../../../support/coordination/store-cluster.js'
+
+export function mapBehaviour(stores: StoreCluster): void {
+  const mapOn = (id: number, name: string) => stores.on(id).map<number>(name)
+
+  it('have the same entries on all nodes', async () => {
+    const [one, two] = [stores.on(1).map('orders'), stores.on(2).map('orders')]
+    const order = { item: 'nail', count: 100 }
+    await one.set('1', order, { ttlMs: Number.POSITIVE_INFINITY })
+    assert.deepEqual([await two.get('1'), await two.get('1', { local: true })], [order, order])
+    assert.deepEqual([await two.has('1'), await two.has('2'), await two.getEntry('2')], [true, false, undefined])
+    assert.deepEqual([...(await two.entries())], [['1', order]])
+    assert.equal((await mapOn(1, 'other').entries()).size, 0)
+    assert.deepEqual([await two.delete('1'), await two.delete('1'), await one.get('1')], [true, false, undefined])
+    await assert.rejects(one.set('x', undefined), { code: 'CS_ERR_INVALID_PARAM' })
+  })
+
+  it('return bytes that the application may change', async () => {
+    const map = stores.on(1).map('blobs', { bytes: true })
+    await map.set('x', Uint8Array.of(0, 255))
+    const value = await map.get('x')
+    value![0] = 9
+    assert.deepEqual(await map.get('x'), Uint8Array.of(0, 255))
+    await map.update('x', () => new Uint8Array())
+    assert.deepEqual(await map.get('x'), new Uint8Array())
+  })
+
+  it('apply all kinds of writes in the order of the calls', async () => {
+    const map = mapOn(1, 'order')
+    const watch = await mapOn(2, 'order').watch()
+    await Promise.all([
+      map.set('k', 1),
+      map.set('k', 2, { ephemeral: true }),
+      map.increment('k'),
+      map.delete('k'),
+      map.transaction({ writes: [{ key: 'k', value: 4, ephemeral: true }] }),
+      map.clear(),
+      map.set('k', 5, { ttlMs: 'keep' }),
+    ])
+    assert.deepEqual(
+      (await stores.drain(watch)).map(({ value }) => value),
+      [1, 2, 3, undefined, 4, undefined, 5],
+    )
+  })
+
+  it('change a value only if it is the expected one', async () => {
+    const [one, two] = [stores.on(1).map('swap'), stores.on(2).map('swap')]
+    assert.equal(await one.compareAndSet('x', undefined, { by: 'a' }), true)
+    assert.equal(await two.compareAndSet('x', undefined, { by: 'b' }), false)
+    assert.equal(await two.compareAndSet('x', { by: 'a' }, { by: 'b' }), true)
+    assert.equal(await one.compareAndSet('x', { by: 'a' }, undefined), false)
+    assert.equal(await one.compareAndSet('x', { by: 'b' }, undefined), true)
+    assert.equal(await one.has('x'), false)
+  })
+
+  it('run the updates of a large value once and in order, and have their changes when a watch stops', async t => {
+    const map = stores.on(1).map<string>('large')
+    await map.set('k', ' '.repeat(10_000))
+    const watch = await map.watch()
+    const append = t.mock.fn((text: string, letter: string) => text + letter)
+    await Promise.all([...'abc'].map(letter => map.update('k', text => append(text!, letter))))
+    await watch.stop()
+    assert.deepEqual(
+      (await stores.drain(watch)).map(({ value }) => value!.trim()),
+      ['a', 'ab', 'abc'],
+    )
+    assert.equal(append.mock.callCount(), 3)
+  })
+
+  it('count concurrent increments, and refuse other values', async () => {
+    const counts = await Promise.all([1, 2, 3, 1, 2, 3].map(id => mapOn(id, 'hits').increment('all')))
+    assert.deepEqual(counts.toSorted(), [1, 2, 3, 4, 5, 6])
+    const hits = mapOn(1, 'hits')
+    assert.deepEqual([await hits.increment('all', -10), await hits.get('all')], [-4, -4])
+    await assert.rejects(hits.increment('all', Number.MIN_SAFE_INTEGER), /-4 \+ -\d+ is not a safe integer/)
+    await hits.set('all', 0.5)
+    await assert.rejects(hits.increment('all'), { applied: 'no', message: /'all' of the map 'hits'.*its value is not/ })
+    await assert.rejects(hits.increment('all', 0.5), /by must be a whole number/)
+  })
+
+  it('keep the expiry and the owner in an update, unless an option changes them', async () => {
+    const [one, two] = [mapOn(1, 'sessions'), mapOn(2, 'sessions')]
+    const lifetime = async () => {
+      const { ttlMs, ephemeral } = (await two.getEntry('ann'))!
+      return [ttlMs && Math.round(ttlMs / 100) * 100, ephemeral]
+    }
+    await one.set('ann', 1, { ttlMs: 5000, ephemeral: true })
+    await stores.cluster.advance(1000)
+    await two.update('ann', n => n! + 1)
+    await two.compareAndSet('ann', 2, 3)
+    await two.increment('ann', 1, { ttlMs: 9000 })
+    assert.deepEqual(await lifetime(), [4000, true])
+    await two.set('ann', 1, { ttlMs: 'keep' })
+    assert.deepEqual(await lifetime(), [4000, false])
+    await two.update('ann', n => n, { ttlMs: 7000, ephemeral: true })
+    assert.deepEqual(await lifetime(), [7000, true])
+    await two.update('ann', n => n, { ttlMs: Number.POSITIVE_INFINITY, ephemeral: false })
+    assert.deepEqual(await lifetime(), [undefined, false])
+  })
+
+  it('need about one attempt for each concurrent update', async () => {
+    let attempts = 0
+    const update = (id: number) =>
+      mapOn(id, 'burst').update('n', n => {
+        attempts++
+        return (n ?? 0) + 1
+      })
+    const failing = mapOn(1, 'burst').update('n', () => assert.fail('of the application'))
+    const counts = Promise.all(Array.from({ length: 20 }, () => update(1)))
+    await assert.rejects(failing, /of the application/)
+    assert.deepEqual([await counts, attempts], [Array.from({ length: 20 }, (_, i) => i + 1), 20])
+    attempts = 0
+    await Promise.all(Array.from({ length: 30 }, (_, i) => update(1 + (i % 3))))
+    assert.equal(await mapOn(1, 'burst').get('n'), 50)
+    assert.ok(attempts <= 3 * 30, `${attempts} attempts`)
+  })
+
+  it('let one of two transactions on the same versions succeed', async () => {
+    await mapOn(1, 'accounts').set('ann', 10)
+    const { version } = (await mapOn(2, 'accounts').getEntry('ann'))!
+    const move = (id: number, key: string) =>
+      mapOn(id, 'accounts').transaction({
+        conditions: [
+          { key: 'ann', version },
+          { key, version: 0 },
+        ],
+        writes: [
+          { key: 'ann', delete: true },
+          { key, value: 10, ttlMs: 60_000 },
+        ],
+      })
+    const results = await Promise.all([move(1, 'bob'), move(2, 'eve')])
+    assert.deepEqual(results.map(({ succeeded }) => succeeded).toSorted(), [false, true])
+    const [key, ...others] = (await mapOn(3, 'accounts').entries()).keys()
+    const entry = await mapOn(3, 'accounts').getEntry(key!)
+    assert.deepEqual([others, entry?.version], [[], results.find(({ succeeded }) => succeeded)?.versions.get(key!)])
+    assert.ok(entry!.ttlMs! > 0)
+  })
+
+  it('refuse a malformed transaction as a whole', async () => {
+    const map = mapOn(1, 'malformed')
+    const writesOf = (length: number) => Array.from({ length }, (_, i) => ({ key: `${i}`, value: i }))
+    const writes = writesOf(1)
+    const cases: [unknown, RegExp][] = [
+      [undefined, /transaction must be an object/],
+      [{ condition: [], writes }, /Unknown option 'condition'.*'conditions'/],
+      [{ conditions: {}, writes }, /conditions must be an array/],
+      [{ conditions: [{ key: 'a' }], writes }, /conditions\[0\].version must be a whole number/],
+      [{ writes: [...writes, { key: 'a' }] }, /writes\[1\].value must be given/],
+      [{ writes: [...writes, { key: 'a', value: 1, delete: true }] }, /writes\[1\].value must be absent/],
+      [{ writes: [...writes, ...writes] }, /writes\[1\].key must be a key that no other write has/],
+      [{ writes: writesOf(TRANSACTION_ITEMS_MAX + 1) }, /the number of writes must be/],
+    ]
+    for (const [transaction, message] of cases) await assert.rejects(map.transaction(transaction as never), message)
+    assert.equal((await map.entries()).size, 0)
+    assert.equal((await map.transaction({ writes: writesOf(TRANSACTION_ITEMS_MAX) })).succeeded, true)
+  })
+
+  it('page through a prefix in key order while it changes', async () => {
+    const map = mapOn(1, 'pages')
+    await Promise.all(['u/3', 'v', 'u/', 'u/1', 'a', 'u/4', 'u/5'].map(key => map.set(key, 1)))
+    const pageAfter = async (after: string | undefined) => {
+      const { entries, next } = await mapOn(2, 'pages').page({ prefix: 'u/', limit: 2, after })
+      return [...entries.keys(), next]
+    }
+    assert.deepEqual(await pageAfter(undefined), ['u/', 'u/1', 'u/1'])
+    await Promise.all([map.delete('u/1'), map.delete('u/3'), map.set('u/2', 1), map.set('u/4', 2), map.set('u/6', 1)])
+    assert.deepEqual(await pageAfter('u/1'), ['u/2', 'u/4', 'u/4'])
+    assert.deepEqual(await pageAfter('u/4'), ['u/5', 'u/6', undefined])
+    assert.deepEqual([await pageAfter('b'), await pageAfter('w')], [['u/', 'u/2', 'u/2'], [undefined]])
+    await assert.rejects(map.page({ limit: 0 }), /limit must be a whole number from 1/)
+  })
+
+  it('report the entries and the changes under a prefix, with their versions as revisions', async () => {
+    const map = mapOn(1, 'prefix')
+    for (const key of ['a', 'b']) await map.set(key, 1)
+    const watch = await mapOn(2, 'prefix').watch('a')
+    assert.deepEqual([...watch.entries], [['a', 1]])
+    for (const key of ['a', 'b']) await map.set(key, 2)
+    const revision = (await map.getEntry('a'))!.version
+    assert.deepEqual(await stores.drain(watch), [{ key: 'a', value: 2, before: 1, revision, isResync: false }])
+    await assert.rejects(map.watch('', { afterRevision: 5 }), RevisionUnavailableError)
+  })
+
+  it('delete the ephemeral entries of a partitioned node, whose watch then gets all changes', async () => {
+    const [one, three] = [mapOn(1, 'watched'), mapOn(3, 'watched')]
+    await three.set('here', 1, { ephemeral: true })
+    await three.set('stays', 1)
+    const watch = await three.watch()
+    const strict = await three.watch('', { requireQuorum: true })
+    await stores.cluster.partition([3])
+    await assert.rejects(strict[Symbol.asyncIterator]().next(), { name: 'NoQuorumError' })
+    assert.deepEqual([...(await one.entries()).keys()], ['stays'])
+    assert.equal(await three.get('here', { local: true }), 1)
+    for (const value of [1, 2]) await one.set('a', value)
+    await one.delete('a')
+    await stores.cluster.heal()
+    await three.has('a')
+    for (const each of [watch, await mapOn(2, 'watched').watch('', { afterRevision: watch.revision })]) {
+      const seen = (await stores.drain(each)).map(({ key, value, isResync }) => isResync || `${key} ${value}`)
+      assert.deepEqual(seen, ['here undefined', 'a 1', 'a 2', 'a undefined'])
+    }
+  })
+}

@@ -1,0 +1,34 @@
+// Maps, locks, queues and channels behave the same wherever their state is.
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
+import { listService } from '../../../../src/library/services/service-listing.js'
+import { STORE_KINDS, StoreCluster } from '../../../support/coordination/store-cluster.js'
+import { channelBehaviour } from './channels/behaviour.js'
+import { lockBehaviour } from './locks/behaviour.js'
+import { mapBehaviour } from './maps/behaviour.js'
+import { queueBehaviour } from './queues/behaviour.js'
+
+for (const kind of STORE_KINDS) {
+  describe(`${kind} stores`, { timeout: 120_000 }, () => {
+    const stores = new StoreCluster(kind)
+    before(() => stores.start())
+    after(() => stores.close())
+
+    describe('of locks', () => lockBehaviour(stores))
+    describe('of queues', () => queueBehaviour(stores))
+    describe('of maps', () => mapBehaviour(stores))
+    describe('of channels', () => channelBehaviour(stores))
+
+    it('list what another node lists, and hold a copy only if they must', async () => {
+      const client = stores.on(1)
+      await Promise.all([client.map('listed').set('a', 1), client.queue('listed').put(1), client.lock('listed')])
+      for (const service of ['locks', 'maps']) {
+        assert.deepEqual(await listService(client, service), await listService(stores.cluster.node(2), service))
+      }
+      assert.deepEqual(await listService(client, 'queues'), await listService(stores.cluster.node(1), 'queues'))
+      assert.equal(mapsOf(client).replica.machine.names.includes('listed'), kind === 'local' || kind === 'replicating')
+    })
+  })
+}
