@@ -3,8 +3,11 @@
 
 import { EXPLAIN_SICK } from '../../runtime/observe/keys.js'
 import { keptOutAdvice, type SickReport } from '../../runtime/observe/sickness.js'
+import { FeatureKey } from './context.js'
 import type { ClusterHandle } from './handle.js'
 import type { Timer } from './timers.js'
+
+const KEPT_OUT = new FeatureKey<KeptOutWatch>()
 
 /** The report is polled, because a wait can start or end without a ring change. */
 const POLL_MS = 500
@@ -22,7 +25,7 @@ export class KeptOutWatch {
   }
 
   static of(cluster: ClusterHandle): KeptOutWatch {
-    return cluster.context.feature('kept out', () => new KeptOutWatch(cluster))
+    return cluster.context.feature(KEPT_OUT, () => new KeptOutWatch(cluster))
   }
 
   /** Undefined unless this node is known to be kept out. */
