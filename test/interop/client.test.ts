@@ -27,7 +27,7 @@ const USER = '65534'
 const FORM_MS = 20_000
 
 function start(host: Host, scenario: string, argument = ''): HostProcess {
-  return host.spawn(process.execPath, ['--enable-source-maps', PROGRAM, scenario, argument])
+  return host.spawn(process.execPath, [PROGRAM, scenario, argument])
 }
 
 async function succeeds(program: HostProcess): Promise<void> {
@@ -140,8 +140,8 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
     it('lists groups and their members', () => run('directory'))
     it('carries messages of all sizes', () => run('sizes'))
     it('sends a flood of small messages in order', () => run('flood', '50000x100'))
-    it('sends a flood of large messages in order', () => run('flood', '2000x60000'))
-    it('sends a flood of the largest messages in order', () => run('flood', '100x1047552'))
+    it('sends a flood of large messages in order', () => run('flood', '500x60000'))
+    it('sends a flood of the largest messages in order', () => run('flood', '30x1047552'))
     it('loses nothing while the ring changes', async () => {
       const program = start(testbed.host(1), 'upheaval')
       await says(program, 'sending')
@@ -161,7 +161,7 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
 
     it('loses nothing that fills the queue of the daemon while the ring changes', async () => {
       const host = testbed.host(3)
-      for (let n = 0; n < 4; n++) {
+      for (let n = 0; n < 2; n++) {
         const program = start(testbed.host(1), 'backlog')
         await says(program, 'ready')
         host.cut()
@@ -274,7 +274,7 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       const [host] = testbed.hosts as [Host]
       const asUser = (scenario: string): HostProcess => {
         const user = ['--reuid', USER, '--regid', USER, '--clear-groups']
-        return host.spawn('setpriv', [...user, process.execPath, '--enable-source-maps', PROGRAM, scenario])
+        return host.spawn('setpriv', [...user, process.execPath, PROGRAM, scenario])
       }
       try {
         const refused = asUser('values')

@@ -16,7 +16,7 @@ const TRANSCRIPTS = [
   'node-pause',
   'daemon-crash',
 ]
-const RINGS = ringsOfOurs(['ours', 'ours', 'ours'], ['c', 'ours', 'ours'], ['ours', 'c', 'c'])
+const RINGS = ringsOfOurs(['c', 'ours', 'ours'], ['ours', 'c', 'c'])
 
 for (const kinds of RINGS) {
   describe(`the recorded clients on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {

@@ -4,13 +4,13 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { compileClient } from '../support/testbed/clients.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
 const TRIES = 100
 const PROGRAM_MS = 120_000
 
-for (const kinds of daemonRings(['ours', 'ours', 'ours'], ['c', 'c', 'c'])) {
+for (const kinds of ringsOfOurs(['ours', 'ours', 'ours'])) {
   describe(`events of programs on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
 

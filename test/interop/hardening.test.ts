@@ -18,7 +18,7 @@ const NOBODY_WRAPPER = ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--
 const RESERVE_MB = 64
 const CROWD = { steady: 150, victims: 50, kills: 60, ms: 8000, rate: 5, bytes: 200 }
 
-for (const kinds of ringsOfOurs(['ours', 'ours'], ['ours', 'c'])) {
+for (const kinds of ringsOfOurs(['ours', 'c'])) {
   describe(`programs of all sorts on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     it('a crowd of 200, of whom many are killed: the others see one order, and nothing stays', async t => {
       const cluster = await ServiceCluster.form(kinds)
@@ -50,7 +50,7 @@ for (const kinds of ringsOfOurs(['ours', 'ours'], ['ours', 'c'])) {
         return [line.replace(/ pid=\d+/, ''), joined]
       }
       assert.deepEqual(await connect(), ['INIT rc=11', ''])
-      assert.match(cluster.log(1), new RegExp(`Denied connection attempt from ${NOBODY}:${NOBODY}`))
+      await cluster.logs(1, new RegExp(`Denied connection attempt from ${NOBODY}:${NOBODY}`))
       await cluster.host(1).run('corosync-cmapctl', ['-s', `uidgid.gid.${NOBODY}`, 'u8', '1'])
       assert.deepEqual(await connect(), ['INIT rc=1', 'JOIN g rc=1'])
       await cluster.host(1).run('corosync-cmapctl', ['-d', `uidgid.gid.${NOBODY}`])

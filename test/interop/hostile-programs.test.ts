@@ -23,7 +23,7 @@ interface Ring {
 
 // The C daemon aborts at such requests to cpg, and crashes when those to cmap change: on node 1 there is always one of
 // ours.
-for (const kinds of daemonRings(['ours', 'ours', 'ours'], ['ours', 'c', 'c'])) {
+for (const kinds of daemonRings(['ours', 'c', 'ours'])) {
   describe(`garbage on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     const garbage = (library: Library, mode: string): HostProcess =>

@@ -97,7 +97,8 @@ describe('the package, installed from a git URL', () => {
       const repository = join(folder, 'repository')
       await run('git', 'init', '--quiet', repository)
       const git = ['--git-dir', join(repository, '.git'), '--work-tree', ROOT]
-      await run('git', ...git, 'add', '--all', ROOT)
+      // Tests and benchmarks are not in the package, and would double the compiler's work.
+      await run('git', ...git, 'add', '--all', ROOT, ':(top,exclude)test/*.ts', ':(top,exclude)bench')
       const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost']
       await run('git', ...author, ...git, 'commit', '--quiet', '--message=test')
       await run('npm', 'install', '--no-audit', '--no-fund', `git+file://${repository}`, ...TOOLS)

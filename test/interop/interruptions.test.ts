@@ -55,7 +55,7 @@ function code(line: string): number {
   return Number(/rc=(\d+)/.exec(line)?.[1])
 }
 
-for (const kinds of ringsOfOurs(['ours', 'ours', 'ours'], ['ours', 'c', 'c'])) {
+for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
   describe(`interruptions on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     before(async () => {

@@ -94,7 +94,7 @@ RINGS.forEach(([compression, mode, crypto, path, links, ip, kinds, faults], row)
       it(`survives random faults`, async t => {
         await sufferFaults(testbed, peers, {
           seed: Number(process.env.INTEROP_SEED ?? row),
-          count: Number(process.env.INTEROP_KNET_FAULTS ?? faults),
+          count: Number(process.env.INTEROP_FAULTS ?? faults),
           trace: { group: 'faults', maxBytes: 20_000, perSecond: 60 },
           settleMs: 15_000,
           holdMs: 2500,

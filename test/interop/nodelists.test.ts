@@ -10,7 +10,7 @@ const bin = (name: string) => fileURLToPath(new URL(`../../../bin/${name}`, impo
 /** Nodes that start together have 15 s to find each other. */
 const SAID_MS = 60_000
 
-describe('nodes whose nodelists differ', { skip: interopSkip() }, () => {
+describe('nodes whose nodelists differ', { skip: interopSkip(), concurrency: true }, () => {
   for (const transport of ['knet', 'udpu'] as const)
     it(`are told why they stay apart, on both sides (${transport})`, async () => {
       const testbed = await Testbed.create({ hosts: 2 })

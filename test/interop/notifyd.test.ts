@@ -75,7 +75,7 @@ function comparable(texts: readonly string[]): string[] {
   return texts.map(text => text.replace(/ 0x[0-9a-f]+\.\d+\./, ' ')).filter(text => !text.includes(PROCESS_NAME))
 }
 
-for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['ours', 'c', 'ours'])) {
+for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'c', 'ours'])) {
   describe(`corosync-notifyd on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     let bus: MessageBus

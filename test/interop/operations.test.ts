@@ -11,7 +11,7 @@ import { type CommandResult, type HostProcess, interopSkip, until } from '../sup
 import { codeBySection } from '../support/tools/page-code.js'
 
 const BIN = fileURLToPath(new URL('../../../bin', import.meta.url))
-const LIBRARY = new URL('../../src/index.js', import.meta.url).href
+const LIBRARY = new URL('../../exports/index.js', import.meta.url).href
 const NODES = [1, 2, 3]
 const START_MS = 30_000
 

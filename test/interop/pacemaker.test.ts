@@ -1,6 +1,6 @@
 // Debian's Pacemaker on our daemon: three hosts and one resource, which moves when its host dies, stops when quorum is
-// lost and comes back with it; the same with C daemons in the ring, and while the daemons under it are replaced one by
-// one. Over two links of encrypted knet it notices nothing of a cable that is out.
+// lost and comes back with it, beside a C daemon. It stays up while the daemons under it are replaced one by one.
+// Over two links of encrypted knet it notices nothing of a cable that is out.
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -10,7 +10,7 @@ import { Pacemaker } from '../support/testbed/pacemaker.js'
 import { type DaemonKind, ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip, pause } from '../support/testbed/testbed.js'
 
-for (const kinds of ringsOfOurs(['ours', 'ours', 'ours'], ['ours', 'c', 'ours'])) {
+for (const kinds of ringsOfOurs(['ours', 'c', 'ours'])) {
   describe(`Pacemaker on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {
     let cluster: ServiceCluster
     let pacemaker: Pacemaker

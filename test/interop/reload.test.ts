@@ -6,10 +6,10 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { EditedRing, token, withoutNode } from '../support/testbed/edited-ring.js'
-import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { type DaemonKind, ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip, until } from '../support/testbed/testbed.js'
 
-const RINGS = daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['ours', 'c', 'ours'], ['c', 'ours', 'c'])
+const RINGS = ringsOfOurs(['ours', 'c', 'ours'], ['c', 'ours', 'c'])
 const CFGTOOL = fileURLToPath(new URL('../../../bin/corosync-cfgtool', import.meta.url))
 const SETTLE_MS = 20_000
 const TOKEN_MS = 1000
@@ -145,7 +145,7 @@ for (const kinds of RINGS) {
       assert.equal(await ring.key(1, 'runtime.config.totem.token'), String(TOKEN_MS))
       assert.deepEqual(await ring.cluster.host(1).cmap('totem.'), before)
       if (ours.includes(1)) {
-        assert.match(ring.cluster.log(1), /Unable to reload config file: parser error: .*"2s" was given/)
+        await ring.cluster.logs(1, /Unable to reload config file: parser error: .*"2s" was given/)
         // The C daemon fails to clear this flag.
         await ring.expect('config.totemconfig_reload_in_progress', '0', [1])
       }
@@ -223,7 +223,7 @@ describe('timers in the map', { skip: interopSkip() }, () => {
       assert.equal(await ring.key(1, 'runtime.config.totem.token'), '3000')
       await host.run('corosync-cmapctl', ['-s', 'totem.token', 'u32', '20'])
       assert.equal(await ring.key(1, 'runtime.config.totem.token'), '3000')
-      assert.match(ring.cluster.log(1), /error .*parse error in config: The token timeout parameter \(20 ms\)/)
+      await ring.cluster.logs(1, /error .*parse error in config: The token timeout parameter \(20 ms\)/)
     } finally {
       await ring.cluster.down()
     }

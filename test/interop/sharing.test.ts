@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { ringsOfOurs, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
 import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
 const PROGRAM = fileURLToPath(new URL('../support/coordination/sharing-process.js', import.meta.url))
@@ -36,7 +36,7 @@ class Sharing {
   }
 
   #spawn(node: number, args: readonly string[]): HostProcess {
-    return this.cluster.host(node).spawn(process.execPath, ['--enable-source-maps', ...args], this.environment(node))
+    return this.cluster.host(node).spawn(process.execPath, args, this.environment(node))
   }
 
   async startHost(node: number): Promise<void> {
@@ -102,9 +102,7 @@ function heldBy(node: number, { stdout }: HostProcess): Held[] {
 }
 
 for (const isHosted of [true, false]) {
-  for (const kinds of daemonRings(
-    ...(isHosted ? [['ours', 'c', 'c'] as const] : [['ours', 'ours', 'ours'] as const, ['c', 'c', 'c'] as const]),
-  )) {
+  for (const kinds of ringsOfOurs(isHosted ? ['ours', 'c', 'c'] : ['ours', 'ours', 'ours'])) {
     const title = `a lock on ${ringTitle(kinds)}${isHosted ? ', with hosts of shared services' : ''}`
     describe(title, { skip: interopSkip() }, () => {
       let sharing: Sharing

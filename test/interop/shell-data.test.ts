@@ -6,7 +6,7 @@ import { finished, printed, ShellSite } from '../support/testbed/shell-site.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 import { exampleOf } from '../support/tools/page-examples.js'
 
-const LIBRARY = new URL('../../src/index.js', import.meta.url)
+const LIBRARY = new URL('../../exports/index.js', import.meta.url)
 
 describe('maps and queues from other languages', { skip: interopSkip() }, () => {
   let site: ShellSite

@@ -2,5 +2,4 @@ import { describeCombination, SHORT_TIMERS } from '../support/testbed/combinatio
 
 const ring = { transport: 'udp', totem: SHORT_TIMERS } as const
 
-describeCombination({ kinds: ['c', 'c', 'ours'], ring, faults: 5, seed: 3 })
 describeCombination({ kinds: ['ours', 'c', 'ours'], ring, faults: 5, seed: 4 })

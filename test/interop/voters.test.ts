@@ -36,7 +36,7 @@ describe(`shared state on three of five nodes, ${ringTitle(KINDS)}`, { skip: int
   const start = (node: number, ...args: readonly string[]): HostProcess => {
     const host = cluster.host(node)
     const environment = { ...process.env, COROSYNC_SERVICES_SOCKET: join(host.directory, 'services.sock') }
-    return host.spawn(process.execPath, ['--enable-source-maps', ...args], environment)
+    return host.spawn(process.execPath, args, environment)
   }
 
   const says = async (program: HostProcess, words: RegExp, from = 0): Promise<void> => {

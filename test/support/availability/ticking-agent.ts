@@ -3,7 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { connect, type ModelDescription } from '../../../src/index.js'
+import { connect, type ModelDescription } from 'corosync-ts'
 
 const AGAIN_MS = 100
 

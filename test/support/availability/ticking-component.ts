@@ -1,7 +1,7 @@
 // A component that writes a line into a file every few milliseconds while it is active: the time, its node and process.
 
 import { appendFileSync } from 'node:fs'
-import { managedComponent } from '../../../src/index.js'
+import { managedComponent } from 'corosync-ts'
 
 const TICK_MS = 5
 

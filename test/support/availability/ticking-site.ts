@@ -77,7 +77,7 @@ saAmfCSTypeName = time
   }
 
   startAgent(node: number): void {
-    const args = ['--enable-source-maps', AGENT, `${node}`, this.#file]
+    const args = [AGENT, `${node}`, this.#file]
     this.#agents.set(node, this.#cluster.host(node).spawn(process.execPath, args))
   }
 

@@ -2,7 +2,7 @@
 // of acquisitions. A hung process loses the lock after a few seconds. Used by test/interop/sharing.test.ts.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { connect, NoQuorumError } from '../../../src/index.js'
+import { connect, NoQuorumError } from 'corosync-ts'
 
 interface Count {
   readonly count: number

@@ -3,7 +3,7 @@
 
 import { createServer } from 'node:http'
 import { createInterface } from 'node:readline'
-import { connect, startNode } from '../../../src/index.js'
+import { connect, startNode } from 'corosync-ts'
 
 const [options = ''] = process.argv.slice(2)
 const cluster = await (options === 'client' ? connect() : startNode(JSON.parse(options)))

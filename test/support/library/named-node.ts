@@ -2,7 +2,7 @@
 // Arguments: node id, state directory, and the further options of startNode as JSON.
 
 import { setTimeout } from 'node:timers/promises'
-import { startNode } from '../../../src/index.js'
+import { startNode } from 'corosync-ts'
 
 const [id = '', stateDir = '', options = '{}'] = process.argv.slice(2)
 const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `app-${nodeId}` }))

@@ -2,7 +2,7 @@
 // user of keys under `test.`. Out: failed assertions.
 
 import assert from 'node:assert/strict'
-import { type Cluster, ClusterError, type MapChange, type MapValue } from '../../../src/index.js'
+import type { Cluster, ClusterError, MapChange, MapValue } from '../../../src/index.js'
 
 export function pattern(length: number, seed: number): Uint8Array {
   const bytes = new Uint8Array(length)
@@ -10,9 +10,15 @@ export function pattern(length: number, seed: number): Uint8Array {
   return bytes
 }
 
+/** Compares class names, because the caller may use the package's bundle, which has classes of its own. */
+function isClusterError(error: unknown): error is ClusterError {
+  if (!(error instanceof Error)) return false
+  return error.constructor.name === 'ClusterError' || isClusterError(Object.getPrototypeOf(error))
+}
+
 export async function rejects(promise: Promise<unknown>, code: string): Promise<void> {
   await assert.rejects(promise, (error: unknown) => {
-    assert.ok(error instanceof ClusterError, String(error))
+    assert.ok(isClusterError(error), String(error))
     assert.equal(error.code, code, error.message)
     return true
   })

@@ -2,9 +2,8 @@
 // the first fault.
 
 import { AssertionError } from 'node:assert/strict'
-import { register } from 'node:module'
 import type { Focus } from '../coordination/history/setup.js'
-import type { MutatedModule } from './mutant-hooks.js'
+import { installMutation, type MutatedModule } from './mutant-hooks.js'
 
 interface History {
   run(): Promise<void> | void
@@ -39,7 +38,7 @@ async function run({
   firstSeed = 1,
   focus,
 }: HistoryMutantTask): Promise<HistoryMutantAnswer> {
-  register('./mutant-hooks.js', import.meta.url, { data: mutation })
+  installMutation(mutation)
   const History = await HISTORIES[histories]()
   for (const seed of new Set([firstSeed, ...Array.from({ length: seeds }, (_, i) => i + 1)])) {
     try {

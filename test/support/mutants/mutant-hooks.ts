@@ -1,7 +1,7 @@
-// Module hooks that load a mutated module in place of a compiled file of src/. A worker process registers them with the
-// result of `mutate` before it imports the code under test.
+// Module hooks that load a mutated module in place of a compiled file of src/. A worker process passes the result of
+// `mutate` to `installMutation` before it imports the code under test.
 
-import type { LoadHook } from 'node:module'
+import nodeModule, { type LoadHook } from 'node:module'
 
 export interface MutatedModule {
   readonly url: string
@@ -16,3 +16,11 @@ export function initialize(data: MutatedModule): void {
 
 export const load: LoadHook = (url, context, next) =>
   url === mutated?.url ? { format: 'module', source: mutated.source, shortCircuit: true } : next(url, context)
+
+/** Node.js 20 lacks `registerHooks`. Its `register` starts a thread, through which every import must pass. */
+export function installMutation(mutation: MutatedModule): void {
+  const { registerHooks } = nodeModule as { registerHooks?: (hooks: { load: LoadHook }) => void }
+  initialize(mutation)
+  if (registerHooks === undefined) nodeModule.register(import.meta.url, { data: mutation })
+  else registerHooks({ load })
+}

@@ -2,10 +2,9 @@
 // and reports each run's violations. Each mutant has its own process, because modules are loaded once and a hung mutant
 // must be killable.
 
-import { register } from 'node:module'
 import type { Violation } from '../../../src/sim/checker/model.js'
 import type { Scenario } from '../../../src/sim/scenario.js'
-import type { MutatedModule } from './mutant-hooks.js'
+import { installMutation, type MutatedModule } from './mutant-hooks.js'
 
 export interface MutantTask {
   readonly mutation?: MutatedModule
@@ -21,7 +20,7 @@ export interface MutantFinding {
 }
 
 async function run({ mutation, scenarios, until }: MutantTask): Promise<MutantFinding[]> {
-  if (mutation !== undefined) register('./mutant-hooks.js', import.meta.url, { data: mutation })
+  if (mutation !== undefined) installMutation(mutation)
   const { runScenario } = await import('../../../src/sim/run.js')
   const findings: MutantFinding[] = []
   let found = 0

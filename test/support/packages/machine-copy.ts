@@ -1,5 +1,5 @@
 // A copy of this machine's root file system on a testbed host, in which packages can be installed. Its changes are in
-// memory, and disappear with the host.
+// memory, and disappear with the host. Its /usr/bin/node is the Node.js that runs the test.
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
@@ -23,7 +23,7 @@ export class MachineCopy {
     const script = `cd ${host.directory}; mkdir copy; mount -t tmpfs copy copy; cd copy; mkdir upper work root
       mount -t overlay -o lowerdir=/,upperdir=upper,workdir=work copy root
       mount -t proc proc root/proc; mount --rbind /dev root/dev; mount --bind /run root/run
-      [ -e root/usr/bin/node ] || ln -s ${process.execPath} root/usr/bin/node
+      rm -f root/usr/bin/node; touch root/usr/bin/node; mount --bind -o ro ${process.execPath} root/usr/bin/node
       ${copies.join('\n')}`
     const { code, stderr } = await host.run('sh', ['-ec', script])
     assert.equal(code, 0, stderr)

@@ -3,7 +3,7 @@
 const PROGRAMS = '/opt/corosync-ts-runtimes/node_modules/.bin'
 
 export const RUNTIMES = {
-  node: [process.execPath, '--enable-source-maps'],
+  node: [process.execPath],
   deno: [`${PROGRAMS}/deno`, 'run', '--allow-all'],
   bun: [`${PROGRAMS}/bun`, '--no-install'],
 } as const

@@ -21,7 +21,7 @@ export async function passes(
     const programs = testbed.hosts.map(host => {
       const args = [PROGRAM, host.index === 1 ? scenario : 'peer', kind, host.configFile, hasServer ? 'server' : '']
       const env = { ...process.env, COROSYNC_SERVICES_SOCKET: '/run/services.sock' }
-      return host.spawn(process.execPath, ['--enable-source-maps', ...args], env)
+      return host.spawn(process.execPath, args, env)
     })
     const late = setTimeout(() => programs[0]!.signal('SIGKILL'), SCENARIO_MS)
     // A process that fails leaves its daemon behind, so its output stays open.

@@ -46,7 +46,7 @@ export class ReplicaHost {
     if (this.kind === 'c') return
     const { file, start } = this.#cluster.newRecords()
     const engine = this.kind === 'c client' ? 'client' : this.kind
-    const args = ['--enable-source-maps', PROGRAM, engine, this.host.configFile, file, String(start)]
+    const args = [PROGRAM, engine, this.host.configFile, file, String(start)]
     if (this.#cluster.isOnDisk) args.push(join(this.host.directory, 'state'))
     this.program = this.host.spawn(process.execPath, args)
     // Save the whole log, because the process object keeps only its tail.

@@ -9,7 +9,7 @@
 
 import { openSync } from 'node:fs'
 import { createInterface } from 'node:readline'
-import { type Cluster, ClusterError, connect, type Replica, replicate, startNode } from '../../../src/index.js'
+import { type Cluster, ClusterError, connect, type Replica, replicate, startNode } from 'corosync-ts'
 import type { KeyValueCommand, QueueCommand } from '../../../src/sim/workload/machines.js'
 import { pause } from '../testbed/testbed.js'
 import { type Applied, ObjectStore } from './replica-process-machine.js'

@@ -2,7 +2,7 @@
 // for each acknowledged increment. Used by test/interop/voters.test.ts.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { connect, replicate } from '../../../src/index.js'
+import { connect, replicate } from 'corosync-ts'
 
 const PAUSE_MS = 100
 

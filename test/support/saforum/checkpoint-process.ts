@@ -2,7 +2,7 @@
 // in reply: "write TEXT" and "read" get "ok TEXT", or "error CODE". Both open the checkpoint first.
 
 import { createInterface } from 'node:readline'
-import * as sa from '../../../src/sa.js'
+import * as sa from 'corosync-ts/sa'
 
 const SECTION = sa.SA_CKPT_DEFAULT_SECTION_ID
 const OPEN_TIMEOUT = 2n * sa.SA_TIME_ONE_SECOND

@@ -16,7 +16,7 @@ import {
   NotJoinedError,
   replicate,
   SlowConsumerError,
-} from '../../../src/index.js'
+} from 'corosync-ts'
 import { pattern, rejects, serviceChecks } from '../library/service-checks.js'
 
 /** The number of messages that each member sends. */

@@ -65,6 +65,7 @@ function title({ kinds, ring }: Combination): string {
 
 export function describeCombination(combination: Combination): void {
   const { kinds, ring } = combination
+  const faults = Number(process.env.INTEROP_FAULTS ?? combination.faults)
   describe(title(combination), { skip: interopSkip() }, () => {
     let testbed: Testbed
     let peers: Peer[]
@@ -114,10 +115,10 @@ export function describeCombination(combination: Combination): void {
       }
     }
 
-    it(`survives ${combination.faults} random faults`, async t => {
+    it(`survives ${faults} random faults`, async t => {
       await sufferFaults(testbed, peers, {
         seed: Number(process.env.INTEROP_SEED ?? combination.seed),
-        count: combination.faults,
+        count: faults,
         trace: { group: 'faults', maxBytes: 20_000, perSecond: 60 },
         settleMs: SETTLE_MS,
         holdMs: 2500,

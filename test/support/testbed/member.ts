@@ -4,7 +4,7 @@
 
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
-import { type NodeDescription, startNode } from '../../../src/index.js'
+import { type NodeDescription, startNode } from 'corosync-ts'
 import { flood, listen, ping, Tracer } from './load.js'
 import type { FloodOptions, ListenOptions, TraceOptions } from './peers.js'
 

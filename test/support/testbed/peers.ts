@@ -55,6 +55,8 @@ export interface TraceOptions {
 
 /** Longest time from the start of a node's program until its ring can be used. */
 const START_MS = 20_000
+/** Each poll of a daemon starts a tool and maps its buffers, which costs more CPU time than the ring itself. */
+const RING_POLL_MS = 200
 /** How long a load may overrun its requested duration. */
 const LOAD_GRACE_MS = 90_000
 
@@ -444,5 +446,6 @@ export async function converged(
       return true
     },
     () => [...seen].map(([node, got]) => `node ${node}: ${got || 'no answer'}`).join('; '),
+    RING_POLL_MS,
   )
 }

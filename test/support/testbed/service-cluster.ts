@@ -41,8 +41,8 @@ export function daemonRings(...rings: readonly (readonly DaemonKind[])[]): reado
 }
 
 /**
- * Like `daemonRings`, for tests whose clients are all C programs. A ring of C daemons would run none of our code there,
- * so it runs only with INTEROP_OURS=c.
+ * Like `daemonRings`, for tests in which a ring of C daemons would only check the test itself. That ring runs only with
+ * INTEROP_OURS=c.
  */
 export function ringsOfOurs(...rings: readonly (readonly DaemonKind[])[]): readonly (readonly DaemonKind[])[] {
   return process.env.INTEROP_OURS === 'c' ? [allC(rings[0]!)] : rings
@@ -211,6 +211,12 @@ export class ServiceCluster {
     return this.host(node)
       .log()
       .slice(this.#logged[node - 1])
+  }
+
+  /** Waits for a line, because a daemon may reply to a request before it writes its log. */
+  async logs(node: number, line: RegExp): Promise<void> {
+    const log = (): string => this.log(node)
+    await until(`node ${node} to log ${line}`, SETTLE_MS, () => line.test(log()) || undefined, log)
   }
 
   /**
