@@ -207,6 +207,14 @@ function build() {
   writeFileSync(stamp, state)
 }
 
+/** The code cache of the programs is valid for one version of Node.js, which it names at its end. */
+function refreshCodeCache() {
+  const cache = join(dist, 'programs', 'corosync.js.code')
+  if (!existsSync(cache) || readFileSync(cache, 'latin1').endsWith(process.version)) return
+  const status = run(process.execPath, [join(root, 'bin', 'compile.cjs')])
+  if (status !== 0) process.exit(status)
+}
+
 /**
  * Waits until no other build runs in this folder. The lock is an abstract socket of Linux, which the kernel releases
  * when its process ends, however it ends; a system without them builds without a lock.
@@ -255,6 +263,7 @@ if (!packaged && !nested) {
   }
   if (process.argv.includes('--clean')) rmSync(dist, { recursive: true, force: true })
   if (!isBuilt()) build()
+  refreshCodeCache()
   if (process.argv.includes('--package')) await removeComments()
   linkSourceMaps(!process.argv.includes('--package'))
 }

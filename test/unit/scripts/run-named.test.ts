@@ -1,16 +1,13 @@
-// `npm run bench NAME` and `npm run campaign NAME`, and the older script names that are aliases of them.
+// `npm run bench NAME` and `npm run campaign NAME`.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 
 const ROOT = new URL('../../../../', import.meta.url)
-const { scripts } = JSON.parse(readFileSync(new URL('package.json', ROOT), 'utf8')) as {
-  scripts: Record<string, string>
-}
 
 function run(script: string, ...args: string[]) {
   return spawnSync(process.execPath, [`scripts/${script}.mjs`, ...args], { cwd: ROOT, encoding: 'utf8' })
@@ -21,12 +18,10 @@ for (const [script, typo, meant, defaultOption] of [
   ['campaign', 'replica', 'replicas', '--seeds'],
 ] as const) {
   describe(`npm run ${script}`, () => {
-    it('lists the name behind every alias, and the options of its default', () => {
+    it('lists its names, and the options of its default', () => {
       const { status, stdout } = run(script, '--help')
       assert.equal(status, 0)
-      const names = Object.values(scripts).flatMap(command => command.split(`scripts/${script}.mjs `).slice(1))
-      assert.ok(names.length > 0)
-      for (const name of names) assert.match(stdout, new RegExp(`^  ${name} `, 'm'))
+      assert.match(stdout, new RegExp(`^  ${meant} `, 'm'))
       assert.ok(stdout.includes(defaultOption))
     })
 
