@@ -3,9 +3,8 @@
 // because modules are loaded once.
 
 import { AssertionError } from 'node:assert/strict'
-import { register } from 'node:module'
 import type { SimDelivery } from '../../../src/sim/replicas/replica.js'
-import type { MutatedModule } from '../mutants/mutant-hooks.js'
+import { installMutation, type MutatedModule } from '../mutants/mutant-hooks.js'
 
 /** The search ends at the first fault. */
 const TIMINGS = 500
@@ -33,7 +32,7 @@ async function run({
   isScript,
   firstSeed = 1,
 }: ReplicaMutantTask): Promise<ReplicaMutantAnswer> {
-  register('../mutants/mutant-hooks.js', import.meta.url, { data: mutation })
+  installMutation(mutation)
   if (isScript) {
     const { playOperatorScript } = await import('./operator-scripts.js')
     const { MEMBERSHIP_SCRIPTS, playMembershipScript } = await import('./membership-scripts.js')

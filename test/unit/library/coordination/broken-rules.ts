@@ -49,14 +49,14 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a program that is cut off keeps its lock',
-    firstSeed: 7,
+    firstSeed: 5,
     change: skip('lose-claims-without-quorum'),
     focus: PARTITIONS,
     fault: /is partitioned, and believes/,
   },
   {
     words: 'what was given back without a quorum stays locked',
-    firstSeed: 25,
+    firstSeed: 32,
     change: skip('send-releases-on-resume'),
     focus: PARTITIONS,
     fault: /wait for ever|stays locked/,
@@ -75,7 +75,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'an entry outlives its program',
-    firstSeed: 10,
+    firstSeed: 25,
     change: skip('delete-ephemeral-entries'),
     focus: MAPS,
     fault: /has outlived it/,
@@ -94,7 +94,6 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'ids of jobs begin again after a stop of all nodes',
-    firstSeed: 8,
     change: set('increasing-job-id', '$1'),
     focus: QUEUES,
     fault: /comes after job/,
