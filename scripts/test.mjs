@@ -11,9 +11,10 @@ import { tmpdir } from 'node:os'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { measuredCost, runPooled } from './interop-schedule.mjs'
 import { findTests, namesLike } from './test-files.mjs'
 import { groupModule } from './test-groups.mjs'
-import { batchesOf } from './test-schedule.mjs'
+import { batchOf } from './test-schedule.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 /** At most this number of files are listed before they run. */
@@ -66,7 +67,8 @@ for (const [index, name] of names.entries()) {
 if (found.some(files => files.length === 0)) process.exit(1)
 const files = [...new Set(found.flat())]
 if (files.length <= LISTED) for (const file of files) console.log(`${file}.test.ts`)
-const withInterop = files.some(file => file.startsWith('test/interop/'))
+const interop = files.filter(file => file.startsWith('test/interop/'))
+const withInterop = interop.length > 0
 
 /** The runner sorts its files by path, so numbered names set their order. A list of tests becomes one file. */
 function numberedFiles(tests, folder) {
@@ -80,7 +82,7 @@ function numberedFiles(tests, folder) {
 }
 
 /** Returns the runner's exit status, and the lines of test-outcomes.mjs. */
-async function runBatch({ tests, concurrency, isOrdered }) {
+async function runBatch({ tests, concurrency, isOrdered }, print) {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-test-'))
   const outcomesFile = join(folder, 'outcomes')
   const reporters = ['spec', 'stdout', './scripts/test-outcomes.mjs', outcomesFile].map(
@@ -100,23 +102,36 @@ async function runBatch({ tests, concurrency, isOrdered }) {
   const args = ['--test', `--test-concurrency=${concurrency}`, ...reporters, ...options, ...paths]
   const run = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'inherit'], env })
   const ended = once(run, 'close')
-  for await (const line of createInterface({ input: run.stdout })) console.log(withSourcePlaces(line))
+  for await (const line of createInterface({ input: run.stdout })) print(withSourcePlaces(line))
   const [code] = await ended
   const lines = existsSync(outcomesFile) ? readFileSync(outcomesFile, 'utf8').trimEnd().split('\n') : []
   rmSync(folder, { recursive: true, force: true })
   return { code: code ?? 1, lines }
 }
 
-let status = 0
-const outcomes = []
-for (const batch of batchesOf(root, files)) {
-  const { code, lines } = await runBatch(batch)
-  if (status !== 0) console.error('tests of an earlier batch have failed: search above for "failing tests"')
-  status ||= code
-  outcomes.push(...lines)
+const results = []
+const failedFiles = []
+
+/** Prints the file's output in one piece, because other files run beside it. */
+async function runInterop(test) {
+  const began = performance.now()
+  const output = []
+  const print = interop.length === 1 ? console.log : line => output.push(line)
+  if (interop.length > 1) console.log(`${test}: started`)
+  const result = await runBatch({ tests: [test], concurrency: 1 }, print)
+  console.log([...output, `${test}: ${measuredCost((performance.now() - began) / 1000)}`].join('\n'))
+  results.push(result)
+  if (result.code !== 0) failedFiles.push(test)
 }
+
+await runPooled(interop, runInterop)
+const others = files.filter(file => !interop.includes(file))
+if (others.length > 0) results.push(await runBatch(batchOf(root, others), console.log))
+let status = results.find(({ code }) => code !== 0)?.code ?? 0
+const outcomes = results.flatMap(({ lines }) => lines)
 const skipped = outcomes.filter(line => line.startsWith('skipped: '))
 for (const line of skipped) console.log(line)
+if (failedFiles.length > 0) console.error(`failed: ${failedFiles.join(', ')}; search above for "failing tests"`)
 
 const lacksOptionalPeer = line =>
   OPTIONAL_PEERS.some(name => process.env[name] === undefined && line.endsWith(` # ${name} is not set`))
@@ -128,4 +143,4 @@ if (status === 0 && outcomes.every(line => line === '')) {
   console.error('no test ran: the pattern matches no name')
   status = 1
 }
-process.exit(status)
+process.exitCode = status

@@ -148,7 +148,23 @@ describe('a skipped interoperation test where CI=true', () => {
   })
 })
 
-describe('batches of interoperation tests', () => {
+describe('interoperation tests', () => {
+  it('run in parallel as far as their CPU use fits the cores', async () => {
+    const { runPooled } = await import(`${ROOT}scripts/interop-schedule.mjs`)
+    const mostAtOnce = async (cores: number) => {
+      let [running, most] = [0, 0]
+      const run = async () => {
+        most = Math.max(most, ++running)
+        await new Promise(setImmediate)
+        running--
+      }
+      await runPooled([...'abcdefg'], run, cores)
+      assert.equal(running, 0)
+      return most
+    }
+    assert.deepEqual(await Promise.all([0.5, 2, 3].map(mostAtOnce)), [1, 2, 3])
+  })
+
   it('start long files first, all run, and fail together', t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-batches-'))
     t.after(() => rmSync(folder, { recursive: true }))
@@ -160,8 +176,10 @@ describe('batches of interoperation tests', () => {
     }
     const { NODE_TEST_CONTEXT: _, ...env } = process.env
     const args = [join(folder, 'scripts/test.mjs'), 'interop']
-    const { status, stdout } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
-    assert.match(stdout, /✔ pacemaker.*✖ notifyd.*✔ access/s)
+    const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', env })
+    assert.deepEqual(stdout.match(/\w+(?=: started)/g), ['pacemaker', 'notifyd', 'access'])
+    for (const result of [/✔ pacemaker/, /✖ notifyd/, /✔ access/]) assert.match(stdout, result)
+    assert.match(stderr, /^failed: test\/interop\/notifyd;/)
     assert.equal(status, 1)
   })
 })
