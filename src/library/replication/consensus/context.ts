@@ -42,6 +42,8 @@ export interface ConsensusOutput {
   refusedOlder?(replica: ReplicaId): void
   /** This replica must not join the group's state. It sends no further messages. */
   halted?(reason: HaltReason): void
+  /** An invariant is violated, and nothing is stored, committed or sent any more. By default the error is thrown. */
+  violated?(error: Error): void
 }
 
 /**

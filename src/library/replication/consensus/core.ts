@@ -124,6 +124,10 @@ export class ConsensusCore implements ReplicaContext {
       output.restore(image.state, log.committed)
     }
     const committed = memory.resume(log, saved, options.home !== undefined)
+    const lastIndex = saved.entries.at(-1)?.index ?? log.point.length
+    if (!log.isConsistent || lastIndex !== log.point.length) {
+      throw new RangeError('the stored log does not match its length or its commit index')
+    }
     journal.resume(log, promised)
     for (const each of committed) {
       if (log.features.risesAt(each.index)) output.levelChanged?.(log.features.levelOf(each.index))
@@ -354,6 +358,7 @@ export class ConsensusCore implements ReplicaContext {
 
   /** Returns the next message to send, if any. The caller must send every returned message, in order. */
   take(): Uint8Array | undefined {
+    if (this.journal.isStopped) return undefined
     const control = this.#control.shift()
     if (control !== undefined) return control
     const term = this.#term

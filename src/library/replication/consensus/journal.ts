@@ -1,8 +1,10 @@
 // Tracks what a replica must persist, and how much of it is stored. In: log entries, replacement logs, promises, and
 // completion reports from the storage. Out: write requests for the storage. It knows nothing of files.
+// Every change of the log passes through it, so it also asserts the invariants of the log.
 
 import { FieldWriter } from '../../codecs/fields.js'
 import type { ConsensusOutput } from './context.js'
+import { InvariantError } from './invariant.js'
 import type { LogEntry, ReplicaLog } from './log.js'
 import { compareTerms, type LogPoint, NO_TERM, type Term } from './term.js'
 
@@ -59,12 +61,21 @@ export interface ReplicaStorage {
 }
 
 export class Journal {
-  readonly #storage: ReplicaStorage | undefined
+  #storage: ReplicaStorage | undefined
   readonly #output: ConsensusOutput
   /** The number of the log that is being written. */
   #log = 0
   #storedLength = 0
   #promised: Term = NO_TERM
+  /** The latest promise, which may not be stored yet. */
+  #lastPromise: Term = NO_TERM
+  /** The end of the log and its commit index, as last recorded here. */
+  #length = 0
+  #term: Term = NO_TERM
+  #committed = 0
+  /** The highest length that was passed to the storage under the current log number. */
+  #writtenLength = 0
+  #isStopped = false
 
   constructor(output: ConsensusOutput, storage: ReplicaStorage | undefined) {
     this.#output = output
@@ -81,17 +92,50 @@ export class Journal {
     return this.#promised
   }
 
+  /** True after the violation of an invariant. */
+  get isStopped(): boolean {
+    return this.#isStopped
+  }
+
+  #stop(violation: string): void {
+    if (this.#isStopped) return
+    this.#isStopped = true
+    this.#storage = undefined
+    const error = new InvariantError(violation)
+    if (this.#output.violated === undefined) throw error
+    this.#output.violated(error)
+  }
+
+  #continueFrom({ point, committed }: ReplicaLog): void {
+    this.#length = point.length
+    this.#term = point.term
+    this.#committed = committed
+    this.#writtenLength = Math.max(this.#writtenLength, point.length)
+  }
+
   /** Starts from a log and a promise that were read from the storage. */
   resume(log: ReplicaLog, promised: Term): void {
     this.#storedLength = log.point.length
     this.#promised = promised
+    this.#lastPromise = promised
+    this.#continueFrom(log)
   }
 
   append(stored: StoredEntry): void {
+    const { index, entry } = stored
+    if (index !== this.#length + 1) this.#stop(`entry ${index} follows entry ${this.#length}`)
+    if (compareTerms(entry.term, this.#term) < 0) this.#stop(`the term decreases at entry ${index}`)
+    this.#length = index
+    this.#term = entry.term
+    this.#writtenLength = index
     this.#storage?.append(stored)
   }
 
+  /** Call this before the entries are applied. */
   committed(length: number): void {
+    if (length < this.#committed) this.#stop(`the commit index decreases from ${this.#committed} to ${length}`)
+    if (length > this.#length) this.#stop(`the commit index ${length} is beyond the last entry, ${this.#length}`)
+    this.#committed = length
     this.#storage?.committed?.(length)
   }
 
@@ -100,6 +144,7 @@ export class Journal {
     this.#log++
     // rule: new-log-is-not-stored
     this.#storedLength = 0
+    this.#writtenLength = 0
     this.#save(log, state)
   }
 
@@ -115,6 +160,8 @@ export class Journal {
   }
 
   #save(log: ReplicaLog, state?: Uint8Array): void {
+    if (!log.isConsistent) this.#stop(`the uncommitted entries do not end at entry ${log.point.length}`)
+    this.#continueFrom(log)
     if (this.#storage === undefined) return
     const fields = new FieldWriter()
     log.write(fields)
@@ -126,6 +173,8 @@ export class Journal {
   }
 
   promise(term: Term): void {
+    if (compareTerms(term, this.#lastPromise) < 0) this.#stop('the promised term decreases')
+    this.#lastPromise = term
     this.#storage?.promise(term)
   }
 
@@ -136,6 +185,7 @@ export class Journal {
   /** Records a completed write. Returns false if the report is stale. */
   stored(log: number, length: number): boolean {
     if (log !== this.#log || length <= this.#storedLength) return false
+    if (length > this.#writtenLength) this.#stop(`entry ${length} is reported as stored, but was never written`)
     this.#storedLength = length
     return true
   }

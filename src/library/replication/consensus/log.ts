@@ -136,6 +136,11 @@ export class ReplicaLog {
     return this.#committed
   }
 
+  /** True if the tail has exactly the entries after the commit index. */
+  get isConsistent(): boolean {
+    return this.#committed + this.#tail.length === this.#point.length
+  }
+
   get written(): Term {
     return this.#written
   }

@@ -22,7 +22,16 @@ import {
 import { isOfLaterEra, outlasts } from './precedence.js'
 import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { hasDurableWrites, reportedLog } from './status.js'
-import { compareTerms, type LogPoint, NO_FINGERPRINT, NO_TERM, sameFingerprint, sameLog, type Term } from './term.js'
+import {
+  areInOrder,
+  compareTerms,
+  type LogPoint,
+  NO_FINGERPRINT,
+  NO_TERM,
+  sameFingerprint,
+  sameLog,
+  type Term,
+} from './term.js'
 import { IncomingState } from './transfer.js'
 import { decodeMissed, decodeTransferHistory, type Holders } from './transfer-history.js'
 import { areUnrelated, winsOverUnrelated } from './unrelated.js'
@@ -120,7 +129,8 @@ export class OpenTerm {
     }
     const isHolder = holders.some(holder => sameReplica(holder, self))
     const isBeginning = isNew || !sameFingerprint(stateId, memory.log.stateId)
-    const hasLog = isNew || ((memory.remembers || isBeginning) && sameLog(memory.log.point, message.point))
+    const continuesLog = sameLog(memory.log.point, message.point) && areInOrder([memory.log.point.term, this.id])
+    const hasLog = isNew || ((memory.remembers || isBeginning) && continuesLog)
     if (isHolder && isBeginning && !this.#fits(homes.length > 0)) return
     // Create a state only if the other replicas are certain to learn of it. Otherwise its only holder would block the
     // creation of a later state.
@@ -234,7 +244,8 @@ export class OpenTerm {
     if (this.#isTakeoverUnstored) return
     // rule: commit-waits-for-disks
     const length = this.#waitsForDisks ? group.storedLength(log.voters, log.homes) : log.point.length
-    this.#apply(log.commit(length))
+    // Stored lengths come from other members, and may be wrong.
+    this.#apply(log.commit(Math.min(length, log.point.length)))
     if (!this.#hasNotedCopies && log.isOpenCommitted && group.isHolder(options.self)) {
       this.#hasNotedCopies = true
       memory.copies.reset(group.staying)
@@ -261,6 +272,8 @@ export class OpenTerm {
     const { journal, memory, options, pending } = this.#context
     const { output, self } = options
     const { log } = memory
+    journal.committed(log.committed)
+    if (journal.isStopped) return
     for (const committed of entries) {
       const { kind, from, number } = committed.entry
       if (isSubmitted(kind) && sameReplica(from, self)) pending.committed(number)
@@ -272,7 +285,6 @@ export class OpenTerm {
       if (kind === EntryKind.OPEN && number === 1 && !log.isUnused && !isRestore) output.lost?.({ kind: 'recovered' })
       if (keepsState(self)) output.committed(committed)
     }
-    journal.committed(log.committed)
   }
 
   /**
@@ -457,8 +469,10 @@ export class OpenTerm {
     const { log } = memory
     const missed = decodeMissed(bytes)
     if (missed === undefined || log.point.length + missed.entries.length !== missed.length) return undefined
+    if (!areInOrder([log.point.term, ...missed.entries.map(({ term }) => term), this.id])) return undefined
     memory.appendAll(missed.entries)
     memory.stayBehind(false)
+    if (log.point.length !== missed.length) return undefined
     this.#apply(log.commit(missed.committed))
     return missed
   }
@@ -468,6 +482,7 @@ export class OpenTerm {
     const given = decodeTransferHistory(history)
     if (given === undefined || !this.#fits(given.log.isDurable)) return undefined
     const { log } = given
+    if (!areInOrder([log.point.term, this.id])) return undefined
     const own = memory.log
     // Keep the local log if it outranks the received one. This replica's next status report then triggers a new
     // election.
@@ -518,8 +533,9 @@ export class OpenTerm {
     // rule: refuse-other-cluster
     if (byRestore === 0 && hasDurableWrites(this.#context.memory) && this.#isOfOtherCluster(log)) return 'other cluster'
     if (!sameFingerprint(own.stateId, log.stateId)) return undefined
+    const common = Math.min(own.committedIn(log), log.point.length)
     // rule: stop-when-diverged
-    return own.committedIn(log) < own.committed || own.differsFrom(log) ? 'diverged' : undefined
+    return common < own.committed || own.differsFrom(log) ? 'diverged' : undefined
   }
 
   /**

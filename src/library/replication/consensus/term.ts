@@ -19,6 +19,11 @@ export function compareTerms(a: Term, b: Term): number {
   return a.era - b.era || a.seq - b.seq || a.nodeId - b.nodeId || a.round - b.round
 }
 
+/** True if no term is earlier than the one before it. */
+export function areInOrder(terms: readonly Term[]): boolean {
+  return terms.every((term, i) => i === 0 || compareTerms(terms[i - 1]!, term) <= 0)
+}
+
 export function writeTerm(fields: FieldWriter, term: Term): void {
   fields.u32(term.era)
   fields.u32(term.nodeId)

@@ -52,7 +52,7 @@ export function decodeTransferHistory(bytes: Uint8Array): (Holders & { readonly 
   const log = ReplicaLog.read(fields)
   const holders = readHolders(fields)
   log.readExtension(fields)
-  return fields.isWhole ? { log, ...holders } : undefined
+  return fields.isWhole && log.isConsistent ? { log, ...holders } : undefined
 }
 
 export function encodeMissed(log: ReplicaLog, group: ReplicaGroup, entries: readonly LogEntry[]): Uint8Array {

@@ -178,6 +178,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     directory?.attach(this.#core, {
       wake: () => output.wake(),
       diskTroubled: error => output.diskTroubled?.(error),
+      violated: error => this.violated(error),
     })
     const found = directory?.takeFound()
     if (found !== undefined) this.#core.resume(found.saved)
@@ -621,6 +622,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   halted(reason: HaltReason): void {
     this.#halted = haltError(reason)
+  }
+
+  violated(error: Error): void {
+    this.#options.output.failed(error)
   }
 
   // Results of the state machine.

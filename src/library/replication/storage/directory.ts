@@ -5,6 +5,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ReplicaFilesError } from '../../core/errors.js'
+import { InvariantError } from '../consensus/invariant.js'
 import type { ReplicaImage, ReplicaStorage, StoredEntry } from '../consensus/journal.js'
 import { EntryKind } from '../consensus/log.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
@@ -55,6 +56,8 @@ export interface DirectoryListener {
   wake(): void
   /** Reports a disk error. Called with undefined when the disk works again. */
   diskTroubled(error: Error | undefined): void
+  /** A write was refused, because it would violate an invariant. The replica must close. */
+  violated?(error: Error): void
 }
 
 /** A log rotation: a new log file, and the image with the same number. */
@@ -311,6 +314,7 @@ export class ReplicaDirectory implements ReplicaStorage {
       }
     } catch (error) {
       this.#fail(error as Error)
+      if (error instanceof InvariantError) this.#listener?.violated?.(error)
     }
     this.#writing = undefined
   }
@@ -348,6 +352,8 @@ export class ReplicaDirectory implements ReplicaStorage {
     let bytes = 0
     for (const next of this.#queue) {
       if (!('entry' in next) || bytes > BATCH_BYTES) break
+      const last = this.#writtenLength + entries.length
+      if (next.index !== last + 1) throw new InvariantError(`entry ${next.index} follows entry ${last} on disk`)
       entries.push(next)
       bytes += ENTRY_BYTES + next.entry.data.length
     }
@@ -403,6 +409,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   async #listImage({ turn, bytes }: WrittenImage): Promise<void> {
     if (turn.log !== this.#writtenLog || this.#isObsolete(turn)) return
     const logs = this.#logFiles.filter(number => number >= turn.number)
+    if (logs[0] !== turn.number) throw new InvariantError(`${stateFile(turn.number)} has no log file`)
     // rule: list-image-after-its-name
     await this.#files.syncNames()
     // rule: only-another-log-resolves
