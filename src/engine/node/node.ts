@@ -85,6 +85,7 @@ export class ClusterNode {
           upper,
           quorumRules: () => this.#quorumRules,
           servicesHaveMajority: nodeIds => this.#servicesMajority.remainsWith(nodeIds),
+          servicesHaveLeases: () => this.#servicesMajority.haveLeases,
           random: options.random,
           event: event => {
             totemLog.write(this.#now, event, guess)

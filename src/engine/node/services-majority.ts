@@ -5,7 +5,12 @@ import { textBytes } from '../../base/wire/text.js'
 import { commitRule, type SharedStateSetup, serviceKindOf, splitCause } from '../config/shared-state.js'
 import type { LiveMap } from '../services/cmap/live-map.js'
 import type { CpgService } from '../services/cpg/service.js'
-import { REPLICATED_SERVICES, SHARED_GROUP_PREFIX } from '../services/cpg/shared-groups.js'
+import {
+  LEASED_SERVICES,
+  leaseGroupOf,
+  REPLICATED_SERVICES,
+  SHARED_GROUP_PREFIX,
+} from '../services/cpg/shared-groups.js'
 
 const NODE_LIST = 'nodelist.node.'
 
@@ -15,6 +20,7 @@ export class ServicesMajority {
   readonly #services = REPLICATED_SERVICES.map(name => ({
     kind: serviceKindOf(name),
     group: textBytes(`replicas of ${SHARED_GROUP_PREFIX}${name}`),
+    leaseGroup: LEASED_SERVICES.includes(name) ? textBytes(leaseGroupOf(name)) : undefined,
     /** The voters that had a replica when they left the ring. */
     departed: new Set<number>(),
   }))
@@ -51,6 +57,15 @@ export class ServicesMajority {
       // because it would take over without their writes.
       // rule: removed-follower-cannot-take-over
       return present.length === nodeIds.length && !letsMinorityContinue(setup)
+    })
+  }
+
+  /** False if a running service may grant the locks of a removed node again before its lease has expired. */
+  get haveLeases(): boolean {
+    return this.#services.every(({ group, leaseGroup }) => {
+      if (leaseGroup === undefined || this.#nodesOf(group).length === 0) return true
+      // rule: slow-removal-needs-leases
+      return this.#nodesOf(leaseGroup).length > 0
     })
   }
 

@@ -20,6 +20,8 @@ export interface RingEnvironment {
   readonly quorumRules: () => QuorumRules | undefined
   /** Whether the coordination services could commit in a ring of these nodes. */
   readonly servicesHaveMajority: (nodeIds: readonly number[]) => boolean
+  /** Whether the coordination services wait for the lease of a removed node. */
+  readonly servicesHaveLeases: () => boolean
   /** Returns a uniform random number in [0, 1). */
   readonly random: () => number
   readonly event: (event: TotemEvent) => void

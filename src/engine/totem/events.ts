@@ -113,7 +113,7 @@ export type TotemEvent =
   | {
       readonly kind: 'slowNodeKept'
       readonly nodeIds: readonly number[]
-      readonly lacking: 'quorum' | 'majority' | 'services'
+      readonly lacking: 'quorum' | 'majority' | 'services' | 'leases'
     }
   /** `remove_slow_nodes` has no effect in the new ring, because these members do not set it. */
   | { readonly kind: 'slowNodesUnsupported'; readonly nodeIds: readonly number[] }

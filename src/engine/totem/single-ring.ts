@@ -67,6 +67,8 @@ export interface SingleRingOptions {
   readonly quorumRules?: () => QuorumRules | undefined
   /** Whether the coordination services could commit in a ring of these nodes. If it is omitted, they always can. */
   readonly servicesHaveMajority?: (nodeIds: readonly number[]) => boolean
+  /** Whether the coordination services wait for the lease of a removed node. If it is omitted, they do. */
+  readonly servicesHaveLeases?: () => boolean
   /** Returns a uniform random number in [0, 1). */
   readonly random: () => number
   readonly event: (event: TotemEvent) => void
@@ -145,6 +147,7 @@ export class SingleRing {
       upper,
       quorumRules: options.quorumRules ?? (() => undefined),
       servicesHaveMajority: options.servicesHaveMajority ?? (() => true),
+      servicesHaveLeases: options.servicesHaveLeases ?? (() => true),
       random,
       event: this.#event,
       observer,

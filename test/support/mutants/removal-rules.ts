@@ -20,6 +20,9 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('availability/agent/short-removals', {
     'keeps its component': [['a removal stops the components', force('removed-agent-keeps-running', false)]],
   }),
+  ...caughtIn('coordination/replica/lease-marker', {
+    'feature level 1': [['a lock at level 1 is granted again at once', force('slow-removal-needs-leases', true)]],
+  }),
   ...caughtIn('../engine/node/services-majority', {
     'counts only voters': [['every node counts', set('majority-counts-running-voters', 'nodeIds')]],
     'could take over': [['a pause splits the services', force('removed-follower-cannot-take-over', true)]],

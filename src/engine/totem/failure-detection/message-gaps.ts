@@ -109,7 +109,7 @@ export class MessageGaps {
     // rule: large-reports-prove-paths
     const reachable = lacking.filter(peer => padded.has(peer))
     const side = [this.#self, ...(hasMessage ? holders : reachable)]
-    if (!majority.isHeldBy(members) || majority.lackOf(side) !== undefined) return []
+    if (!majority.isHeldBy(members) || majority.lackForRemoval(side) !== undefined) return []
     return hasMessage ? lacking : holders
   }
 }

@@ -281,13 +281,14 @@ export class SlowNodes {
     const rest = nodes.filter(node => !suspects.includes(node))
     const healthy = rest.filter(node => !reports.get(self)?.has(node))
     // rule: slow-removal-keeps-majority
-    const canContinue = majority.lackOf(healthy) === undefined
+    const canContinue = majority.lackForRemoval(healthy) === undefined
     if (canContinue) {
       if (verdict.length > 0 && timers.now >= this.#abstainsUntil) membership.removeSlow(verdict)
       return
     }
-    const lacking = majority.lackOf(rest)
-    if (lacking !== undefined && !membership.readmission.admitAnswering() && !stall.isLogged) {
+    const lacking = majority.lackForRemoval(rest)
+    if (lacking === undefined || (lacking !== 'leases' && membership.readmission.admitAnswering())) return
+    if (!stall.isLogged) {
       stall.isLogged = true
       event({ kind: 'slowNodeKept', nodeIds: membership.nodeIds(suspects), lacking })
     }

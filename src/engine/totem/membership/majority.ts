@@ -40,6 +40,11 @@ export class Majority {
     return servicesHaveMajority(nodeIds) ? undefined : 'services'
   }
 
+  /** Like `lackOf`, for the early removal of the other nodes, which may still be using their locks. */
+  lackForRemoval(processors: readonly Processor[]): Lack | 'leases' | undefined {
+    return this.lackOf(processors) ?? (this.#environment.servicesHaveLeases() ? undefined : 'leases')
+  }
+
   #nodeIds(processors: readonly Processor[]): number[] {
     return processors.map(processor => this.#environment.wire.nodeIdOf(processor))
   }

@@ -1,7 +1,7 @@
 // The replica of a coordination service in this process: its voters, its directory and its driver. In: a state
 // machine, commands. Out: results, and the callbacks of the driver.
 
-import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import { LEASED_SERVICES, SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { FeatureKey } from '../../core/context.js'
 import { NoQuorumError, QueueFullError } from '../../core/errors.js'
 import type { Member } from '../../core/events.js'
@@ -29,6 +29,7 @@ import { Evictor } from './evictor.js'
 import { keepGrants } from './grant-keeper.js'
 import { Heartbeats } from './heartbeats.js'
 import { HostReports } from './host-reports.js'
+import { LeaseMarker } from './lease-marker.js'
 import { LevelHold } from './level-hold.js'
 import { logBlockedLevel } from './level-log.js'
 import { RingPauses } from './ring-pauses.js'
@@ -77,6 +78,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly #batches: CommandBatches
   readonly #evictor: Evictor | undefined
   readonly #heartbeats: Heartbeats | undefined
+  readonly #marker: LeaseMarker | undefined
   /** Commands that wait for the feature level or for the clock. */
   #waiting = 0
 
@@ -158,6 +160,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         // A replica that was already blocked may now be partitioned, too.
         onRing: () => {
           hosts.refresh(driver)
+          if (replica !== undefined) replica.#marker?.review()
           const { state, members } = driver.algorithm
           if (state === 'readonly' || state === 'waiting') onChange(state, members)
         },
@@ -165,6 +168,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         path: directory?.path,
         onEnd: error => {
           unfollow()
+          if (replica !== undefined) replica.#marker?.review()
           onEnd(error)
         },
       })
@@ -203,9 +207,16 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     if (machine.isTimed) this.#time = new TimeKeeper({ machine, driver, self, configured, warn })
     if (machine.keepsAbsentOwners) this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command))
     this.#heartbeats = this.#evictor && new Heartbeats(driver, this.#evictor, this.#lease, voters.followsQuorum)
+    if (!LEASED_SERVICES.includes(service)) return
+    // The level of the log may be uncommitted, and that of the state machine may belong to a replaced state.
+    const level = (): number => Math.min(machine.level, driver.status.featureLevel)
+    const marker = new LeaseMarker(cluster, service, () => !driver.isClosed && !isBaseLevel(level()))
+    machine.observers.add({ levelChanged: () => marker.review() })
+    this.#marker = marker
   }
 
   #review(): void {
+    this.#marker?.review()
     this.#time?.review()
     this.#evictor?.review()
     if (this.#hasLeases) this.#heartbeats?.review()

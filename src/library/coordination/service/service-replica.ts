@@ -3,7 +3,7 @@
 // machine (NAME/state.ts), commands. Out: results, and changes of the status.
 
 import { CsError } from '../../../base/cs-errors.js'
-import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import { leaseGroupOf, SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { FeatureKey } from '../../core/context.js'
 import type { Leaver } from '../../core/departure.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
@@ -54,7 +54,7 @@ export function haltListenerOf(cluster: ClusterHandle): { onOtherCluster?: (erro
 export function unusedGroups(cluster: ClusterHandle): readonly string[] {
   return [...loadedReplicas(cluster)].flatMap(([service, replica]) => {
     const group = `${SHARED_GROUP_PREFIX}${service}`
-    return replica.isInUse ? [] : [group, `replicas of ${group}`]
+    return replica.isInUse ? [] : [group, `replicas of ${group}`, leaseGroupOf(service)]
   })
 }
 

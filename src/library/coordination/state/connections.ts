@@ -120,12 +120,13 @@ export interface LegacyView {
 /** A stamp, and the `timeEpoch` to which its reading belongs. */
 type EpochStamp = TimeStamp & { readonly epoch: number }
 
-/** Notifications for the parts of a replica that measure time. */
+/** Notifications for the parts of a replica that measure time or keep leases. */
 export interface MachineObserver {
   /** Called when a command carries a clock reading, requests one, or starts the service time from the wall clock. */
   stamped?(stamp: TimeStamp, from: Owner, control: ControlCommand | undefined, hasStarted: boolean): void
   /** A replica has sent its wall clock, in a poll or in a reply to one. */
   wallClockRead?(timeOfDay: number, from: Owner, isPoll: boolean): void
+  levelChanged?(): void
   /** An entry of a replica on that node was applied. */
   heard?(nodeId: number): void
   /** Replicas have left or joined, or the state was replaced; then `joined` is undefined. */
@@ -282,6 +283,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     if (this.gate !== undefined) this.gate.level = level
     this.#machine.featureLevelChanged?.(level)
     this.#follower.levelChanged?.(level)
+    for (const observer of this.observers) observer.levelChanged?.()
   }
 
   heard(nodeId: number): void {
