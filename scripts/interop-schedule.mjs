@@ -18,7 +18,7 @@ const COSTS = {
   'failure-detection': [75, 0.2],
   udpu: [70, 0.6],
   'knet-keys': [65, 0.35],
-  install: [60, 1.1],
+  install: [70, 1.1],
   'cpg-transcripts': [60, 0.2],
   incidents: [60, 0.5],
   'two-nodes': [60, 0.6],
