@@ -55,7 +55,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/coordination library/evs library/supervision library/availability`,
   'library/backup':       `engine/services library/codecs library/core library/replication
                            library/coordination library/availability library/saforum`,
-  'library/services':     'engine/services library/core library/calls library/coordination library/availability library/saforum library/backup',
+  'library/services':     `engine/services library/core library/calls library/coordination library/availability
+                           library/saforum library/backup`,
   'library/cluster':      `engine/config library/core library/embedded library/coordination library/health
                            library/membership library/evs library/availability library/services`,
   'library/startup':      `engine/config runtime/log runtime/recorder runtime/executive library/core library/embedded
@@ -71,8 +72,19 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            runtime/executive library/remote library/coordination library/health library/availability`,
   'cli':                  `engine/totem engine/config engine/services runtime/log runtime/recorder
                            runtime/observe runtime/executive library/core library/remote
-                           library/coordination library/health library/availability library/saforum library/services library/cluster library/startup sim daemon
-                           library/calls`,
+                           library/coordination library/health library/availability library/saforum library/calls
+                           library/services library/cluster library/startup sim daemon`,
+}
+
+/** The parts of a folder, bottom to top. A part imports only earlier ones. `.` stands for the other files at its top. */
+// biome-ignore format: a table
+const PARTS: Readonly<Record<string, string>> = {
+  'engine/totem':         '. ordering membership failure-detection single-ring',
+  'library/replication':  'consensus machine storage majority optimistic upgrade .',
+  'library/coordination': 'state common replica client compat service locks maps queues channels calls server',
+  'library/health':       'explain .',
+  'library/availability': 'manager agent .',
+  'library/saforum':      'common amf ckpt clm evs evt lck msg sam tmr calls remote',
 }
 
 /**
@@ -133,6 +145,15 @@ function folderOf(path: string): string {
 const allowedTo = (folder: string): string[] => ALLOWED[folder]?.match(/\S+/g) ?? []
 const isPure = (file: string) => PURE.some(pattern => pattern.test(file))
 
+const partsOf = (folder: string): string[] => PARTS[folder]?.split(' ') ?? []
+
+function partOf(file: string): string {
+  const [, , part = '.', more] = file.split('/')
+  return more !== undefined || partsOf(folderOf(file)).includes(part) ? part : '.'
+}
+
+const rankOf = (file: string): number => partsOf(folderOf(file)).indexOf(partOf(file))
+
 /** Why an import is against the rules; undefined if it is not. */
 function objection(file: string, specifier: string): string | undefined {
   const folder = folderOf(file)
@@ -143,6 +164,7 @@ function objection(file: string, specifier: string): string | undefined {
   const target = resolve(file, specifier)
   if (target.startsWith('..')) return 'leads out of src/'
   const other = folderOf(target)
+  if (other === folder && rankOf(target) > rankOf(file)) return `${partOf(file)}/ must not know ${target}`
   if (folder === '' || other === folder || other === 'base') return undefined
   if (ALLOWED[folder] === undefined) return `${folder}/ is not in the table of layers`
   return allowedTo(folder).includes(other) ? undefined : `${folder}/ must not know ${target}`
@@ -206,6 +228,13 @@ describe('the layers of src/', () => {
     const folders = new Set(files.map(({ file }) => folderOf(file)))
     folders.delete('')
     assert.deepEqual([...folders].sort(), Object.keys(ALLOWED).sort())
+  })
+
+  it('have exactly the listed parts', () => {
+    for (const folder of Object.keys(PARTS)) {
+      const found = new Set(files.filter(({ file }) => folderOf(file) === folder).map(({ file }) => partOf(file)))
+      assert.deepEqual(found, new Set(partsOf(folder)))
+    }
   })
 
   it('are in order: a folder imports only folders above it in the table', () => {
@@ -333,6 +362,11 @@ describe('the reading of imports', () => {
     assert.equal(why('engine/sync/a', '../../runtime/log/logger.js'), 'engine/sync/ must not know runtime/log/logger')
     assert.equal(why('library/core/a', '../evs/api.js'), 'library/core/ must not know library/evs/api')
     assert.equal(why('engine/totem/a', 'node:fs'), 'pure code imports no module from outside')
+    assert.equal(
+      why('engine/totem/ordering/a', '../membership/b.js'),
+      'ordering/ must not know engine/totem/membership/b',
+    )
+    assert.equal(why('engine/totem/membership/a', '../ordering/b.js'), 'fine')
     assert.equal(why('daemon/a', 'koffi'), 'koffi belongs to base/sys/')
     assert.equal(why('base/sys/a', 'koffi'), 'fine')
     assert.equal(why('base/a', '../../test/b.js'), 'leads out of src/')

@@ -16,8 +16,12 @@ import {
 import { notesLengthMax } from '../../base/wire/join-notes.js'
 import type { RingEnvironment } from './environment.js'
 import type { TotemStats } from './events.js'
-import type { GatherSets } from './membership/gather-sets.js'
 import type { TotemLower } from './types.js'
+
+interface JoinSets {
+  readonly proc: Iterable<Processor>
+  readonly failed: Iterable<Processor>
+}
 
 export class ControlMessages {
   readonly #wire: WireGeneration
@@ -40,12 +44,12 @@ export class ControlMessages {
   }
 
   /** Multicasts a join with the current sets. This node also receives its own join, which counts as its agreement. */
-  sendJoin(sets: GatherSets, ringSeq: number, notes: JoinNotes): void {
+  sendJoin(sets: JoinSets, ringSeq: number, notes: JoinNotes): void {
     this.#multicastJoin([...sets.proc], [...sets.failed], ringSeq, false, notes)
   }
 
   /** Multicasts a leave message: a join that omits this node from the members and lists it last among the failed. */
-  sendLeave(sets: GatherSets, ringSeq: number): void {
+  sendLeave(sets: JoinSets, ringSeq: number): void {
     const others = (processors: Iterable<Processor>) => [...processors].filter(processor => processor !== this.#self)
     this.#multicastJoin(others(sets.proc), [...others(sets.failed), this.#self], ringSeq, true)
   }

@@ -2,9 +2,10 @@
 // counters under the C engine's names (spec: totem 4.2, 4.16).
 
 import type { Evidence, HeaderReject } from '../../base/wire/generation.js'
-import type { ForwardingVerdict } from './ordering/forwarding-control.js'
 import type { DoubtCause } from './self-doubt.js'
 import type { RingIdentity } from './types.js'
+
+export type ForwardingVerdict = 'faster' | 'notFaster' | 'loss'
 
 /** The reasons for entering GATHER. Numbers and texts up to 15 match the C engine's log; higher ones are additions. */
 export const GATHER_REASONS = {

@@ -85,3 +85,8 @@ export const DEFAULT_TOTEM_PARAMETERS: TotemParameters = {
   delaysReadmission: false,
   netMtu: 1500,
 }
+
+/** The interval of probes that all nodes send. In large rings it grows, so that a node gets 2000 a second at most. */
+export function reportIntervalMs(nodes: number): number {
+  return Math.max(20, nodes / 2)
+}

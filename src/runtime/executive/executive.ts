@@ -1,6 +1,6 @@
 // The executive: runs one node on the real event loop, with its host resources and its clients. In: its setup, messages
 // from the main thread. Out: ring traffic, and reports to the main thread of new rings, explanations and its exit. It
-// blocks only on the loop's descriptors. The ways it can exit are in docs/internals/architecture.md.
+// blocks only on the loop's descriptors. The ways it can exit are in docs/internals/runtime.md.
 
 import { optimiseSooner } from '../../base/sys/jit.js'
 import { Epoll } from '../../base/sys/layout.js'

@@ -1,6 +1,6 @@
 // The interface between the daemon's main thread and its executive (the worker thread that runs the ring): the
 // executive's reports and the commands that it accepts. The embedded library uses the same executive. Its lifecycle is
-// described in docs/internals/architecture.md.
+// described in docs/internals/runtime.md.
 
 import type { ConfigurationRead, MapEntry } from '../../engine/services/cfg/types.js'
 import type { LogFilterState } from '../log/filter.js'

@@ -1,5 +1,5 @@
 // The executive's worker thread: runs the executive with the given setup, and reports how it exited. In: workerData.
-// Out: messages to the main thread. The ways it can exit are in docs/internals/architecture.md.
+// Out: messages to the main thread. The ways it can exit are in docs/internals/runtime.md.
 
 import { parentPort, workerData } from 'node:worker_threads'
 import { setNice, setRoundRobin, setThreadName } from '../../base/sys/thread.js'

@@ -2,7 +2,7 @@
 
 import { createMcastHeader, createOrfToken, MessageType } from '../../../src/base/wire/generation.js'
 import { createGeneration3 } from '../../../src/base/wire/generation3.js'
-import type { ForwardingVerdict } from '../../../src/engine/totem/ordering/forwarding-control.js'
+import type { ForwardingVerdict } from '../../../src/engine/totem/events.js'
 import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../../../src/engine/totem/parameters.js'
 import type { Member } from './ring-network.js'
 import { FAST_PORT, type Port, SlowPorts } from './slow-ports.js'

@@ -6,6 +6,7 @@
 import { Feature, Probe, type Processor } from '../../../base/wire/generation.js'
 import type { RingEnvironment } from '../environment.js'
 import type { Membership } from '../membership/membership.js'
+import { reportIntervalMs } from '../parameters.js'
 import type { GapVerdict } from './message-gaps.js'
 import {
   accuses,
@@ -39,11 +40,6 @@ const GAP_REPORTS_MAX = 4
 const BALANCE_KEPT_MS = 5000
 /** A cut must be reported this many times in a row. When an outage ends, the last reports look like a cut. */
 const CUT_REPORTS = 3
-
-/** The interval of probes that all nodes send. In large rings it grows, so that a node gets 2000 a second at most. */
-export function reportIntervalMs(nodes: number): number {
-  return Math.max(20, nodes / 2)
-}
 
 interface Stall {
   /** When each peer became a member or candidate in this stall. */

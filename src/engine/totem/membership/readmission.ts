@@ -16,7 +16,7 @@ import {
 } from '../../../base/wire/generation.js'
 import type { RingEnvironment } from '../environment.js'
 import type { FailureCause } from '../events.js'
-import { reportIntervalMs } from '../failure-detection/slow-nodes.js'
+import { reportIntervalMs } from '../parameters.js'
 import type { Membership } from './membership.js'
 import { Probation } from './probation.js'
 

@@ -5,11 +5,11 @@
 //   direct --> trial --> forwarding <--> recheck
 //      ^---------+-----------+--------------+
 
+import type { ForwardingVerdict } from '../events.js'
 import type { TotemParameters } from '../parameters.js'
 import { partCount } from './frame-parts.js'
 
 export type ForwardingPhase = 'direct' | 'trial' | 'forwarding' | 'recheck'
-export type ForwardingVerdict = 'faster' | 'notFaster' | 'loss'
 
 export interface Rotation {
   ms: number

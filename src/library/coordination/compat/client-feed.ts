@@ -4,13 +4,13 @@
 
 import type { Socket } from 'node:net'
 import { ResultUnknownError } from '../../core/errors.js'
-import type { Timer } from '../../core/timers.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import type { Timer, Timers } from '../../core/timers.js'
 import { isBaseLevel, V0_1_LEVEL } from '../../replication/consensus/features.js'
 import { LeaseLength } from '../common/lease.js'
 import { encodeFrame, type ServerFrame } from '../common/server-frames.js'
 import type { StateIdentity } from '../common/service-backend.js'
 import type { StateFollower } from '../replica/served-clients.js'
-import type { AnyServiceReplica } from '../service/service-replica.js'
 import type { LegacyView } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 
@@ -21,9 +21,23 @@ const UNREAD_BYTES_MAX = 64 << 20
  */
 const REMINDER_MS = 1000
 
+/** What a feed reads from the server's replica. */
+interface FeedSource {
+  readonly cluster: ClusterHandle
+  readonly timers: Timers
+  readonly machine: { readonly legacy?: LegacyView; snapshot(): Uint8Array }
+  readonly level: number
+  readonly identity: StateIdentity | undefined
+  readonly stateTime: number
+  readonly isActive: boolean
+  readonly keepsOwnership: boolean
+  readonly blockingReason: string | undefined
+  now(): number | undefined
+}
+
 export interface ClientFeedOptions {
   readonly socket: Socket
-  readonly replica: AnyServiceReplica
+  readonly replica: FeedSource
   /** The client's identity as an owner in the replicated state. */
   readonly self: Owner
   /** The highest feature level that the client supports for this service. */
