@@ -5,7 +5,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { interopObstacle } from '../test/support/testbed/testbed.js'
+import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import { byName, methodLine, parsed, refuse, usingOption, wholeNumber } from './command-line.js'
 import { DISTURBANCES } from './comparison/disturbances.js'
 import { comparisonTable, objections, type Row, rowText } from './comparison/table.js'
@@ -78,8 +78,8 @@ if (options.help) {
 const disturbances = byName('only', options.only, DISTURBANCES)
 const jobs = wholeNumber('jobs', options.jobs, 1)
 const rounds = wholeNumber('rounds', options.rounds, 1)
-const obstacle = interopObstacle()
-if (obstacle) refuse(obstacle)
+const blocker = interopSkipReason()
+if (blocker) refuse(blocker)
 usingOption('logs', options.logs, folder => mkdirSync(folder, { recursive: true }))
 await expectQuiet(options.write)
 

@@ -32,7 +32,7 @@ export interface Contestant {
 }
 
 /** Returns the reason why a system cannot be measured, or undefined if it can. */
-function obstacleOf({ system, start }: Contestant): string | undefined {
+function blockerOf({ system, start }: Contestant): string | undefined {
   if (start === undefined || system === 'ours' || system === 'shared') return undefined
   if (clients === '') return 'COROSYNC_BENCH_CLIENTS is not set'
   const missing = missingServer(system)
@@ -216,11 +216,11 @@ export async function contest(
   if (needsDisk && statfsSync(options.directory).type === TMPFS_MAGIC) {
     refuse(`--directory: ${options.directory} is in memory, where a sync costs nothing`)
   }
-  const obstacles = new Map(contestants.map(contestant => [contestant, obstacleOf(contestant)]))
-  const present = contestants.filter(contestant => obstacles.get(contestant) === undefined)
+  const blockers = new Map(contestants.map(contestant => [contestant, blockerOf(contestant)]))
+  const present = contestants.filter(contestant => blockers.get(contestant) === undefined)
   const missing = contestants.flatMap(({ name }, i) => {
-    const obstacle = obstacles.get(contestants[i]!)
-    return obstacle === undefined ? [] : `${name}: ${obstacle}`
+    const blocker = blockers.get(contestants[i]!)
+    return blocker === undefined ? [] : `${name}: ${blocker}`
   })
   if (options.write && missing.length > 0) throw new Error(missing.join('; '))
   for (const line of missing) console.error(`left out: ${line}`)

@@ -5,7 +5,7 @@
 
 import { atRest, holdings, letGo, runCrowd } from '../test/support/testbed/crowd.js'
 import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
-import { interopObstacle } from '../test/support/testbed/testbed.js'
+import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import { readOptions } from './options.js'
 
 const SAMPLE_MS = 20_000
@@ -26,9 +26,9 @@ if (!(rounds >= 1) || !(seconds >= rounds) || !(kills >= 0)) {
   console.error('there is at least one round, of at least one second')
   process.exit(2)
 }
-const obstacle = interopObstacle()
-if (obstacle) {
-  console.error(obstacle)
+const blocker = interopSkipReason()
+if (blocker) {
+  console.error(blocker)
   process.exit(2)
 }
 

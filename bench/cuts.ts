@@ -19,7 +19,7 @@ import {
   patternName,
 } from '../test/support/testbed/cuts.js'
 import type { PeerKind } from '../test/support/testbed/peers.js'
-import { interopObstacle } from '../test/support/testbed/testbed.js'
+import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import { readOptions } from './options.js'
 import { machine, record } from './record.js'
 
@@ -47,9 +47,9 @@ if (!(cutMs >= 2 * QUIET_MS) || !(healMs > 0) || !(parallel >= 1)) {
   console.error(`--seconds is at least ${(2 * QUIET_MS) / 1000}, --heal and --parallel are positive`)
   process.exit(2)
 }
-const obstacle = interopObstacle()
-if (obstacle) {
-  console.error(obstacle)
+const blocker = interopSkipReason()
+if (blocker) {
+  console.error(blocker)
   process.exit(2)
 }
 

@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs'
 import { loadavg } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { ADDRESS, CLIENT, RedisSite } from '../test/support/failover/redis-site.js'
-import { interopObstacle, pause, until } from '../test/support/testbed/testbed.js'
+import { interopSkipReason, pause, until } from '../test/support/testbed/testbed.js'
 import type { ServerSeen } from './failover/client.js'
 import { type StartManager, startOurs, startPacemaker } from './failover/managers.js'
 import { benchCommand, readOptions } from './options.js'
@@ -102,18 +102,18 @@ function row(samples: readonly Sample[], title: string, fault: Fault, key: 'reco
   return [title, cell(ours), cell(theirs), (median(ours) / median(theirs)).toFixed(2)]
 }
 
-function obstacleTo(rounds: number): string | undefined {
+function blockerTo(rounds: number): string | undefined {
   if (!Number.isInteger(rounds) || rounds < 1) return '--rounds must be a positive integer'
   const missing = NEEDED.filter(path => !existsSync(path))
   if (missing.length > 0) return `not installed: ${missing.join(', ')} (scripts/install-interop.sh installs them)`
-  return interopObstacle()
+  return interopSkipReason()
 }
 
 const options = readOptions({ rounds: { type: 'string', default: '3' }, write: { type: 'boolean' } })
 const rounds = Number(options.rounds)
-const obstacle = obstacleTo(rounds)
-if (obstacle !== undefined) {
-  console.error(obstacle)
+const blocker = blockerTo(rounds)
+if (blocker !== undefined) {
+  console.error(blocker)
   process.exit(1)
 }
 

@@ -4,7 +4,7 @@
 
 import { fileURLToPath } from 'node:url'
 import { installCpgload } from '../test/support/testbed/peers.js'
-import { interopObstacle, pause, Testbed, until } from '../test/support/testbed/testbed.js'
+import { interopSkipReason, pause, Testbed, until } from '../test/support/testbed/testbed.js'
 import { besideGoal, MEMORY_GOAL } from './goals.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
@@ -19,9 +19,9 @@ const LOAD = ['flood', '-s', '1024', '-t', '5']
 
 const options = readOptions({ seconds: { type: 'string', default: '40' }, write: { type: 'boolean', default: false } })
 const seconds = Number(options.seconds)
-const obstacle = interopObstacle()
-if (obstacle) {
-  console.error(obstacle)
+const blocker = interopSkipReason()
+if (blocker) {
+  console.error(blocker)
   process.exit(2)
 }
 

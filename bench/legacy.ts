@@ -71,9 +71,9 @@ const transport = options.transport as LegacyRing['transport']
 const how = `three nodes over ${transport}, medians of ${plan.rounds} runs of ${plan.seconds} s after one to warm up, engines in turns`
 const missing: string[] = []
 for (const version of options.versions.split(',') as LegacyVersion[]) {
-  const obstacle = legacySkip(version)
-  if (obstacle) {
-    missing.push(`no ring of ${version}: ${obstacle}`)
+  const blocker = legacySkip(version)
+  if (blocker) {
+    missing.push(`no ring of ${version}: ${blocker}`)
     continue
   }
   const rows: PathRow<Engine>[] = []

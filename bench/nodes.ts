@@ -5,7 +5,7 @@
 
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
-import { interopObstacle, pause } from '../test/support/testbed/testbed.js'
+import { interopSkipReason, pause } from '../test/support/testbed/testbed.js'
 import { choices, firstLine, itemsOf, methodLine, parsed, refuse, wholeNumber } from './command-line.js'
 import { markdownTable } from './page.js'
 import { expectQuiet } from './quiet.js'
@@ -214,8 +214,8 @@ const engines = choices<Engine>('rings', options.rings, ['c', 'ours'])
 const transports = choices('transport', options.transport, TRANSPORTS)
 const idleSeconds = wholeNumber('seconds', options.seconds, 1)
 const restarts = wholeNumber('restarts', options.restarts, 0)
-const obstacle = interopObstacle()
-if (obstacle) refuse(obstacle)
+const blocker = interopSkipReason()
+if (blocker) refuse(blocker)
 await expectQuiet(options.write)
 
 const runs: Run[] = []

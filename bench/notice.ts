@@ -4,7 +4,7 @@
 // --write records the table in docs/reference/measurements.md.
 
 import { parseArgs } from 'node:util'
-import { interopObstacle, pause } from '../test/support/testbed/testbed.js'
+import { interopSkipReason, pause } from '../test/support/testbed/testbed.js'
 import { choices, firstLine, itemsOf, methodLine, parsed, refuse, wholeNumber } from './command-line.js'
 import { markdownTable } from './page.js'
 import { expectQuiet } from './quiet.js'
@@ -168,8 +168,8 @@ const faults = choices('faults', options.faults, FAULTS)
 const transports = choices('transport', options.transport, TRANSPORTS)
 const rounds = wholeNumber('rounds', options.rounds, 1)
 const jobs = wholeNumber('jobs', options.jobs, 1)
-const obstacle = interopObstacle()
-if (obstacle) refuse(obstacle)
+const blocker = interopSkipReason()
+if (blocker) refuse(blocker)
 await expectQuiet(options.write)
 
 const rows: Row[] = transports.flatMap(transport =>

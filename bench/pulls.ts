@@ -6,7 +6,7 @@ import { mkdirSync } from 'node:fs'
 import { ReplicaCluster, type ReplicaHostKind } from '../test/support/replication/replica-process-cluster.js'
 import { raiseStorm } from '../test/support/replication/replica-process-faults.js'
 import { SHORT_TIMERS } from '../test/support/testbed/combination.js'
-import { interopObstacle } from '../test/support/testbed/testbed.js'
+import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import { readOptions } from './options.js'
 
 const options = readOptions({
@@ -20,9 +20,9 @@ const options = readOptions({
   records: { type: 'string' },
 })
 
-const obstacle = interopObstacle()
-if (obstacle) {
-  console.error(obstacle)
+const blocker = interopSkipReason()
+if (blocker) {
+  console.error(blocker)
   process.exit(2)
 }
 
@@ -37,9 +37,9 @@ say(
 const cluster = await ReplicaCluster.create(kinds, { transport, totem: SHORT_TIMERS }, { isOnDisk, records })
 try {
   await raiseStorm(cluster, { seed: Number(options.seed), count: Number(options.faults), say })
-  const judgement = await cluster.judge()
-  console.log(judgement)
-  if (judgement.violations.length > 0) process.exitCode = 1
+  const checkResult = await cluster.verify()
+  console.log(checkResult)
+  if (checkResult.violations.length > 0) process.exitCode = 1
 } finally {
   await cluster.testbed.down()
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { createLoopback } from '../test/support/daemon/loopback.js'
 import { type Crypto, cryptoLines, writeKey } from '../test/support/testbed/knet-ring.js'
 import { converged, createCluster, type Peer } from '../test/support/testbed/peers.js'
-import { interopObstacle } from '../test/support/testbed/testbed.js'
+import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import type { LoadedRing } from './load-table.js'
 
 const FORMATION_MS = 30_000
@@ -26,7 +26,7 @@ export interface BenchRing {
 }
 
 /** The reason why namespaces are unavailable and rings must use loopback, if any. */
-export const loopbackReason = interopObstacle()
+export const loopbackReason = interopSkipReason()
 
 interface RunningRing extends LoadedRing<BenchEngine> {
   down(): Promise<void>

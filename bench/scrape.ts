@@ -4,7 +4,7 @@
 // docs/reference/measurements.md.
 
 import { converged, createCluster } from '../test/support/testbed/peers.js'
-import { interopObstacle, until } from '../test/support/testbed/testbed.js'
+import { interopSkipReason, until } from '../test/support/testbed/testbed.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'
@@ -39,8 +39,8 @@ const OTHER = `
 fetch('http://127.0.0.1:${PORT}/metrics').then(answer => answer.text()).then(text =>
   require('node:http').createServer((_, response) => response.end(text)).listen(${OTHER_PORT}, '127.0.0.1', () => console.log('.')))`
 
-const obstacle = interopObstacle()
-if (obstacle) throw new Error(obstacle)
+const blocker = interopSkipReason()
+if (blocker) throw new Error(blocker)
 
 const { testbed, peers } = await createCluster(['daemon', 'daemon'], { record: false })
 try {

@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process'
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { interopObstacle } from '../test/support/testbed/testbed.js'
+import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import { byName, choices, itemsOf, methodLine, parsed, refuse, usingOption, wholeNumber } from './command-line.js'
 import { missingServer } from './commit-servers.js'
 import { expectQuiet } from './quiet.js'
@@ -100,8 +100,8 @@ const trials = planPasses(systems, faults, sizes, victims)
   .filter(trial => !stored.has(trialName(idOf(trial))))
 if (minutes > 0 && trials.length > 0) {
   const missing = trials.some(({ system }) => system.isEtcd) && missingServer('etcd')
-  const obstacle = missing ? `${missing} is not in PATH; --systems selects the others` : interopObstacle()
-  if (obstacle) refuse(obstacle)
+  const blocker = missing ? `${missing} is not in PATH; --systems selects the others` : interopSkipReason()
+  if (blocker) refuse(blocker)
   await expectQuiet(options.write)
   console.error(`${trials.length} trials to run`)
   await runTrials(trials, { jobs, deadlineMs: clockMs() + minutes * 60_000, report })

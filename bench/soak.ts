@@ -5,7 +5,7 @@
 
 import { fileURLToPath } from 'node:url'
 import { OurPeer } from '../test/support/testbed/peers.js'
-import { interopObstacle, pause, Testbed, until } from '../test/support/testbed/testbed.js'
+import { interopSkipReason, pause, Testbed, until } from '../test/support/testbed/testbed.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { median, residentMegabytes } from './readings.js'
@@ -20,9 +20,9 @@ const PER_SECOND = 3000
 
 const options = readOptions({ minutes: { type: 'string', default: '10' }, write: { type: 'boolean', default: false } })
 const minutes = Number(options.minutes)
-const obstacle = interopObstacle()
-if (obstacle) {
-  console.error(obstacle)
+const blocker = interopSkipReason()
+if (blocker) {
+  console.error(blocker)
   process.exit(2)
 }
 
@@ -40,7 +40,7 @@ try {
   /**
    * The samples that are checked for growth. For the sender, they exclude the unused part of its main thread's heap.
    */
-  const judged: number[][] = []
+  const checked: number[][] = []
   const seconds = minutes * 60
   let loading = true
   const load = sender.flood({ group: 'soak', bytes: MESSAGE_BYTES, seconds, perSecond: PER_SECOND }).finally(() => {
@@ -51,7 +51,7 @@ try {
     const sample = pids.map(residentMegabytes)
     const { heapUsed, heapTotal, external, arrayBuffers } = await sender.memory()
     // V8 takes minutes to grow its young generation to full size, a one-time step of 17 MB that is reserved but unused.
-    judged.push(sample.map((mb, i) => (i === 0 ? mb - (heapTotal - heapUsed) / 1e6 : mb)))
+    checked.push(sample.map((mb, i) => (i === 0 ? mb - (heapTotal - heapUsed) / 1e6 : mb)))
     samples.push(sample)
     const inside = [heapUsed, heapTotal, external, arrayBuffers].map(bytes => (bytes / 1e6).toFixed(1)).join(', ')
     console.log(
@@ -61,8 +61,8 @@ try {
   }
   const { sent, errors } = await load
   const perMinute = 60_000 / SAMPLE_MS
-  const early = pids.map((_, i) => median(judged.slice(perMinute, 2 * perMinute).map(sample => sample[i]!)))
-  const late = pids.map((_, i) => median(judged.slice(-perMinute).map(sample => sample[i]!)))
+  const early = pids.map((_, i) => median(checked.slice(perMinute, 2 * perMinute).map(sample => sample[i]!)))
+  const late = pids.map((_, i) => median(checked.slice(-perMinute).map(sample => sample[i]!)))
   console.log(`${minutes} minutes, ${sent} messages of ${MESSAGE_BYTES} B, ${errors} errors`)
   const rows: string[][] = []
   for (const [i, name] of ['sender with the library', 'daemon on node 2', 'daemon on node 3'].entries()) {

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { startNode } from '../src/index.js'
 import { compileClient } from '../test/support/testbed/clients.js'
 import { SERVICE_TIMERS } from '../test/support/testbed/service-cluster.js'
-import { type Host, type HostProcess, interopObstacle, Testbed, until } from '../test/support/testbed/testbed.js'
+import { type Host, type HostProcess, interopSkipReason, Testbed, until } from '../test/support/testbed/testbed.js'
 import { besideGoal } from './goals.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
@@ -95,8 +95,8 @@ if (options.node !== undefined) {
   await embedded(options.node)
   process.exit()
 }
-const obstacle = interopObstacle()
-if (obstacle) throw new Error(obstacle)
+const blocker = interopSkipReason()
+if (blocker) throw new Error(blocker)
 const probe = compileClient('formed', ['quorum', 'cpg'])
 
 const kinds = Object.keys(COMMANDS) as Kind[]

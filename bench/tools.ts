@@ -3,7 +3,7 @@
 
 import { fileURLToPath } from 'node:url'
 import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
-import { interopObstacle } from '../test/support/testbed/testbed.js'
+import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import { besideGoal, TOOL_GOAL } from './goals.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
@@ -31,8 +31,8 @@ const ms = performance.now() - began
 if (status !== 0) throw new Error('exit ' + status + ' ' + stderr)
 console.log(ms)`
 
-const obstacle = interopObstacle()
-if (obstacle) throw new Error(obstacle)
+const blocker = interopSkipReason()
+if (blocker) throw new Error(blocker)
 
 const cluster = await ServiceCluster.form(['ours'])
 try {

@@ -2,7 +2,7 @@
 // Needs root. --write records the selected rows in docs/reference/measurements.md, keeps the others, and redraws the
 // chart. If a ring fails, the others are still measured, and the exit status is 1.
 
-import { interopObstacle } from '../test/support/testbed/testbed.js'
+import { interopSkipReason } from '../test/support/testbed/testbed.js'
 import { choices, firstLine, refuse, wholeNumber } from './command-line.js'
 import { readOptions } from './options.js'
 import { expectQuiet } from './quiet.js'
@@ -43,8 +43,8 @@ const selected = ROWS.filter(
 if (selected.length === 0) refuse('no row has this combination of --rows, --nodes and --transport')
 if (options.write && seconds !== SECONDS && !isTrial)
   refuse('--write cannot be used with --seconds, because all recorded rows share one method')
-const obstacle = interopObstacle()
-if (obstacle) refuse(obstacle)
+const blocker = interopSkipReason()
+if (blocker) refuse(blocker)
 await expectQuiet(options.write)
 
 const results = new Map<WireRow, Result>()

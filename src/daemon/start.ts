@@ -101,16 +101,16 @@ export async function start({
     scheduling: scheduling(loaded.configuration, options),
   })
   const recordFile = options.recordFile === undefined ? undefined : resolve(directory, options.recordFile)
-  const obstacle = findObstacle(configuration, options, recordFile)
+  const blocker = findBlocker(configuration, options, recordFile)
 
   // With a start in the background, this process logs to the terminal only: the background process logs the same lines
   // to syslog and files.
-  const leavesTerminal = !options.foreground && obstacle === undefined
+  const leavesTerminal = !options.foreground && blocker === undefined
   logger.configure(leavesTerminal ? terminalOnly(logging) : logging)
   announce(configuration, logger)
-  if (obstacle !== undefined) {
-    for (const line of obstacle.lines) logger.log('error', 'MAIN', line)
-    exitWithStatus(obstacle.exitCode, logger)
+  if (blocker !== undefined) {
+    for (const line of blocker.lines) logger.log('error', 'MAIN', line)
+    exitWithStatus(blocker.exitCode, logger)
   }
   if (isJitless() && !isBusGuardAllowed()) logger.log('warning', 'MAIN', NO_BUS_GUARD)
   if (leavesTerminal) return goOnInBackground(foregroundArguments, directory, logger)
@@ -231,17 +231,17 @@ function scheduling(configuration: Configuration, options: DaemonOptions): Sched
   }
 }
 
-interface Obstacle {
+interface Blocker {
   readonly exitCode: number
   readonly lines: readonly string[]
 }
 
 /** Returns the reason why the daemon cannot start despite a valid file, if any. */
-function findObstacle(
+function findBlocker(
   configuration: Configuration,
   options: DaemonOptions,
   recordFile: string | undefined,
-): Obstacle | undefined {
+): Blocker | undefined {
   const { refusals, stateDir } = configuration
   const [first] = refusals
   if (first !== undefined) return { exitCode: first.exitCode, lines: refusals.flatMap(problemLines) }

@@ -434,15 +434,15 @@ const RELOAD_SPREAD_MS = 0.5
 const LAST_WORDS_MS = 500
 const LAST_WORDS_POLL_MS = 2
 
-function leaveOnceDrained(target: FaultTarget, now: number, patience: number, forMs: number, host: SimHost): void {
-  if (host.drained || now >= patience) {
+function leaveOnceDrained(target: FaultTarget, now: number, deadline: number, forMs: number, host: SimHost): void {
+  if (host.drained || now >= deadline) {
     host.leave(now)
     startAgain(target, now + forMs, host)
     return
   }
   const { incarnation } = host
   target.queue.pushAction(now + LAST_WORDS_POLL_MS, at => {
-    if (host.state !== 'down' && host.incarnation === incarnation) leaveOnceDrained(target, at, patience, forMs, host)
+    if (host.state !== 'down' && host.incarnation === incarnation) leaveOnceDrained(target, at, deadline, forMs, host)
   })
 }
 

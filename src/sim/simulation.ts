@@ -231,7 +231,7 @@ export class Simulation implements FaultTarget, HostEvents {
       settleMs: Math.max(0, this.#lastInstallMs - this.scenario.faultEndMs),
       settleChanges: Math.max(0, ...this.#changes),
       settled: !this.#unsettled && this.checker.model.excused.length === 0,
-      undecided: this.replicas.judge.undecided,
+      undecided: this.replicas.checker.undecided,
       framesForwarded: this.#framesForwarded,
       faultsWhileForwarding: this.#faultsWhileForwarding,
     }

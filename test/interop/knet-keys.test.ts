@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { oneDirection } from '../support/testbed/combination.js'
-import { judgeTraces } from '../support/testbed/faults.js'
+import { checkTraces } from '../support/testbed/faults.js'
 import { cryptoLines, quickLinks, type Sealing, writeKey } from '../support/testbed/knet-ring.js'
 import { converged, createCluster, type Peer } from '../support/testbed/peers.js'
 import { type Host, interopSkip, pause, type Testbed, until } from '../support/testbed/testbed.js'
@@ -71,7 +71,7 @@ describe('keys of a ring of c, daemon, c, daemon that carries messages', { skip:
       await change('none', 0, 2)
       await change('aes128/sha1', 10 + round, 3)
     }
-    await judgeTraces(peers, 500, line => t.diagnostic(line))
+    await checkTraces(peers, 500, line => t.diagnostic(line))
     assert.deepEqual(ringsLogged(peers), before)
   })
 
@@ -94,7 +94,7 @@ describe('keys of a ring of c, daemon, c, daemon that carries messages', { skip:
     for (const [node, crypto] of (['aes128/sha256', 'aes256/sha256', 'aes128/sha256'] as const).entries()) {
       await change(crypto, 20, node + 1)
     }
-    await judgeTraces(peers, 150, line => t.diagnostic(line))
+    await checkTraces(peers, 150, line => t.diagnostic(line))
     assert.deepEqual(ringsLogged(peers), before)
   })
 

@@ -14,7 +14,7 @@ const KILLS = 2
 const RING = { transport: 'udpu', totem: SHORT_TIMERS } as const
 
 async function isClean(cluster: ReplicaCluster, say: (line: string) => void): Promise<void> {
-  const { violations, undecided, ...counts } = await cluster.judge()
+  const { violations, undecided, ...counts } = await cluster.verify()
   say(JSON.stringify(counts))
   assert.deepEqual(violations, [])
   assert.equal(undecided, 0)

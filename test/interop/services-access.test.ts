@@ -12,7 +12,7 @@ import { Child } from '../support/processes/child.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
 const SERVICES = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
-const [STRANGER, ADMINISTRATOR, SOCKET_GROUP] = [61_001, 61_002, 61_003]
+const [OUTSIDER, ADMINISTRATOR, SOCKET_GROUP] = [61_001, 61_002, 61_003]
 
 it('admits the group of the socket, and only uidgid to the manager', { skip: interopSkip() }, async t => {
   const prefix = `corosync-services-access-${process.pid}-`
@@ -43,12 +43,12 @@ it('admits the group of the socket, and only uidgid to the manager', { skip: int
     if (reply === undefined) return 'no connection'
     return reply.kind === 'failed' ? reply.error.message : 'admitted'
   }
-  assert.equal(await open('locks', STRANGER, STRANGER), 'no connection')
-  assert.equal(await open('locks', STRANGER), 'admitted')
-  assert.match(await open('amf', STRANGER), /denied access to the availability manager: user 61001 with group 61003/)
+  assert.equal(await open('locks', OUTSIDER, OUTSIDER), 'no connection')
+  assert.equal(await open('locks', OUTSIDER), 'admitted')
+  assert.match(await open('amf', OUTSIDER), /denied access to the availability manager: user 61001 with group 61003/)
   assert.equal(await open('amf', 0), 'admitted')
   assert.equal(await open('amf', ADMINISTRATOR), 'admitted')
   await cluster.cmap.set(`uidgid.gid.${SOCKET_GROUP}`, { type: 'u8', value: 1 })
-  assert.equal(await open('amf', STRANGER), 'admitted')
+  assert.equal(await open('amf', OUTSIDER), 'admitted')
   assert.match(server.stderr, /Denied access to the availability manager: user 61001 /)
 })

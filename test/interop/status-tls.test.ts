@@ -20,7 +20,7 @@ function site(t: TestContext) {
   const ca = createCertificate(directory, 'ca')
   const own = createCertificate(directory, 'server', ca)
   const client = createCertificate(directory, 'client', ca)
-  const stranger = createCertificate(directory, 'stranger')
+  const outsider = createCertificate(directory, 'stranger')
   const clientCaFile = join(directory, 'clients.crt')
   copyFileSync(ca.certFile, clientCaFile)
   const serve = async (listen: Partial<StatusListen>) => {
@@ -36,12 +36,12 @@ function site(t: TestContext) {
       })
     return { server, lines, ask }
   }
-  return { directory, client, stranger, serve, tls: { certFile: own.certFile, keyFile: own.keyFile, clientCaFile } }
+  return { directory, client, outsider, serve, tls: { certFile: own.certFile, keyFile: own.keyFile, clientCaFile } }
 }
 
 describe('the status server with client certificates', { skip: interopSkip() }, () => {
   it('serves clients of its authority, and only probes to others', async t => {
-    const { client, stranger, serve, tls } = site(t)
+    const { client, outsider, serve, tls } = site(t)
     const { ask, lines } = await serve({ tls })
     assert.match(lines.join(), /on https:\/\/127/)
     // These agents resume TLS sessions from the second request on.
@@ -49,7 +49,7 @@ describe('the status server with client certificates', { skip: interopSkip() }, 
     for (const path of ['/metrics', '/status.json', '/']) {
       assert.match(await ask(path, { agent: known }), /^200/, path)
       assert.equal(await ask(path, { agent: anonymous }), '403 A valid client certificate is required.\n', path)
-      assert.match(await ask(path, stranger), /^403/, path)
+      assert.match(await ask(path, outsider), /^403/, path)
     }
     assert.equal(await ask('/readyz'), '200 ok\n')
   })
@@ -66,17 +66,17 @@ describe('the status server with client certificates', { skip: interopSkip() }, 
   })
 
   it('follows a change of the authority, also for open connections and resumed sessions', async t => {
-    const { client, stranger, serve, tls } = site(t)
+    const { client, outsider, serve, tls } = site(t)
     const { ask, server } = await serve({ tls })
     const agent = new Agent(client)
     assert.match(await ask('/metrics', { agent }), /^200/)
     const open = new Agent({ ...client, keepAlive: true })
     assert.match(await ask('/metrics', { agent: open }), /^200/)
-    copyFileSync(stranger.certFile, tls.clientCaFile)
+    copyFileSync(outsider.certFile, tls.clientCaFile)
     await server.reloadCredentials()
     assert.match(await ask('/metrics', { agent: open }).catch(error => error.code), /^403|ECONNRESET|EPIPE/)
     assert.match(await ask('/metrics', { agent }), /^403/)
-    assert.match(await ask('/metrics', stranger), /^200/)
+    assert.match(await ask('/metrics', outsider), /^200/)
   })
 
   it('does not listen with invalid files, and names the file', async t => {

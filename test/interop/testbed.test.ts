@@ -7,7 +7,7 @@ import { isStopped } from '../support/processes/stopped.js'
 import { HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
 const MODULE = new URL('../support/testbed/testbed.js', import.meta.url).href
-const PATIENCE_MS = 30_000
+const TIMEOUT_MS = 30_000
 /** Prints the process id of the wrapper of a program that freezes itself. */
 const USER = `
   import { Testbed } from '${MODULE}'
@@ -28,14 +28,14 @@ describe('a testbed whose user is killed', { skip: interopSkip() }, () => {
     t.after(() => user.signal('SIGKILL'))
     const wrapper = await until(
       'the wrapper',
-      PATIENCE_MS,
+      TIMEOUT_MS,
       () => Number(user.stdout) || undefined,
       () => user.stderr,
     )
     t.after(() => void (hasEnded(wrapper) || process.kill(wrapper, 'SIGKILL')))
-    await until('the program to freeze', PATIENCE_MS, () => isStopped(wrapper) || undefined)
+    await until('the program to freeze', TIMEOUT_MS, () => isStopped(wrapper) || undefined)
 
     user.signal('SIGKILL')
-    assert.ok(await until('the wrapper to end', PATIENCE_MS, () => hasEnded(wrapper) || undefined))
+    assert.ok(await until('the wrapper to end', TIMEOUT_MS, () => hasEnded(wrapper) || undefined))
   })
 })

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { countHistory, createReplicaCounts, HISTORY_KINDS } from '../../src/sim/replicas/campaign.js'
-import { REPLICA_SIGHTS } from '../../src/sim/replicas/judge.js'
+import { REPLICA_SIGHTS } from '../../src/sim/replicas/checker.js'
 
 const HISTORIES = 150
 

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { createGeneration3 } from '../../src/base/wire/generation3.js'
 import { FAULT_NAMES } from '../../src/sim/faults.js'
-import { judge, report, violationsOf } from '../../src/sim/recordings/check.js'
+import { report, verify, violationsOf } from '../../src/sim/recordings/check.js'
 import { generateScenario, type ScenarioOptions } from '../../src/sim/scenario.js'
 import type { SimNode, SimNodeFactory } from '../../src/sim/sim-node.js'
 import { livesOf, type Recording, recordRun } from '../support/sim/recorded-run.js'
@@ -15,12 +15,12 @@ const PARTIAL_SEEDS = 6
 /** A recording does not show that a ring id file was lost, so the consequences would look like a violation. */
 const RECORDABLE = FAULT_NAMES.filter(name => name !== 'disk')
 
-function judgeRun(traces: readonly Recording[]) {
-  return judge(traces.flatMap(({ lines }, i) => livesOf(`life ${i}`, `${lines.join('\n')}\n`)))
+function checkRun(traces: readonly Recording[]) {
+  return verify(traces.flatMap(({ lines }, i) => livesOf(`life ${i}`, `${lines.join('\n')}\n`)))
 }
 
 function passes(seed: number, traces: readonly Recording[]): void {
-  const verdicts = judgeRun(traces)
+  const verdicts = checkRun(traces)
   assert.equal(violationsOf(verdicts).length, 0, `seed ${seed}: ${report(verdicts).join('\n')}`)
 }
 
@@ -74,7 +74,7 @@ function found(options: ScenarioOptions, breakage: (real: SimNodeFactory) => Sim
       breakage,
     )
     if (result.violations.length === 0) continue
-    const shown = violationsOf(judgeRun(traces)).map(({ property }) => property)
+    const shown = violationsOf(checkRun(traces)).map(({ property }) => property)
     return [result.violations.map(({ property }) => property), shown]
   }
   return [[], []]

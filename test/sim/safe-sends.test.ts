@@ -66,7 +66,7 @@ class Watch {
           listener.deliver(origin, pid, ...message)
         },
         sendsAnswered: (messages, unknown) => {
-          for (const sent of returned.splice(0, messages)) this.#judge(nodeId, sent, unknown)
+          for (const sent of returned.splice(0, messages)) this.#verify(nodeId, sent, unknown)
         },
       })
       const { join, mcast } = connection
@@ -79,7 +79,7 @@ class Watch {
     }
   }
 
-  #judge(sender: number, { packet, ring }: Returned, unknown: readonly number[]): void {
+  #verify(sender: number, { packet, ring }: Returned, unknown: readonly number[]): void {
     if (unknown.length > 0) this.unknown++
     else this.everywhere++
     const delivered = this.#delivered.get(packet)!

@@ -17,7 +17,7 @@ const COMMAND = fileURLToPath(new URL('../../../bin/corosync-sim', import.meta.u
 /** Six nodes, ten faults, among them an end and a new start, which the defect needs. */
 const BROKEN_SEED = 5
 /** Twelve faults, the last of them not over when all faults end. */
-const IMPATIENT_SEED = 11
+const UNSETTLED_SEED = 11
 const folder = mkdtempSync(join(tmpdir(), 'corosync-shrink-'))
 after(() => rmSync(folder, { recursive: true, force: true }))
 
@@ -61,8 +61,8 @@ function command(...args: string[]) {
 }
 
 /** Fails, because no cluster settles so fast: nodes have to come back. */
-function impatient(): Scenario {
-  return { ...generateScenario(IMPATIENT_SEED, { nodes: 3, faults: ['crash', 'partition', 'loss'] }), settleMs: 1 }
+function unsettled(): Scenario {
+  return { ...generateScenario(UNSETTLED_SEED, { nodes: 3, faults: ['crash', 'partition', 'loss'] }), settleMs: 1 }
 }
 
 function file(name: string, content: unknown): string {
@@ -73,7 +73,7 @@ function file(name: string, content: unknown): string {
 
 describe('corosync-sim shrink', () => {
   it('writes a smaller scenario, which replay and shrink take again', () => {
-    const scenario = impatient()
+    const scenario = unsettled()
     const out = join(folder, 'small.json')
     const shrunk = command('shrink', '--scenario', file('large.json', scenario), '--out', out)
     assert.equal(shrunk.status, 1, shrunk.stderr)
@@ -103,14 +103,14 @@ describe('corosync-sim shrink', () => {
   })
 
   it('stops when its time is up', () => {
-    const { status, stderr } = command('shrink', '--scenario', file('slow.json', impatient()), '--minutes', '0.0001')
+    const { status, stderr } = command('shrink', '--scenario', file('slow.json', unsettled()), '--minutes', '0.0001')
     assert.equal(status, 1)
     assert.match(stderr, /out of time after \d+ tries/)
   })
 
   it('says what is wrong with the command line or the file, and exits 2', async () => {
-    const good = file('good.json', impatient())
-    const bad = file('bad.json', { ...impatient(), faults: [{ atMs: 3 }] })
+    const good = file('good.json', unsettled())
+    const bad = file('bad.json', { ...unsettled(), faults: [{ atMs: 3 }] })
     const cases: [args: string[], message: RegExp][] = [
       [['shrink'], /shrink needs one seed, or --scenario FILE/],
       [['shrink', '1', '2'], /shrink needs one seed/],

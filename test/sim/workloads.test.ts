@@ -52,15 +52,15 @@ function cutOff(slow: SlowPlan): number {
 }
 
 describe('slow programs', () => {
-  const patient = { takeMs: 1000, takeEvents: 5, ringBytes: 1024, maxQueuedBytes: 64 << 20 }
+  const roomy = { takeMs: 1000, takeEvents: 5, ringBytes: 1024, maxQueuedBytes: 64 << 20 }
 
-  it('lose nothing while there is room for what waits', () => assert.equal(cutOff(patient), 0))
+  it('lose nothing while there is room for what waits', () => assert.equal(cutOff(roomy), 0))
 
   it('are cut off beyond that, and the others go on', () => {
-    assert.ok(cutOff({ ...patient, maxQueuedBytes: 20_000 }) > 10)
+    assert.ok(cutOff({ ...roomy, maxQueuedBytes: 20_000 }) > 10)
   })
 
   it('hold up nobody even if they take nothing at all', () => {
-    assert.equal(cutOff({ ...patient, takeMs: 86_400_000 }), 0)
+    assert.equal(cutOff({ ...roomy, takeMs: 86_400_000 }), 0)
   })
 })

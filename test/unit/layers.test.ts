@@ -76,7 +76,9 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/services library/cluster library/startup sim daemon`,
 }
 
-/** The parts of a folder, bottom to top. A part imports only earlier ones. `.` stands for the other files at its top. */
+/**
+ * The parts of a folder, bottom to top. A part imports only earlier ones. `.` stands for the other files at its top.
+ */
 // biome-ignore format: a table
 const PARTS: Readonly<Record<string, string>> = {
   'engine/totem':         '. ordering membership failure-detection single-ring',

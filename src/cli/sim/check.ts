@@ -5,7 +5,7 @@ import { closeSync, openSync, readSync } from 'node:fs'
 import { StringDecoder } from 'node:string_decoder'
 import { FormatError } from '../../runtime/recorder/format.js'
 import { type Life, TraceReader } from '../../runtime/recorder/reader.js'
-import { judge, report, violationsOf } from '../../sim/recordings/check.js'
+import { report, verify, violationsOf } from '../../sim/recordings/check.js'
 import { TraceError } from '../../sim/recordings/verdict.js'
 
 const CHUNK_BYTES = 1 << 20
@@ -16,7 +16,7 @@ export function check(
   complain: (line: string) => void,
 ): number {
   try {
-    const verdicts = judge(paths.flatMap(readTrace))
+    const verdicts = verify(paths.flatMap(readTrace))
     for (const line of report(verdicts)) print(line)
     return violationsOf(verdicts).length === 0 ? 0 : 1
   } catch (error) {

@@ -48,8 +48,8 @@ export function rereadConfiguration(options: LoadOptions, start: Configuration):
     return invalid(validationText(problem), CRYPTO_KEY.test(problem.key ?? '') ? 'Crypto configuration' : undefined)
   }
   const { configuration } = result
-  const obstacle = obstacleTo(configuration, start)
-  if (obstacle !== undefined) return invalid(obstacle)
+  const blocker = blockerTo(configuration, start)
+  if (blocker !== undefined) return invalid(blocker)
   return { ok: true, file: entries(file), derived: derivedFrom(file, configuration.map), configuration }
 }
 
@@ -58,7 +58,7 @@ function invalid(problem: string, what = 'Configuration'): Reread {
 }
 
 /** Returns the reason why the running daemon cannot switch to this configuration, or undefined if it can. */
-function obstacleTo(configuration: Configuration, start: Configuration): string | undefined {
+function blockerTo(configuration: Configuration, start: Configuration): string | undefined {
   if (configuration.legacy !== start.legacy) {
     return start.legacy
       ? 'the file now has a nodelist, but had none when this node started: restart the daemon'

@@ -13,8 +13,8 @@ export function unknownKeyWarning(path: string): string | undefined {
   const dot = path.lastIndexOf('.')
   const name = path.slice(dot + 1)
   const meant = meantKey(path)
-  const homes = meant?.endsWith(`.${name}`) ? [] : rightSections(path.slice(0, Math.max(dot, 0)), name)
-  if (homes.length > 0) return `${path} is ignored: ${name} belongs in the ${homes.join(' or ')} section.`
+  const sections = meant?.endsWith(`.${name}`) ? [] : rightSections(path.slice(0, Math.max(dot, 0)), name)
+  if (sections.length > 0) return `${path} is ignored: ${name} belongs in the ${sections.join(' or ')} section.`
   // No other program uses this prefix, and a missed key may leave the status server without a credential.
   if (meant === undefined && path.startsWith('system.status_')) return `${path} is not a known key and is ignored.`
   if (meant === undefined) return undefined

@@ -7,13 +7,13 @@ import type { LogSink } from '../../base/log-types.js'
 export class DropLog {
   readonly generations: GenerationLog
   readonly #rejections: SenderLog
-  readonly #strangers: SenderLog
+  readonly #unknownSenders: SenderLog
   readonly #oddities: RateLimitedLog
 
   constructor(log: LogSink) {
     this.generations = new GenerationLog(log, '3')
     this.#rejections = new SenderLog(log, 'warning', 'KNET')
-    this.#strangers = new SenderLog(log, 'warning', 'KNET')
+    this.#unknownSenders = new SenderLog(log, 'warning', 'KNET')
     this.#oddities = new RateLimitedLog(log, 'debug', 'KNET')
   }
 
@@ -29,8 +29,8 @@ export class DropLog {
   }
 
   /** Logs a packet from a listed node that does not parse as knet, for example because it is encrypted. */
-  stranger(now: number, from: string): void {
-    const line = this.#strangers.of(now, from)
+  unknownSender(now: number, from: string): void {
+    const line = this.#unknownSenders.of(now, from)
     if (!line.ready(now)) return
     const why = `packets from ${from} are encrypted, but those of this node are not, or they use another protocol`
     const advice = 'Compare totem.secauth, totem.crypto_* and totem.transport on both nodes.'

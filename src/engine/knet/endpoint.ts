@@ -55,7 +55,7 @@ import {
 /** After this many packets, all peers are pinged with the latest sequence number to keep their windows in sync. */
 const NUMBERS_PER_PING = 8191
 /** A timer that fires this late means that the process was paused. Missing pongs are not counted for that period. */
-const STANDSTILL_MS = 50
+const STALL_MS = 50
 /** The ping interval for a peer that is reconnecting. The normal interval grows with the cluster: 5.6 s at 32 nodes. */
 const HURRY_MS = 100
 /** The interval between rounds of pings to one peer (link-selection.ts). It grows if more peers get them at once. */
@@ -334,7 +334,7 @@ export class KnetEndpoint implements KnetEndpointApi {
       this.#dropLog.generations.unreadable(now, buf, start, length, from)
       if (reject === 'short') this.#dropLog.odd(now, 'Packet is too short', from)
       else if (sealed || !this.#isPeer(from)) this.#dropLog.odd(now, 'Packet version does not match', from)
-      else this.#dropLog.stranger(now, from)
+      else this.#dropLog.unknownSender(now, from)
       return
     }
     const host = this.#hosts.get(sourceOf(buf, start))
@@ -640,7 +640,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     const late = now - this.#deadline
     for (const host of this.#hosts.values()) {
       for (const link of host.links) {
-        if (late > STANDSTILL_MS) link.heartbeat.forgive(now, late)
+        if (late > STALL_MS) link.heartbeat.forgive(now, late)
         this.#expireLink(now, host, link)
       }
       if (now >= host.selection.nextRound()) this.#pingRound(now, host)
@@ -658,7 +658,7 @@ export class KnetEndpoint implements KnetEndpointApi {
   #expireLink(now: number, host: KnetHost, link: KnetLink): void {
     const { heartbeat, discovery } = link
     heartbeat.expire(now)
-    link.judge(now)
+    link.evaluate(now)
     if (now >= heartbeat.deadline(now, host.isAlone(link) && !link.isOnProbation))
       this.#down(now, host, link, 'no-answer')
     const hurries = now >= link.hurryAt

@@ -16,8 +16,8 @@ const OUTAGE = 5
 /**
  * If a link is a peer's only usable one, its timeout is multiplied by this factor, which decreases by one each second.
  */
-const PATIENCE = 10
-const PATIENCE_STEP_MS = 1000
+const TIMEOUT_FACTOR = 10
+const FACTOR_STEP_MS = 1000
 /** Weight of a sample in the mean deviation (RFC 3550, section 6.4.1). */
 const JITTER_WEIGHT = 1 / 16
 
@@ -62,14 +62,14 @@ export class Heartbeat {
   #latencyMs = 0
   #samples = 0
   #lastLatency = 0
-  /** When the timeout multiplier (PATIENCE) started to decrease. */
-  #patientSince: number
+  /** When the timeout multiplier (TIMEOUT_FACTOR) started to decrease. */
+  #factorSince: number
 
   constructor(now: number, parameters: KnetLinkParameters, stats: KnetLinkStats) {
     this.#parameters = parameters
     this.#stats = stats
     this.#nextPing = now
-    this.#patientSince = now
+    this.#factorSince = now
   }
 
   setParameters(parameters: KnetLinkParameters, now: number): void {
@@ -140,8 +140,8 @@ export class Heartbeat {
   /** Returns the time at which the link goes down unless a pong arrives, or Infinity if the link is not up. */
   deadline(now: number, alone: boolean): number {
     if (!this.connected) return Number.POSITIVE_INFINITY
-    const patience = alone ? Math.max(1, PATIENCE - Math.floor((now - this.#patientSince) / PATIENCE_STEP_MS)) : 1
-    return this.#lastPong + this.#parameters.pingTimeoutMs * patience + 2 * this.#latencyMs
+    const factor = alone ? Math.max(1, TIMEOUT_FACTOR - Math.floor((now - this.#factorSince) / FACTOR_STEP_MS)) : 1
+    return this.#lastPong + this.#parameters.pingTimeoutMs * factor + 2 * this.#latencyMs
   }
 
   /** Extends the deadline by `ms` after this process was paused, so that the pause does not count as missing pongs. */
@@ -209,7 +209,7 @@ export class Heartbeat {
     this.connected = false
     this.#stats.loss = ALL_LOST
     this.#pongs = 0
-    this.#patientSince = now
+    this.#factorSince = now
   }
 
   /** Updates the loss statistics, and resets the pong count of a link that timed out while it was coming up. */

@@ -116,8 +116,8 @@ export class LinkSelection {
     if (quality.isLossy && now - quality.lostAt >= quality.holdMs) this.survey(now)
 
     const before = this.#verdicts()
-    this.#judgeSilence(now, link)
-    if (this.#state === 'surveying') this.#judgeLoss(now, link)
+    this.#evaluateSilence(now, link)
+    if (this.#state === 'surveying') this.#evaluateLoss(now, link)
     if (this.#state !== 'idle' && this.#rounds === 0) this.#endSurvey(now)
     return before !== this.#verdicts()
   }
@@ -173,7 +173,7 @@ export class LinkSelection {
   }
 
   /** Finds the links that have stopped answering, although `answering` has not. */
-  #judgeSilence(now: number, answering: KnetLink): void {
+  #evaluateSilence(now: number, answering: KnetLink): void {
     const { confirmedAt } = answering.heartbeat
     if (now - (answering.quality.silentAt ?? now) > answering.pingTimeoutMs) answering.quality.silentAt = undefined
     // rule: queueing-explains-silence
@@ -195,7 +195,7 @@ export class LinkSelection {
     }
   }
 
-  #judgeLoss(now: number, link: KnetLink): void {
+  #evaluateLoss(now: number, link: KnetLink): void {
     const { quality } = link
     if (quality.isLossy) return
     const better = this.#links.filter(({ quality: other }) => {

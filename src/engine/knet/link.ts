@@ -159,11 +159,11 @@ export class KnetLink {
     if (this.#isOver(now)) this.#refusedSince = now
     this.#refusal = why
     this.#refusedAt = now
-    this.judge(now)
+    this.evaluate(now)
   }
 
   /** Re-evaluates the reason that is reported while this link is down. */
-  judge(now: number): void {
+  evaluate(now: number): void {
     const { pingIntervalMs } = this.#parameters
     const lately = this.#refusedAt - HEARD_INTERVALS * pingIntervalMs
     const isThere = this.heardAt > Math.max(this.#refusedSince, lately)

@@ -151,10 +151,10 @@ export class MtuDiscovery {
     this.stop()
     this.state = 'done'
     this.size = this.#good
-    if (!this.#confirming) this.#judgeBlackHole()
+    if (!this.#confirming) this.#evaluateBlackHole()
   }
 
-  #judgeBlackHole(): void {
+  #evaluateBlackHole(): void {
     if (this.#unansweredSizes > 0 && this.#sawLoss) return
     const earlier = this.#unansweredSizes > 0 && this.#evidence.mtu === this.size ? this.#evidence.sizes : 0
     this.#evidence = { mtu: this.size, sizes: earlier + this.#unansweredSizes }

@@ -34,7 +34,7 @@ export class ActiveRings implements RingAlgorithm {
   #waitingFrom = ''
   #waitsUntil = NEVER
   /** The deadline for counting missing token copies, and the rings that have delivered any token since it was set. */
-  #judgesAt = NEVER
+  #evaluatesAt = NEVER
   #heard = 0
   readonly #problems: Uint32Array
   #forgivesAt = NEVER
@@ -70,8 +70,8 @@ export class ActiveRings implements RingAlgorithm {
     if (isNew) {
       this.#awaited = this.#seen
       this.#seen = 0
-      if (this.#judgesAt === NEVER) {
-        this.#judgesAt = now + this.#parameters.tokenExpiredTimeoutMs
+      if (this.#evaluatesAt === NEVER) {
+        this.#evaluatesAt = now + this.#parameters.tokenExpiredTimeoutMs
         this.#heard = 0
       }
     }
@@ -79,7 +79,7 @@ export class ActiveRings implements RingAlgorithm {
     this.#seq = seq
     this.#seen |= 1 << ring
     this.#heard |= 1 << ring
-    if ((working & ~this.#heard) === 0) this.#judgesAt = NEVER
+    if ((working & ~this.#heard) === 0) this.#evaluatesAt = NEVER
     if ((working & this.#awaited & ~this.#seen) === 0) {
       this.#waitsUntil = NEVER
       this.#output.deliver(now, buf, off, len, from)
@@ -105,7 +105,7 @@ export class ActiveRings implements RingAlgorithm {
 
   expire(now: number): void {
     if (now >= this.#forgivesAt) this.#forgive(now)
-    if (now >= this.#judgesAt) this.#judge(now)
+    if (now >= this.#evaluatesAt) this.#evaluate(now)
     if (now >= this.#waitsUntil) {
       this.#waitsUntil = NEVER
       this.#output.deliver(now, this.#waiting, 0, this.#waitingLength, this.#waitingFrom)
@@ -113,11 +113,11 @@ export class ActiveRings implements RingAlgorithm {
   }
 
   nextDeadline(): number {
-    return Math.min(this.#waitsUntil, this.#judgesAt, this.#forgivesAt)
+    return Math.min(this.#waitsUntil, this.#evaluatesAt, this.#forgivesAt)
   }
 
-  #judge(now: number): void {
-    this.#judgesAt = NEVER
+  #evaluate(now: number): void {
+    this.#evaluatesAt = NEVER
     for (let ring = 0; ring < this.#problems.length; ring++) {
       if ((this.#heard & (1 << ring)) === 0) this.#missed(now, ring)
     }

@@ -100,7 +100,7 @@ export class Synchronisation {
   /** True once the current service has sent its state, and only the barrier message remains. */
   #shareSent = false
   /** True once a member with a different compatibility mode has been logged for this ring. */
-  #strangerTold = false
+  #hasReportedNonMember = false
 
   readonly #barrier = createBarrier()
   readonly #build = createServiceBuild()
@@ -144,7 +144,7 @@ export class Synchronisation {
     this.#running = true
     this.#ring = ring
     this.#members = members
-    this.#strangerTold = false
+    this.#hasReportedNonMember = false
     const { first } = this.#scheme
     if (first === undefined) this.#enterBuild()
     else this.#enterFixed(first)
@@ -181,7 +181,7 @@ export class Synchronisation {
       if (!this.#isCurrent(this.#build.ring, origin, 'service build')) return
       // A node in the same compatibility mode sends its service list only after the fixed list's last barrier. An
       // earlier list shows that the sender's mode differs.
-      if (this.#fixed) this.#reportStranger(origin)
+      if (this.#fixed) this.#reportNonMember(origin)
       else this.#buildFrom(origin)
     } else if (type !== -1 && readBarrier(buf, off, len, little, this.#barrier, layout)) {
       if (!this.#isCurrent(this.#barrier.ring, origin, 'barrier')) return
@@ -211,14 +211,14 @@ export class Synchronisation {
    */
   #otherBarrier(origin: number): void {
     if (this.#scheme.first !== undefined) return
-    if (this.#scheme.ownGroup) this.#reportStranger(origin)
+    if (this.#scheme.ownGroup) this.#reportNonMember(origin)
     else this.stats.rejectedMessages++
   }
 
   /** Logs a member whose compatibility mode differs. Such a ring never completes synchronisation (spec: legacy 8.2). */
-  #reportStranger(origin: number): void {
-    if (this.#strangerTold) return
-    this.#strangerTold = true
+  #reportNonMember(origin: number): void {
+    if (this.#hasReportedNonMember) return
+    this.#hasReportedNonMember = true
     const [own, other] = this.#scheme.first === undefined ? ['none', 'whitetank'] : ['whitetank', 'none']
     this.#output.log(
       'error',

@@ -15,7 +15,7 @@ export class MemoryMemberConnection implements MemberConnection {
   readonly #mailbox: MailboxClient
   readonly #assembly = new Assembly()
   /** The node ids of the last UNCERTAIN event. */
-  #companions: readonly number[] = []
+  #survivors: readonly number[] = []
 
   constructor(mailbox: MailboxClient, onClose: () => void) {
     this.#mailbox = mailbox
@@ -94,10 +94,10 @@ export class MemoryMemberConnection implements MemberConnection {
       case EventKind.RING:
         return { type: 'ring', ring: { nodeId: a, seq: c * 0x1_0000_0000 + b }, members: decodeNodeIds(buf, off, len) }
       case EventKind.UNCERTAIN:
-        this.#companions = decodeNodeIds(buf, off, len)
-        return { type: 'uncertain', nodes: this.#companions, torn: false }
+        this.#survivors = decodeNodeIds(buf, off, len)
+        return { type: 'uncertain', nodes: this.#survivors, torn: false }
       case EventKind.TORN:
-        return { type: 'uncertain', nodes: this.#companions, torn: true }
+        return { type: 'uncertain', nodes: this.#survivors, torn: true }
       case EventKind.DISCONNECTED:
         return { type: 'end', reason: 'slow' }
       default:

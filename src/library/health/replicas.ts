@@ -86,14 +86,14 @@ function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: Expec
 }
 
 function whyBehind(driver: ReplicaDriver<unknown>, { nodeId, mustVote, mustStore }: Expectations): string | undefined {
-  const { state, obstacle, control, voters = [] } = driver.algorithm
+  const { state, blockingReason, control, voters = [] } = driver.algorithm
   const { isReady, isDurable, missingVoters, settledVoters } = driver.status
-  if (state !== 'active') return obstacle?.text ?? 'this node does not have the state yet'
+  if (state !== 'active') return blockingReason?.text ?? 'this node does not have the state yet'
   // A replica without `control` runs the algorithm of older releases, which has no voters.
   if (mustVote && control !== undefined && !settledVoters?.includes(nodeId)) {
     if (!voters.includes(nodeId)) return 'this node is not a voter yet'
     const cause = missingVoters.length === 0 ? '' : `; the state is missing on ${nodesInWords(missingVoters)}`
-    return obstacle?.text ?? `a change of the voters is not committed yet${cause}`
+    return blockingReason?.text ?? `a change of the voters is not committed yet${cause}`
   }
   if (missingVoters.includes(nodeId))
     return `this node does not ${isDurable ? 'store the state on disk' : 'hold the state'} yet`

@@ -86,7 +86,7 @@ export class IpcMemberConnection implements MemberConnection {
   readonly #events = new UnreadEvents<ConnectionEvent>(sizeOfEvent)
   readonly #assembly = new Assembly()
   /** The node ids of the last 'uncertain' event. */
-  #companions: readonly number[] = []
+  #survivors: readonly number[] = []
   readonly #delivery: CpgDelivery = { nodeId: 0, pid: 0, dataOff: 0, dataLength: 0, type: 0, total: 0 }
   #client: MemberLink | undefined
   readonly #openSends = new OpenSends()
@@ -335,8 +335,8 @@ export class IpcMemberConnection implements MemberConnection {
       return
     }
     const torn = kind === CpgSafetyEvent.torn
-    if (!torn) this.#companions = nodes
-    this.#push({ type: 'uncertain', nodes: this.#companions, torn })
+    if (!torn) this.#survivors = nodes
+    this.#push({ type: 'uncertain', nodes: this.#survivors, torn })
   }
 
   #membership(change: CpgMembershipEvent | undefined): boolean {

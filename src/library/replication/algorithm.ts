@@ -57,7 +57,7 @@ export function createAlgorithm<Result>(
   return new UpgradingReplica({
     ...common,
     configured: cluster.nodes,
-    order: recoveryHint,
+    recoveryHint,
     keptOut: KeptOutWatch.of(cluster),
     configuration: () => configured?.lists,
     changing: configured?.changing,

@@ -253,7 +253,7 @@ export class ReplicaDriver<Result> implements Leaver {
     let step = steps.next()
     for (; !step.done; step = steps.next()) await this.timers.pause(step.value)
     const result = step.value
-    const isStranded = this.algorithm.obstacle?.kind === 'memory'
+    const isStranded = this.algorithm.blockingReason?.kind === 'memory'
     if (result === 'timed out' && timeoutMs > 0) {
       const risk = control.status.isDurable ? 'be unavailable until they do' : 'be lost'
       const what = `The replica '${this.name}' closes after ${timeoutMs} ms, although other replicas may still lack its state.`

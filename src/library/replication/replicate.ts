@@ -153,7 +153,7 @@ export class Replica<Result> {
 
   /** With a majority as quorum: why commits are blocked; undefined while they are not. */
   get blockingReason(): ReplicaObstacle | undefined {
-    return this.#driver.algorithm.obstacle
+    return this.#driver.algorithm.blockingReason
   }
 
   /** @deprecated Use `blockingReason`. */
@@ -213,7 +213,7 @@ export class Replica<Result> {
    * nodes have are lost, even if these nodes return. Returns false if no recovery is needed.
    */
   forceRecovery(): boolean {
-    return this.#driver.algorithm.begin?.() ?? false
+    return this.#driver.algorithm.forceRecovery?.() ?? false
   }
 
   /** @deprecated Use `forceRecovery`. */

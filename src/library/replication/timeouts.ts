@@ -79,14 +79,14 @@ export class ReplicaTimeouts {
 
   #reportTrouble(): void {
     this.#trouble = undefined
-    const { obstacle } = this.#core
-    if (obstacle === undefined || this.#isReported) return
+    const { blockingReason } = this.#core
+    if (blockingReason === undefined || this.#isReported) return
     if (this.#options.isInUse?.() === false) {
       this.#watchTrouble()
       return
     }
     this.#isReported = true
-    this.#options.report('warning', `wait: ${obstacle.text}`)
+    this.#options.report('warning', `wait: ${blockingReason.text}`)
   }
 
   get #answerMs(): number {

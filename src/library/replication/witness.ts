@@ -83,7 +83,7 @@ export class Witness {
 
   /** Why commits are blocked; undefined while they are not. */
   get blockingReason(): ReplicaObstacle | undefined {
-    return this.#driver.algorithm.obstacle
+    return this.#driver.algorithm.blockingReason
   }
 
   /** @deprecated Use `blockingReason`. */

@@ -18,11 +18,11 @@ import type { RingTransport } from './transport/transport.js'
 
 const CHECK_MS = 5000
 /** The grace period before a missing node is reported. Nodes that start together find each other within this time. */
-export const PATIENCE_MS = 15_000
+export const ABSENCE_REPORT_MS = 15_000
 /** The interval between probes of a silent node's host. */
 const ASK_MS = 60_000
 /** Maximum number of unlisted senders that are logged, so that a flood of forged ones adds no more lines. */
-const STRANGERS_MAX = 16
+const UNKNOWN_SENDERS_MAX = 16
 
 export interface AbsencesOptions {
   readonly nodeId: number
@@ -60,7 +60,7 @@ export class Absences implements LoopWorker {
   /** Nodes that have been members. Their absence was already explained when they left. */
   readonly #formerMembers = new Set<number>()
   /** When each unlisted sender was first seen; undefined once it has been logged. */
-  readonly #strangers = new Map<string, number | undefined>()
+  readonly #unknownSenders = new Map<string, number | undefined>()
   #nextCheck = 0
 
   constructor(options: AbsencesOptions) {
@@ -85,7 +85,7 @@ export class Absences implements LoopWorker {
         silent.map(nodeId => ({ nodeId, addresses: addressesOf.call(this.#options.transport, nodeId) })),
       )
     }
-    this.#lookForStrangers(now, names, refusals)
+    this.#lookForUnknownSenders(now, names, refusals)
     return true
   }
 
@@ -110,7 +110,7 @@ export class Absences implements LoopWorker {
     const total = { pings, pongs }
     const absence = this.#absent.get(nodeId) ?? {
       since: now,
-      askAt: now + PATIENCE_MS,
+      askAt: now + ABSENCE_REPORT_MS,
       total,
       recent: NOTHING,
       told: new Set(),
@@ -120,7 +120,7 @@ export class Absences implements LoopWorker {
     const recent = { pings: pings - absence.total.pings, pongs: pongs - absence.total.pongs }
     absence.total = total
     absence.recent = recent
-    if (now - absence.since < PATIENCE_MS) return false
+    if (now - absence.since < ABSENCE_REPORT_MS) return false
     // For one interval, a daemon that starts or stops can look like a one-way cut.
     const isSteady = recent.pings > 0 && earlier.pings > 0 && Math.sign(recent.pongs) === Math.sign(earlier.pongs)
     if (isSteady || refusalsOf(nodeId, refusals).length > 0) {
@@ -162,18 +162,19 @@ export class Absences implements LoopWorker {
     log('warning', 'TOTEM', `Absence explained: ${summary}`)
   }
 
-  #lookForStrangers(now: number, names: ReadonlyMap<number, string>, refusals: readonly Refusal[]): void {
+  #lookForUnknownSenders(now: number, names: ReadonlyMap<number, string>, refusals: readonly Refusal[]): void {
     const heard = refusals.filter(
       ({ cause, listedAs, nodeId = 0 }) => cause === 'unknown node' && listedAs === undefined && !names.has(nodeId),
     )
-    for (const [from, since] of this.#strangers) {
-      if (since !== undefined && !heard.some(refusal => refusal.from === from)) this.#strangers.delete(from)
+    for (const [from, since] of this.#unknownSenders) {
+      if (since !== undefined && !heard.some(refusal => refusal.from === from)) this.#unknownSenders.delete(from)
     }
     for (const { from, nodeId } of heard) {
-      if (!this.#strangers.has(from) && this.#strangers.size < STRANGERS_MAX) this.#strangers.set(from, now)
-      const since = this.#strangers.get(from)
-      if (since === undefined || now - since < PATIENCE_MS) continue
-      this.#strangers.set(from, undefined)
+      if (!this.#unknownSenders.has(from) && this.#unknownSenders.size < UNKNOWN_SENDERS_MAX)
+        this.#unknownSenders.set(from, now)
+      const since = this.#unknownSenders.get(from)
+      if (since === undefined || now - since < ABSENCE_REPORT_MS) continue
+      this.#unknownSenders.set(from, undefined)
       const who = nodeId === undefined ? 'A node' : `Node ${nodeId}`
       this.#options.log(
         'warning',

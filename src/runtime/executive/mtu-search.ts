@@ -22,7 +22,7 @@ export type MtuResult = { readonly mtu: number } | 'passes' | 'unanswered'
 
 export interface ProbePair {
   readonly bytes: number
-  readonly companionBytes: number
+  readonly controlBytes: number
 }
 
 export class MtuSearch {
@@ -46,7 +46,7 @@ export class MtuSearch {
   /** The probe sizes for the next round; undefined once there is a result. */
   nextRound(): ProbePair | undefined {
     if (this.#silentRounds++ >= SILENT_ROUNDS_MAX) this.result ??= 'unanswered'
-    return this.result === undefined ? { bytes: this.#size, companionBytes: this.#good } : undefined
+    return this.result === undefined ? { bytes: this.#size, controlBytes: this.#good } : undefined
   }
 
   /** A probe of `bytes` got a reply. It was sent in a round for the size `roundBytes`. */

@@ -234,7 +234,7 @@ export class MtuWatch implements LoopWorker {
       const pair = running < SEARCHES_MAX ? search.nextRound() : undefined
       if (pair === undefined) continue
       running++
-      for (const bytes of [pair.bytes, pair.companionBytes]) {
+      for (const bytes of [pair.bytes, pair.controlBytes]) {
         this.#options.prober.send({ address, scope, search: index, roundBytes: pair.bytes, bytes }, this.#answered)
       }
     }

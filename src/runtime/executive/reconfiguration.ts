@@ -20,7 +20,7 @@ import type { TransportMember } from '../net/transport.js'
 import { EXPLAIN_FILE_TOTEM } from '../observe/keys.js'
 import type { Order } from '../observe/membership-record.js'
 import type { LoopWorker } from './loop.js'
-import { cryptoObstacle, knetObstacle, listedLinks, mapOf, protocolOf } from './reload-obstacles.js'
+import { cryptoBlocker, knetBlocker, listedLinks, mapOf, protocolOf } from './reload-blockers.js'
 import type { RingView } from './transport/plain-status.js'
 import type { RingTransport } from './transport/transport.js'
 
@@ -165,8 +165,8 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
     return (
       this.#changedLink(configuration) ??
       this.#options.transport.sizeProblem?.(configuration.nodes.length) ??
-      knetObstacle(map, configuration, facts) ??
-      (crypto === undefined || sameKeys(crypto, this.#keys) ? undefined : cryptoObstacle(crypto))
+      knetBlocker(map, configuration, facts) ??
+      (crypto === undefined || sameKeys(crypto, this.#keys) ? undefined : cryptoBlocker(crypto))
     )
   }
 

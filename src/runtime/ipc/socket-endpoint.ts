@@ -19,7 +19,7 @@ const REQUESTS_WORD = ControlFile.requests >> 2
 const RESPONSES_WORD = ControlFile.responses >> 2
 const EVENTS_WORD = ControlFile.events >> 2
 /** Maximum number of datagrams from other clients that are discarded per call. */
-const STRANGERS_PER_LOOK = 16
+const UNKNOWN_SENDERS_PER_LOOK = 16
 const NOTHING = new Uint8Array(0)
 
 /**
@@ -112,7 +112,7 @@ export class SocketEndpoint implements IpcEndpoint {
     if (this.#kept) return true
     const { receiver } = buffers
     if (receiver === undefined || this.fault !== undefined) return false
-    for (let i = 0; i < STRANGERS_PER_LOOK; i++) {
+    for (let i = 0; i < UNKNOWN_SENDERS_PER_LOOK; i++) {
       const length = receiver.receive(this.requestFd)
       if (length < 0) return false
       if (receiver.pid < 0 || (receiver.uid !== this.#uid && receiver.uid !== 0)) continue

@@ -13,7 +13,7 @@ export interface MemberAddress {
 }
 
 /** Maximum number of non-member source addresses whose text is cached for the log. */
-const STRANGERS_MAX = 64
+const UNKNOWN_SENDERS_MAX = 64
 /** The index of the multicast group or broadcast address. */
 export const GROUP_PLACE = PROCESSOR_COUNT_MAX
 /** The index reserved for a token destination that is not in the address book. */
@@ -27,7 +27,7 @@ export class AddressBook {
   readonly lengths: Uint8Array = new Uint8Array(ADDRESS_PLACES)
   readonly #byNode = new Map<number, MemberAddress>()
   readonly #bySource = new Map<number, MemberAddress[]>()
-  readonly #strangers = new Map<string, string>()
+  readonly #unknownSenders = new Map<string, string>()
   readonly #freePlaces: number[] = []
   #scope = 0
   #target: IpAddress | undefined
@@ -124,16 +124,16 @@ export class AddressBook {
   }
 
   /** Text of a source address that is no member's, for the log. */
-  strangerText(sockaddr: Uint8Array, off: number): string {
+  unknownSenderText(sockaddr: Uint8Array, off: number): string {
     const at = sockaddrAddressOffset(sockaddr, off)
     if (at < 0) return 'unknown'
     const bytes = sockaddr.subarray(at, at + (sockaddr[off] === 2 ? 4 : 16))
     const key = bytes.join()
-    let text = this.#strangers.get(key)
+    let text = this.#unknownSenders.get(key)
     if (text === undefined) {
       text = ipFromBytes(bytes).text
-      if (this.#strangers.size >= STRANGERS_MAX) this.#strangers.clear()
-      this.#strangers.set(key, text)
+      if (this.#unknownSenders.size >= UNKNOWN_SENDERS_MAX) this.#unknownSenders.clear()
+      this.#unknownSenders.set(key, text)
     }
     return text
   }

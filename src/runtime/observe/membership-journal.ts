@@ -25,7 +25,7 @@ const EVIDENCE_MAX = 2 * GROUNDS_MAX
 /** A record includes the pauses, retransmissions and administrative actions from this long before the change. */
 const WINDOW_MS = 60_000
 /** Maximum number of recent pauses kept. */
-const STANDSTILLS_MAX = 16
+const STALLS_MAX = 16
 
 /** Counters of a link at one moment; the difference of two readings shows the traffic between them. */
 export interface LinkReading {
@@ -86,7 +86,7 @@ export class MembershipJournal {
   #ring: RingMembers | undefined
   #count = 0
   /** End and length of each pause. */
-  readonly #standstills: { readonly at: number; readonly ms: number }[] = []
+  readonly #stalls: { readonly at: number; readonly ms: number }[] = []
   #asked = { at: Number.NEGATIVE_INFINITY, count: 0 }
   /** Administrative commands that concern nodes that have not left yet. */
   #orders: { readonly at: number; readonly order: Order }[] = []
@@ -178,13 +178,13 @@ export class MembershipJournal {
 
   /** This node was not scheduled for `ms`. */
   stoodStill(now: number, ms: number): void {
-    this.#standstills.push({ at: now, ms })
-    if (this.#standstills.length > STANDSTILLS_MAX) this.#standstills.shift()
+    this.#stalls.push({ at: now, ms })
+    if (this.#stalls.length > STALLS_MAX) this.#stalls.shift()
   }
 
   /** The longest pause that ended between these times. */
-  #longestStandstill(from: number, to: number): number {
-    return this.#standstills.reduce((most, { at, ms }) => (at >= from && at < to ? Math.max(most, ms) : most), 0)
+  #longestStall(from: number, to: number): number {
+    return this.#stalls.reduce((most, { at, ms }) => (at >= from && at < to ? Math.max(most, ms) : most), 0)
   }
 
   /** A reload has found, or not found, this host in the nodelist of its file. */
@@ -272,8 +272,8 @@ export class MembershipJournal {
       tookMs: Math.round(now - change.since),
       grounds: change.grounds,
       token: { timeoutMs: tokenTimeoutMs, ageMs: change.tokenAgeMs },
-      standstillMs: Math.round(this.#longestStandstill(near, Number.POSITIVE_INFINITY)),
-      earlierStandstillMs: Math.round(this.#longestStandstill(now - WINDOW_MS, near)),
+      standstillMs: Math.round(this.#longestStall(near, Number.POSITIVE_INFINITY)),
+      earlierStandstillMs: Math.round(this.#longestStall(now - WINDOW_MS, near)),
       retransmitsAsked: now - this.#asked.at <= WINDOW_MS ? this.#asked.count : 0,
       links: linkFacts(change.links, this.#options.links(), [...event.joined, ...event.left]),
       refusals: refusals().filter(refusal => refusal.last >= time - (now - near)),

@@ -79,15 +79,15 @@ export function refusalLine({ cause, from, nodeId, count, accepted }: Refusal): 
  * Explains packets from senders that are not configured nodes. Without a nodelist, any node with a compatible protocol
  * and key may join.
  */
-export function explainStrangers(strangers: readonly Refusal[], hasNodelist: boolean): Explanation {
-  const details = strangers.map(refusalLine)
-  const [first] = strangers
+export function explainUnknownSenders(unknownSenders: readonly Refusal[], hasNodelist: boolean): Explanation {
+  const details = unknownSenders.map(refusalLine)
+  const [first] = unknownSenders
   if (hasNodelist || first === undefined) {
     const summary =
       'This node also receives packets from senders that are not in the nodelist: compare the nodelist on all nodes.'
     return { summary, details }
   }
-  const several = strangers.some(({ from }) => from !== first.from)
+  const several = unknownSenders.some(({ from }) => from !== first.from)
   const who = several ? 'Some nodes cannot join. They' : `The node at ${first.from} cannot join. It`
-  return { summary: sentence(`${who} ${refusalReason(0, strangers, several)}`), details }
+  return { summary: sentence(`${who} ${refusalReason(0, unknownSenders, several)}`), details }
 }

@@ -8,7 +8,7 @@
 // partition or merge, or when the last replica that holds it exits. Every result returned after the last such event is
 // checked.
 
-import { Call, type CallJudge, type JudgedCall } from './calls.js'
+import { Call, type CallChecker, type CheckedCall } from './calls.js'
 import type { Process } from './model.js'
 import type { ObjectCommand } from './objects.js'
 
@@ -18,7 +18,7 @@ class AnsweredCall extends Call {
 }
 
 export class AnswerChecker {
-  readonly #judge: CallJudge
+  readonly #checker: CallChecker
   readonly #calls: AnsweredCall[] = []
   /** For each state, the command that produced it and the preceding state. */
   readonly #origins: Map<string, { readonly name: string; readonly from: string }> = new Map()
@@ -28,8 +28,8 @@ export class AnswerChecker {
   /** For each client whose replica holds the group's current state, a getter for that state. */
   readonly #holders: Map<number, () => string> = new Map()
 
-  constructor(judge: CallJudge) {
-    this.#judge = judge
+  constructor(checker: CallChecker) {
+    this.#checker = checker
   }
 
   called(name: string, command: ObjectCommand, client: number, process: Process): AnsweredCall {
@@ -86,20 +86,20 @@ export class AnswerChecker {
   /** Runs the final check. `state` is the surviving state, or undefined if no replica has one. */
   finish(state: string | undefined): void {
     const { states, places } = this.#lineageOf(state)
-    const judged: JudgedCall[] = []
+    const checked: CheckedCall[] = []
     for (const call of this.#calls) {
       const counts = call.state !== undefined && states.has(call.state)
       if (!counts && call.output !== undefined && call.answered > this.#lastLoss) {
-        this.#judge.fail(
+        this.#checker.fail(
           call,
           'was acknowledged and is lost, although no node was partitioned and a replica held the state',
         )
         return
       }
       // A command may have taken effect even if its result is missing or not checked.
-      if (counts || places.has(call.name)) judged.push({ call, counts, place: places.get(call.name) ?? 0 })
+      if (counts || places.has(call.name)) checked.push({ call, counts, place: places.get(call.name) ?? 0 })
     }
-    this.#judge.judge(judged)
+    this.#checker.verify(checked)
   }
 
   /**

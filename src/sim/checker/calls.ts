@@ -24,7 +24,7 @@ export class Call {
   }
 }
 
-export interface JudgedCall {
+export interface CheckedCall {
   readonly call: Call
   /** If false, the result is ignored, but the command may still have taken effect. */
   readonly counts: boolean
@@ -32,17 +32,17 @@ export interface JudgedCall {
   readonly place: number
 }
 
-export class CallJudge {
+export class CallChecker {
   /** The number of objects on which the linearizability search gave up. */
   undecided = 0
-  judged = 0
+  checked = 0
   readonly #model: TraceModel
 
   constructor(model: TraceModel) {
     this.#model = model
   }
 
-  judge(calls: Iterable<JudgedCall>): void {
+  verify(calls: Iterable<CheckedCall>): void {
     const objects = new Map<string, { readonly operations: Operation[]; readonly calls: Call[] }>()
     for (const { call, counts, place } of calls) {
       const key = objectOf(call.command)
@@ -56,7 +56,7 @@ export class CallJudge {
     for (const [key, { operations, calls }] of objects) {
       const verdict = checkLinearizable(operations)
       if (verdict.kind === 'undecided') this.undecided++
-      else this.judged++
+      else this.checked++
       if (verdict.kind !== 'violated') continue
       const call = calls[operations.indexOf(verdict.operation)]!
       this.fail(call, `on ${key} returned '${call.output}', which no order of the commands explains`)

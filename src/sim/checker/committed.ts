@@ -7,7 +7,7 @@
 // R3 is checked in two ways. The history must respect real time: a command called after a result was returned comes
 // later in it. Independently of the history, each object must have some valid linearization.
 
-import { Call, type CallJudge, type JudgedCall } from './calls.js'
+import { Call, type CallChecker, type CheckedCall } from './calls.js'
 import type { Process, TraceModel } from './model.js'
 import type { ObjectCommand } from './objects.js'
 
@@ -60,7 +60,7 @@ export class CommittedChecker {
   /** True if replicas persist their state, so that committed entries survive the exit of all replicas. */
   isDurable = false
   readonly #model: TraceModel
-  readonly #judge: CallJudge
+  readonly #checker: CallChecker
   readonly #copies = new Set<CommittedCopy>()
   /** The nodes on which a replica has exited since the current history started. */
   readonly #forgetful = new Set<number>()
@@ -80,9 +80,9 @@ export class CommittedChecker {
   /** A logical clock that advances with every call and result. */
   #clock = 0
 
-  constructor(model: TraceModel, judge: CallJudge) {
+  constructor(model: TraceModel, checker: CallChecker) {
     this.#model = model
-    this.#judge = judge
+    this.#checker = checker
   }
 
   started(copy: CommittedCopy): void {
@@ -141,7 +141,7 @@ export class CommittedChecker {
     if (holder !== undefined) this.#fail('R4', copy, `begins a new history, and ${holder.name} has the last one`)
     if (this.isDurable && this.histories > 0)
       this.#fail('R4', copy, 'begins a new history, and disks have the last one')
-    this.#judgeCalls()
+    this.#checkCalls()
     this.histories++
     this.#isCreated = false
     this.#forgetful.clear()
@@ -190,7 +190,7 @@ export class CommittedChecker {
   answeredCommand(copy: CommittedCopy, call: CommittedCall, output: string): void {
     this.answered++
     const place = this.#places.get(call.name)
-    if (place === undefined) this.#judge.fail(call, 'was acknowledged, and no replica has it')
+    if (place === undefined) this.#checker.fail(call, 'was acknowledged, and no replica has it')
     else this.#answered(copy, call, output, place)
   }
 
@@ -236,20 +236,20 @@ export class CommittedChecker {
       if (count !== length && !isWaiting) this.#fail('R4', copy, `has ${count} of ${length} entries in the end`)
       this.#compare(copy, copy.place, digestOf(copy))
     }
-    this.#judgeCalls()
+    this.#checkCalls()
   }
 
   /** Checks the calls so far. Calls without a result are kept, because the next history may still apply them. */
-  #judgeCalls(): void {
-    const judged: JudgedCall[] = []
+  #checkCalls(): void {
+    const checked: CheckedCall[] = []
     const open: CommittedCall[] = []
     for (const call of this.#calls) {
       const counts = call.output !== undefined
       if (!counts) open.push(call)
       const place = counts ? call.place : this.#places.get(call.name)
-      if (place !== undefined) judged.push({ call, counts, place })
+      if (place !== undefined) checked.push({ call, counts, place })
     }
-    this.#judge.judge(judged)
+    this.#checker.verify(checked)
     this.#calls = open
   }
 

@@ -143,9 +143,9 @@ function checkPresent(model: TraceModel, process: Process, view: ProcessOnRing):
   const ring = view.ring
   for (const member of ring.members) {
     if (ring.installerOf(member) !== undefined || model.unseen(member, ring)) continue
-    const companion = view.into?.members.includes(member) ? view.into.from?.installerOf(member) : undefined
+    const survivor = view.into?.members.includes(member) ? view.into.from?.installerOf(member) : undefined
     model.fail(
-      companion?.alive ? 'C5' : 'C6',
+      survivor?.alive ? 'C5' : 'C6',
       process,
       `stands in ${ring.name}, which member ${member} has not installed`,
     )

@@ -8,7 +8,7 @@
 // partition or for a replica that received its state much later.
 
 import { AnswerChecker } from './answers.js'
-import { CallJudge } from './calls.js'
+import { CallChecker } from './calls.js'
 import { CommittedChecker } from './committed.js'
 import type { Process, TraceModel } from './model.js'
 
@@ -61,7 +61,7 @@ export class ReplicaChecker {
   discarded = 0
   refused = 0
   /** Checks linearizability (R3). */
-  readonly judge: CallJudge
+  readonly checker: CallChecker
   readonly answers: AnswerChecker
   /** Checks R4, for replicas that acknowledge commands once they are committed. */
   readonly committed: CommittedChecker
@@ -73,9 +73,9 @@ export class ReplicaChecker {
 
   constructor(model: TraceModel) {
     this.#model = model
-    this.judge = new CallJudge(model)
-    this.answers = new AnswerChecker(this.judge)
-    this.committed = new CommittedChecker(model, this.judge)
+    this.checker = new CallChecker(model)
+    this.answers = new AnswerChecker(this.checker)
+    this.committed = new CommittedChecker(model, this.checker)
   }
 
   commandApplied(copy: Copy, { command, repeated, missingNodes, history, digest }: AppliedHere): void {

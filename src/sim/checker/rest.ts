@@ -19,7 +19,7 @@ const SELF_DELAY_MS = 0.02
 /** Token rotations from delivery on all members until all know that the message is safe, plus one spare. */
 const ROTATIONS_TO_SAFE = 4
 /** A safety factor, because exponential delays add up to more than their mean in some runs. */
-const PATIENCE = 2
+const TIMEOUT_FACTOR = 2
 /** From this mean jitter, `remove_slow_nodes` takes a few probes for missed. Each wakes the ring. */
 const LATE_PROBE_JITTER_MS = 1.5
 const LATE_PROBES = 3
@@ -47,7 +47,7 @@ export interface RestingCluster {
 
 /** An upper bound on the duration of one token rotation. */
 export function rotationMsOf({ delayMs, jitterMs }: NetworkConditions, members: number): number {
-  return PATIENCE * members * (DELAY_FACTOR_MAX * delayMs + jitterMs + SELF_DELAY_MS)
+  return TIMEOUT_FACTOR * members * (DELAY_FACTOR_MAX * delayMs + jitterMs + SELF_DELAY_MS)
 }
 
 export function quietOf(totem: TotemParameters, conditions: NetworkConditions, cluster: RestingCluster): Quiet {

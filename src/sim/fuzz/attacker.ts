@@ -45,13 +45,13 @@ const BUFFER_LENGTH = FRAME_SIZE_MAX + 4096
 /** The largest datagram of UDP over IPv4. */
 const LONGEST = 65507
 
-type Flaw = 'truncated' | 'header' | 'type' | 'count' | 'number' | 'nobody' | 'stranger'
+type Flaw = 'truncated' | 'header' | 'type' | 'count' | 'number' | 'nobody' | 'non-member'
 
 /** For each message kind, the flaws that make it invalid for every receiver. */
 const FLAWS: Readonly<Record<Kind, readonly Flaw[]>> = {
   orf_token: ['truncated', 'header', 'type', 'count', 'count', 'number'],
-  mcast: ['truncated', 'header', 'type', 'number', 'nobody', 'stranger'],
-  'mcast (wrapper)': ['truncated', 'header', 'type', 'number', 'nobody', 'stranger'],
+  mcast: ['truncated', 'header', 'type', 'number', 'nobody', 'non-member'],
+  'mcast (wrapper)': ['truncated', 'header', 'type', 'number', 'nobody', 'non-member'],
   memb_merge_detect: ['truncated', 'header', 'type', 'number', 'nobody'],
   memb_join: ['truncated', 'header', 'type', 'count', 'count', 'number', 'nobody'],
   'memb_join (leave)': ['truncated', 'header', 'type', 'count', 'number', 'nobody'],
@@ -122,13 +122,13 @@ export class Attacker {
     const kind = shot.label as Kind
     this.#load(kind)
     let flaw = prng.pick(FLAWS[kind])
-    if (flaw === 'stranger' && !settled) flaw = 'truncated'
+    if (flaw === 'non-member' && !settled) flaw = 'truncated'
     // Remove optional fields, because truncating them leaves a valid message: the target in legacy generations, and the
     // notes of a join.
     if (flaw === 'truncated') this.#forge.merge.targetNodeId = 0
     this.#forge.join.notes = undefined
     if (flaw === 'nobody') this.#forge.nameNobody(kind)
-    if (flaw === 'stranger') this.#asStranger()
+    if (flaw === 'non-member') this.#asNonMember()
     this.#forge.encode(kind)
     switch (flaw) {
       case 'truncated':
@@ -178,12 +178,12 @@ export class Attacker {
   }
 
   /** Makes the multicast claim the current ring and a non-member sender, or two different senders. */
-  #asStranger(): void {
+  #asNonMember(): void {
     const mcast = this.#forge.mcast
-    const stranger = this.#values.strangerId()
+    const nonMember = this.#values.nonMemberId()
     copyRingId(this.#captures.rings[this.#captures.rings.length - 1]!, mcast.ring)
-    mcast.nodeId = stranger
-    if (this.#prng.chance(0.7)) mcast.systemFrom = this.#values.processorOf(stranger)
+    mcast.nodeId = nonMember
+    if (this.#prng.chance(0.7)) mcast.systemFrom = this.#values.processorOf(nonMember)
     else mcast.systemFrom = this.#values.processorOf(this.#values.memberId())
   }
 

@@ -6,7 +6,7 @@ import { QUIET_NETWORK } from '../network.js'
 import type { Prng } from '../prng.js'
 import { NEAR_WRAP, SHORT_TIMERS } from '../scenario.js'
 import type { RingPlan } from './ring.js'
-import { STRANGERS } from './values.js'
+import { NON_MEMBERS } from './values.js'
 
 export const SMALLEST_RING = 2
 export const LARGEST_RING = 16
@@ -29,7 +29,7 @@ export function choosePlan(
   const size = nodes ?? 3 + prng.int(3)
   const large = prng.chance(0.3)
   const ids = new Set<number>()
-  while (ids.size < size) ids.add(large ? 1 + prng.int(STRANGERS - 1) : ids.size + 1)
+  while (ids.size < size) ids.add(large ? 1 + prng.int(NON_MEMBERS - 1) : ids.size + 1)
   const mixed = prng.chance(0.3)
   return {
     seed,

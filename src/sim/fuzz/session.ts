@@ -23,8 +23,8 @@ import { ProgramWorkload } from '../workload/programs.js'
 import { attackWires } from './attack-wires.js'
 import { Attacker, hexOf, type Label, type Shot } from './attacker.js'
 import { Captures, EVERYBODY } from './captures.js'
+import { CheckedRing, FuzzFailed, fail } from './checked-ring.js'
 import { Epoch } from './epoch.js'
-import { FuzzFailed, fail, JudgedRing } from './judged-ring.js'
 import { DeafGroups, LocalReferee } from './local.js'
 import { PayloadForge } from './payload.js'
 import { choosePlan } from './plan.js'
@@ -112,7 +112,7 @@ export class FuzzSession {
   readonly ring: FuzzRing
   readonly summary = new Summary()
   readonly #options: SessionOptions
-  readonly #judges: JudgedRing
+  readonly #checkedRing: CheckedRing
   readonly #prng: Prng
   readonly #captures: Captures
   readonly #values: Values
@@ -139,15 +139,17 @@ export class FuzzSession {
     const plan = choosePlan(options.seed, options.nodes, options.generation, prng)
     this.#roundMs = plan.totem.tokenTimeoutMs + plan.totem.consensusMs
     this.#settleMs = SETTLE_ROUNDS * this.#roundMs
-    this.#judges = new JudgedRing(plan, options.wire ?? wireOfHost)
-    this.ring = this.#judges.ring
+    this.#checkedRing = new CheckedRing(plan, options.wire ?? wireOfHost)
+    this.ring = this.#checkedRing.ring
     const wires = attackWires(plan)
     this.#captures = new Captures(wires[0])
     this.ring.network.tap = (from, to, buf, off, len) => {
       this.#captures.note(from, to, buf, off, len)
       this.#wave.heard()
     }
-    this.#wave = new Wave(this.ring, prng, (until, packets) => this.#judges.run(until, EVENTS_PER_PACKET * packets))
+    this.#wave = new Wave(this.ring, prng, (until, packets) =>
+      this.#checkedRing.run(until, EVENTS_PER_PACKET * packets),
+    )
     const values = new Values(prng, wires[0], this.#captures, plan.nodeIds)
     this.#values = values
     const pids = () => 1000 + prng.int(40)
@@ -200,7 +202,7 @@ export class FuzzSession {
   #begin(): void {
     const { ring } = this
     for (const host of ring.hosts) ring.queue.pushAction(this.#prng.between(0, 300), now => host.start(now))
-    this.#judges.settle(this.#settleMs + 300)
+    this.#checkedRing.settle(this.#settleMs + 300)
     this.#beginPrograms()
   }
 
@@ -210,8 +212,8 @@ export class FuzzSession {
     const whole = shares.reduce((sum, [, share]) => sum + share, 0)
     const rounds = shares.map(([temper, share]) => ({ temper, packets: Math.ceil((packets * share) / whole) }))
     // Fully checked rounds come first, in random order.
-    const judged = this.#prng.shuffled(rounds.filter(({ temper }) => temper !== 'insider' && temper !== 'payload'))
-    for (const round of judged) this.#judged(round.temper, round.packets)
+    const checked = this.#prng.shuffled(rounds.filter(({ temper }) => temper !== 'insider' && temper !== 'payload'))
+    for (const round of checked) this.#checked(round.temper, round.packets)
     for (const round of rounds) {
       if (round.temper === 'payload') this.#payloadRound(round.packets)
       if (round.temper === 'insider') this.#insiderRound(round.packets)
@@ -227,7 +229,7 @@ export class FuzzSession {
   }
 
   /** Runs a round with clients and all checkers. */
-  #judged(temper: Temper, packets: number): void {
+  #checked(temper: Temper, packets: number): void {
     if (this.#workload === undefined) this.#beginPrograms()
     this.#enterRound(temper, packets)
     const { ring } = this
@@ -242,7 +244,7 @@ export class FuzzSession {
       this.#attack(temper, packets)
     }
     this.#recover()
-    this.#judges.checkBounds()
+    this.#checkedRing.checkBounds()
   }
 
   /** One member puts forged payloads into the total order. */
@@ -250,23 +252,23 @@ export class FuzzSession {
     this.#endPrograms()
     this.#enterRound('payload', packets)
     const { ring } = this
-    this.#judges.epoch.packetsOnly = true
+    this.#checkedRing.epoch.packetsOnly = true
     const hostile = this.#prng.int(ring.hosts.length)
     const honest = ring.hosts.map(host => host.index).filter(index => index !== hostile)
     const replicas = new Replicas(ring, this.#prng, `replicas-${this.#round}`, 100, honest)
     this.#nameGroup(replicas.group)
-    this.#judges.waitFor('S2 a listener never joined', DRAIN_MS, () => replicas.joined)
+    this.#checkedRing.waitFor('S2 a listener never joined', DRAIN_MS, () => replicas.joined)
     replicas.begin()
     this.#attackBy(packets, () => this.#orderPayload(ring.hosts[hostile]!))
-    this.#judges.settle(this.#settleMs)
+    this.#checkedRing.settle(this.#settleMs)
     replicas.end()
-    this.#judges.waitFor('D1 the last message of a listener was lost', DRAIN_MS, () => replicas.ended)
-    this.#judges.waitFor('D2 packets are missing', DRAIN_MS, () => this.#judges.epoch.isEven(ring.hosts))
+    this.#checkedRing.waitFor('D1 the last message of a listener was lost', DRAIN_MS, () => replicas.ended)
+    this.#checkedRing.waitFor('D2 packets are missing', DRAIN_MS, () => this.#checkedRing.epoch.isEven(ring.hosts))
     const difference = replicas.difference()
     if (difference !== undefined) fail(`S3 ${difference}`)
-    this.#judges.check()
+    this.#checkedRing.check()
     replicas.close()
-    this.#judges.checkBounds()
+    this.#checkedRing.checkBounds()
     this.#beginEpoch()
   }
 
@@ -279,17 +281,17 @@ export class FuzzSession {
     this.#enterRound('insider', packets)
     const { ring, summary } = this
     const local = new LocalReferee()
-    this.#judges.local = local
+    this.#checkedRing.local = local
     const workload = this.#programs(new DeafGroups(new Epoch().checker.model))
     for (const host of ring.hosts) workload.hostStarted(ring.now, host)
     if (this.#prng.chance(0.5)) this.#disturb()
     this.#attack('insider', packets)
     this.#recover()
     workload.close(ring.now)
-    this.#judges.checkBounds()
+    this.#checkedRing.checkBounds()
     summary.disagreeingPackets += local.disagreements.packets
     summary.disagreeingMoves += local.disagreements.moves
-    this.#judges.local = undefined
+    this.#checkedRing.local = undefined
     this.#beginEpoch()
   }
 
@@ -297,17 +299,17 @@ export class FuzzSession {
   #beginEpoch(): void {
     const { ring } = this
     this.#noteInstallations()
-    this.#judges.epoch = new Epoch()
+    this.#checkedRing.epoch = new Epoch()
     this.#reform()
-    this.#judges.settle(this.#settleMs)
+    this.#checkedRing.settle(this.#settleMs)
     for (const host of ring.hosts) {
-      if (!this.#judges.epoch.has(host)) fail(`C5 node ${host.nodeId} has not installed a new configuration`)
+      if (!this.#checkedRing.epoch.has(host)) fail(`C5 node ${host.nodeId} has not installed a new configuration`)
     }
   }
 
   #beginPrograms(): void {
-    if (this.#judges.epoch.packetsOnly) this.#beginEpoch()
-    const workload = this.#programs(this.#judges.epoch.groups)
+    if (this.#checkedRing.epoch.packetsOnly) this.#beginEpoch()
+    const workload = this.#programs(this.#checkedRing.epoch.groups)
     this.#workload = workload
     for (const host of this.ring.hosts) workload.hostStarted(this.ring.now, host)
   }
@@ -318,26 +320,26 @@ export class FuzzSession {
     if (workload === undefined) return
     const { ring } = this
     workload.settled(ring.now)
-    this.#judges.run(ring.now + QUIET_MS)
+    this.#checkedRing.run(ring.now + QUIET_MS)
     workload.stop()
-    this.#judges.waitFor(
+    this.#checkedRing.waitFor(
       'L2 messages are still in flight',
       DRAIN_MS,
-      () => workload.isDrained() && this.#judges.epoch.isEven(ring.hosts),
+      () => workload.isDrained() && this.#checkedRing.epoch.isEven(ring.hosts),
     )
-    this.#judges.epoch.finish()
-    this.#judges.check()
+    this.#checkedRing.epoch.finish()
+    this.#checkedRing.check()
     this.#workload = undefined
     workload.close(ring.now)
     // Ignore the group events caused by closing the clients.
-    this.#judges.epoch.packetsOnly = true
+    this.#checkedRing.epoch.packetsOnly = true
   }
 
   #programs(groups: GroupChecker): ProgramWorkload {
     const groupPrefix = `group-${this.#epochs++}-`
     this.#nameGroup(new TextEncoder().encode(`${groupPrefix}0`))
-    const epoch = this.#judges.epoch
-    const judged = groups === epoch.groups
+    const epoch = this.#checkedRing.epoch
+    const checked = groups === epoch.groups
     return new ProgramWorkload({
       plan: {
         groups: 1 + this.#prng.int(2),
@@ -355,9 +357,9 @@ export class FuzzSession {
       groups,
       replicas: new ReplicaChecker(epoch.checker.model),
       hash: new TraceHash(),
-      processOf: host => (judged ? epoch.processOf(host) : STRANGER),
+      processOf: host => (checked ? epoch.processOf(host) : NON_MEMBER),
       fail: (property, host, text) => {
-        if (judged) epoch.fail(property, host, text)
+        if (checked) epoch.fail(property, host, text)
       },
       tell: () => {},
     })
@@ -392,7 +394,7 @@ export class FuzzSession {
       this.#wave.roll(wave, shoot)
       left -= wave
       if (this.#temper !== 'garbage' && this.#temper !== 'payload' && prng.chance(SETTLED_WAVES)) this.#recover()
-      else this.#judges.run(this.ring.now + prng.pick([0, 5, 100, 600]) * prng.float())
+      else this.#checkedRing.run(this.ring.now + prng.pick([0, 5, 100, 600]) * prng.float())
     }
   }
 
@@ -500,7 +502,7 @@ export class FuzzSession {
     if (this.#temper !== 'garbage') withinMs += READMIT_ROUNDS * this.#roundMs
     if (this.#temper === 'insider') withinMs += FAIL_RECV_MS
     if (this.#values.farRings) withinMs += FAR_RING_MS * this.#packets
-    this.#judges.settle(withinMs)
+    this.#checkedRing.settle(withinMs)
     this.summary.settles++
     if (ring.lastInstallMs - before > this.#settleMs) this.summary.lateSettles++
   }
@@ -508,7 +510,8 @@ export class FuzzSession {
   // ---- statistics ----
 
   #noteInstallations(): void {
-    for (const process of this.#judges.epoch.checker.model.processes) this.summary.installations += process.installs
+    for (const process of this.#checkedRing.epoch.checker.model.processes)
+      this.summary.installations += process.installs
   }
 
   #noteServices(): void {
@@ -530,7 +533,7 @@ export class FuzzSession {
 }
 
 /** A placeholder process for clients that run while group checks are disabled. */
-const STRANGER = (() => {
+const NON_MEMBER = (() => {
   const epoch = new Epoch()
   return epoch.checker.model.processes[epoch.checker.start(0)]!
 })()

@@ -36,9 +36,9 @@ const EDGES: readonly number[] = [
   0xffffffff,
 ]
 /** The lowest node id used for non-members. */
-export const STRANGERS = 0x70000000
+export const NON_MEMBERS = 0x70000000
 /** The size of the pool of non-member ids that are used repeatedly. */
-const STRANGER_COUNT = 600
+const NON_MEMBER_COUNT = 600
 
 export class Values {
   readonly prng: Prng
@@ -64,14 +64,14 @@ export class Values {
   }
 
   /** Returns a non-member node id. It is never the invalid id 0. */
-  strangerId(): number {
+  nonMemberId(): number {
     const kind = this.prng.float()
-    if (kind < 0.5) return STRANGERS + this.prng.int(STRANGER_COUNT)
-    return kind < 0.9 ? (STRANGERS + this.prng.int(0x90000000)) >>> 0 : 0xffffffff - this.prng.int(3)
+    if (kind < 0.5) return NON_MEMBERS + this.prng.int(NON_MEMBER_COUNT)
+    return kind < 0.9 ? (NON_MEMBERS + this.prng.int(0x90000000)) >>> 0 : 0xffffffff - this.prng.int(3)
   }
 
   nodeId(): number {
-    return this.prng.chance(0.75) ? this.memberId() : this.strangerId()
+    return this.prng.chance(0.75) ? this.memberId() : this.nonMemberId()
   }
 
   processor(): Processor {
@@ -103,8 +103,9 @@ export class Values {
     else if (kind < 0.65) ids = Array.from({ length: prng.int(8) }, () => this.nodeId())
     else if (kind < 0.75) ids = [...members, ...members]
     else if (kind < 0.85) ids = Array.from({ length: prng.int(PROCESSOR_COUNT_MAX + 1) }, () => this.nodeId())
-    else if (kind < 0.95) ids = [...members, this.strangerId()]
-    else ids = Array.from({ length: PROCESSOR_COUNT_MAX }, (_, i) => STRANGERS + ((i + prng.int(3)) % STRANGER_COUNT))
+    else if (kind < 0.95) ids = [...members, this.nonMemberId()]
+    else
+      ids = Array.from({ length: PROCESSOR_COUNT_MAX }, (_, i) => NON_MEMBERS + ((i + prng.int(3)) % NON_MEMBER_COUNT))
     if (prng.chance(0.2)) ids.reverse()
     return ids.map(id => this.processorOf(id))
   }
@@ -153,7 +154,7 @@ export class Values {
     if (gone.length > 0 && prng.chance(0.5)) {
       copyRingId(prng.pick(gone), into)
     } else {
-      into.rep = this.#wire.repOf(this.processorOf(this.strangerId()))
+      into.rep = this.#wire.repOf(this.processorOf(this.nonMemberId()))
       into.seq = this.ringSeq()
     }
   }

@@ -2,22 +2,22 @@
 // report. Input: parsed recordings, one per process lifetime ("life"). Output: verdicts and their text.
 
 import type { EngineLife, Life, MemberLife } from '../../runtime/recorder/reader.js'
-import { judgeEngines } from './engine.js'
-import { judgeMembers } from './member.js'
+import { checkEngines } from './engine.js'
+import { checkMembers } from './member.js'
 import type { TraceViolation, Verdict } from './verdict.js'
 
 /** The maximum number of violations printed. A single bug can cause thousands. */
 const SHOWN_MAX = 20
 
 /** Checks the recordings. Throws TraceError if they cannot be checked together. */
-export function judge(lives: readonly Life[]): Verdict[] {
+export function verify(lives: readonly Life[]): Verdict[] {
   const engines = lives.filter((life): life is EngineLife => life.header.recorder === 'engine')
   const members = lives.filter((life): life is MemberLife => life.header.recorder === 'member')
   const groups = new Set(members.map(({ header }) => header.group))
   return [
-    ...(engines.length > 0 ? [judgeEngines(engines)] : []),
+    ...(engines.length > 0 ? [checkEngines(engines)] : []),
     ...[...groups].map(group =>
-      judgeMembers(
+      checkMembers(
         group,
         members.filter(({ header }) => header.group === group),
       ),
@@ -34,12 +34,12 @@ export function report(verdicts: readonly Verdict[]): string[] {
   const lines: string[] = []
   for (const verdict of verdicts) {
     lines.push(verdict.subject, ...verdict.remarks.map(remark => `  note: ${remark}`))
-    for (const { property, title, judged, unit, notJudged } of verdict.properties) {
+    for (const { property, title, checked, unit, notChecked } of verdict.properties) {
       const found = verdict.violations.filter(violation => violation.property === property).length
-      const outcome = found > 0 ? `${found} violation${found > 1 ? 's' : ''}` : judged > 0 ? 'kept' : 'not judged'
-      const looked = judged > 0 ? [`${judged} ${unit}`] : notJudged.length > 0 ? [] : [`no ${unit}`]
+      const outcome = found > 0 ? `${found} violation${found > 1 ? 's' : ''}` : checked > 0 ? 'kept' : 'not judged'
+      const looked = checked > 0 ? [`${checked} ${unit}`] : notChecked.length > 0 ? [] : [`no ${unit}`]
       const rest =
-        notJudged.length > 0 && outcome !== 'not judged' ? [`not judged: ${notJudged.join(', ')}`] : notJudged
+        notChecked.length > 0 && outcome !== 'not judged' ? [`not judged: ${notChecked.join(', ')}`] : notChecked
       lines.push(`  ${property}  ${title.padEnd(23)} ${outcome.padEnd(13)} ${[...looked, ...rest].join('; ')}`)
     }
     const { violations } = verdict
@@ -50,7 +50,7 @@ export function report(verdicts: readonly Verdict[]): string[] {
   }
   const violations = violationsOf(verdicts)
   const properties = [...new Set(violations.map(({ property }) => property))].sort()
-  const untouched = verdicts.flatMap(({ properties }) => properties.filter(({ judged }) => judged === 0)).length
+  const untouched = verdicts.flatMap(({ properties }) => properties.filter(({ checked }) => checked === 0)).length
   lines.push(
     violations.length === 0
       ? `no violations${untouched > 0 ? `; ${untouched} properties were not judged` : ''}`

@@ -26,7 +26,7 @@ const NO_RING: RingIdentity = { nodeId: 0, seq: 0 }
 /**
  * Why an event must wait in the merge: it need not ('none'), for rule 3 ('usual'), or for rule 1 or 2 ('necessary').
  */
-type Obstacle = 'none' | 'usual' | 'necessary'
+type Blocker = 'none' | 'usual' | 'necessary'
 
 /** The merge's position in one node's recordings. */
 interface Reader {
@@ -38,11 +38,11 @@ interface Reader {
 }
 
 /** Checks the engine recordings of one or more nodes. Throws TraceError if they cannot be checked together. */
-export function judgeEngines(lives: readonly EngineLife[]): Verdict {
-  return new EngineJudge(lives).judge()
+export function checkEngines(lives: readonly EngineLife[]): Verdict {
+  return new EngineChecker(lives).verify()
 }
 
-class EngineJudge {
+class EngineChecker {
   readonly #checker = new Checker()
   readonly #histories: Map<number, NodeHistory>
   readonly #readers: Reader[]
@@ -57,10 +57,10 @@ class EngineJudge {
     deliveries: 0,
     unseenDeliveries: 0,
     transitionalDeliveries: 0,
-    companions: 0,
-    unseenCompanions: 0,
-    ownJudged: 0,
-    ownUnjudged: 0,
+    survivors: 0,
+    unseenSurvivors: 0,
+    ownChecked: 0,
+    ownUnchecked: 0,
   }
 
   constructor(lives: readonly EngineLife[]) {
@@ -69,7 +69,7 @@ class EngineJudge {
     this.#checker.model.unseen = (nodeId, ring) => this.#isBlind(nodeId, ring.seq)
   }
 
-  judge(): Verdict {
+  verify(): Verdict {
     this.#lookThrough()
     for (;;) {
       let moved = false
@@ -120,7 +120,7 @@ class EngineJudge {
    * Consumes a node's next event. Returns false if there is none, or if it must wait for a reason other than
    * `tolerated`.
    */
-  #step(reader: Reader, tolerated: Obstacle): boolean {
+  #step(reader: Reader, tolerated: Blocker): boolean {
     const stretch = reader.history.stretches[reader.stretch]
     if (stretch === undefined) return false
     if (reader.process < 0) reader.process = this.#checker.start(reader.history.nodeId)
@@ -133,8 +133,8 @@ class EngineJudge {
       reader.event = 0
       return true
     }
-    const obstacle = this.#obstacle(event, tolerated !== 'none')
-    if (obstacle !== 'none' && obstacle !== tolerated) return false
+    const blocker = this.#blocker(event, tolerated !== 'none')
+    if (blocker !== 'none' && blocker !== tolerated) return false
     this.#checker.at(event.t)
     if (stretch.resumed && reader.event === 0 && event.event === 'regular') {
       this.#order(event.ring).installations--
@@ -154,7 +154,7 @@ class EngineJudge {
     for (const reader of this.#readers) {
       const event = reader.history.stretches[reader.stretch]?.events[reader.event]
       if (event === undefined || !('ring' in event)) continue
-      if (this.#obstacle(event, true) !== (tolerated === 'usual' ? 'none' : 'necessary')) continue
+      if (this.#blocker(event, true) !== (tolerated === 'usual' ? 'none' : 'necessary')) continue
       if (event.ring.seq >= oldest) continue
       oldest = event.ring.seq
       chosen = reader
@@ -168,7 +168,7 @@ class EngineJudge {
     return this.#step(chosen, tolerated)
   }
 
-  #obstacle(event: EngineEvent, onlyNecessary: boolean): Obstacle {
+  #blocker(event: EngineEvent, onlyNecessary: boolean): Blocker {
     const unusual = (order: RingOrder) => !onlyNecessary && order.installations > 0
     switch (event.event) {
       case 'transitional':
@@ -231,7 +231,7 @@ class EngineJudge {
         if (event.event === 'regular') {
           this.#order(event.ring).installations--
           this.#countOwn(process, true)
-        } else this.#countCompanions(reader.history.nodeId, event.ring, event.members)
+        } else this.#countSurvivors(reader.history.nodeId, event.ring, event.members)
         this.#checker.configured(process, {
           kind: event.event,
           ring: event.ring,
@@ -277,11 +277,11 @@ class EngineJudge {
     return sender !== undefined && sender.nodeId !== NOBODY && this.#unseenSenders.get(sender.nodeId) === sender.index
   }
 
-  #countCompanions(nodeId: number, ring: RingIdentity, members: readonly number[]): void {
+  #countSurvivors(nodeId: number, ring: RingIdentity, members: readonly number[]): void {
     for (const member of members) {
       if (member === nodeId) continue
-      if (this.#isBlind(member, ring.seq)) this.#counts.unseenCompanions++
-      else this.#counts.companions++
+      if (this.#isBlind(member, ring.seq)) this.#counts.unseenSurvivors++
+      else this.#counts.survivors++
     }
   }
 
@@ -291,8 +291,8 @@ class EngineJudge {
    */
   #countOwn(index: number, complete: boolean): void {
     const own = this.#process(index).view?.ownNumbered ?? 0
-    if (complete) this.#counts.ownJudged += own
-    else this.#counts.ownUnjudged += own
+    if (complete) this.#counts.ownChecked += own
+    else this.#counts.ownUnchecked += own
   }
 
   // ---- the verdict -----------------------------------------------------------------------------------------------
@@ -322,7 +322,7 @@ class EngineJudge {
     const settled = this.#checker.model.processes.filter(({ alive, view }) => alive && view !== null).length
     const unsettled = this.#readers.length - settled
     const unseenPackets = [[counts.unseenDeliveries, 'deliveries: the packet was numbered out of sight']] as const
-    const unseenCompanions = [[counts.unseenCompanions, 'companions without a recording of that time']] as const
+    const unseenSurvivors = [[counts.unseenSurvivors, 'companions without a recording of that time']] as const
     const packetEvents = counts.deliveries + counts.numberings
     const seenDeliveries = counts.deliveries - counts.unseenDeliveries
     return [
@@ -335,11 +335,11 @@ class EngineJudge {
       ]),
       verdictOn('B6', counts.deliveries, 'deliveries'),
       ...['C1', 'C2', 'C3', 'C4'].map(property => verdictOn(property, counts.configurations, 'configurations')),
-      verdictOn('C5', counts.companions, 'companions', unseenCompanions),
+      verdictOn('C5', counts.survivors, 'companions', unseenSurvivors),
       verdictOn('C6', settled, 'nodes at the end', [[unsettled, 'nodes, whose recording does not end settled']]),
       verdictOn('C7', packetEvents, 'packets, each on its node'),
-      verdictOn('D1', counts.ownJudged, 'own packets', [[counts.ownUnjudged, 'own packets of last configurations']]),
-      verdictOn('D2', counts.companions, 'companions', unseenCompanions),
+      verdictOn('D1', counts.ownChecked, 'own packets', [[counts.ownUnchecked, 'own packets of last configurations']]),
+      verdictOn('D2', counts.survivors, 'companions', unseenSurvivors),
       verdictOn('D3', counts.transitionalDeliveries, 'deliveries in transitional configurations'),
       verdictOn('D4', counts.deliveries + counts.configurations, 'deliveries and configurations'),
       verdictOn('D5', counts.deliveries - counts.transitionalDeliveries, 'deliveries in regular configurations'),

@@ -88,11 +88,11 @@ class Member {
 }
 
 /** Checks the recordings of the members of one group. */
-export function judgeMembers(group: string, lives: readonly MemberLife[]): Verdict {
-  return new GroupJudge(group, lives).judge()
+export function checkMembers(group: string, lives: readonly MemberLife[]): Verdict {
+  return new GroupChecker(group, lives).verify()
 }
 
-class GroupJudge {
+class GroupChecker {
   readonly #group: string
   readonly #members: readonly Member[]
   readonly #byName: Map<string, Member>
@@ -100,11 +100,11 @@ class GroupJudge {
   readonly #counts = {
     messages: 0,
     unmarked: 0,
-    strangers: 0,
+    unknownSenders: 0,
     configurations: 0,
     memberships: 0,
     own: 0,
-    ownUnjudged: 0,
+    ownUnchecked: 0,
     together: 0,
     apart: 0,
     common: 0,
@@ -123,11 +123,11 @@ class GroupJudge {
     }
   }
 
-  judge(): Verdict {
-    for (const member of this.#members) this.#judgeAlone(member)
+  verify(): Verdict {
+    for (const member of this.#members) this.#checkAlone(member)
     this.#compareConfigurations()
     for (const [i, one] of this.#members.entries()) {
-      for (const other of this.#members.slice(i + 1)) this.#judgePair(one, other)
+      for (const other of this.#members.slice(i + 1)) this.#checkPair(one, other)
     }
     return {
       subject: `members of group ${this.#group}: ${this.#members.map(({ name }) => name).join(', ')}`,
@@ -143,9 +143,9 @@ class GroupJudge {
 
   // ---- one recording by itself -------------------------------------------------------------------------------------
 
-  #judgeAlone(member: Member): void {
+  #checkAlone(member: Member): void {
     this.#counts.unmarked += member.unmarked
-    this.#judgeMemberships(member)
+    this.#checkMemberships(member)
     /** For each sender, the counters delivered so far and the next expected counter. */
     const seen = new Map<string, { readonly counters: Set<number>; next: number }>()
     /** The senders that have moved with this node through every configuration since their last delivered message. */
@@ -167,7 +167,7 @@ class GroupJudge {
       )
       for (const message of epoch.delivered) {
         this.#counts.messages++
-        this.#judgeOrigin(member, message)
+        this.#checkOrigin(member, message)
         let known = seen.get(message.sender)
         if (known === undefined) {
           known = { counters: new Set(), next: message.counter }
@@ -187,24 +187,24 @@ class GroupJudge {
       }
       previous = epoch
     }
-    this.#judgeOwn(member, seen.get(member.name)?.counters ?? new Set())
+    this.#checkOwn(member, seen.get(member.name)?.counters ?? new Set())
   }
 
   /** Checks B1 and B5 against the sender's own recording. */
-  #judgeOrigin(member: Member, message: Message): void {
+  #checkOrigin(member: Member, message: Message): void {
     const sender = this.#byName.get(message.sender)
     const what = `message ${message.counter} of ${message.sender}`
     const sent = sender?.sent.get(message.counter)
     if (sent !== undefined) {
       if (sent.hash !== message.hash || sent.bytes !== message.bytes)
         this.#fail('B5', member, message.t, `${what} is not as it was sent`)
-    } else if (sender === undefined || isCutOff(sender.life)) this.#counts.strangers++
+    } else if (sender === undefined || isCutOff(sender.life)) this.#counts.unknownSenders++
     else this.#fail('B1', member, message.t, `${what} was never sent`)
   }
 
-  #judgeOwn(member: Member, delivered: ReadonlySet<number>): void {
+  #checkOwn(member: Member, delivered: ReadonlySet<number>): void {
     if (!member.orderly) {
-      this.#counts.ownUnjudged += member.sent.size
+      this.#counts.ownUnchecked += member.sent.size
       return
     }
     this.#counts.own += member.sent.size
@@ -221,7 +221,7 @@ class GroupJudge {
   }
 
   /** Checks S2: each member list equals the previous one with the joins and leaves applied. */
-  #judgeMemberships(member: Member): void {
+  #checkMemberships(member: Member): void {
     let known: Set<string> | undefined
     for (const event of member.life.events) {
       if (event.event !== 'membership') continue
@@ -262,13 +262,13 @@ class GroupJudge {
     }
   }
 
-  #judgePair(one: Member, other: Member): void {
+  #checkPair(one: Member, other: Member): void {
     for (const [i, epoch] of one.epochs.entries()) {
       const j = other.epochOn(epoch.ring)
       const match = other.epochs[j]
       if (match === undefined) continue
       const place = `and ${other.name} in ring ${epoch.ring}`
-      this.#judgeCommon(one, epoch.delivered, match.delivered, place)
+      this.#checkCommon(one, epoch.delivered, match.delivered, place)
       const next = one.epochs[i + 1]?.ring
       const otherNext = other.epochs[j + 1]?.ring
       const wentOnTogether = next !== undefined && next === otherNext
@@ -290,7 +290,7 @@ class GroupJudge {
   }
 
   /** Checks D4 on the messages that both members received, and B5 in case the sender's recording is missing. */
-  #judgeCommon(one: Member, mine: readonly Message[], theirs: readonly Message[], place: string): void {
+  #checkCommon(one: Member, mine: readonly Message[], theirs: readonly Message[], place: string): void {
     const places = new Map(theirs.map((message, i) => [key(message), i]))
     let last = -1
     let ordered = true
@@ -353,18 +353,18 @@ class GroupJudge {
 
   #properties() {
     const counts = this.#counts
-    const known = counts.messages - counts.strangers
-    const strangers = [[counts.strangers, 'messages, whose sender has no recording of them']] as const
+    const known = counts.messages - counts.unknownSenders
+    const unknownSenders = [[counts.unknownSenders, 'messages, whose sender has no recording of them']] as const
     const lonely = this.#members.length < 2
     return [
-      verdictOn('B1', known, 'messages', strangers),
+      verdictOn('B1', known, 'messages', unknownSenders),
       verdictOn('B2', counts.messages, 'messages'),
-      verdictOn('B5', lonely ? known : counts.messages, 'messages', lonely ? strangers : []),
+      verdictOn('B5', lonely ? known : counts.messages, 'messages', lonely ? unknownSenders : []),
       verdictOn('B6', counts.messages, 'messages'),
       verdictOn('C1', counts.configurations, 'configurations'),
       verdictOn('C2', lonely ? 0 : counts.configurations, 'configurations'),
       verdictOn('C3', counts.configurations, 'configurations'),
-      verdictOn('D1', counts.own, 'own messages', [[counts.ownUnjudged, 'own messages of members that were cut off']]),
+      verdictOn('D1', counts.own, 'own messages', [[counts.ownUnchecked, 'own messages of members that were cut off']]),
       verdictOn('D2', counts.together, 'pairs of members in a ring', [[counts.apart, 'pairs that parted in a ring']]),
       verdictOn('D4', counts.common, 'pairs of deliveries'),
       verdictOn('S2', counts.memberships, 'membership events'),

@@ -14,9 +14,9 @@ export interface PropertyVerdict {
   readonly property: string
   readonly title: string
   /** The number of items checked; `unit` says what they are. */
-  readonly judged: number
+  readonly checked: number
   readonly unit: string
-  readonly notJudged: readonly string[]
+  readonly notChecked: readonly string[]
 }
 
 export interface Verdict {
@@ -53,21 +53,21 @@ export const TITLES: Readonly<Record<string, string>> = {
 }
 
 /**
- * Builds the verdict on one property. `notJudged` lists counts and descriptions of unchecked items; zero counts are
+ * Builds the verdict on one property. `notChecked` lists counts and descriptions of unchecked items; zero counts are
  * omitted.
  */
 export function verdictOn(
   property: string,
-  judged: number,
+  checked: number,
   unit: string,
-  notJudged: readonly (readonly [count: number, what: string])[] = [],
+  notChecked: readonly (readonly [count: number, what: string])[] = [],
 ): PropertyVerdict {
   return {
     property,
     title: TITLES[property] ?? property,
-    judged,
+    checked,
     unit,
-    notJudged: notJudged.flatMap(([count, what]) => (count === 0 ? [] : [`${count} ${what}`])),
+    notChecked: notChecked.flatMap(([count, what]) => (count === 0 ? [] : [`${count} ${what}`])),
   }
 }
 

@@ -99,7 +99,7 @@ class BusDelivery {
   #begin(members: readonly BusProgram[]): void {
     if (!this.isSafe) {
       const stayed = this.#group.filter(
-        member => members.includes(member) && this.#host.companions.includes(member.nodeId),
+        member => members.includes(member) && this.#host.survivors.includes(member.nodeId),
       )
       if (stayed.length < this.#group.length) this.#tellMembers(stayed, true)
       if (stayed.length === members.length) return
@@ -119,7 +119,7 @@ export class BusHost {
   programs: BusProgram[] = []
   ring: BusRing | undefined
   /** The nodes that moved from the previous ring together with this node. */
-  companions: readonly number[] = []
+  survivors: readonly number[] = []
   /** Messages that were sent but are not yet ordered. */
   queue: Ordered[] = []
   ringSeq = 1
@@ -147,7 +147,7 @@ export class BusHost {
     this.safe.recorded = 0
     this.agreed.told = 0
     if (ring !== undefined) this.ringSeq = ring.id.seq
-    else this.companions = []
+    else this.survivors = []
     // Drop pending joins and leaves, because the next ring starts with the full member list.
     this.queue = this.queue.filter(({ kind }) => kind === 'message')
   }
@@ -260,7 +260,7 @@ export class SafeBus {
     while (known.has(gap)) gap++
     const nodes = along.map(({ nodeId }) => nodeId)
     for (const host of along) {
-      host.companions = nodes
+      host.survivors = nodes
       for (const delivery of [host.safe, host.agreed]) {
         // The membership exchange had completed, but this node had not delivered it yet.
         if (delivery.told === 0 && gap > 0) delivery.deliver(old, old.messages[delivery.told++]!)

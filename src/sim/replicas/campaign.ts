@@ -1,9 +1,9 @@
 // Aggregates the results of many replica histories. Input: one seed at a time. Output: counts and failures.
 
-import { REPLICA_SIGHTS } from './judge.js'
-import { MEMBERSHIP_SIGHTS } from './membership/judge.js'
+import { REPLICA_SIGHTS } from './checker.js'
+import { MEMBERSHIP_SIGHTS } from './membership/checker.js'
 import { runMembershipHistory } from './membership/run.js'
-import { OPERATOR_SIGHTS } from './operator/judge.js'
+import { OPERATOR_SIGHTS } from './operator/checker.js'
 import { runOperatorHistory } from './operator/run.js'
 import { runReplicaHistory } from './run.js'
 

@@ -32,7 +32,7 @@ export interface StorageReader {
 }
 
 export class SimDirectory implements ReplicaStorage {
-  readonly home: ReplicaId
+  readonly directoryId: ReplicaId
   #promised: Term = NO_TERM
   #current: StoredLogFiles = { log: 0, image: undefined, entries: [], length: 0 }
   /** The log entries appended after a state image whose write has not completed yet. */
@@ -45,8 +45,8 @@ export class SimDirectory implements ReplicaStorage {
   /** The number of entries in the last write, or 0 if something else was written since. */
   #lastBatch = 0
 
-  constructor(home: ReplicaId, restored?: { readonly length: number; readonly image: ReplicaImage }) {
-    this.home = home
+  constructor(directoryId: ReplicaId, restored?: { readonly length: number; readonly image: ReplicaImage }) {
+    this.directoryId = directoryId
     this.#current = { ...this.#current, ...restored }
   }
 

@@ -53,7 +53,7 @@ export class SimDisks {
   /** Selects an existing or new directory for a starting replica. */
   open(replica: ReplicaId): { readonly directory?: SimDirectory; readonly isDurable?: boolean } {
     if (this.kind === 'no disks') return {}
-    const free = this.#directories.filter(({ home, isFree }) => home.nodeId === replica.nodeId && isFree)
+    const free = this.#directories.filter(({ directoryId, isFree }) => directoryId.nodeId === replica.nodeId && isFree)
     const isLost = this.#isCareless(replica.nodeId) && this.#prng.chance(this.#lossRate)
     let directory = isLost && this.#prng.chance(0.5) ? undefined : isLost ? free.at(-1) : free[0]
     if (directory === undefined) {
@@ -84,10 +84,10 @@ export class SimDisks {
   /** Whether a lost directory has left fewer than a majority of this log's voting directories in use. */
   areLost({ memory }: ConsensusCore, programs: readonly { readonly directory: SimDirectory | undefined }[]): boolean {
     if (this.#lossRate === 0) return false
-    const { voters, homes } = memory.log
-    const isThere = (home: ReplicaId) =>
-      programs.some(({ directory }) => directory !== undefined && sameReplica(directory.home, home))
-    const counting = homes.filter(home => voters.includes(home.nodeId) && isThere(home))
+    const { voters, directoryIds } = memory.log
+    const isThere = (directoryId: ReplicaId) =>
+      programs.some(({ directory }) => directory !== undefined && sameReplica(directory.directoryId, directoryId))
+    const counting = directoryIds.filter(directoryId => voters.includes(directoryId.nodeId) && isThere(directoryId))
     return counting.length < majorityOf(voters)
   }
 }

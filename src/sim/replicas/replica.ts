@@ -1,15 +1,15 @@
 // A client process with a replica on the idealised ring. Its state consists of a state id and an entry count. Input:
 // events from its inbox, handled at its own pace. Output: messages, and its commits for the checker.
 
-import type { AttendanceChange } from '../../library/replication/consensus/attendance.js'
 import { ConfirmedDelivery } from '../../library/replication/consensus/confirmed/delivery.js'
 import type { ConsensusOutput } from '../../library/replication/consensus/context.js'
 import { ConsensusCore } from '../../library/replication/consensus/core.js'
 import { type CommittedEntry, EntryKind, type LogEntry } from '../../library/replication/consensus/log.js'
+import type { LoggedMembersChange } from '../../library/replication/consensus/logged-members.js'
 import { FIRST_WITNESS, keepsState, type ReplicaId } from '../../library/replication/consensus/replica-id.js'
 import type { BusEvent, BusProgram } from './bus.js'
+import type { CheckedReplica, CommitChecker, StateContent } from './checker.js'
 import type { SimDirectory } from './disk.js'
-import type { CommitJudge, JudgedReplica, StateContent } from './judge.js'
 
 /** How messages reach the core: directly with safe delivery, or through the view layer with safe or agreed delivery. */
 export type SimDelivery = 'direct' | 'safe' | 'agreed'
@@ -24,14 +24,14 @@ export interface SimReplicaPlan {
   readonly backlogBytes: number
   readonly stateBytes?: number
   readonly delivery?: SimDelivery
-  readonly judge: CommitJudge
+  readonly checker: CommitChecker
   /** The data directory. Without one, nothing is persisted. */
   readonly directory?: SimDirectory
   /** If true, the replica waits for its writes to reach the disk. */
   readonly isDurable?: boolean
 }
 
-export class CommittingProgram implements BusProgram, JudgedReplica, ConsensusOutput {
+export class CommittingProgram implements BusProgram, CheckedReplica, ConsensusOutput {
   readonly nodeId: number
   readonly pid: number
   readonly inbox: BusEvent[] = []
@@ -43,7 +43,7 @@ export class CommittingProgram implements BusProgram, JudgedReplica, ConsensusOu
   readonly #views: ConfirmedDelivery | undefined
   /** True while the process is paused, which its node does not detect. */
   isStopped = false
-  readonly #judge: CommitJudge
+  readonly #checker: CommitChecker
   /** Snapshots that are still being written. */
   readonly #snapshots: (() => void)[] = []
   /** The submitted commands by number. A sync is stored as ''. */
@@ -55,17 +55,17 @@ export class CommittingProgram implements BusProgram, JudgedReplica, ConsensusOu
   isUnfit = false
 
   constructor(plan: SimReplicaPlan) {
-    const { nodeId, pid, incarnation, judge, directory, isDurable = false, delivery = 'direct', ...options } = plan
+    const { nodeId, pid, incarnation, checker, directory, isDurable = false, delivery = 'direct', ...options } = plan
     this.nodeId = nodeId
     this.pid = pid
-    this.#judge = judge
+    this.#checker = checker
     this.directory = directory
     this.core = new ConsensusCore({
       ...options,
       self: { nodeId, pid, incarnation },
       output: this,
       ...(directory !== undefined && { storage: directory }),
-      ...(directory !== undefined && isDurable && { home: directory.home }),
+      ...(directory !== undefined && isDurable && { directoryId: directory.directoryId }),
     })
     this.hasSafeDelivery = delivery !== 'agreed'
     if (delivery !== 'direct') this.#views = new ConfirmedDelivery(this.core, this.hasSafeDelivery)
@@ -109,21 +109,21 @@ export class CommittingProgram implements BusProgram, JudgedReplica, ConsensusOu
   giveUp(): void {
     const number = this.#submitted.length
     const words = this.#submitted[number - 1]
-    if (words !== undefined && this.core.giveUp(number)) this.#judge.refused(this, words, 'given up')
+    if (words !== undefined && this.core.giveUp(number)) this.#checker.refused(this, words, 'given up')
   }
 
   /** Requests a sync, which must cover everything committed so far. */
   sync(): void {
     const number = this.core.sync()
     this.#submitted[number - 1] = ''
-    this.#syncs.set(number, this.#judge.mark)
+    this.#syncs.set(number, this.#checker.mark)
   }
 
   #synced(number: number): void {
     const mark = this.#syncs.get(number)
     if (mark === undefined) return
     this.#syncs.delete(number)
-    this.#judge.synced(this, mark)
+    this.#checker.synced(this, mark)
   }
 
   handleNext(): void {
@@ -166,26 +166,26 @@ export class CommittingProgram implements BusProgram, JudgedReplica, ConsensusOu
     this.content = { stateId: this.stateId, index: 0 }
   }
 
-  committed({ entry, index, attendance }: CommittedEntry): void {
+  committed({ entry, index, loggedMembers }: CommittedEntry): void {
     const { kind, term, from } = entry
-    if (kind === EntryKind.VOTERS) this.#judge.sights.add('voters changed')
-    if (term.round > 0) this.#judge.sights.add('another round')
+    if (kind === EntryKind.VOTERS) this.#checker.sights.add('voters changed')
+    if (term.round > 0) this.#checker.sights.add('another round')
     const isOwn = kind === EntryKind.COMMAND && from.incarnation === this.core.options.self.incarnation
-    if (isOwn && !this.hasSafeDelivery) this.#judge.sights.add('confirmed by message')
-    const words = wordsOf(entry) + describe(attendance)
-    if (this.#isResuming) this.#judge.resumed(this, index, words)
-    else this.#judge.committed(this, index, words, isOwn)
+    if (isOwn && !this.hasSafeDelivery) this.#checker.sights.add('confirmed by message')
+    const words = wordsOf(entry) + describe(loggedMembers)
+    if (this.#isResuming) this.#checker.resumed(this, index, words)
+    else this.#checker.committed(this, index, words, isOwn)
     this.content = { stateId: this.stateId, index }
     if (kind === EntryKind.SYNC && from.incarnation === this.core.options.self.incarnation) this.#synced(entry.number)
   }
 
   refused(number: number): void {
-    this.#judge.refused(this, this.#submitted[number - 1] ?? '', 'declared gone')
+    this.#checker.refused(this, this.#submitted[number - 1] ?? '', 'declared gone')
   }
 
   resultLost(number: number): void {
     const words = this.#submitted[number - 1]
-    if (words) this.#judge.claimed(this, words)
+    if (words) this.#checker.claimed(this, words)
     else this.#synced(number)
   }
 
@@ -205,7 +205,7 @@ export class CommittingProgram implements BusProgram, JudgedReplica, ConsensusOu
   restore(state: Uint8Array, index: number): void {
     // The state may have received a new id since its last entry.
     const [stateId = '', lastId = '', place] = new TextDecoder().decode(state).split(' ')
-    this.#judge.restored(this, { stateId, index: Number(place) }, index)
+    this.#checker.restored(this, { stateId, index: Number(place) }, index)
     this.content = { stateId: lastId, index: Number(place) }
   }
 }
@@ -223,7 +223,7 @@ function nameOf(replica: ReplicaId): string {
 }
 
 /** Describes a membership change, so that the checker can verify that all replicas see it at the same index. */
-function describe(change: AttendanceChange | undefined): string {
+function describe(change: LoggedMembersChange | undefined): string {
   if (change === undefined) return ''
   const names = (replicas: readonly ReplicaId[]) => replicas.map(nameOf).join(' ') || 'none'
   return `, left: ${names(change.left)}, joined: ${names(change.joined)}`

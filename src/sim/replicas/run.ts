@@ -8,8 +8,8 @@ import { compareTerms } from '../../library/replication/consensus/term.js'
 import { blockingOf, majorityOf } from '../../library/replication/consensus/voters.js'
 import { Prng } from '../prng.js'
 import { type BusHost, SafeBus } from './bus.js'
+import { CommitChecker, CommitViolation, type ReplicaSight } from './checker.js'
 import { SimDisks } from './disks.js'
-import { CommitJudge, CommitViolation, type ReplicaSight } from './judge.js'
 import { CommittingProgram, type SimDelivery } from './replica.js'
 
 const STEPS = 1500
@@ -72,12 +72,12 @@ export function runReplicaHistory(
     if (!(error instanceof CommitViolation)) throw error
     fault = `seed ${seed}: ${error.message}`
   }
-  const { judge } = history
-  return { committed: judge.length, answers: judge.answers, sights: judge.sights, fault }
+  const { checker } = history
+  return { committed: checker.length, answers: checker.answers, sights: checker.sights, fault }
 }
 
 class ReplicaHistory {
-  readonly judge: CommitJudge
+  readonly checker: CommitChecker
   readonly #tell: (line: string) => void
   readonly #prng: Prng
   readonly #bus: SafeBus
@@ -102,7 +102,7 @@ class ReplicaHistory {
 
   constructor(seed: number, deliveries: readonly SimDelivery[], tell: (line: string) => void) {
     this.#tell = tell
-    this.judge = new CommitJudge(() => this.#programs, tell)
+    this.checker = new CommitChecker(() => this.#programs, tell)
     const prng = new Prng(seed, 'replicas')
     this.#prng = prng
     const voters = 2 + prng.int(4)
@@ -173,9 +173,9 @@ class ReplicaHistory {
    */
   #runAndCut(host: BusHost): void {
     const prng = this.#prng
-    const before = this.judge.answers
+    const before = this.checker.answers
     this.#runPrograms(host, 1 + prng.int(6))
-    if (this.#cutRate === 0 || this.judge.answers === before || !prng.chance(this.#cutRate)) return
+    if (this.#cutRate === 0 || this.checker.answers === before || !prng.chance(this.#cutRate)) return
     const others = this.#bus.up.filter(other => other !== host)
     this.#reform([[host], others].filter(group => group.length > 0))
   }
@@ -236,8 +236,8 @@ class ReplicaHistory {
   }
 
   #reform(groups: readonly (readonly BusHost[])[]): void {
-    const isStuck = this.#programs.some(({ core }) => core.obstacle?.kind === 'witness')
-    if (isStuck) this.judge.sights.add('only a witness knows')
+    const isStuck = this.#programs.some(({ core }) => core.blockingReason?.kind === 'witness')
+    if (isStuck) this.checker.sights.add('only a witness knows')
     for (const group of groups) this.#tell(`a ring of ${group.map(({ nodeId }) => nodeId).join(' ')}`)
     this.#bus.reform(groups)
   }
@@ -282,7 +282,7 @@ class ReplicaHistory {
 
   /** Crashes and restarts all nodes. */
   #cutPower(): void {
-    this.judge.sights.add('power cut')
+    this.checker.sights.add('power cut')
     for (const host of this.#bus.up) this.#crash(host)
     for (const host of this.#bus.hosts) {
       host.isUp = true
@@ -319,12 +319,12 @@ class ReplicaHistory {
     const pid = host.programs.some(program => program.pid === 1) ? 2 : 1
     const { nodeId } = host
     const address = `${nodeId}:${pid}`
-    if (this.#used.has(address)) this.judge.sights.add('address used again')
-    if (host.programs.length > 0) this.judge.sights.add('two replicas on a node')
+    if (this.#used.has(address)) this.checker.sights.add('address used again')
+    if (host.programs.length > 0) this.checker.sights.add('two replicas on a node')
     this.#used.add(address)
     this.#tell(`${address}:${this.#incarnations + 1} starts`)
     const isWitness = pid === 1 && this.#witnesses.includes(nodeId)
-    if (isWitness) this.judge.sights.add('witness')
+    if (isWitness) this.checker.sights.add('witness')
     const incarnation = ++this.#incarnations + (isWitness ? FIRST_WITNESS : 0)
     this.#bus.join(
       host,
@@ -338,7 +338,7 @@ class ReplicaHistory {
         chunkBytes: this.#chunkBytes,
         backlogBytes: this.#prng.pick(BACKLOG_BYTES),
         delivery: this.#deliveries.length === 1 ? this.#deliveries[0]! : this.#prng.pick(this.#deliveries),
-        judge: this.judge,
+        checker: this.checker,
       }),
     )
   }
@@ -356,7 +356,7 @@ class ReplicaHistory {
     this.#reform([hosts])
     for (const program of this.#replicas) program.submit(`command ${++this.#commands}`)
     for (let i = 0; i < REPAIR_SECONDS && this.#behind.length > 0; i++) this.#getOn(ROUNDS_PER_SECOND)
-    this.#judgeEnd()
+    this.#checkEnd()
   }
 
   #getOn(rounds: number): void {
@@ -378,20 +378,20 @@ class ReplicaHistory {
   /** The replicas that lack committed entries or have pending commands. */
   get #behind(): readonly CommittingProgram[] {
     return this.#programs.filter(
-      ({ length, core }) => length < this.judge.length || !core.follows || core.pending.count > 0,
+      ({ length, core }) => length < this.checker.length || !core.follows || core.pending.count > 0,
     )
   }
 
-  #judgeEnd(): void {
+  #checkEnd(): void {
     const behind = this.#behind
     if (behind.length === 0) return
-    if (this.#isMemoryLost() && !this.judge.sights.has('memory lost')) {
-      this.judge.sights.add('memory lost')
+    if (this.#isMemoryLost() && !this.checker.sights.has('memory lost')) {
+      this.checker.sights.add('memory lost')
       this.#order()
       return
     }
     const [{ name, core }] = behind as [CommittingProgram]
-    const { kind = 'nothing', nodes = [] } = core.obstacle ?? {}
+    const { kind = 'nothing', nodes = [] } = core.blockingReason ?? {}
     throw new CommitViolation(`${name} makes no progress, although all nodes are up; it waits for ${kind} (${nodes})`)
   }
 
@@ -399,11 +399,11 @@ class ReplicaHistory {
   #order(): void {
     for (let orders = 0; orders < ORDERS_MAX && this.#behind.length > 0; orders++) {
       this.#tell('an administrator forces a recovery')
-      this.judge.ordered()
-      for (const { core } of this.#programs) if (core.begin()) break
+      this.checker.recoveryForced()
+      for (const { core } of this.#programs) if (core.forceRecovery()) break
       for (let i = 0; i < REPAIR_SECONDS && this.#behind.length > 0; i++) this.#getOn(ROUNDS_PER_SECOND)
     }
-    this.#judgeEnd()
+    this.#checkEnd()
   }
 
   /** Whether a forced recovery is legitimately needed: too many replicas restarted, and none ran throughout. */

@@ -25,9 +25,9 @@ import type { WorkloadContext } from './types.js'
 const SYNCED_READS = 0.1
 const LOCAL_READS = 0.1
 /** The interval at which a replica's timeouts fire. */
-const PATIENCE_MS = 500
-/** The number of timeout intervals (PATIENCE_MS) after which commands stop waiting for quorum. */
-const QUORUM_PATIENCE = 6
+const TIMEOUT_MS = 500
+/** The number of timeout intervals (TIMEOUT_MS) after which commands stop waiting for quorum. */
+const QUORUM_TIMEOUTS = 6
 
 class CommittedReplica implements CpgListener, SimReplica {
   readonly host: SimHost
@@ -113,8 +113,8 @@ class CommittedReplica implements CpgListener, SimReplica {
   }
 
   get #standing(): string {
-    const { state, obstacle } = this.core
-    return obstacle === undefined ? state : `${state}: ${obstacle.text}`
+    const { state, blockingReason } = this.core
+    return blockingReason === undefined ? state : `${state}: ${blockingReason.text}`
   }
 
   get isStored(): boolean {
@@ -186,14 +186,14 @@ class CommittedReplica implements CpgListener, SimReplica {
 
   /** Fires the core's timeouts periodically, since the core has no clock. */
   #watch(now: number): void {
-    this.#context.queue.pushAction(now + PATIENCE_MS, at => {
+    this.#context.queue.pushAction(now + TIMEOUT_MS, at => {
       if (!this.open) return
       if (this.host.state === 'running' && !this.#isAtRest()) {
         this.host.now = at
         this.#stuck = this.core.state === 'active' ? 0 : this.#stuck + 1
         if (this.#front.awaitsReplies) this.#front.repliesTimedOut()
         this.#front.confirmationsTimedOut()
-        if (this.#stuck >= QUORUM_PATIENCE) this.#front.quorumTimedOut?.()
+        if (this.#stuck >= QUORUM_TIMEOUTS) this.#front.quorumTimedOut?.()
         this.host.touched()
       }
       this.#watch(at)

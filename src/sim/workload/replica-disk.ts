@@ -27,8 +27,8 @@ export class ReplicaDisk implements StateDirectory {
     this.#writeMs = writeMs
   }
 
-  get home(): ReplicaId {
-    return this.#directory.home
+  get directoryId(): ReplicaId {
+    return this.#directory.directoryId
   }
 
   /** Whether all writes have reached the disk. */

@@ -55,7 +55,7 @@ export class AmfHistory {
       look(world)
     }
     this.#repair()
-    this.#judgeRest()
+    this.#checkRest()
   }
 
   #setFaults(): void {
@@ -179,13 +179,13 @@ export class AmfHistory {
     world.run(REST_MS)
   }
 
-  #judgeRest(): void {
+  #checkRest(): void {
     const { world } = this
     world.log.length = 0
     world.run(REST_MS)
     assert.deepEqual(world.log.slice(0, 10), [], 'it does not come to rest')
     world.compare()
-    world.judgeRest()
+    world.checkRest()
     const { units, activeWith, standbyWith, work } = this.#site
     const cursed = this.#unitsLostBy(this.#curse)
     const active = work.filter(name => world.activeUnits(name) !== '')

@@ -205,7 +205,7 @@ export class AmfWorld {
       })
     }
     this.#isSettling = false
-    this.#judge()
+    this.#verify()
   }
 
   // Nodes.
@@ -343,7 +343,7 @@ export class AmfWorld {
     )
   }
 
-  #judge(): void {
+  #verify(): void {
     for (const instance of this.#work.exclusive) {
       const units = this.#unitsOf(instance, 'active')
       assert.ok(units.length <= 1, `${units.join(' and ')} are active for ${instance} at ${this.now} ms`)
@@ -351,7 +351,7 @@ export class AmfWorld {
   }
 
   /** Checks that the manager's state matches the nodes once the cluster is stable. */
-  judgeRest(): void {
+  checkRest(): void {
     const { components, parts } = this.manager.state!
     const known = [...components].filter(([, { presence }]) => presence === 'instantiated').map(([name]) => name)
     assert.deepEqual([...this.running].sort(), known.sort(), 'the manager does not know what runs')

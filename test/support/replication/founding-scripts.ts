@@ -48,7 +48,7 @@ export function* soleWriterHasNoServer(operator: Operator, [one]: Nodes): Turns 
 
 export function* lateSoleVoter(operator: Operator, nodes: Nodes): Turns {
   const { cluster } = operator
-  cluster.judge.excuse('merge')
+  cluster.checker.excuse('merge')
   cluster.partition([nodes[0]])
   cluster.followNetwork()
   yield* operator.expectWrites(nodes)
@@ -59,7 +59,7 @@ export function* staggeredStart(operator: Operator, nodes: Nodes): Turns {
   const { cluster, prng } = operator
   yield* operator.start(nodes)
   yield* operator.awaitReady(nodes)
-  cluster.judge.excuse('locks')
+  cluster.checker.excuse('locks')
   for (const node of nodes) cluster.kill(node)
   yield* operator.wait(10)
   for (const node of prng.shuffled(nodes)) {

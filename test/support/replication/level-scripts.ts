@@ -2,7 +2,7 @@
 // The cluster itself fails a script in which a replica is refused unexpectedly, or a write is lost.
 
 import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
-import { CommitViolation } from '../../../src/sim/replicas/judge.js'
+import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
 import type { Operator, Turns } from '../../../src/sim/replicas/operator/operator.js'
 import { type ReleaseOptions, TURNS_PER_SECOND } from '../../../src/sim/replicas/operator/process.js'

@@ -1,7 +1,7 @@
 // Scripted membership histories that each depend on one rule. A script fixes the steps, and a seed the timing.
 
 import type { ListChange } from '../../../src/library/membership/changes.js'
-import { CommitViolation } from '../../../src/sim/replicas/judge.js'
+import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { Administrator } from '../../../src/sim/replicas/membership/administrator.js'
 import type { MemberHost, MembershipPlan } from '../../../src/sim/replicas/membership/cluster.js'
 import { runMembershipHistory } from '../../../src/sim/replicas/membership/run.js'
@@ -115,7 +115,7 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
       const { cluster, operator } = administrator
       yield* expectResult(administrator, one, remove(three))
       yield* administrator.recover()
-      const { id } = cluster.judge.latest
+      const { id } = cluster.checker.latest
       yield* expectResult(administrator, one, add(three))
       yield* operator.wait(2 * TURNS_PER_SECOND)
       yield* administrator.recover()
@@ -129,7 +129,7 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
     *play(administrator, [one, two, , four]) {
       const { cluster, operator } = administrator
       yield* expectResult(administrator, one, add(four))
-      const { latest } = cluster.judge
+      const { latest } = cluster.checker
       const id = { ...latest.id, clusterId: 'another', version: 9 }
       const hello = { clusterName: CLUSTER_NAME, nodeId: two.id, id, isReply: false, addresses: [] }
       cluster.send(two, one.address, { kind: 'hello', ...hello, list: { ...latest, id } })
@@ -157,18 +157,18 @@ export const MEMBERSHIP_SCRIPTS: Readonly<Record<string, Script>> = {
   'nodes with later changes return after a forced recovery': {
     *play(administrator, [one, two, three, four, five]) {
       const { cluster, operator } = administrator
-      const { judge } = operator.cluster
+      const { checker } = operator.cluster
       yield* expectResult(administrator, one, add(four, false))
       yield* administrator.recover()
       cluster.partition([three])
       yield* expectResult(administrator, one, remove(four))
-      yield* operator.expect('4 is dropped', () => !cluster.judge.isListed(four.id))
+      yield* operator.expect('4 is dropped', () => !cluster.checker.isListed(four.id))
       for (const host of [one, two, four]) cluster.crash(host, false)
-      judge.excuse('forced')
-      three.replicas[0]!.process!.replica.begin()
+      checker.excuse('forced')
+      three.replicas[0]!.process!.replica.forceRecovery()
       yield* expectResult(administrator, three, add(five, false))
       yield* administrator.recover()
-      if (!cluster.judge.isListed(five.id)) throw new CommitViolation('a list from before the recovery wins')
+      if (!cluster.checker.isListed(five.id)) throw new CommitViolation('a list from before the recovery wins')
     },
   },
 }

@@ -1,10 +1,10 @@
 // Scripted operator histories that each depend on one rule of the built-in services. A script fixes the steps, and a
-// seed the timing. The judge checks every step; a script adds only the checks that the judge cannot make.
+// seed the timing. The checker checks every step; a script adds only the checks that the checker cannot make.
 
 import { EntryKind } from '../../../src/library/replication/consensus/log.js'
 import { decodeGroupMessage, GroupMessage } from '../../../src/library/replication/consensus/messages.js'
 import { restoredImage } from '../../../src/library/replication/majority/restored.js'
-import { CommitViolation } from '../../../src/sim/replicas/judge.js'
+import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
 import { type DiskFactory, modelDisk } from '../../../src/sim/replicas/operator/node-disk.js'
 import * as operations from '../../../src/sim/replicas/operator/operations.js'
@@ -209,10 +209,10 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     plan: MEMORY,
     *play(operator, [one, two, three]) {
       const { cluster } = operator
-      cluster.judge.excuse('memory')
+      cluster.checker.excuse('memory')
       for (const node of [one, two]) cluster.kill(node)
       yield* operator.start([one, two])
-      yield* operator.expect('1 waits', () => one.process!.replica.obstacle?.kind === 'memory')
+      yield* operator.expect('1 waits', () => one.process!.replica.blockingReason?.kind === 'memory')
       cluster.kill(three)
       yield* operator.start([three])
       yield* operator.expect('1 reports the loss', () => one.process!.losses > 0)
@@ -223,7 +223,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     plan: { ...MEMORY, onDisk: [1] },
     *play(operator, nodes) {
       const { cluster } = operator
-      cluster.judge.excuse('memory')
+      cluster.checker.excuse('memory')
       yield* operator.stop(nodes)
       yield* operator.start(nodes)
       yield* operator.expect('a term opens', () => nodes[0].process!.replica.established.length > 0)
@@ -257,13 +257,13 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     *play(operator, [one, two, three]) {
       const { cluster } = operator
       for (const node of [one, two]) cluster.cutPower(node)
-      cluster.judge.excuse('forced')
+      cluster.checker.excuse('forced')
       yield* operator.expect(
         '3 waits',
         () => three.host.ring?.hosts.length === 1 && three.process!.replica.state === 'readonly',
       )
       yield* operator.wait(TURNS_PER_SECOND / 4)
-      three.process!.replica.begin()
+      three.process!.replica.forceRecovery()
       yield* operator.expectWrites([three])
       const { state } = three.process!
       yield* operator.stop([three])
@@ -339,10 +339,10 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     *play(operator, nodes) {
       yield* operator.stop(nodes)
       for (const { disk } of nodes) disk!.damage()
-      operator.cluster.judge.excuse('forced')
+      operator.cluster.checker.excuse('forced')
       operator.mayForce = true
       yield* operator.start(nodes)
-      yield* operator.expect('they wait', () => nodes[0].process!.replica.obstacle?.kind === 'replaced')
+      yield* operator.expect('they wait', () => nodes[0].process!.replica.blockingReason?.kind === 'replaced')
     },
   },
 
@@ -355,7 +355,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
       cluster.hasLoad = false
       yield* operator.expectWrites([one])
       yield* operator.wait(TURNS_PER_SECOND / 4)
-      cluster.judge.excuse('forced')
+      cluster.checker.excuse('forced')
       split(operator, one)
       for (const node of [two, three]) cluster.cutPower(node)
       cluster.hasLoad = true
@@ -388,7 +388,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
   'the power fails before locks are on disk': {
     plan: LOCKS,
     *play(operator, nodes) {
-      operator.cluster.judge.excuse('locks')
+      operator.cluster.checker.excuse('locks')
       for (const node of nodes) node.diskStalledUntil = FOREVER
       for (let i = 0; i < 5; i++) yield* operator.expectWrites(nodes)
       for (const node of nodes) {
@@ -402,7 +402,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     plan: { ...LOCKS, nodes: [1, 2, 3, 4, 5], onDisk: [1, 2, 3, 4, 5] },
     *play(operator, [one, two, three]) {
       const { cluster } = operator
-      cluster.judge.excuse('locks')
+      cluster.checker.excuse('locks')
       for (const node of [one, two]) node.diskStalledUntil = FOREVER
       for (let i = 0; i < 5; i++) yield* operator.expectWrites([one, two, three])
       cluster.lists = { ...cluster.lists, voters: [3, 4, 5] }
@@ -500,7 +500,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
   'a client without a directory brings the later write to the other side': {
     plan: { ...BOTH_SIDES, ...DAEMONS, nodes: THREE, onDisk: [1, 2] },
     *play(operator, [one, two, three]) {
-      operator.cluster.judge.excuse('merge')
+      operator.cluster.checker.excuse('merge')
       split(operator, one)
       yield* operator.expectWrites([three])
       yield* operator.wait(TURNS_PER_SECOND)
@@ -528,7 +528,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     plan: BOTH_SIDES,
     *play(operator, [one, two]) {
       const { cluster } = operator
-      cluster.judge.excuse('merge')
+      cluster.checker.excuse('merge')
       split(operator, one)
       yield* operator.expectWrites([one])
       cluster.kill(one)
@@ -545,7 +545,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
   'both sides write': {
     plan: BOTH_SIDES,
     *play(operator, [one, two]) {
-      operator.cluster.judge.excuse('merge')
+      operator.cluster.checker.excuse('merge')
       split(operator, one)
       yield* operator.expectWrites([one, two])
     },
@@ -663,7 +663,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
   'the power fails before a takeover of locks is on disk': {
     plan: { ...DEVICE, commitsInMemory: true },
     *play(operator, [one]) {
-      operator.cluster.judge.excuse('locks')
+      operator.cluster.checker.excuse('locks')
       one.diskStalledUntil = FOREVER
       giveQuorumToOne(operator, one)
       yield* operator.tryWrites([one], TURNS_PER_SECOND)
@@ -690,9 +690,9 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
       operator.cluster.write(one)
       operator.cluster.giveVote(two)
       while (one.process!.decisions.length > 0) one.process!.handleDecision()
-      const { answers } = operator.cluster.judge
+      const { answers } = operator.cluster.checker
       yield* operator.wait(TURNS_PER_SECOND / 2)
-      if (operator.cluster.judge.answers > answers) throw new CommitViolation('node 1 writes without the quorum')
+      if (operator.cluster.checker.answers > answers) throw new CommitViolation('node 1 writes without the quorum')
     },
   },
 

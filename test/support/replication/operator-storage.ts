@@ -38,7 +38,8 @@ class StorageDisk implements NodeDisk {
   async #open(self: ReplicaId): Promise<void> {
     const restored = this.#restored
     this.#restored = undefined
-    if (restored !== undefined) await createWithImage(this.#files.mount(true), { name: NAME, home: self }, restored)
+    if (restored !== undefined)
+      await createWithImage(this.#files.mount(true), { name: NAME, directoryId: self }, restored)
     const options = { name: NAME, self, isSynced: true, replacesDamaged: true }
     this.directory = await ReplicaDirectory.open(this.#files.mount(), options)
   }

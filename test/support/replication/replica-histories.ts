@@ -84,11 +84,16 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     // Node 1 cannot know what the others had, so a forced recovery is needed.
     stage.rings([1, 2, 3])
     assert.deepEqual(stage.shown, ['1: a, waits for memory 2 3', '2 3: nothing, waits for memory 2 3'])
-    assert.ok(stage.order(3).submit(3, 'c').shown.includes('1 2 3: a c'))
+    assert.ok(stage.forceRecovery(3).submit(3, 'c').shown.includes('1 2 3: a c'))
   },
 
   'an order to continue, and those that come back': () => {
-    const stage = new ReplicaStage(3).submit(1, 'a').rings([1], [2, 3]).submit(2, 'b', 'c', 'd').order(1).submit(1, 'e')
+    const stage = new ReplicaStage(3)
+      .submit(1, 'a')
+      .rings([1], [2, 3])
+      .submit(2, 'b', 'c', 'd')
+      .forceRecovery(1)
+      .submit(1, 'e')
     // The forced recovery wins, although the others are a majority and have a longer log.
     stage.rings([1, 2, 3])
     assert.deepEqual(stage.shown, ['1 2 3: a e'])
@@ -312,8 +317,8 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1 2: a b'])
     // After a restart, 1 is not sure: it may have started in an old directory.
     stage.kill(2).kill(1).settle().start(1).start(2, { isEmpty: true }).settle()
-    assert.equal(stage.program(1).core.obstacle?.kind, 'memory')
-    assert.deepEqual(stage.order(1).submit(2, 'c').shown, ['1 2: a b c'])
+    assert.equal(stage.program(1).core.blockingReason?.kind, 'memory')
+    assert.deepEqual(stage.forceRecovery(1).submit(2, 'c').shown, ['1 2: a b c'])
   },
 
   ...WITNESS_HISTORIES,

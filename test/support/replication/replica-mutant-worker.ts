@@ -45,7 +45,7 @@ async function run({
   }
   if (typeof shown === 'string') {
     const { REPLICA_HISTORIES } = await import('./replica-histories.js')
-    const { CommitViolation } = await import('../../../src/sim/replicas/judge.js')
+    const { CommitViolation } = await import('../../../src/sim/replicas/checker.js')
     const { ReplicaStage } = await import('./replica-stage.js')
     if (deliveries !== undefined) ReplicaStage.delivery = deliveries[0]!
     const { VIEW_HISTORIES } = await import('./view-histories.js')

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { type Host, type HostProcess, type RingConfig, Testbed, until } from '../testbed/testbed.js'
-import { type Judgement, judgeRecords } from './replica-process-judge.js'
+import { type CheckResult, checkRecords } from './replica-process-checker.js'
 import { readRecords } from './replica-process-records.js'
 
 /** `client` is a client of our daemon. `c` is a C daemon without a replica process. */
@@ -157,9 +157,9 @@ export class ReplicaCluster {
   }
 
   /** Stops all calls, and checks them. The network must not be partitioned. */
-  async judge(): Promise<Judgement> {
+  async verify(): Promise<CheckResult> {
     await this.settle()
     for (const word of ['quiet', 'end'] as const) await Promise.all(this.hosts.map(host => host.ask(word)))
-    return judgeRecords(this.#files.map(readRecords))
+    return checkRecords(this.#files.map(readRecords))
   }
 }

@@ -155,8 +155,10 @@ async function live(): Promise<void> {
     quorum: 'majority',
     quorumTimeoutMs: QUORUM_TIMEOUT_MS,
     ...(directory !== undefined && { directory, fsync: true }),
-    onChange: (state, members, { obstacle }) =>
-      say(`${state}, replicas on ${members.map(({ nodeId }) => nodeId).join(' ')}; ${obstacle?.text ?? 'no obstacle'}`),
+    onChange: (state, members, { blockingReason }) =>
+      say(
+        `${state}, replicas on ${members.map(({ nodeId }) => nodeId).join(' ')}; ${blockingReason?.text ?? 'no obstacle'}`,
+      ),
     onEnd: error => {
       say(`the replica has ended: ${error}`)
       ended()

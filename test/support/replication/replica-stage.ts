@@ -4,8 +4,8 @@
 import { FIRST_WITNESS, type ReplicaAddress } from '../../../src/library/replication/consensus/replica-id.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { type BusHost, SafeBus } from '../../../src/sim/replicas/bus.js'
+import { CommitChecker } from '../../../src/sim/replicas/checker.js'
 import { SimDirectory } from '../../../src/sim/replicas/disk.js'
-import { CommitJudge } from '../../../src/sim/replicas/judge.js'
 import { CommittingProgram, type SimDelivery } from '../../../src/sim/replicas/replica.js'
 
 /** Enough turns for all pending work to finish. */
@@ -28,7 +28,7 @@ interface StartOptions {
 export class ReplicaStage {
   /** The default delivery mode of new processes. */
   static delivery: SimDelivery = 'direct'
-  readonly judge = new CommitJudge(() => this.#programs)
+  readonly checker = new CommitChecker(() => this.#programs)
   readonly #bus: SafeBus
   readonly #voters: readonly number[]
   /** Messages sent so far, by type. */
@@ -98,7 +98,7 @@ export class ReplicaStage {
       backlogBytes,
       ...(stateBytes !== undefined && { stateBytes }),
       delivery: delivery ?? ReplicaStage.delivery,
-      judge: this.judge,
+      checker: this.checker,
     })
     this.#bus.join(this.#host(node), program)
   }
@@ -167,9 +167,9 @@ export class ReplicaStage {
   }
 
   /** Forces a recovery with the replicas that are reachable. */
-  order(node: number): this {
-    this.judge.ordered()
-    if (!this.program(node).core.begin()) throw new Error('the replicas continue already')
+  forceRecovery(node: number): this {
+    this.checker.recoveryForced()
+    if (!this.program(node).core.forceRecovery()) throw new Error('the replicas continue already')
     return this.settle()
   }
 
@@ -256,9 +256,10 @@ export class ReplicaStage {
   get shown(): string[] {
     const lines = new Map<string, string[]>()
     for (const program of this.#programs) {
-      const commands = this.judge.upTo(program.length).filter(words => !words.includes(' in '))
-      const { follows, obstacle } = program.core
-      const waits = obstacle === undefined ? 'waits' : `waits for ${obstacle.kind} ${obstacle.nodes.join(' ')}`
+      const commands = this.checker.upTo(program.length).filter(words => !words.includes(' in '))
+      const { follows, blockingReason } = program.core
+      const waits =
+        blockingReason === undefined ? 'waits' : `waits for ${blockingReason.kind} ${blockingReason.nodes.join(' ')}`
       const line = [commands.join(' ') || 'nothing', ...(follows ? [] : [waits])].join(', ')
       lines.set(line, [...(lines.get(line) ?? []), nameOf(program)])
     }

@@ -30,7 +30,7 @@ export class Writer implements StoredCore {
   #logNumber = 0
 
   begin(): this {
-    this.log.begin({ stateId: [1, 2], voters: [1], homes: [SELF] })
+    this.log.begin({ stateId: [1, 2], voters: [1], directoryIds: [SELF] })
     this.#number = 0
     this.rewrite()
     return this

@@ -1,6 +1,6 @@
 // Operator scripts in which two clusters start independently, and then meet on one ring.
 
-import { CommitViolation } from '../../../src/sim/replicas/judge.js'
+import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
 import type { Operator, Turns } from '../../../src/sim/replicas/operator/operator.js'
 import { TURNS_PER_SECOND } from '../../../src/sim/replicas/operator/process.js'
@@ -10,7 +10,7 @@ type Side = readonly OperatedNode[]
 
 /** Starts one cluster on each side of a partition. */
 function separate({ cluster }: Operator, ...sides: readonly Side[]): void {
-  cluster.judge.excuse('merge')
+  cluster.checker.excuse('merge')
   cluster.partition(...sides)
   for (const side of sides) {
     const ids = side.map(({ id }) => id)
@@ -126,7 +126,7 @@ export function* strayNodeInMemory(operator: Operator): Turns {
   yield* use(operator, working)
   yield* operator.start([stray])
   yield* operator.wait(TURNS_PER_SECOND)
-  stray.process!.replica.begin()
+  stray.process!.replica.forceRecovery()
   yield* operator.expectWrites([stray])
   const { state } = working[0]!.process!
   unite(operator, working)

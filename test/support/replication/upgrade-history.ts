@@ -182,7 +182,7 @@ export class UpgradeHistory {
     if (lists.size !== 1) problems.push(`${lists.size} different states`)
     for (const replica of this.#open) {
       const { core, node } = replica
-      if (core.state !== 'active') problems.push(`${node.id} is ${core.state}: ${core.obstacle?.text}`)
+      if (core.state !== 'active') problems.push(`${node.id} is ${core.state}: ${core.blockingReason?.text}`)
       else if (!replica.commits) problems.push(`${node.id} does as older replicas do`)
     }
     const list = this.#open[0]!.list

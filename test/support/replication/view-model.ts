@@ -120,7 +120,7 @@ export class ViewModel {
     for (let i = 0; i < STEPS; i++) this.#step()
     for (const process of this.#processes) process.isStopped = false
     this.#calm()
-    this.#judge()
+    this.#verify()
   }
 
   newMessage(): Uint8Array {
@@ -150,7 +150,7 @@ export class ViewModel {
     }
   }
 
-  #judge(): void {
+  #verify(): void {
     for (const [key, { by, wanted }] of this.#passed) {
       for (const process of wanted) {
         if (this.#processes.includes(process)) assert.ok(by.has(process), `${nameOf(process)} has dropped ${key}`)

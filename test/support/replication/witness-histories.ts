@@ -70,6 +70,6 @@ export const WITNESS_HISTORIES: Readonly<Record<string, () => void>> = {
   'a witness that outlives all replicas': () => {
     const stage = withWitness(3).submit(1, 'a').kill(1).kill(2).settle().start(1).start(2)
     assert.deepEqual(stage.shown, ['1 2: nothing, waits for memory 1 2', '3: a, waits for memory 1 2'])
-    assert.deepEqual(stage.order(1).submit(1, 'b').shown, ['1 2 3: b'])
+    assert.deepEqual(stage.forceRecovery(1).submit(1, 'b').shown, ['1 2 3: b'])
   },
 }

@@ -1,11 +1,11 @@
 // Random faults on a running cluster of three peers, from a seed: kill and restart, stop and go on, cut, heal, one-way
 // cut, loss; and where there are two links, one of them cut. After each the members that can hear each other must
-// agree; at the end the traces of all lives go to the judge.
+// agree; at the end the traces of all lives go to the checker.
 
 import { ringText } from '../../../src/engine/totem/types.js'
 import type { EngineEvent, MemberEvent } from '../../../src/runtime/recorder/format.js'
 import type { MemberLife } from '../../../src/runtime/recorder/reader.js'
-import { judge, report, violationsOf } from '../../../src/sim/recordings/check.js'
+import { report, verify, violationsOf } from '../../../src/sim/recordings/check.js'
 import { converged, type Peer, type TraceOptions } from './peers.js'
 import { pause, type Testbed, until } from './testbed.js'
 
@@ -44,7 +44,7 @@ const LOSS_PERCENT_MAX = 40
 /** Runs the faults; throws when the ring does not settle, or with every violation that the traces show. */
 export async function sufferFaults(testbed: Testbed, peers: readonly Peer[], options: FaultOptions): Promise<void> {
   await causeFaults(testbed, peers, options)
-  await judgeTraces(peers, options.count * DELIVERIES_PER_FAULT_MIN, options.say).catch(error => {
+  await checkTraces(peers, options.count * DELIVERIES_PER_FAULT_MIN, options.say).catch(error => {
     throw new Error(`seed ${options.seed}: ${error.message}`)
   })
 }
@@ -127,7 +127,7 @@ export async function causeFaults(testbed: Testbed, peers: readonly Peer[], opti
 }
 
 /** Waits for that many deliveries, then ends the recordings and checks them. Throws with every violation. */
-export async function judgeTraces(
+export async function checkTraces(
   peers: readonly Peer[],
   deliveriesMin: number,
   say: (line: string) => void,
@@ -146,7 +146,7 @@ export async function judgeTraces(
   const lives = peers.flatMap(peer => peer.traces())
   const rings = new Set(eventsSoFar().flatMap(ringOf))
   say(`${lives.length} traces, ${rings.size} rings, ${deliveries()} deliveries judged`)
-  const verdicts = judge(lives)
+  const verdicts = verify(lives)
   if (violationsOf(verdicts).length > 0) throw new Error(report(verdicts).join('\n'))
 }
 

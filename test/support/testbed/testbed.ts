@@ -516,7 +516,7 @@ const TOOLS = [
 const HEADERS = ['corosync/cpg', 'corosync/cmap', 'corosync/cfg', 'corosync/quorum', 'corosync/votequorum', 'qb/qbipcc']
 
 /** Why interoperation tests cannot run here; undefined when they can. */
-export function interopObstacle(): string | undefined {
+export function interopSkipReason(): string | undefined {
   if (process.platform !== 'linux') return 'network namespaces need Linux'
   if (process.getuid?.() !== 0) return 'network namespaces need root'
   const path = `${process.env.PATH ?? ''}:/usr/sbin:/sbin`.split(':')
@@ -538,7 +538,7 @@ export function interopObstacle(): string | undefined {
  * skip would go unnoticed.
  */
 export function interopSkip(): string | false {
-  const reason = interopObstacle()
+  const reason = interopSkipReason()
   if (reason === undefined) return false
   if (process.env.CI === 'true')
     throw new Error(`interoperation tests cannot run, and CI=true forbids to skip them: ${reason}`)

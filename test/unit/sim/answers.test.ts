@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { AnswerChecker } from '../../../src/sim/checker/answers.js'
-import { CallJudge } from '../../../src/sim/checker/calls.js'
+import { CallChecker } from '../../../src/sim/checker/calls.js'
 import { MAX_OPEN_OPERATIONS } from '../../../src/sim/checker/linearizable.js'
 import { Process, TraceModel } from '../../../src/sim/checker/model.js'
 import type { ObjectCommand } from '../../../src/sim/checker/objects.js'
@@ -14,8 +14,8 @@ const ON_NODE_1 = new Process(0, 1)
 /** States are named by the commands that made them: 'ab' is the state after a and b. */
 class Trace {
   readonly model = new TraceModel()
-  readonly judge = new CallJudge(this.model)
-  readonly answers = new AnswerChecker(this.judge)
+  readonly checker = new CallChecker(this.model)
+  readonly answers = new AnswerChecker(this.checker)
 
   call(name: string, command: ObjectCommand, client = 1) {
     return this.answers.called(name, command, client, ON_NODE_1)
@@ -50,7 +50,7 @@ describe('the answers of replicas', () => {
     trace.submit('a', put('x', '1'), 'put', '').submit('b', swap('y', null, '1'), 'set', 'a')
     trace.submit('c', swap('x', '1', '2'), 'set', 'ab')
     assert.equal(trace.found('abc'), '')
-    assert.deepEqual([trace.judge.judged, trace.judge.undecided], [2, 0])
+    assert.deepEqual([trace.checker.checked, trace.checker.undecided], [2, 0])
   })
 
   it('are wrong where one comes from a stale copy (R3)', () => {
@@ -130,7 +130,7 @@ describe('the answers of replicas', () => {
     const calls = Array.from({ length: MAX_OPEN_OPERATIONS + 1 }, (_, i) => trace.call(`${i}`, put('x', `${i}`), i))
     for (const call of calls) trace.answers.answered(call, 'put', '')
     assert.equal(trace.found(''), '')
-    assert.deepEqual([trace.judge.judged, trace.judge.undecided], [0, 1])
+    assert.deepEqual([trace.checker.checked, trace.checker.undecided], [0, 1])
   })
 
   it('do not count when no replica has a state in the end', () => {

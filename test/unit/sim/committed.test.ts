@@ -1,7 +1,7 @@
 // Hand-written traces of replicas that acknowledge on commit: a correct one, and the ways to violate R2, R3 and R4.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { CallJudge } from '../../../src/sim/checker/calls.js'
+import { CallChecker } from '../../../src/sim/checker/calls.js'
 import { CommittedChecker, CommittedCopy } from '../../../src/sim/checker/committed.js'
 import { Process, TraceModel } from '../../../src/sim/checker/model.js'
 import type { ObjectCommand } from '../../../src/sim/checker/objects.js'
@@ -11,7 +11,7 @@ const put = (value: string): ObjectCommand => ({ op: 'put', key: 'x', value })
 /** Three nodes with a copy on each. Histories are named by their first entry. */
 class Trace {
   readonly model = new TraceModel()
-  readonly committed = new CommittedChecker(this.model, new CallJudge(this.model))
+  readonly committed = new CommittedChecker(this.model, new CallChecker(this.model))
   readonly copies = [1, 2, 3].map(node => this.start(node))
 
   start(node: number): CommittedCopy {

@@ -29,7 +29,7 @@ function operationsOf(rows: readonly Row[]): Operation[] {
 }
 
 /** 'linearizable', 'undecided', or the number of the row that cannot be explained. */
-function judge(...rows: Row[]): string | number {
+function verify(...rows: Row[]): string | number {
   const operations = operationsOf(rows)
   const verdict = checkLinearizable(operations)
   return verdict.kind === 'violated' ? operations.indexOf(verdict.operation) : verdict.kind
@@ -44,27 +44,27 @@ describe('a register', () => {
       [2, 7, 8, remove, 'deleted'],
       [1, 9, 10, remove, 'absent'],
     ]
-    assert.equal(judge(...history), 'linearizable')
+    assert.equal(verify(...history), 'linearizable')
   })
 
   it('may take commands that are open together in any order', () => {
     // The first one called and answered is the last one in the order.
     assert.equal(
-      judge([1, 1, 4, put('a'), 'put'], [2, 2, 5, put('b'), 'put'], [3, 3, 6, swap('b', 'c'), 'found a']),
+      verify([1, 1, 4, put('a'), 'put'], [2, 2, 5, put('b'), 'put'], [3, 3, 6, swap('b', 'c'), 'found a']),
       'linearizable',
     )
     assert.equal(
-      judge([1, 1, 4, put('a'), 'put'], [2, 2, 5, put('b'), 'put'], [3, 6, 7, swap('c', 'd'), 'found a']),
+      verify([1, 1, 4, put('a'), 'put'], [2, 2, 5, put('b'), 'put'], [3, 6, 7, swap('c', 'd'), 'found a']),
       'linearizable',
     )
   })
 
   it('must not answer from a state that an answered command has changed', () => {
-    assert.equal(judge([1, 1, 2, put('a'), 'put'], [2, 3, 4, swap('x', 'b'), 'found null']), 1)
+    assert.equal(verify([1, 1, 2, put('a'), 'put'], [2, 3, 4, swap('x', 'b'), 'found null']), 1)
   })
 
   it('must not set one value twice for the same expectation', () => {
-    assert.equal(judge([1, 1, 3, swap(null, 'a'), 'set'], [2, 2, 4, swap(null, 'b'), 'set']), 1)
+    assert.equal(verify([1, 1, 3, swap(null, 'a'), 'set'], [2, 2, 4, swap(null, 'b'), 'set']), 1)
   })
 
   it('must not go back to a value that was overwritten', () => {
@@ -73,8 +73,8 @@ describe('a register', () => {
       [1, 3, 6, put('b'), 'put'],
       [2, 4, 5, swap('x', 'y'), 'found b'],
     ]
-    assert.equal(judge(...history, [3, 7, 8, swap('x', 'y'), 'found b']), 'linearizable')
-    assert.equal(judge(...history, [3, 7, 8, swap('x', 'y'), 'found a']), 3)
+    assert.equal(verify(...history, [3, 7, 8, swap('x', 'y'), 'found b']), 'linearizable')
+    assert.equal(verify(...history, [3, 7, 8, swap('x', 'y'), 'found a']), 3)
   })
 })
 
@@ -82,13 +82,13 @@ describe('a command without an answer', () => {
   const unknown: Row = [1, 1, NEVER, put('a')]
 
   it('may have happened at any time after its call, or never', () => {
-    assert.equal(judge(unknown, [2, 2, 3, remove, 'absent'], [2, 4, 5, remove, 'absent']), 'linearizable')
-    assert.equal(judge(unknown, [2, 2, 3, remove, 'absent'], [2, 4, 5, remove, 'deleted']), 'linearizable')
+    assert.equal(verify(unknown, [2, 2, 3, remove, 'absent'], [2, 4, 5, remove, 'absent']), 'linearizable')
+    assert.equal(verify(unknown, [2, 2, 3, remove, 'absent'], [2, 4, 5, remove, 'deleted']), 'linearizable')
   })
 
   it('has not happened before its call, nor twice', () => {
-    assert.equal(judge([2, 1, 2, remove, 'deleted'], [1, 3, NEVER, put('a')]), 0)
-    assert.equal(judge(unknown, [2, 2, 3, remove, 'deleted'], [2, 4, 5, remove, 'deleted']), 2)
+    assert.equal(verify([2, 1, 2, remove, 'deleted'], [1, 3, NEVER, put('a')]), 0)
+    assert.equal(verify(unknown, [2, 2, 3, remove, 'deleted'], [2, 4, 5, remove, 'deleted']), 2)
   })
 
   it('does not happen after a later one of its client', () => {
@@ -98,8 +98,8 @@ describe('a command without an answer', () => {
       [3, 3, 4, swap('x', 'y'), 'found b'],
       [3, 5, 6, swap('x', 'y'), 'found a'],
     ]
-    assert.equal(judge(...seen(2)), 'linearizable')
-    assert.equal(judge(...seen(1)), 3)
+    assert.equal(verify(...seen(2)), 'linearizable')
+    assert.equal(verify(...seen(1)), 3)
   })
 })
 
@@ -109,20 +109,20 @@ describe('a queue', () => {
       [1, 1, 3, push('a'), '2'],
       [2, 2, 4, push('b'), '1'],
     ]
-    assert.equal(judge(...pushes, [3, 5, 6, pop, 'b'], [3, 7, 8, pop, 'a'], [3, 9, 10, pop, 'empty']), 'linearizable')
-    assert.equal(judge(...pushes, [3, 5, 6, pop, 'a']), 2)
+    assert.equal(verify(...pushes, [3, 5, 6, pop, 'b'], [3, 7, 8, pop, 'a'], [3, 9, 10, pop, 'empty']), 'linearizable')
+    assert.equal(verify(...pushes, [3, 5, 6, pop, 'a']), 2)
   })
 
   it('must not give one item to two clients, nor lose one', () => {
     const first: Row = [1, 1, 2, push('a'), '1']
-    assert.equal(judge(first, [2, 3, 5, pop, 'a'], [3, 4, 6, pop, 'a']), 2)
-    assert.equal(judge(first, [2, 3, 4, pop, 'empty']), 1)
+    assert.equal(verify(first, [2, 3, 5, pop, 'a'], [3, 4, 6, pop, 'a']), 2)
+    assert.equal(verify(first, [2, 3, 4, pop, 'empty']), 1)
   })
 
   it('takes no more than its length', () => {
     const full = Array.from({ length: 100 }, (_, i): Row => [1, 2 * i, 2 * i + 1, push(`${i}`), `${i + 1}`])
-    assert.equal(judge(...full, [1, 200, 201, push('x'), 'full'], [1, 202, 203, pop, '0']), 'linearizable')
-    assert.equal(judge(...full, [1, 200, 201, push('x'), '101']), 100)
+    assert.equal(verify(...full, [1, 200, 201, push('x'), 'full'], [1, 202, 203, pop, '0']), 'linearizable')
+    assert.equal(verify(...full, [1, 200, 201, push('x'), '101']), 100)
   })
 })
 
@@ -141,14 +141,14 @@ describe('the search', () => {
 
   it('leaves a history undecided in which too many commands are open', () => {
     const open = (count: number) => Array.from({ length: count }, (_, i): Row => [i, i, 1000 + i, put(`${i}`), 'put'])
-    assert.equal(judge(...open(MAX_OPEN_OPERATIONS)), 'linearizable')
-    assert.equal(judge(...open(MAX_OPEN_OPERATIONS + 1)), 'undecided')
+    assert.equal(verify(...open(MAX_OPEN_OPERATIONS)), 'linearizable')
+    assert.equal(verify(...open(MAX_OPEN_OPERATIONS + 1)), 'undecided')
     // The operations of one client take effect in order.
     const waiting = Array.from(
       { length: 200 },
       (_, i): Row => [1, i, 1000 + i, push(`${i}`), i < 100 ? `${i + 1}` : 'full'],
     )
-    assert.equal(judge(...waiting), 'linearizable')
+    assert.equal(verify(...waiting), 'linearizable')
   })
 
   it('tries the expected order first', () => {
@@ -163,7 +163,7 @@ describe('the search', () => {
 
   it('leaves a history undecided that has too many orders', () => {
     const open = Array.from({ length: 40 }, (_, i): Row => [i, i, NEVER, push(`${i}`)])
-    assert.equal(judge(...open, [50, 50, 51, pop, 'an item that nobody pushed']), 'undecided')
+    assert.equal(verify(...open, [50, 50, 51, pop, 'an item that nobody pushed']), 'undecided')
   })
 })
 

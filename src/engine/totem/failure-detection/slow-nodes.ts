@@ -196,7 +196,7 @@ export class SlowNodes {
     ])
     this.#noteIsolation(this.#stall, reports)
     // Of two rings that merge, at most one decides.
-    if (membership.majority.isHeldBy(membership.members)) this.#judge(this.#stall, nodes, reports)
+    if (membership.majority.isHeldBy(membership.members)) this.#evaluate(this.#stall, nodes, reports)
   }
 
   /** If the reports of a majority are missing, the network may be delaying all packets. They then arrive outdated. */
@@ -262,7 +262,7 @@ export class SlowNodes {
     return reports
   }
 
-  #judge(stall: Stall, nodes: readonly Processor[], reports: Reports): void {
+  #evaluate(stall: Stall, nodes: readonly Processor[], reports: Reports): void {
     const { self, event, timers, doubt } = this.#environment
     const membership = this.#membership
     const { majority } = membership

@@ -131,8 +131,8 @@ export class ForwardingControl {
     const isGrowing = this.forwards && this.#resize(rotation, parameters)
     if (sample.ms < SAMPLE_MS) return
     this.#sample = emptySample()
-    if (this.forwards) this.#judgeForwarded(sample, isGrowing, rotation.baseMs, parameters)
-    else this.#judgeDirect(sample, rotation.baseMs, parameters)
+    if (this.forwards) this.#evaluateForwarded(sample, isGrowing, rotation.baseMs, parameters)
+    else this.#evaluateDirect(sample, rotation.baseMs, parameters)
   }
 
   /** Sizes the visits so that a rotation stays well within the token's timers. Returns true if they at least double. */
@@ -149,7 +149,7 @@ export class ForwardingControl {
     return this.#forwardedLimit >= 2 * before
   }
 
-  #judgeDirect({ ms, bytes, rotations }: Sample, baseMs: number, parameters: TotemParameters): void {
+  #evaluateDirect({ ms, bytes, rotations }: Sample, baseMs: number, parameters: TotemParameters): void {
     // A stall during a recheck must not make any rate of forwarding look good.
     this.#directRate = Math.max(bytes / ms, this.phase === 'recheck' ? this.#directRate / 2 : 0)
     if (this.phase === 'recheck') {
@@ -166,7 +166,7 @@ export class ForwardingControl {
     this.#enter('trial', 0)
   }
 
-  #judgeForwarded(sample: Sample, isGrowing: boolean, baseMs: number, parameters: TotemParameters): void {
+  #evaluateForwarded(sample: Sample, isGrowing: boolean, baseMs: number, parameters: TotemParameters): void {
     const { ms, bytes, frames, rotations } = sample
     // Small visits leave the links idle, so judge them by what large ones could reach.
     const busyShare = frames / (frames + rotations * idleFrames(parameters.netMtu, this.#members))

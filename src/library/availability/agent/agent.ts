@@ -195,12 +195,12 @@ export class AmfAgent {
   }
 
   async #renew(endsWithinMs: number): Promise<boolean> {
-    const scene = AmfManager.sceneOf(this.manager)
-    const isBusy = this.#units.some(({ dn }) => scene!.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
+    const context = AmfManager.contextOf(this.manager)
+    const isBusy = this.#units.some(({ dn }) => context!.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
     const answer = this.submit({ do: 'alive', ...this.#facts, endsWithinMs, isBusy })
     // The model may have changed, or a cleanup that had failed at the join may have succeeded.
     // Without a state, the model is unknown, not empty.
-    if (!this.#components.hasFailure && scene !== undefined) this.#useWatchdog()
+    if (!this.#components.hasFailure && context !== undefined) this.#useWatchdog()
     return (await answer).isDone
   }
 
@@ -264,7 +264,7 @@ export class AmfAgent {
   }
 
   get #units(): readonly CatalogUnit[] {
-    return AmfManager.sceneOf(this.manager)?.unitsOn(nodeDnOf(this.#node)) ?? []
+    return AmfManager.contextOf(this.manager)?.unitsOn(nodeDnOf(this.#node)) ?? []
   }
 
   get #times(): LeaseTimes {

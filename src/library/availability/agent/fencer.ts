@@ -37,9 +37,9 @@ export class Fencer {
   }
 
   review(): void {
-    const scene = AmfManager.sceneOf(this.#access.manager)
-    if (scene === undefined) return
-    for (const [dn, { fenceFailure, lastNodeId }] of scene.state.nodes) {
+    const context = AmfManager.contextOf(this.#access.manager)
+    if (context === undefined) return
+    for (const [dn, { fenceFailure, lastNodeId }] of context.state.nodes) {
       if (fenceFailure === undefined) this.#failures.delete(dn)
       const attempt = this.#attempts.get(dn)
       if (attempt === 'running') continue
@@ -51,19 +51,20 @@ export class Fencer {
         const extraMs = (isUnseen ? UNSEEN_MS : 0) + (this.#failures.has(dn) ? TURN_MS : 0)
         this.#attempts.set(
           dn,
-          startLongTimer(fenceDelayMs(scene, this.#nodeDn, dn) + extraMs, () => this.#attempt(dn)),
+          startLongTimer(fenceDelayMs(context, this.#nodeDn, dn) + extraMs, () => this.#attempt(dn)),
         )
       }
     }
   }
 
   #isDue(dn: string): boolean {
-    const scene = AmfManager.sceneOf(this.#access.manager)
-    const node = scene?.state.nodes.get(dn)
-    if (scene === undefined || node === undefined || dn === this.#nodeDn || !this.#environment.isJoined()) return false
-    if (!needsFence(scene, dn) || scene.state.timers.has(fenceTimer(dn))) return false
+    const context = AmfManager.contextOf(this.#access.manager)
+    const node = context?.state.nodes.get(dn)
+    if (context === undefined || node === undefined || dn === this.#nodeDn || !this.#environment.isJoined())
+      return false
+    if (!needsFence(context, dn) || context.state.timers.has(fenceTimer(dn))) return false
     // If only the node's agent has exited, its successor may clean up and join before the lease expires.
-    const mayReturn = node.owner === undefined && scene.state.timers.has(lostTimer(dn))
+    const mayReturn = node.owner === undefined && context.state.timers.has(lostTimer(dn))
     // rule: restarting-agent-is-spared
     return !mayReturn || !this.#environment.members().includes(node.lastNodeId!)
   }
@@ -93,7 +94,7 @@ export class Fencer {
     const { path, parameters, timeoutMs } = fence!
     if (!this.#failures.has(dn))
       this.#access.warn(
-        `it fences node ${name} with ${path}, because ${fenceCause(AmfManager.sceneOf(this.#access.manager)!, dn)}`,
+        `it fences node ${name} with ${path}, because ${fenceCause(AmfManager.contextOf(this.#access.manager)!, dn)}`,
       )
     const plug = 'plug' in parameters || 'port' in parameters ? {} : { plug: clusterNode }
     const action = 'option' in parameters ? {} : { action: 'reboot' }

@@ -145,7 +145,7 @@ export class NodeComponents {
 
   /** Runs the monitor of each component that this agent has not probed yet. Resolves with those that need a cleanup. */
   async probe(): Promise<readonly string[]> {
-    const units = AmfManager.sceneOf(this.#access.manager)?.unitsOn(this.#nodeDn) ?? []
+    const units = AmfManager.contextOf(this.#access.manager)?.unitsOn(this.#nodeDn) ?? []
     const probes = units.map(async ({ components }) => {
       const found: string[] = []
       let hasGap = false

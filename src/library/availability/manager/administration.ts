@@ -3,7 +3,7 @@
 
 import type { PlannedAssignment } from './assignment.js'
 import type { Catalog, CatalogComponent, CatalogUnit } from './catalog.js'
-import type { Scene } from './scene.js'
+import type { ManagerContext } from './context.js'
 import type { AdminState } from './state.js'
 
 export const AMF_OPERATIONS = [
@@ -23,7 +23,7 @@ export type AmfOperation = (typeof AMF_OPERATIONS)[number]
 export type AmfRefusal = 'not_exist' | 'bad_operation' | 'no_op'
 
 /** For each operation, the reason given when it is refused for an existing entity. */
-export const OPERATION_OBSTACLES: Readonly<Record<AmfOperation, string>> = {
+export const OPERATION_BLOCKERS: Readonly<Record<AmfOperation, string>> = {
   unlock: 'it is locked for instantiation; run unlock-instantiation first',
   lock: 'it is locked for instantiation, or has no lock of its own',
   shutdown: 'it is locked for instantiation, or has no lock of its own',
@@ -46,15 +46,15 @@ const NEXT: Readonly<Record<AdminState, Partial<Record<Locking, AdminState>>>> =
 }
 
 export class Administration {
-  readonly #scene: Scene
+  readonly #context: ManagerContext
 
-  constructor(scene: Scene) {
-    this.#scene = scene
+  constructor(context: ManagerContext) {
+    this.#context = context
   }
 
   /** Returns the refusal, or undefined on success. */
   perform(operation: AmfOperation, dn: string): AmfRefusal | undefined {
-    const { catalog } = this.#scene
+    const { catalog } = this.#context
     if (!catalog.lockable.has(dn) && !catalog.components.has(dn)) return 'not_exist'
     switch (operation) {
       case 'restart':
@@ -71,9 +71,9 @@ export class Administration {
   }
 
   #lock(operation: Locking, dn: string): AmfRefusal | undefined {
-    const { admin } = this.#scene.state
+    const { admin } = this.#context.state
     const before = admin.get(dn) ?? 'unlocked'
-    const next = this.#scene.catalog.lockable.has(dn) ? NEXT[before][operation] : undefined
+    const next = this.#context.catalog.lockable.has(dn) ? NEXT[before][operation] : undefined
     if (next === undefined) return 'bad_operation'
     if (next === before) return 'no_op'
     if (next === 'unlocked') admin.delete(dn)
@@ -83,14 +83,14 @@ export class Administration {
 
   /** Locks each entity that is shutting down once it has no work left. */
   finishShutdowns(): void {
-    for (const [dn, state] of this.#scene.state.admin) {
+    for (const [dn, state] of this.#context.state.admin) {
       if (state !== 'shutting_down') continue
-      const isBusy = [...this.#scene.state.parts.values()].some(
-        ({ unit, instance }) => instance === dn || this.#scene.catalog.units.get(unit)!.around.includes(dn),
+      const isBusy = [...this.#context.state.parts.values()].some(
+        ({ unit, instance }) => instance === dn || this.#context.catalog.units.get(unit)!.around.includes(dn),
       )
       if (isBusy) continue
-      this.#scene.state.admin.set(dn, 'locked')
-      this.#scene.isChanged = true
+      this.#context.state.admin.set(dn, 'locked')
+      this.#context.isChanged = true
     }
   }
 
@@ -100,37 +100,37 @@ export class Administration {
   }
 
   #restart(dn: string): AmfRefusal | undefined {
-    const one = this.#scene.catalog.components.get(dn)
+    const one = this.#context.catalog.components.get(dn)
     const components = one === undefined ? this.#componentsOf(dn) : [one]
     const running = components.filter(component => {
-      const { presence, order } = this.#scene.component(component)
+      const { presence, order } = this.#context.component(component)
       return presence === 'instantiated' && order === undefined
     })
     if (running.length === 0) return 'bad_operation'
-    for (const component of running) this.#scene.stop(component, 'restarting', 'terminate')
+    for (const component of running) this.#context.stop(component, 'restarting', 'terminate')
     return undefined
   }
 
   #componentsOf(dn: string): readonly CatalogComponent[] {
-    return this.#unitsOf(this.#scene.catalog, dn).flatMap(unit => unit.components)
+    return this.#unitsOf(this.#context.catalog, dn).flatMap(unit => unit.components)
   }
 
   /** Re-enables the entity. Components that may still be running are cleaned up again. */
   #repaired(dn: string): AmfRefusal | undefined {
-    const units = this.#unitsOf(this.#scene.catalog, dn)
-    const node = this.#scene.state.nodes.get(dn)
-    const broken = units.filter(unit => !this.#scene.unit(unit).isEnabled)
+    const units = this.#unitsOf(this.#context.catalog, dn)
+    const node = this.#context.state.nodes.get(dn)
+    const broken = units.filter(unit => !this.#context.unit(unit).isEnabled)
     if (broken.length === 0 && node?.isEnabled !== false) return 'bad_operation'
     if (node !== undefined) Object.assign(node, { isEnabled: true, isRepairing: false, unitFailovers: 0 })
     for (const unit of broken) {
-      Object.assign(this.#scene.unit(unit), { isEnabled: true, isRepairing: false, failovers: 0 })
+      Object.assign(this.#context.unit(unit), { isEnabled: true, isRepairing: false, failovers: 0 })
       for (const component of unit.components) {
-        const state = this.#scene.component(component)
+        const state = this.#context.component(component)
         if (state.presence === 'instantiation_failed') state.presence = 'uninstantiated'
         else if (state.presence === 'termination_failed') {
-          if (this.#scene.hasFailoverRules) state.attempts = 0
-          this.#scene.stopTimer(`cleanup ${component.dn}`)
-          this.#scene.stop(component, 'terminating')
+          if (this.#context.hasFailoverRules) state.attempts = 0
+          this.#context.stopTimer(`cleanup ${component.dn}`)
+          this.#context.stop(component, 'terminating')
         }
       }
     }
@@ -139,16 +139,16 @@ export class Administration {
 
   /** Swaps the active unit of a service instance with its first standby. */
   #swap(dn: string): AmfRefusal | undefined {
-    const instance = this.#scene.catalog.instances.get(dn)
+    const instance = this.#context.catalog.instances.get(dn)
     if (instance === undefined) return 'bad_operation'
     const { groupDn } = instance
-    const { redundancy } = this.#scene.catalog.groups.get(groupDn)!.group
-    const plan = this.#scene.state.plans.get(groupDn) ?? []
+    const { redundancy } = this.#context.catalog.groups.get(groupDn)!.group
+    const plan = this.#context.state.plans.get(groupDn) ?? []
     const own = plan.filter(each => each.instance === instance.instance.name)
     const active = own.find(({ role }) => role === 'active')?.unit
     const standby = own.find(({ standbyRank }) => standbyRank === 1)?.unit
     if (active === undefined || standby === undefined) return 'bad_operation'
-    this.#scene.state.plans.set(
+    this.#context.state.plans.set(
       groupDn,
       plan.flatMap(each => {
         if (redundancy === 'nway' && each.instance !== instance.instance.name) return each
@@ -162,10 +162,10 @@ export class Administration {
 
   /** Discards the group's plan, so that work is reassigned by rank. */
   #adjust(dn: string): AmfRefusal | undefined {
-    const group = this.#scene.catalog.groups.get(dn)
+    const group = this.#context.catalog.groups.get(dn)
     if (group === undefined) return 'bad_operation'
-    for (const unit of group.units) this.#scene.unit(unit).failovers = 0
-    this.#scene.state.plans.delete(dn)
+    for (const unit of group.units) this.#context.unit(unit).failovers = 0
+    this.#context.state.plans.delete(dn)
     return undefined
   }
 }

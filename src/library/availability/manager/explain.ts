@@ -2,12 +2,12 @@
 // distinguished name. Out: human-readable lines, with the summary first, derived from the state alone.
 
 import type { RedundancyModel } from '../../../engine/config/amf/model.js'
+import { Blockers, type UnitBlocker } from './blockers.js'
 import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance, type CatalogUnit } from './catalog.js'
+import { ManagerContext } from './context.js'
 import { doubtfulUnit } from './fencing.js'
 import { AmfNames } from './names.js'
-import { Obstacles, type UnitObstacle } from './obstacles.js'
 import { unitsWith, wantedAssignments } from './overview.js'
-import { Scene } from './scene.js'
 import type { AmfState, PartState } from './state.js'
 import { counted, seconds } from './words.js'
 
@@ -25,16 +25,16 @@ export function explainAmf(
   dn: string,
   timeText: (ms: number) => string = isoSecond,
 ): readonly string[] | undefined {
-  const scene = new Scene(new Catalog(state.model), state)
-  const isKnown = scene.catalog.lockable.has(dn) || scene.catalog.components.has(dn)
-  return isKnown ? new Explainer(scene, timeText).explain(dn) : undefined
+  const context = new ManagerContext(new Catalog(state.model), state)
+  const isKnown = context.catalog.lockable.has(dn) || context.catalog.components.has(dn)
+  return isKnown ? new Explainer(context, timeText).explain(dn) : undefined
 }
 
 /** The explanations of all service instances, units and nodes, keyed by distinguished name, for the status pages. */
 export function explainAllAmf(state: AmfState): Readonly<Record<string, readonly string[]>> {
-  const scene = new Scene(new Catalog(state.model), state)
-  const explainer = new Explainer(scene, isoSecond)
-  const { instances, units, nodes } = scene.catalog
+  const context = new ManagerContext(new Catalog(state.model), state)
+  const explainer = new Explainer(context, isoSecond)
+  const { instances, units, nodes } = context.catalog
   return Object.fromEntries(
     [...instances.keys(), ...units.keys(), ...nodes.keys()].map(dn => [dn, explainer.explain(dn)]),
   )
@@ -46,12 +46,12 @@ function isoSecond(ms: number): string {
 }
 
 class Explainer {
-  readonly #scene: Scene
-  readonly #obstacles: Obstacles
+  readonly #context: ManagerContext
+  readonly #blockers: Blockers
 
-  constructor(scene: Scene, timeText: (ms: number) => string) {
-    this.#scene = scene
-    this.#obstacles = new Obstacles(scene, new AmfNames(scene.catalog), timeText)
+  constructor(context: ManagerContext, timeText: (ms: number) => string) {
+    this.#context = context
+    this.#blockers = new Blockers(context, new AmfNames(context.catalog), timeText)
   }
 
   explain(dn: string): readonly string[] {
@@ -60,7 +60,7 @@ class Explainer {
   }
 
   #linesOf(dn: string): readonly string[] {
-    const { components, units, instances, groups, nodes } = this.#scene.catalog
+    const { components, units, instances, groups, nodes } = this.#context.catalog
     const component = components.get(dn)
     if (component !== undefined) return this.#component(component)
     const unit = units.get(dn)
@@ -73,7 +73,7 @@ class Explainer {
   }
 
   #words(dn: string): string {
-    return this.#obstacles.words(dn)
+    return this.#blockers.words(dn)
   }
 
   /** Formats a list like `instance w` or `instances w, v`. */
@@ -82,22 +82,22 @@ class Explainer {
     return `instance${names.length > 1 ? 's' : ''} ${names.join(', ')}`
   }
 
-  #idleLine(dn: string, { cause }: UnitObstacle): string {
+  #idleLine(dn: string, { cause }: UnitBlocker): string {
     const words = this.#words(dn)
     return `${words} does not work: ${cause.startsWith(`${words} `) ? `it${cause.slice(words.length)}` : cause}.`
   }
 
   #component(component: CatalogComponent): readonly string[] {
     const { dn, unitDn } = component
-    const unit = this.#scene.catalog.units.get(unitDn)!
-    const { presence } = this.#scene.component(component)
-    const obstacle = this.#obstacles.ofNode(unit.nodeDn) ?? this.#obstacles.ofComponent(component)
-    if (presence === 'instantiated' && obstacle === undefined) {
-      const where = `${this.#words(dn)} runs on ${this.#words(unit.nodeDn)}${this.#obstacles.since(dn)}.`
-      const work = this.#scene.partsOf({ component: dn }).map(part => this.#partLine(part))
+    const unit = this.#context.catalog.units.get(unitDn)!
+    const { presence } = this.#context.component(component)
+    const blocker = this.#blockers.ofNode(unit.nodeDn) ?? this.#blockers.ofComponent(component)
+    if (presence === 'instantiated' && blocker === undefined) {
+      const where = `${this.#words(dn)} runs on ${this.#words(unit.nodeDn)}${this.#blockers.since(dn)}.`
+      const work = this.#context.partsOf({ component: dn }).map(part => this.#partLine(part))
       return [where, ...(work.length === 0 ? ['It has no assignment.', ...this.#unit(unit)] : work)]
     }
-    const cause = obstacle ?? this.#obstacles.ofUnit(unit)
+    const cause = blocker ?? this.#blockers.ofUnit(unit)
     if (cause !== undefined) return [this.#idleLine(dn, cause), ...stepOf(cause)]
     return [`${this.#words(dn)} runs only while its unit is active.`, ...this.#unit(unit)]
   }
@@ -111,34 +111,32 @@ class Explainer {
 
   /** Explains a unit. The first line gives its node and roles, or the reason why it is out of service. */
   #unit(unit: CatalogUnit): readonly string[] {
-    const obstacle = this.#obstacles.ofUnit(unit)
-    const own = this.#scene.partsOf({ unit: unit.dn })
+    const blocker = this.#blockers.ofUnit(unit)
+    const own = this.#context.partsOf({ unit: unit.dn })
     const instances = [...new Set(own.map(({ instance }) => instance))]
-    const active = instances.filter(dn => unitsWith(this.#scene, dn, 'active').includes(unit))
-    const standby = instances.filter(dn => unitsWith(this.#scene, dn, 'standby').includes(unit))
+    const active = instances.filter(dn => unitsWith(this.#context, dn, 'active').includes(unit))
+    const standby = instances.filter(dn => unitsWith(this.#context, dn, 'standby').includes(unit))
     const roles = [...this.#roles(unit, 'active', active), ...this.#roles(unit, 'standby', standby)]
     const where = `${this.#words(unit.dn)} runs on ${this.#words(unit.nodeDn)}`
     const moves = own.filter(({ order }) => order !== undefined).map(part => this.#moveLine(part))
     if (roles.length > 0) {
-      const lines = obstacle === undefined ? [] : linesOf(obstacle)
+      const lines = blocker === undefined ? [] : linesOf(blocker)
       return [`${where} and is ${roles.join(', and ')}.`, ...lines, ...this.#reasonsToBeReady(standby), ...moves]
     }
-    const busy = obstacle ?? this.#busyComponent(unit)
+    const busy = blocker ?? this.#busyComponent(unit)
     if (busy !== undefined) return [this.#idleLine(unit.dn, busy), ...stepOf(busy)]
     return [`${where} and has no assignment.`, ...(moves.length > 0 ? moves : this.#reasonsToBeIdle(unit))]
   }
 
   /** Describes a plain program in the unit that is starting or stopping, if there is one. */
-  #busyComponent({ components }: CatalogUnit): UnitObstacle | undefined {
-    return components
-      .map(each => (each.isPreinstantiable ? undefined : this.#obstacles.ofComponent(each)))
-      .find(Boolean)
+  #busyComponent({ components }: CatalogUnit): UnitBlocker | undefined {
+    return components.map(each => (each.isPreinstantiable ? undefined : this.#blockers.ofComponent(each))).find(Boolean)
   }
 
   #roles(unit: CatalogUnit, role: 'active' | 'standby', instances: readonly string[]): readonly string[] {
     const [first] = instances
     if (first === undefined) return []
-    return [`${role} for ${this.#instances(instances)}${this.#obstacles.since(`${unit.dn} ${first}`)}`]
+    return [`${role} for ${this.#instances(instances)}${this.#blockers.since(`${unit.dn} ${first}`)}`]
   }
 
   #moveLine({ component, instance, order }: PartState): string {
@@ -150,44 +148,44 @@ class Explainer {
   #reasonsToBeReady(instances: readonly string[]): readonly string[] {
     const others = new Map<string, string[]>()
     for (const dn of instances) {
-      for (const unit of unitsWith(this.#scene, dn, 'active')) {
+      for (const unit of unitsWith(this.#context, dn, 'active')) {
         others.set(unit.dn, [...(others.get(unit.dn) ?? []), dn])
       }
     }
     return Array.from(others, ([dn, [first]]) => {
-      return `It takes over when ${this.#words(dn)} fails, which is active${this.#obstacles.since(`${dn} ${first}`)}.`
+      return `It takes over when ${this.#words(dn)} fails, which is active${this.#blockers.since(`${dn} ${first}`)}.`
     })
   }
 
   #reasonsToBeIdle(unit: CatalogUnit): readonly string[] {
-    const { group, instances, dn } = this.#scene.catalog.groups.get(unit.groupDn)!
-    if (!this.#scene.state.isStarted) return [this.#startLine()]
+    const { group, instances, dn } = this.#context.catalog.groups.get(unit.groupDn)!
+    if (!this.#context.state.isStarted) return [this.#startLine()]
     if (instances.length === 0) return [`${this.#words(dn)} has no service instances.`]
-    const planned = (this.#scene.state.plans.get(dn) ?? []).filter(each => each.unit === unit.unit.name)
+    const planned = (this.#context.state.plans.get(dn) ?? []).filter(each => each.unit === unit.unit.name)
     if (planned.length > 0) {
       const next = planned.map(({ instance, role }) => `${role} for instance ${instance}`).join(', ')
       return [`It will become ${next} once other units are confirmed to have stopped.`]
     }
-    const waiting = instances.find(instance => unitsWith(this.#scene, instance.dn, 'active').length === 0)
+    const waiting = instances.find(instance => unitsWith(this.#context, instance.dn, 'active').length === 0)
     const spare = `It is a spare. In ${this.#words(dn)}, ${REDUNDANCY[group.redundancy]}.`
     return waiting === undefined ? [spare] : this.#instance(waiting)
   }
 
   #startLine(): string {
-    const { startupTimeoutMs } = this.#scene.state.model
+    const { startupTimeoutMs } = this.#context.state.model
     return `Work is assigned when all units are running, or at the latest ${seconds(startupTimeoutMs)} after the first start.`
   }
 
   #instance(instance: CatalogInstance): readonly string[] {
     const { dn, groupDn } = instance
-    const { group, units } = this.#scene.catalog.groups.get(groupDn)!
-    const active = unitsWith(this.#scene, dn, 'active')
-    const standby = unitsWith(this.#scene, dn, 'standby')
+    const { group, units } = this.#context.catalog.groups.get(groupDn)!
+    const active = unitsWith(this.#context, dn, 'active')
+    const standby = unitsWith(this.#context, dn, 'standby')
     const wanted = wantedAssignments(group, instance.instance)
     const lines = [
       active.length > 0
         ? `${this.#words(dn)} is active on ${active.map(unit => this.#unitSince(unit, dn)).join(' and ')}.`
-        : `${this.#words(dn)} has no active unit${this.#obstacles.since(dn)}.`,
+        : `${this.#words(dn)} has no active unit${this.#blockers.since(dn)}.`,
     ]
     if (active.length === 0) lines.push(...this.#reasonsToWait(instance))
     else
@@ -198,51 +196,51 @@ class Explainer {
     const missing = wanted.active - active.length
     if (active.length > 0)
       lines.push(missing > 0 ? `It needs ${counted(missing, 'more active unit')}.` : 'No other unit can take over.')
-    return [...lines, ...idle.flatMap(unit => this.#obstacleLines(unit))]
+    return [...lines, ...idle.flatMap(unit => this.#blockerLines(unit))]
   }
 
   #unitSince({ dn, nodeDn }: CatalogUnit, instance: string): string {
-    return `${this.#words(dn)} on ${this.#words(nodeDn)}${this.#obstacles.since(`${dn} ${instance}`)}`
+    return `${this.#words(dn)} on ${this.#words(nodeDn)}${this.#blockers.since(`${dn} ${instance}`)}`
   }
 
-  #obstacleLines(unit: CatalogUnit): readonly string[] {
-    const obstacle = this.#obstacles.ofUnit(unit)
-    return obstacle === undefined ? [] : linesOf(obstacle)
+  #blockerLines(unit: CatalogUnit): readonly string[] {
+    const blocker = this.#blockers.ofUnit(unit)
+    return blocker === undefined ? [] : linesOf(blocker)
   }
 
   /** Explains why an instance has no active unit. */
   #reasonsToWait(instance: CatalogInstance): readonly string[] {
     const { dn, groupDn, needed } = instance
-    const { units } = this.#scene.catalog.groups.get(groupDn)!
-    const locks = this.#obstacles.ofLocks([...(units[0]?.around.slice(0, 3) ?? []), dn])
+    const { units } = this.#context.catalog.groups.get(groupDn)!
+    const locks = this.#blockers.ofLocks([...(units[0]?.around.slice(0, 3) ?? []), dn])
     if (locks !== undefined) return linesOf(locks)
-    if (!this.#scene.state.isStarted) return [this.#startLine()]
-    const missing = needed.filter(each => unitsWith(this.#scene, each.dn, 'active').length === 0)
+    if (!this.#context.state.isStarted) return [this.#startLine()]
+    const missing = needed.filter(each => unitsWith(this.#context, each.dn, 'active').length === 0)
     if (missing.length > 0) {
       const all = missing.map(each => each.dn)
-      const step = `To see why: ${this.#obstacles.command('explain', all[0]!)}`
+      const step = `To see why: ${this.#blockers.command('explain', all[0]!)}`
       return [`It is waiting for ${this.#instances(all)} to become active.`, step]
     }
-    const planned = (this.#scene.state.plans.get(groupDn) ?? []).find(
+    const planned = (this.#context.state.plans.get(groupDn) ?? []).find(
       each => each.role === 'active' && each.instance === instance.instance.name,
     )
     if (planned !== undefined) {
       const next = `safSu=${planned.unit},${groupDn}`
-      const active = this.#scene.partsOf({ instance: dn }).filter(part => part.mayBeActive)
+      const active = this.#context.partsOf({ instance: dn }).filter(part => part.mayBeActive)
       const doubtful =
-        active.length > 0 ? undefined : doubtfulUnit(this.#scene, this.#scene.catalog.groups.get(groupDn)!)
+        active.length > 0 ? undefined : doubtfulUnit(this.#context, this.#context.catalog.groups.get(groupDn)!)
       const before = active.find(part => part.unit !== next)?.unit ?? doubtful?.dn
-      const busy = this.#busyComponent(this.#scene.catalog.units.get(next)!)
+      const busy = this.#busyComponent(this.#context.catalog.units.get(next)!)
       if (before === undefined) return [`${this.#words(next)} is becoming active${busy ? `: ${busy.cause}` : ''}.`]
       return [`${this.#words(next)} takes over when ${this.#words(before)} is confirmed to have stopped.`]
     }
-    const free = units.filter(unit => this.#obstacles.ofUnit(unit) === undefined)
+    const free = units.filter(unit => this.#blockers.ofUnit(unit) === undefined)
     if (free.length === 0) return ['No unit is in service:']
     return [`No unit has capacity for it (${counted(free.length, 'unit')} in service).`]
   }
 
   #group({ dn, group, units, instances }: CatalogGroup): readonly string[] {
-    const locks = this.#obstacles.ofLocks(units[0]?.around.slice(0, 3) ?? [dn])
+    const locks = this.#blockers.ofLocks(units[0]?.around.slice(0, 3) ?? [dn])
     return [
       `In ${this.#words(dn)}, ${REDUNDANCY[group.redundancy]} (${group.redundancy}).`,
       ...(locks === undefined ? [] : linesOf(locks)),
@@ -252,22 +250,20 @@ class Explainer {
   }
 
   #node(dn: string): readonly string[] {
-    const obstacle = this.#obstacles.ofNode(dn) ?? this.#obstacles.ofLocks([dn])
-    const units = [...this.#scene.catalog.units.values()].filter(({ nodeDn }) => nodeDn === dn)
+    const blocker = this.#blockers.ofNode(dn) ?? this.#blockers.ofLocks([dn])
+    const units = [...this.#context.catalog.units.values()].filter(({ nodeDn }) => nodeDn === dn)
     return [
-      ...(obstacle === undefined
-        ? [`${this.#words(dn)} is in service${this.#obstacles.since(dn)}.`]
-        : linesOf(obstacle)),
+      ...(blocker === undefined ? [`${this.#words(dn)} is in service${this.#blockers.since(dn)}.`] : linesOf(blocker)),
       ...units.map(unit => this.#unit(unit)[0]!),
     ]
   }
 
   /** Explains an application or the whole cluster. */
   #whole(dn: string): readonly string[] {
-    const { catalog, state } = this.#scene
+    const { catalog, state } = this.#context
     const isCluster = dn === catalog.clusterDn
-    const locks = this.#obstacles.ofLocks([dn])
-    const nodes = isCluster ? [...state.nodes.keys()].flatMap(node => this.#obstacles.ofNode(node) ?? []) : []
+    const locks = this.#blockers.ofLocks([dn])
+    const nodes = isCluster ? [...state.nodes.keys()].flatMap(node => this.#blockers.ofNode(node) ?? []) : []
     const own = [...catalog.instances.values()].filter(each => isCluster || each.dn.endsWith(`,${dn}`))
     return [
       ...(locks === undefined ? [`${this.#words(dn)} is unlocked.`] : linesOf(locks)),
@@ -277,10 +273,10 @@ class Explainer {
   }
 }
 
-function linesOf(obstacle: UnitObstacle): readonly string[] {
-  return [`${obstacle.cause}.`, ...stepOf(obstacle)]
+function linesOf(blocker: UnitBlocker): readonly string[] {
+  return [`${blocker.cause}.`, ...stepOf(blocker)]
 }
 
-function stepOf({ step }: UnitObstacle): readonly string[] {
+function stepOf({ step }: UnitBlocker): readonly string[] {
   return step === undefined ? [] : [step]
 }

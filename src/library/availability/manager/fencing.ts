@@ -1,12 +1,12 @@
 // Decides when the work of a node that is unreachable, or cannot stop it, may move to another node
-// (docs/how-to/fencing.md). In: the scene; claims and results of agents that run a fence agent. Out: which nodes are in
-// doubt, and which to fence.
+// (docs/how-to/fencing.md). In: the context; claims and results of agents that run a fence agent. Out: which nodes are
+// in doubt, and which to fence.
 //
 // A fence is claimed by a committed command, so only a quorate side fences, and only one agent at a time.
 
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { CatalogGroup, CatalogUnit } from './catalog.js'
-import type { Scene } from './scene.js'
+import type { ManagerContext } from './context.js'
 import { type AmfOwner, isSameOwner, type QuorumRule } from './state.js'
 
 const FENCE_DELAY_MS = 5000
@@ -26,89 +26,93 @@ export function fenceTimer(nodeDn: string): string {
 }
 
 /** The most conservative quorum rule of any node. Nodes may disagree while their configuration files are edited. */
-export function quorumRuleOf({ state }: Scene): QuorumRule {
+export function quorumRuleOf({ state }: ManagerContext): QuorumRule {
   const rules = [...state.nodes.values()].map(({ quorum }) => quorum)
   return rules.includes('split') ? 'split' : rules.includes('follow') ? 'follow' : 'majority'
 }
 
 /** True if an absent node may be quorate and active on the other side of a partition. */
-export function mayBeSplit(scene: Scene): boolean {
-  return quorumRuleOf(scene) === 'split' && scene.state.model.acceptSplitBrain !== true
+export function mayBeSplit(context: ManagerContext): boolean {
+  return quorumRuleOf(context) === 'split' && context.state.model.acceptSplitBrain !== true
 }
 
 /** True if the node has no agent, and may still be running components. */
-export function isLost(scene: Scene, nodeDn: string): boolean {
-  const { owner, isUnconfirmed, lastNodeId, isConfirmed } = scene.state.nodes.get(nodeDn)!
+export function isLost(context: ManagerContext, nodeDn: string): boolean {
+  const { owner, isUnconfirmed, lastNodeId, isConfirmed } = context.state.nodes.get(nodeDn)!
   if (owner !== undefined) return false
   // rule: unseen-node-may-be-active
-  const isUnseen = lastNodeId === undefined && isConfirmed !== true && mayBeSplit(scene)
-  return scene.state.timers.has(lostTimer(nodeDn)) || isUnconfirmed === true || (isUnseen && hasUnits(scene, nodeDn))
+  const isUnseen = lastNodeId === undefined && isConfirmed !== true && mayBeSplit(context)
+  return (
+    context.state.timers.has(lostTimer(nodeDn)) || isUnconfirmed === true || (isUnseen && hasUnits(context, nodeDn))
+  )
 }
 
-function hasUnits(scene: Scene, nodeDn: string): boolean {
-  return scene.unitsOn(nodeDn).length > 0
+function hasUnits(context: ManagerContext, nodeDn: string): boolean {
+  return context.unitsOn(nodeDn).length > 0
 }
 
-function hasFailedCleanup(scene: Scene, nodeDn: string): boolean {
-  const components = scene.unitsOn(nodeDn).flatMap(unit => unit.components)
-  return components.some(component => scene.component(component).presence === 'termination_failed')
+function hasFailedCleanup(context: ManagerContext, nodeDn: string): boolean {
+  const components = context.unitsOn(nodeDn).flatMap(unit => unit.components)
+  return components.some(component => context.component(component).presence === 'termination_failed')
 }
 
-function mayRunSomething(scene: Scene, nodeDn: string): boolean {
-  return !scene.unitsOn(nodeDn).every(unit => scene.hasEnded(unit))
+function mayRunSomething(context: ManagerContext, nodeDn: string): boolean {
+  return !context.unitsOn(nodeDn).every(unit => context.hasEnded(unit))
 }
 
 /** True if the expiry of its lease does not prove that a lost node has stopped its components. */
-export function needsConfirmation(scene: Scene, nodeDn: string): boolean {
-  if (!scene.hasFailoverRules) return false
+export function needsConfirmation(context: ManagerContext, nodeDn: string): boolean {
+  if (!context.hasFailoverRules) return false
   // rule: split-needs-confirmation
-  if (mayBeSplit(scene) && hasUnits(scene, nodeDn)) return true
-  if (scene.state.nodes.get(nodeDn)!.hasWatchdog) return false
-  const hasFence = scene.catalog.nodes.get(nodeDn)!.fence !== undefined
+  if (mayBeSplit(context) && hasUnits(context, nodeDn)) return true
+  if (context.state.nodes.get(nodeDn)!.hasWatchdog) return false
+  const hasFence = context.catalog.nodes.get(nodeDn)!.fence !== undefined
   // rule: fenced-node-needs-confirmation
-  return hasFailedCleanup(scene, nodeDn) || (hasFence && mayRunSomething(scene, nodeDn))
+  return hasFailedCleanup(context, nodeDn) || (hasFence && mayRunSomething(context, nodeDn))
 }
 
 /** Returns a unit of the group that may be active without the replicated state recording it, if there is one. */
-export function doubtfulUnit(scene: Scene, { units }: CatalogGroup): CatalogUnit | undefined {
-  if (!scene.hasFailoverRules) return undefined
+export function doubtfulUnit(context: ManagerContext, { units }: CatalogGroup): CatalogUnit | undefined {
+  if (!context.hasFailoverRules) return undefined
   // If quorum does not require a majority of the voters, a lost node may have committed decisions unknown to this side.
-  const mayHaveDecided = quorumRuleOf(scene) !== 'majority'
+  const mayHaveDecided = quorumRuleOf(context) !== 'majority'
   return units.find(
     unit =>
-      (mayHaveDecided && (isLost(scene, unit.nodeDn) || scene.node(unit).isAbsent)) ||
-      unit.components.some(component => scene.component(component).isStray),
+      (mayHaveDecided && (isLost(context, unit.nodeDn) || context.node(unit).isAbsent)) ||
+      unit.components.some(component => context.component(component).isStray),
   )
 }
 
 /** The reason for fencing the node, as a clause for the log and the history. */
-export function fenceCause(scene: Scene, nodeDn: string): string {
-  if (!hasFailedCleanup(scene, nodeDn)) return 'it was lost'
-  const isOwn = (dn: string): boolean => scene.unitsOn(nodeDn).some(unit => dn.endsWith(`,${unit.dn}`))
-  const reason = scene.state.events.findLast(({ what, name }) => what === 'refused' && isOwn(name))?.reason
+export function fenceCause(context: ManagerContext, nodeDn: string): string {
+  if (!hasFailedCleanup(context, nodeDn)) return 'it was lost'
+  const isOwn = (dn: string): boolean => context.unitsOn(nodeDn).some(unit => dn.endsWith(`,${unit.dn}`))
+  const reason = context.state.events.findLast(({ what, name }) => what === 'refused' && isOwn(name))?.reason
   return `a cleanup has failed${reason === undefined ? '' : ` (${reason})`}`
 }
 
-export function needsFence(scene: Scene, nodeDn: string): boolean {
-  const isPossible = scene.hasFailoverRules && scene.catalog.nodes.get(nodeDn)!.fence !== undefined
-  if (!isPossible || !scene.state.isStarted) return false
-  if (hasFailedCleanup(scene, nodeDn)) return true
-  return isLost(scene, nodeDn) && (mayRunSomething(scene, nodeDn) || needsConfirmation(scene, nodeDn))
+export function needsFence(context: ManagerContext, nodeDn: string): boolean {
+  const isPossible = context.hasFailoverRules && context.catalog.nodes.get(nodeDn)!.fence !== undefined
+  if (!isPossible || !context.state.isStarted) return false
+  if (hasFailedCleanup(context, nodeDn)) return true
+  return isLost(context, nodeDn) && (mayRunSomething(context, nodeDn) || needsConfirmation(context, nodeDn))
 }
 
 /**
  * How long the agent of `fromDn` waits before it claims a fence. If both sides are quorate, they would fence each
  * other: the side with active work goes first, and otherwise the node that the model lists first.
  */
-export function fenceDelayMs(scene: Scene, fromDn: string, targetDn: string): number {
-  if (quorumRuleOf(scene) !== 'split') return 0
+export function fenceDelayMs(context: ManagerContext, fromDn: string, targetDn: string): number {
+  if (quorumRuleOf(context) !== 'split') return 0
   const isActive = (nodeDn: string): boolean =>
-    scene.unitsOn(nodeDn).some(({ dn }) => scene.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
-  const order = [...scene.catalog.nodes.keys()]
+    context.unitsOn(nodeDn).some(({ dn }) => context.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
+  const order = [...context.catalog.nodes.keys()]
   const goesFirst =
     isActive(fromDn) === isActive(targetDn) ? order.indexOf(fromDn) < order.indexOf(targetDn) : isActive(fromDn)
   // A target that still has an agent is on this side and is fenced for a failed cleanup, so no delay is needed.
-  return goesFirst || scene.state.nodes.get(targetDn)!.owner !== undefined ? 0 : configuredDelayMs(scene.state.model)
+  return goesFirst || context.state.nodes.get(targetDn)!.owner !== undefined
+    ? 0
+    : configuredDelayMs(context.state.model)
 }
 
 export function configuredDelayMs({ fenceDelayMs = FENCE_DELAY_MS }: AmfModel): number {
@@ -116,36 +120,36 @@ export function configuredDelayMs({ fenceDelayMs = FENCE_DELAY_MS }: AmfModel): 
 }
 
 /** Claims the right to fence a node. Returns the reason if the claim is refused. */
-export function claimFence(scene: Scene, nodeDn: string, owner: AmfOwner): string | undefined {
-  const { nodes, timers } = scene.state
+export function claimFence(context: ManagerContext, nodeDn: string, owner: AmfOwner): string | undefined {
+  const { nodes, timers } = context.state
   const target = nodes.get(nodeDn)
-  if (target === undefined || !needsFence(scene, nodeDn)) return 'it need not be fenced'
+  if (target === undefined || !needsFence(context, nodeDn)) return 'it need not be fenced'
   if (timers.has(fenceTimer(nodeDn))) return 'another attempt is in progress, or has just failed'
   const own = [...nodes.values()].find(node => isSameOwner(owner, node.owner))
   if (own === undefined || own.fencer !== undefined || owner.nodeId === target.lastNodeId)
     return 'this agent may not fence'
   target.fencer = owner
-  scene.startTimer(fenceTimer(nodeDn), scene.catalog.nodes.get(nodeDn)!.fence!.timeoutMs + RESULT_MS)
+  context.startTimer(fenceTimer(nodeDn), context.catalog.nodes.get(nodeDn)!.fence!.timeoutMs + RESULT_MS)
   return undefined
 }
 
 /** Finds the node whose open claim has this number. A claim has the number of its timer. */
-export function claimedNode({ state }: Scene, number: number): string | undefined {
+export function claimedNode({ state }: ManagerContext, number: number): string | undefined {
   const claims = [...state.nodes].filter(([, { fencer }]) => fencer !== undefined)
   return claims.find(([dn]) => state.timers.get(fenceTimer(dn))?.number === number)?.[0]
 }
 
-export function dropClaim(scene: Scene, nodeDn: string): void {
-  delete scene.state.nodes.get(nodeDn)!.fencer
-  scene.stopTimer(fenceTimer(nodeDn))
+export function dropClaim(context: ManagerContext, nodeDn: string): void {
+  delete context.state.nodes.get(nodeDn)!.fencer
+  context.stopTimer(fenceTimer(nodeDn))
 }
 
-export function fenceFailed(scene: Scene, nodeDn: string, reason: string): void {
-  const node = scene.state.nodes.get(nodeDn)!
+export function fenceFailed(context: ManagerContext, nodeDn: string, reason: string): void {
+  const node = context.state.nodes.get(nodeDn)!
   const count = node.fenceFailure?.count ?? 0
   node.fenceFailure = { count: count + 1, reason }
-  dropClaim(scene, nodeDn)
-  scene.startTimer(fenceTimer(nodeDn), backoffMs(count))
+  dropClaim(context, nodeDn)
+  context.startTimer(fenceTimer(nodeDn), backoffMs(count))
 }
 
 /** The backoff delay after `failures` earlier failures of a fence or a cleanup. */

@@ -5,21 +5,21 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ServiceGroup } from '../../../engine/config/amf/model.js'
 import { type PlannedAssignment, planAssignments } from './assignment.js'
 import type { CatalogGroup, CatalogInstance, CatalogUnit } from './catalog.js'
+import { type ManagerContext, partKey } from './context.js'
 import { dependentParts, hasDependencies } from './dependencies.js'
 import { doubtfulUnit } from './fencing.js'
-import { partKey, type Scene } from './scene.js'
 import type { HaState, PartState } from './state.js'
 
 /** Automatic failback is disabled in a group once one of its units has failed over more often than this. */
 const RETURNS_MAX = 3
 
 export class Handover {
-  readonly #scene: Scene
+  readonly #context: ManagerContext
   /** The planned HA state of each part in the group being processed. */
   #wants: ReadonlyMap<PartState, HaState> = new Map()
 
-  constructor(scene: Scene) {
-    this.#scene = scene
+  constructor(context: ManagerContext) {
+    this.#context = context
   }
 
   /** `wanted`: units whose components should run. */
@@ -42,10 +42,10 @@ export class Handover {
    * partition relies on it.
    */
   #notePrecedence(group: CatalogGroup): void {
-    if (!this.#scene.hasFailoverRules || doubtfulUnit(this.#scene, group) !== undefined) return
+    if (!this.#context.hasFailoverRules || doubtfulUnit(this.#context, group) !== undefined) return
     for (const { dn } of group.instances) {
-      const state = this.#scene.state.instances.get(dn)!
-      const started = this.#scene.partsOf({ instance: dn }).filter(({ mayBeActive }) => mayBeActive)
+      const state = this.#context.state.instances.get(dn)!
+      const started = this.#context.partsOf({ instance: dn }).filter(({ mayBeActive }) => mayBeActive)
       const unit = [state.lastUnit, started[0]?.unit].find(
         each => each !== undefined && this.#isPlannedActive(dn, each),
       )
@@ -55,31 +55,31 @@ export class Handover {
   }
 
   #isPlannedActive(instanceDn: string, unitDn: string): boolean {
-    const { instance, groupDn } = this.#scene.catalog.instances.get(instanceDn)!
-    return (this.#scene.state.plans.get(groupDn) ?? []).some(
+    const { instance, groupDn } = this.#context.catalog.instances.get(instanceDn)!
+    return (this.#context.state.plans.get(groupDn) ?? []).some(
       each => each.role === 'active' && each.instance === instance.name && unitDn === `safSu=${each.unit},${groupDn}`,
     )
   }
 
   #plan({ dn, group, units, instances }: CatalogGroup, wanted: ReadonlySet<CatalogUnit>): void {
     const inService = units.filter(unit => wanted.has(unit) && this.#isInService(unit))
-    const unlocked = instances.filter(instance => this.#scene.adminOf(instance.dn) === 'unlocked')
+    const unlocked = instances.filter(instance => this.#context.adminOf(instance.dn) === 'unlocked')
     const names = new Set(inService.map(({ unit }) => unit.name))
-    const before = this.#scene.state.plans.get(dn)
+    const before = this.#context.state.plans.get(dn)
     const plan = this.#planFor(group, unlocked, names, before)
     const isNew = !isDeepStrictEqual(plan, before)
-    this.#scene.state.plans.set(dn, plan)
+    this.#context.state.plans.set(dn, plan)
     // Other groups may depend on this group's instances.
-    if (isNew) this.#scene.isChanged = true
+    if (isNew) this.#context.isChanged = true
     if (!group.isAdjusted) return
     const timer = `adjust ${dn}`
     const isIdeal = isDeepStrictEqual(plan, this.#planFor(group, unlocked, names))
     // The failback delay restarts with every change of the plan.
-    if (isIdeal || isNew) this.#scene.stopTimer(timer)
+    if (isIdeal || isNew) this.#context.stopTimer(timer)
     if (isIdeal) return
     // Do not fail back to a unit that keeps failing, which would loop forever.
-    if (units.some(unit => this.#scene.unit(unit).failovers > RETURNS_MAX)) this.#scene.stopTimer(timer)
-    else this.#scene.startTimer(timer, group.adjustAfterMs)
+    if (units.some(unit => this.#context.unit(unit).failovers > RETURNS_MAX)) this.#context.stopTimer(timer)
+    else this.#context.startTimer(timer, group.adjustAfterMs)
   }
 
   /**
@@ -101,34 +101,35 @@ export class Handover {
    * True if instance `dn` has a planned active unit. For the group of `instances`, `plan` overrides the stored plan.
    */
   #isPlanned(dn: string, instances: readonly CatalogInstance[], plan: readonly PlannedAssignment[]): boolean {
-    const { instance, groupDn } = this.#scene.catalog.instances.get(dn)!
+    const { instance, groupDn } = this.#context.catalog.instances.get(dn)!
     const isOfGroup = instances[0]?.groupDn === groupDn
-    const known = isOfGroup ? plan : (this.#scene.state.plans.get(groupDn) ?? [])
+    const known = isOfGroup ? plan : (this.#context.state.plans.get(groupDn) ?? [])
     return known.some(({ instance: name, role }) => name === instance.name && role === 'active')
   }
 
   #isInService(unit: CatalogUnit): boolean {
     return (
-      this.#scene.adminOf(...unit.around) === 'unlocked' &&
+      this.#context.adminOf(...unit.around) === 'unlocked' &&
       unit.components.every(component => {
-        const { presence } = this.#scene.component(component)
+        const { presence } = this.#context.component(component)
         return !component.isPreinstantiable || presence === 'instantiated' || presence === 'restarting'
       })
     )
   }
 
   #hasWhatItNeeds({ dn, needed }: CatalogInstance): boolean {
-    const state = this.#scene.state.instances.get(dn)!
-    const missing = needed.filter(each => !this.#scene.isActive(each.dn))
+    const state = this.#context.state.instances.get(dn)!
+    const missing = needed.filter(each => !this.#context.isActive(each.dn))
     const timer = `missing ${dn}`
     if (missing.length === 0) {
-      this.#scene.stopTimer(timer)
+      this.#context.stopTimer(timer)
       state.isSuspended = false
       return true
     }
-    if (state.isSuspended || !this.#scene.partsOf({ instance: dn }).some(({ mayBeActive }) => mayBeActive)) return false
+    if (state.isSuspended || !this.#context.partsOf({ instance: dn }).some(({ mayBeActive }) => mayBeActive))
+      return false
     const toleranceMs = Math.min(...missing.map(each => each.toleranceMs))
-    if (toleranceMs > 0) this.#scene.startTimer(timer, toleranceMs)
+    if (toleranceMs > 0) this.#context.startTimer(timer, toleranceMs)
     else state.isSuspended = true
     return !state.isSuspended
   }
@@ -143,14 +144,14 @@ export class Handover {
     isWaiting: boolean,
   ): readonly (readonly [PartState, HaState])[] {
     const planned = new Map<string, HaState>()
-    for (const { unit, role, parts: wanted, instance: name } of this.#scene.state.plans.get(group.dn) ?? []) {
+    for (const { unit, role, parts: wanted, instance: name } of this.#context.state.plans.get(group.dn) ?? []) {
       if (isWaiting || name !== instance.name) continue
       const unitDn = `safSu=${unit},${group.dn}`
       for (const { component, part } of wanted) {
         const key = partKey({ unit: unitDn, instance: dn, part })
         planned.set(key, role)
-        if (this.#scene.state.parts.has(key)) continue
-        this.#scene.addPart({
+        if (this.#context.state.parts.has(key)) continue
+        this.#context.addPart({
           unit: unitDn,
           component: `safComp=${component},${unitDn}`,
           instance: dn,
@@ -161,29 +162,30 @@ export class Handover {
         })
       }
     }
-    return this.#scene.partsOf({ instance: dn }).map(part => [part, planned.get(partKey(part)) ?? 'none'] as const)
+    return this.#context.partsOf({ instance: dn }).map(part => [part, planned.get(partKey(part)) ?? 'none'] as const)
   }
 
   #stepPart(part: PartState, want: HaState, phase: 'active' | 'standby'): void {
-    const component = this.#scene.catalog.components.get(part.component)!
-    const unit = this.#scene.catalog.units.get(part.unit)!
-    if (part.order !== undefined || !this.#scene.isReachable(unit)) return
+    const component = this.#context.catalog.components.get(part.component)!
+    const unit = this.#context.catalog.units.get(part.unit)!
+    if (part.order !== undefined || !this.#context.isReachable(unit)) return
     if (part.state === want) {
       if (want === 'none' && !part.mayBeActive) this.#drop(part)
     } else if (!component.isPreinstantiable) this.#stepPassive(part, want, phase)
     else {
-      const { presence, order } = this.#scene.component(component)
+      const { presence, order } = this.#context.component(component)
       if (presence === 'instantiated' && order === undefined) this.#orderNext(part, want, phase)
     }
   }
 
   #orderNext(part: PartState, want: HaState, phase: 'active' | 'standby'): void {
     if (part.state === 'active') {
-      if (phase === 'active' && this.#mayStop(part)) this.#scene.orderPart(part, 'quiesced', this.#isShuttingDown(part))
+      if (phase === 'active' && this.#mayStop(part))
+        this.#context.orderPart(part, 'quiesced', this.#isShuttingDown(part))
     } else if (want === 'active') {
-      if (phase === 'active' && this.#mayActivate(part)) this.#scene.orderPart(part, 'active')
-    } else if (want === 'none') this.#scene.orderPart(part, 'none')
-    else if (phase === 'standby' && this.#mayStandBy(part)) this.#scene.orderPart(part, 'standby')
+      if (phase === 'active' && this.#mayActivate(part)) this.#context.orderPart(part, 'active')
+    } else if (want === 'none') this.#context.orderPart(part, 'none')
+    else if (phase === 'standby' && this.#mayStandBy(part)) this.#context.orderPart(part, 'standby')
   }
 
   /** Advances a part whose component runs only while it is active; lifecycle.ts starts and stops the component. */
@@ -198,44 +200,44 @@ export class Handover {
       part.mayBeActive = true
       part.state = 'none'
     } else part.state = want
-    this.#scene.isChanged = true
+    this.#context.isChanged = true
   }
 
   /** True if the part's component has not started, and must no longer start. */
   #isCancelled(part: PartState, want: HaState): boolean {
-    const { presence, order } = this.#scene.state.components.get(part.component)!
+    const { presence, order } = this.#context.state.components.get(part.component)!
     const hasStopped = order === undefined && (presence === 'uninstantiated' || presence === 'restarting')
-    return this.#scene.hasFailoverRules && hasStopped && (want !== 'active' || !hasDependencies(this.#scene, part))
+    return this.#context.hasFailoverRules && hasStopped && (want !== 'active' || !hasDependencies(this.#context, part))
   }
 
   #drop(part: PartState): void {
-    this.#scene.dropPart(part)
+    this.#context.dropPart(part)
     // The part's component may be able to stop now.
-    this.#scene.isChanged = true
+    this.#context.isChanged = true
   }
 
   #isShuttingDown({ unit, instance }: PartState): boolean {
-    return this.#scene.adminOf(...this.#scene.catalog.units.get(unit)!.around, instance) === 'shutting_down'
+    return this.#context.adminOf(...this.#context.catalog.units.get(unit)!.around, instance) === 'shutting_down'
   }
 
   /** True if all parts that depend on this one, in the same instance and unit, have stopped. */
   #mayStop(part: PartState): boolean {
-    return dependentParts(this.#scene, part).length === 0
+    return dependentParts(this.#context, part).length === 0
   }
 
   #mayActivate(part: PartState): boolean {
     const { unit, instance, component } = part
-    const { catalog, state } = this.#scene
-    const others = this.#scene.partsOf({ instance }).filter(other => other.unit !== unit)
+    const { catalog, state } = this.#context
+    const others = this.#context.partsOf({ instance }).filter(other => other.unit !== unit)
     // rule: one-active-unit
     if (others.some(other => other.mayBeActive && !this.#isPlannedActive(instance, other.unit))) return false
     const group = catalog.groups.get(catalog.instances.get(instance)!.groupDn)!
     const isExclusive = group.group.redundancy !== 'nwayactive'
     // rule: doubt-blocks-activation
-    if (isExclusive && state.instances.get(instance)!.lastUnit !== unit && doubtfulUnit(this.#scene, group))
+    if (isExclusive && state.instances.get(instance)!.lastUnit !== unit && doubtfulUnit(this.#context, group))
       return false
     // rule: dependencies-first
-    if (!hasDependencies(this.#scene, part)) return false
+    if (!hasDependencies(this.#context, part)) return false
     // rule: release-other-work-first
     return !this.#mustGiveUpOthers(component)
   }
@@ -247,17 +249,17 @@ export class Handover {
   #mustGiveUpOthers(component: string): boolean {
     const hasBothRoles = this.#hasBothRoles(component)
     const isStandby = ({ state, order }: PartState) => state !== 'none' || order !== undefined
-    return this.#scene
+    return this.#context
       .partsOf({ component })
       .some(part => this.#wants.get(part) !== 'active' && (part.mayBeActive || (!hasBothRoles && isStandby(part))))
   }
 
   #mayStandBy({ component }: PartState): boolean {
     // rule: no-standby-while-active
-    return this.#hasBothRoles(component) || !this.#scene.partsOf({ component }).some(part => part.mayBeActive)
+    return this.#hasBothRoles(component) || !this.#context.partsOf({ component }).some(part => part.mayBeActive)
   }
 
   #hasBothRoles(component: string): boolean {
-    return this.#scene.catalog.components.get(component)!.component.capability === 'x_active_and_y_standby'
+    return this.#context.catalog.components.get(component)!.component.capability === 'x_active_and_y_standby'
   }
 }

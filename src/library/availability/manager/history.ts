@@ -1,11 +1,11 @@
 // Records the history of a model's entities for explanations: since when each has been in its state, and the latest
-// events. In: the scene after an event, and the command's timestamp. Out: facts and events in the replicated state. No
-// decision depends on them.
+// events. In: the context after an event, and the command's timestamp. Out: facts and events in the replicated state.
+// No decision depends on them.
 
 import { type Catalog, type CatalogInstance, nodeDnOf } from './catalog.js'
+import type { ManagerContext } from './context.js'
 import { claimedNode, fenceCause, isLost, lostTimer } from './fencing.js'
 import type { AmfCommand } from './manager.js'
-import type { Scene } from './scene.js'
 import type { AmfEvent, AmfEventKind, AmfOwner, PartState } from './state.js'
 
 const EVENTS_MAX = 200
@@ -43,31 +43,31 @@ export function adminKey(dn: string): string {
 }
 
 /** The events to record if the command succeeds. Call this before applying the command. */
-export function causesOf(scene: Scene, command: AmfCommand, { nodeId }: AmfOwner): readonly AmfCause[] {
-  if (command.do === 'join' && scene.hasFailoverRules) {
-    const known = (command.failed ?? []).filter(({ component }) => scene.catalog.components.has(component))
+export function causesOf(context: ManagerContext, command: AmfCommand, { nodeId }: AmfOwner): readonly AmfCause[] {
+  if (command.do === 'join' && context.hasFailoverRules) {
+    const known = (command.failed ?? []).filter(({ component }) => context.catalog.components.has(component))
     return known.map(({ component, reason }) => ({ what: 'refused', name: component, reason }))
   }
   if (command.do === 'confirm-down') return [{ what: 'administered', name: nodeDnOf(command.node), reason: command.do }]
-  if (command.do !== 'fenced') return [causeOf(scene, command) ?? []].flat()
-  const name = claimedNode(scene, command.number)
+  if (command.do !== 'fenced') return [causeOf(context, command) ?? []].flat()
+  const name = claimedNode(context, command.number)
   if (name === undefined) return []
   if (command.isDone)
-    return [{ what: 'fenced', name, reason: `by node id ${nodeId}, because ${fenceCause(scene, name)}` }]
+    return [{ what: 'fenced', name, reason: `by node id ${nodeId}, because ${fenceCause(context, name)}` }]
   // Record only the first failed fence attempt, because repeated ones would push all other events out of the history.
-  return scene.state.nodes.get(name)!.fenceFailure ? [] : [{ what: 'fence_failed', name, reason: command.reason }]
+  return context.state.nodes.get(name)!.fenceFailure ? [] : [{ what: 'fence_failed', name, reason: command.reason }]
 }
 
-function causeOf(scene: Scene, command: AmfCommand): AmfCause | undefined {
+function causeOf(context: ManagerContext, command: AmfCommand): AmfCause | undefined {
   if (command.do === 'error') {
-    const component = scene.state.components.get(command.component)
+    const component = context.state.components.get(command.component)
     // A component that is already stopping does not count as failed.
     if (component?.presence !== 'instantiated' || component.order !== undefined) return undefined
     return { what: 'failed', name: command.component, reason: command.reason }
   }
   if (command.do === 'administer') return { what: 'administered', name: command.name, reason: command.operation }
   if (command.do !== 'answer' || command.isDone) return undefined
-  const { components, parts } = scene.state
+  const { components, parts } = context.state
   const isIt = ([, { order }]: readonly [string, { readonly order: { readonly number: number } | undefined }]) =>
     order?.number === command.number
   const name = [...components].find(isIt)?.[0] ?? [...parts].find(isIt)?.[1].component
@@ -79,26 +79,30 @@ function causeOf(scene: Scene, command: AmfCommand): AmfCause | undefined {
  * Updates the history's facts and events. `at` is the time in ms since 1970; if undefined, the next command with a
  * timestamp supplies it. Returns true if a new fact is still missing its timestamp.
  */
-export function recordHistory(scene: Scene, at: number | undefined, causes: readonly AmfCause[] = []): boolean {
-  const { facts, events } = scene.state
+export function recordHistory(
+  context: ManagerContext,
+  at: number | undefined,
+  causes: readonly AmfCause[] = [],
+): boolean {
+  const { facts, events } = context.state
   if (at !== undefined) {
     for (const fact of facts.values()) fact.since ??= at
     for (const event of events) event.at ??= at
   }
-  const tell = (event: AmfCause) => events.push({ number: ++scene.state.lastNumber, at, ...event })
+  const tell = (event: AmfCause) => events.push({ number: ++context.state.lastNumber, at, ...event })
   // The initial states are not recorded as events.
   const isNew = facts.size === 0
   for (const cause of causes) tell(cause)
   const seen = new Set<string>()
   let isUndated = false
-  for (const [kind, key, state] of factsOf(scene)) {
+  for (const [kind, key, state] of factsOf(context)) {
     seen.add(key)
     const before = facts.get(key)
     if (before?.state === state) continue
     facts.set(key, { state, since: at })
     isUndated ||= at === undefined
     const what = TOLD[`${kind} ${state}`]
-    if (isNew || what === undefined || (kind === 'component' && isQuiet(scene, key, before?.state))) continue
+    if (isNew || what === undefined || (kind === 'component' && isQuiet(context, key, before?.state))) continue
     // A direct lock was already recorded as an administrative command.
     if (kind === 'admin' && before?.state !== 'shutting_down') continue
     const [name, instance] = kind === 'assignment' ? key.split(' saf') : [key.replace(/^admin /, '')]
@@ -110,28 +114,28 @@ export function recordHistory(scene: Scene, at: number | undefined, causes: read
 }
 
 /** True if a component's stop needs no event, for example because its whole node is gone. */
-function isQuiet({ catalog, state }: Scene, dn: string, before: string | undefined): boolean {
+function isQuiet({ catalog, state }: ManagerContext, dn: string, before: string | undefined): boolean {
   const unit = catalog.units.get(catalog.components.get(dn)!.unitDn)!
   const isGone = state.nodes.get(unit.nodeDn)!.owner === undefined
   return state.components.get(dn)!.presence === 'uninstantiated' && (isGone || before !== 'terminating')
 }
 
-function* factsOf(scene: Scene): Generator<readonly [kind: ThingKind, key: string, state: string]> {
-  const { catalog, state } = scene
-  for (const dn of catalog.lockable) yield ['admin', adminKey(dn), scene.adminOf(dn)]
+function* factsOf(context: ManagerContext): Generator<readonly [kind: ThingKind, key: string, state: string]> {
+  const { catalog, state } = context
+  for (const dn of catalog.lockable) yield ['admin', adminKey(dn), context.adminOf(dn)]
   for (const [dn, { owner, isEnabled, isUnconfirmed }] of state.nodes) {
-    const isBlocking = isUnconfirmed || (state.isStarted && isLost(scene, dn))
+    const isBlocking = isUnconfirmed || (state.isStarted && isLost(context, dn))
     const absent = state.timers.has(lostTimer(dn)) ? 'lost' : isBlocking ? 'unconfirmed' : 'absent'
     yield ['node', dn, owner === undefined ? absent : isEnabled ? 'present' : 'disabled']
   }
   for (const [dn, { isEnabled }] of state.units) yield ['unit', dn, isEnabled ? 'enabled' : 'disabled']
-  for (const instance of catalog.instances.values()) yield ['instance', instance.dn, instanceState(scene, instance)]
+  for (const instance of catalog.instances.values()) yield ['instance', instance.dn, instanceState(context, instance)]
   for (const [dn, { presence }] of state.components) yield ['component', dn, presence]
   yield* assignmentsOf(catalog, [...state.parts.values()])
 }
 
 /** True if the part is really being served, which excludes parts of a lost node or a failed component. */
-export function isDoneNow({ catalog, state }: Scene, part: PartState): boolean {
+export function isDoneNow({ catalog, state }: ManagerContext, part: PartState): boolean {
   if (state.nodes.get(catalog.units.get(part.unit)!.nodeDn)!.owner === undefined) return false
   if (state.components.get(part.component)!.presence === 'instantiated') return true
   // A component that runs only while it is active counts as a standby even though it is not running.
@@ -139,11 +143,11 @@ export function isDoneNow({ catalog, state }: Scene, part: PartState): boolean {
 }
 
 /** An instance is `interrupted` if it was active and still should be, but is not. */
-function instanceState(scene: Scene, { dn, groupDn }: CatalogInstance): string {
-  const isServed = scene.partsOf({ instance: dn }).some(part => part.state === 'active' && isDoneNow(scene, part))
-  if (isServed && scene.isActive(dn)) return 'active'
-  const before = scene.state.facts.get(dn)?.state
-  const isWanted = scene.adminOf(scene.catalog.clusterDn, groupDn.replace(/^.*?,/, ''), groupDn, dn) === 'unlocked'
+function instanceState(context: ManagerContext, { dn, groupDn }: CatalogInstance): string {
+  const isServed = context.partsOf({ instance: dn }).some(part => part.state === 'active' && isDoneNow(context, part))
+  if (isServed && context.isActive(dn)) return 'active'
+  const before = context.state.facts.get(dn)?.state
+  const isWanted = context.adminOf(context.catalog.clusterDn, groupDn.replace(/^.*?,/, ''), groupDn, dn) === 'unlocked'
   return isWanted && (before === 'active' || before === 'interrupted') ? 'interrupted' : 'unassigned'
 }
 

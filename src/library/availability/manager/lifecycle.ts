@@ -1,32 +1,32 @@
-// Starts the components that should run, and stops the others. In: the scene after an event; order results. Out: orders
-// to instantiate, terminate and clean up.
+// Starts the components that should run, and stops the others. In: the context after an event; order results. Out:
+// orders to instantiate, terminate and clean up.
 
 import type { CatalogComponent, CatalogUnit } from './catalog.js'
+import type { ManagerContext } from './context.js'
 import { backoffMs } from './fencing.js'
-import type { Scene } from './scene.js'
 
 export class Lifecycle {
-  readonly #scene: Scene
+  readonly #context: ManagerContext
   readonly #giveUpNode: (nodeDn: string) => void
 
-  constructor(scene: Scene, giveUpNode: (nodeDn: string) => void) {
-    this.#scene = scene
+  constructor(context: ManagerContext, giveUpNode: (nodeDn: string) => void) {
+    this.#context = context
     this.#giveUpNode = giveUpNode
   }
 
   /** Selects the group's units that should run: first those that are already running, then others by preference. */
   wantedUnits(groupDn: string): ReadonlySet<CatalogUnit> {
-    const { units, group } = this.#scene.catalog.groups.get(groupDn)!
-    const fit = units.filter(unit => this.#scene.isFit(unit))
-    const running = fit.filter(unit => !this.#scene.hasEnded(unit))
+    const { units, group } = this.#context.catalog.groups.get(groupDn)!
+    const fit = units.filter(unit => this.#context.isFit(unit))
+    const running = fit.filter(unit => !this.#context.hasEnded(unit))
     return new Set([...new Set([...running, ...fit])].slice(0, group.inServiceUnits))
   }
 
   step(): void {
-    for (const groupDn of this.#scene.catalog.groups.keys()) {
+    for (const groupDn of this.#context.catalog.groups.keys()) {
       const wanted = this.wantedUnits(groupDn)
-      for (const unit of this.#scene.catalog.groups.get(groupDn)!.units) {
-        if (!this.#scene.isReachable(unit)) continue
+      for (const unit of this.#context.catalog.groups.get(groupDn)!.units) {
+        if (!this.#context.isReachable(unit)) continue
         for (const component of unit.components) this.#stepComponent(component, unit, wanted.has(unit))
         this.#repair(unit)
       }
@@ -35,110 +35,110 @@ export class Lifecycle {
   }
 
   #stepComponent(component: CatalogComponent, unit: CatalogUnit, isUnitWanted: boolean): void {
-    const state = this.#scene.component(component)
+    const state = this.#context.component(component)
     if (state.order !== undefined || state.isDelayed) return
-    if (state.presence === 'termination_failed' && this.#scene.hasFailoverRules) {
-      this.#scene.startTimer(`cleanup ${component.dn}`, backoffMs(state.attempts))
+    if (state.presence === 'termination_failed' && this.#context.hasFailoverRules) {
+      this.#context.startTimer(`cleanup ${component.dn}`, backoffMs(state.attempts))
     }
     const isWanted = isUnitWanted && (component.isPreinstantiable || this.#hasWork(component))
     const { level } = component.component
     if (state.presence === 'uninstantiated' || state.presence === 'restarting') {
       if (!isWanted) {
-        if (state.presence === 'restarting') this.#scene.isChanged = true
+        if (state.presence === 'restarting') this.#context.isChanged = true
         state.presence = 'uninstantiated'
-      } else if (this.#scene.hasProxy(component) && this.#othersAre(unit, 'instantiated', each => each < level)) {
+      } else if (this.#context.hasProxy(component) && this.#othersAre(unit, 'instantiated', each => each < level)) {
         if (state.presence === 'uninstantiated') state.presence = 'instantiating'
         state.attempts++
-        this.#scene.orderComponent(component, 'instantiate')
+        this.#context.orderComponent(component, 'instantiate')
       }
     } else if (state.presence === 'instantiated' && !isWanted) {
-      if (component.isPreinstantiable && this.#scene.partsOf({ component: component.dn }).length > 0) return
+      if (component.isPreinstantiable && this.#context.partsOf({ component: component.dn }).length > 0) return
       if (!this.#othersAre(unit, 'uninstantiated', each => each > level)) return
       state.presence = 'terminating'
-      this.#scene.orderComponent(component, 'terminate')
+      this.#context.orderComponent(component, 'terminate')
     }
   }
 
   /** True if a component that runs only while it is active has work, and so should run. */
   #hasWork({ dn }: CatalogComponent): boolean {
-    return this.#scene.partsOf({ component: dn }).some(part => part.mayBeActive && part.state !== 'quiesced')
+    return this.#context.partsOf({ component: dn }).some(part => part.mayBeActive && part.state !== 'quiesced')
   }
 
   /** True if all of the unit's preinstantiable components at the selected levels have that presence state. */
   #othersAre(unit: CatalogUnit, presence: 'instantiated' | 'uninstantiated', isLevel: (level: number) => boolean) {
     return unit.components.every(each => {
       if (!isLevel(each.component.level) || !each.isPreinstantiable) return true
-      return this.#scene.component(each).presence === presence
+      return this.#context.component(each).presence === presence
     })
   }
 
   #repair(unit: CatalogUnit): void {
-    const state = this.#scene.unit(unit)
-    const { retryAfterMs } = this.#scene.catalog.groups.get(unit.groupDn)!.group
-    const hasEnded = this.#scene.hasEnded(unit)
-    if (retryAfterMs !== undefined && this.#scene.hasFailoverRules) {
-      if (state.isEnabled || !hasEnded) this.#scene.stopTimer(`retry ${unit.dn}`)
-      else this.#scene.startTimer(`retry ${unit.dn}`, retryAfterMs)
+    const state = this.#context.unit(unit)
+    const { retryAfterMs } = this.#context.catalog.groups.get(unit.groupDn)!.group
+    const hasEnded = this.#context.hasEnded(unit)
+    if (retryAfterMs !== undefined && this.#context.hasFailoverRules) {
+      if (state.isEnabled || !hasEnded) this.#context.stopTimer(`retry ${unit.dn}`)
+      else this.#context.startTimer(`retry ${unit.dn}`, retryAfterMs)
     }
     if (!state.isRepairing || !hasEnded) return
     Object.assign(state, { isEnabled: true, isRepairing: false })
-    this.#scene.isChanged = true
+    this.#context.isChanged = true
   }
 
   #repairNodes(): void {
-    for (const [nodeDn, state] of this.#scene.state.nodes) {
+    for (const [nodeDn, state] of this.#context.state.nodes) {
       if (!state.isRepairing || state.owner === undefined) continue
-      if (!this.#scene.unitsOn(nodeDn).every(unit => this.#scene.hasEnded(unit))) continue
+      if (!this.#context.unitsOn(nodeDn).every(unit => this.#context.hasEnded(unit))) continue
       Object.assign(state, { isEnabled: true, isRepairing: false, unitFailovers: 0 })
-      this.#scene.isChanged = true
+      this.#context.isChanged = true
     }
   }
 
   /** Retries a failed cleanup when its backoff has elapsed. */
   retryCleanup(component: CatalogComponent): void {
-    const { presence, order } = this.#scene.component(component)
-    if (presence === 'termination_failed' && order === undefined) this.#scene.orderComponent(component, 'cleanup')
+    const { presence, order } = this.#context.component(component)
+    if (presence === 'termination_failed' && order === undefined) this.#context.orderComponent(component, 'cleanup')
   }
 
   // Applies the result of the component's pending order.
 
   answered(component: CatalogComponent, isDone: boolean): void {
-    const state = this.#scene.component(component)
+    const state = this.#context.component(component)
     const kind = state.order?.kind
     state.order = undefined
-    this.#scene.isChanged = true
+    this.#context.isChanged = true
     if (kind === 'instantiate' && isDone) {
       Object.assign(state, { presence: 'instantiated', attempts: 0 })
       if (component.isPreinstantiable) return
-      for (const part of this.#scene.partsOf({ component: component.dn }))
+      for (const part of this.#context.partsOf({ component: component.dn }))
         if (part.mayBeActive && part.state === 'none') part.state = 'active'
     } else if (kind === 'cleanup') this.#cleanedUp(component, isDone)
     else if (isDone) this.#ended(component)
     // The start or stop has failed, so the component's state is unknown.
-    else this.#scene.orderComponent(component, 'cleanup')
+    else this.#context.orderComponent(component, 'cleanup')
   }
 
   #ended(component: CatalogComponent): void {
-    const state = this.#scene.component(component)
+    const state = this.#context.component(component)
     if (state.presence !== 'restarting') state.presence = 'uninstantiated'
     state.attempts = 0
-    this.#scene.forget(component)
+    this.#context.forget(component)
   }
 
   #cleanedUp(component: CatalogComponent, isDone: boolean): void {
     const { attempts } = component.component
-    const state = this.#scene.component(component)
-    const unit = this.#scene.catalog.units.get(component.unitDn)!
+    const state = this.#context.component(component)
+    const unit = this.#context.catalog.units.get(component.unitDn)!
     const isRetry = state.presence === 'termination_failed'
     if (!isDone) {
-      if (this.#scene.hasFailoverRules) state.attempts = isRetry ? state.attempts + 1 : 0
+      if (this.#context.hasFailoverRules) state.attempts = isRetry ? state.attempts + 1 : 0
       // The component may still be doing its work, so no other unit takes over.
       state.presence = 'termination_failed'
       if (!isRetry) this.#disable(unit, 'rebootsOnTerminationFailure')
       // rule: no-takeover-after-failed-stop
       return
     }
-    this.#scene.forget(component)
+    this.#context.forget(component)
     delete state.isStray
     if (isRetry) {
       this.#ended(component)
@@ -149,21 +149,21 @@ export class Lifecycle {
     } else if (state.presence === 'terminating') this.#ended(component)
     else if (state.attempts >= attempts.atOnce) {
       state.isDelayed = true
-      this.#scene.startTimer(`attempt ${component.dn}`, attempts.delayMs)
+      this.#context.startTimer(`attempt ${component.dn}`, attempts.delayMs)
     }
     if (state.presence === 'instantiating') state.presence = 'uninstantiated'
   }
 
   /** Called when a retried cleanup succeeds. Schedules automatic repair of the unit if it has no other failure. */
   #reenable(unit: CatalogUnit): void {
-    const { isRepaired } = this.#scene.catalog.groups.get(unit.groupDn)!.group
-    const hasFailure = unit.components.some(each => this.#scene.component(each).presence.endsWith('_failed'))
-    this.#scene.unit(unit).isRepairing = isRepaired && !hasFailure
+    const { isRepaired } = this.#context.catalog.groups.get(unit.groupDn)!.group
+    const hasFailure = unit.components.some(each => this.#context.component(each).presence.endsWith('_failed'))
+    this.#context.unit(unit).isRepairing = isRepaired && !hasFailure
   }
 
   /** Disables the unit until it is repaired. */
   #disable(unit: CatalogUnit, option: 'rebootsOnInstantiationFailure' | 'rebootsOnTerminationFailure'): void {
-    Object.assign(this.#scene.unit(unit), { isEnabled: false, isRepairing: false })
-    if (this.#scene.catalog.nodes.get(unit.nodeDn)![option]) this.#giveUpNode(unit.nodeDn)
+    Object.assign(this.#context.unit(unit), { isEnabled: false, isRepairing: false })
+    if (this.#context.catalog.nodes.get(unit.nodeDn)![option]) this.#giveUpNode(unit.nodeDn)
   }
 }

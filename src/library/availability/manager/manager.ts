@@ -7,8 +7,9 @@ import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
 import type { AmfModel, Component, ComponentServiceInstance, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import type { Stake } from '../../coordination/state/tickets.js'
 import { isBaseLevel, V0_1_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
-import { Administration, type AmfOperation, type AmfRefusal, OPERATION_OBSTACLES } from './administration.js'
+import { Administration, type AmfOperation, type AmfRefusal, OPERATION_BLOCKERS } from './administration.js'
 import { Catalog, nodeDnOf } from './catalog.js'
+import { ManagerContext } from './context.js'
 import { waitsForDependents } from './dependencies.js'
 import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost, quorumRuleOf } from './fencing.js'
 import { Handover } from './handover.js'
@@ -19,7 +20,6 @@ import { needsSubstitute, olderSnapshot } from './older-clients.js'
 import { readPlainText, writePlainText } from './plain-text.js'
 import { ErrorHandling } from './recovery.js'
 import { underNextModel } from './replace-model.js'
-import { Scene } from './scene.js'
 import {
   type AmfOwner,
   type AmfState,
@@ -122,7 +122,7 @@ export class AmfManager {
     substitute: (): Uint8Array | undefined =>
       needsSubstitute(this.#lastCommand) ? amfCommand({ do: 'alive' }) : undefined,
   }
-  #scene: Scene | undefined
+  #context: ManagerContext | undefined
   #hasFailoverRules = false
   #keepsAbsentAgents = false
   #lastCommand: AmfCommand['do'] | undefined
@@ -134,17 +134,17 @@ export class AmfManager {
   }
 
   get state(): AmfState | undefined {
-    return this.#scene?.state
+    return this.#context?.state
   }
 
   /** Gives the agent access to the manager's state queries. It is static so that it is not part of the public API. */
-  static sceneOf(manager: AmfManager): Scene | undefined {
-    return manager.#scene
+  static contextOf(manager: AmfManager): ManagerContext | undefined {
+    return manager.#context
   }
 
   /** The index of the model's entities. */
   get catalog(): Catalog | undefined {
-    return this.#scene?.catalog
+    return this.#context?.catalog
   }
 
   /** Applies a command. Throws on an invalid one; every replica does, so the state stays the same everywhere. */
@@ -157,12 +157,12 @@ export class AmfManager {
     if (!this.#keepsAbsentAgents) Reflect.deleteProperty(command, 'leaseMs')
     // Clients of version 0.1.0 do not know this command, and cannot compute what follows from it.
     if (command.do === 'absent') this.legacy.level = V0_2_LEVEL
-    const causes = this.#scene === undefined ? [] : causesOf(this.#scene, command, owner)
+    const causes = this.#context === undefined ? [] : causesOf(this.#context, command, owner)
     const answer = this.#perform(command, owner)
     // Heartbeats are frequent and change no decision, so skip the decision step.
     if (command.do !== 'alive') {
       this.#decide()
-      if (this.#scene !== undefined) recordHistory(this.#scene, command.at, answer.isDone ? causes : [])
+      if (this.#context !== undefined) recordHistory(this.#context, command.at, answer.isDone ? causes : [])
     }
     this.#decided()
     return answer
@@ -178,12 +178,12 @@ export class AmfManager {
   featureLevelChanged(level: number): void {
     this.#hasFailoverRules = !isBaseLevel(level)
     this.#keepsAbsentAgents = level >= V0_2_LEVEL
-    if (this.#scene !== undefined) this.#scene.hasFailoverRules = this.#hasFailoverRules
+    if (this.#context !== undefined) this.#context.hasFailoverRules = this.#hasFailoverRules
   }
 
   /** @internal */
   leaseMsOf(owner: AmfOwner): number | undefined {
-    return this.#scene && new NodeAgents(this.#scene).leaseMsOf(owner)
+    return this.#context && new NodeAgents(this.#context).leaseMsOf(owner)
   }
 
   /** @internal */
@@ -194,17 +194,17 @@ export class AmfManager {
 
   /** @internal */
   commandAtAbsence(owner: AmfOwner): Uint8Array | undefined {
-    const isNeeded = this.stakeOf(owner) !== 'none' && quorumRuleOf(this.#scene!) !== 'majority'
+    const isNeeded = this.stakeOf(owner) !== 'none' && quorumRuleOf(this.#context!) !== 'majority'
     return isNeeded ? amfCommand({ do: 'absent' }) : undefined
   }
 
   /** Called when these processes have left the group, and any lease that they kept has expired. */
   left(owners: readonly AmfOwner[]): void {
-    const scene = this.#scene
+    const context = this.#context
     this.#lastCommand = undefined
-    if (scene !== undefined) new NodeAgents(scene).left(owners)
+    if (context !== undefined) new NodeAgents(context).left(owners)
     this.#decide()
-    if (scene !== undefined && recordHistory(scene, undefined)) scene.startTimer(CLOCK, 0)
+    if (context !== undefined && recordHistory(context, undefined)) context.startTimer(CLOCK, 0)
     this.#decided()
   }
 
@@ -217,148 +217,149 @@ export class AmfManager {
    * node that returns. Administrative states and assignment plans are kept.
    */
   restarted(): boolean {
-    const scene = this.#scene
-    if (scene === undefined) return false
-    scene.state.isStarted = false
-    scene.state.awaitsModel = true
-    scene.stopTimer(STARTUP)
-    scene.startTimer(STARTUP, scene.state.model.startupTimeoutMs)
+    const context = this.#context
+    if (context === undefined) return false
+    context.state.isStarted = false
+    context.state.awaitsModel = true
+    context.stopTimer(STARTUP)
+    context.startTimer(STARTUP, context.state.model.startupTimeoutMs)
     return true
   }
 
   #perform(command: AmfCommand, owner: AmfOwner): AmfAnswer {
     if (command.do === 'load') return this.#load(command.model)
-    const scene = this.#scene
-    if (scene === undefined) return refused('there is no model')
+    const context = this.#context
+    if (context === undefined) return refused('there is no model')
     switch (command.do) {
       case 'replace':
-        return this.#replace(scene, command.model)
+        return this.#replace(context, command.model)
       case 'join':
-        return answerOf(new NodeAgents(scene).join(command, owner))
+        return answerOf(new NodeAgents(context).join(command, owner))
       case 'alive':
-        return new NodeAgents(scene).alive(command, owner) ? DONE : refused('this program is the agent of no node')
+        return new NodeAgents(context).alive(command, owner) ? DONE : refused('this program is the agent of no node')
       case 'absent':
       case 'withdraw':
       case 'leave':
-        new NodeAgents(scene)[command.do](owner)
+        new NodeAgents(context)[command.do](owner)
         return DONE
       case 'fence': {
         const nodeDn = nodeDnOf(command.node)
-        const refusal = claimFence(scene, nodeDn, owner)
-        return refusal ? refused(refusal) : { ...DONE, claim: scene.state.timers.get(fenceTimer(nodeDn))!.number }
+        const refusal = claimFence(context, nodeDn, owner)
+        return refusal ? refused(refusal) : { ...DONE, claim: context.state.timers.get(fenceTimer(nodeDn))!.number }
       }
       case 'fenced':
-        return this.#fenced(scene, command)
+        return this.#fenced(context, command)
       case 'confirm-down':
-        return this.#confirmDown(scene, nodeDnOf(command.node))
+        return this.#confirmDown(context, nodeDnOf(command.node))
       case 'answer':
-        return this.#answered(scene, command.number, command.isDone)
+        return this.#answered(context, command.number, command.isDone)
       case 'error': {
-        const component = scene.catalog.components.get(command.component)
+        const component = context.catalog.components.get(command.component)
         if (component === undefined) return refused(`there is no component '${command.component}'`)
-        new ErrorHandling(scene).failed(component, command.recovery)
+        new ErrorHandling(context).failed(component, command.recovery)
         return DONE
       }
       case 'administer': {
-        const refusal = new Administration(scene).perform(command.operation, command.name)
+        const refusal = new Administration(context).perform(command.operation, command.name)
         return refusal === undefined ? DONE : { ...refused(wordsOf(refusal, command.operation)), refusal }
       }
       case 'time':
-        return this.#timePassed(scene, command.number)
+        return this.#timePassed(context, command.number)
       default:
         throw unknownCommand(command)
     }
   }
 
   #load(model: AmfModel): AmfAnswer {
-    if (this.#scene !== undefined) return this.#reload(this.#scene, model)
+    if (this.#context !== undefined) return this.#reload(this.#context, model)
     const [problem] = checkAmfModel(model)
     if (problem !== undefined) return refused(problem.message)
     const catalog = new Catalog(model)
-    this.#scene = new Scene(catalog, createAmfState(model, catalog), this.#hasFailoverRules)
-    this.#scene.startTimer(STARTUP, model.startupTimeoutMs)
+    this.#context = new ManagerContext(catalog, createAmfState(model, catalog), this.#hasFailoverRules)
+    this.#context.startTimer(STARTUP, model.startupTimeoutMs)
     return DONE
   }
 
-  #reload(scene: Scene, model: AmfModel): AmfAnswer {
-    const { state } = scene
+  #reload(context: ManagerContext, model: AmfModel): AmfAnswer {
+    const { state } = context
     if (!state.awaitsModel) return refused('there is a model')
     delete state.awaitsModel
-    return isDeepStrictEqual(state.next ?? state.model, model) ? DONE : this.#replace(scene, model)
+    return isDeepStrictEqual(state.next ?? state.model, model) ? DONE : this.#replace(context, model)
   }
 
-  #replace({ catalog, state }: Scene, model: AmfModel): AmfAnswer {
+  #replace({ catalog, state }: ManagerContext, model: AmfModel): AmfAnswer {
     const [problem] = checkAmfModel(model)
     if (problem !== undefined) return refused(problem.message)
     state.next = model
-    this.#scene = new Scene(catalog, state, this.#hasFailoverRules)
+    this.#context = new ManagerContext(catalog, state, this.#hasFailoverRules)
     return DONE
   }
 
   /** Switches to the next model once all changed groups have stopped. Returns true if it has switched. */
   #switchModel(): boolean {
-    const scene = this.#scene
-    const next = scene?.state.next
-    if (scene === undefined || next === undefined) return false
-    const units = [...scene.catalog.units.values()].filter(({ groupDn }) => scene.ending.has(groupDn))
-    if (!units.every(unit => scene.hasEnded(unit) && scene.partsOf({ unit: unit.dn }).length === 0)) return false
-    const state = underNextModel(scene.state, next)
-    this.#scene = new Scene(new Catalog(next), state, this.#hasFailoverRules)
-    new NodeAgents(this.#scene).modelChanged()
+    const context = this.#context
+    const next = context?.state.next
+    if (context === undefined || next === undefined) return false
+    const units = [...context.catalog.units.values()].filter(({ groupDn }) => context.ending.has(groupDn))
+    if (!units.every(unit => context.hasEnded(unit) && context.partsOf({ unit: unit.dn }).length === 0)) return false
+    const state = underNextModel(context.state, next)
+    this.#context = new ManagerContext(new Catalog(next), state, this.#hasFailoverRules)
+    new NodeAgents(this.#context).modelChanged()
     return true
   }
 
-  #fenced(scene: Scene, { number, isDone, reason = '' }: AmfCommand & { do: 'fenced' }): AmfAnswer {
-    const nodeDn = claimedNode(scene, number)
+  #fenced(context: ManagerContext, { number, isDone, reason = '' }: AmfCommand & { do: 'fenced' }): AmfAnswer {
+    const nodeDn = claimedNode(context, number)
     if (nodeDn === undefined) return refused('the claim has expired')
     // rule: only-success-releases
-    if (isDone) new NodeAgents(scene).stopped(nodeDn)
-    else fenceFailed(scene, nodeDn, reason)
+    if (isDone) new NodeAgents(context).stopped(nodeDn)
+    else fenceFailed(context, nodeDn, reason)
     return DONE
   }
 
-  #confirmDown(scene: Scene, nodeDn: string): AmfAnswer {
-    const node = scene.state.nodes.get(nodeDn)
+  #confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
+    const node = context.state.nodes.get(nodeDn)
     if (node === undefined) return { ...refused(`there is no ${nodeDn}`), refusal: 'not_exist' }
     if (node.owner !== undefined) return { ...refused('it is up, and its agent is running'), refusal: 'bad_operation' }
-    if (!isLost(scene, nodeDn)) return { ...refused('it is known to be down'), refusal: 'no_op' }
-    new NodeAgents(scene).stopped(nodeDn)
+    if (!isLost(context, nodeDn)) return { ...refused('it is known to be down'), refusal: 'no_op' }
+    new NodeAgents(context).stopped(nodeDn)
     return DONE
   }
 
-  #answered(scene: Scene, number: number, isDone: boolean): AmfAnswer {
-    for (const component of scene.catalog.components.values()) {
-      if (scene.component(component).order?.number !== number) continue
-      this.#lifecycle(scene).answered(component, isDone)
+  #answered(context: ManagerContext, number: number, isDone: boolean): AmfAnswer {
+    for (const component of context.catalog.components.values()) {
+      if (context.component(component).order?.number !== number) continue
+      this.#lifecycle(context).answered(component, isDone)
       return DONE
     }
-    for (const part of scene.state.parts.values()) {
+    for (const part of context.state.parts.values()) {
       const { order } = part
       if (order?.number !== number) continue
       part.order = undefined
       if (isDone) {
         part.state = order.to
         part.mayBeActive = order.to === 'active'
-      } else new ErrorHandling(scene).failed(scene.catalog.components.get(part.component)!, 'no_recommendation')
+      } else new ErrorHandling(context).failed(context.catalog.components.get(part.component)!, 'no_recommendation')
       return DONE
     }
     return refused('the order is out of date')
   }
 
-  #timePassed(scene: Scene, number: number): AmfAnswer {
-    const [purpose] = [...scene.state.timers].find(([, timer]) => timer.number === number) ?? []
+  #timePassed(context: ManagerContext, number: number): AmfAnswer {
+    const [purpose] = [...context.state.timers].find(([, timer]) => timer.number === number) ?? []
     if (purpose === undefined) return refused('the timer is out of date')
-    scene.stopTimer(purpose)
+    context.stopTimer(purpose)
     const space = purpose.indexOf(' saf')
     const [what, dn] = space < 0 ? [purpose, ''] : [purpose.slice(0, space), purpose.slice(space + 1)]
-    const { nodes, units, components, instances } = scene.state
-    if (what === STARTUP) scene.state.isStarted = true
-    else if (what === 'lost') new NodeAgents(scene).leaseExpired(dn)
-    else if (what === 'fence' && nodes.get(dn)!.fencer) fenceFailed(scene, dn, 'the agent that ran it has not reported')
-    else if (what === 'cleanup') this.#lifecycle(scene).retryCleanup(scene.catalog.components.get(dn)!)
-    else if (what === 'retry') new Administration(scene).perform('repaired', dn)
+    const { nodes, units, components, instances } = context.state
+    if (what === STARTUP) context.state.isStarted = true
+    else if (what === 'lost') new NodeAgents(context).leaseExpired(dn)
+    else if (what === 'fence' && nodes.get(dn)!.fencer)
+      fenceFailed(context, dn, 'the agent that ran it has not reported')
+    else if (what === 'cleanup') this.#lifecycle(context).retryCleanup(context.catalog.components.get(dn)!)
+    else if (what === 'retry') new Administration(context).perform('repaired', dn)
     else if (what === 'attempt') components.get(dn)!.isDelayed = false
-    else if (what === 'adjust') scene.state.plans.delete(dn)
+    else if (what === 'adjust') context.state.plans.delete(dn)
     else if (what === 'missing') instances.get(dn)!.isSuspended = true
     else if (what === 'unit failovers') nodes.get(dn)!.unitFailovers = 0
     else if (what === 'component restarts') units.get(dn)!.componentRestarts = 0
@@ -366,8 +367,8 @@ export class AmfManager {
     return DONE
   }
 
-  #lifecycle(scene: Scene): Lifecycle {
-    return new Lifecycle(scene, nodeDn => new ErrorHandling(scene).giveUpNode(nodeDn))
+  #lifecycle(context: ManagerContext): Lifecycle {
+    return new Lifecycle(context, nodeDn => new ErrorHandling(context).giveUpNode(nodeDn))
   }
 
   /** Makes decisions until the state no longer changes. */
@@ -377,29 +378,29 @@ export class AmfManager {
   }
 
   #decideOnce(): void {
-    const scene = this.#scene
-    if (scene === undefined) return
-    const lifecycle = this.#lifecycle(scene)
-    const handover = new Handover(scene)
-    const administration = new Administration(scene)
+    const context = this.#context
+    if (context === undefined) return
+    const lifecycle = this.#lifecycle(context)
+    const handover = new Handover(context)
+    const administration = new Administration(context)
     for (let round = 0; round < ROUNDS_MAX; round++) {
-      scene.isChanged = false
+      context.isChanged = false
       lifecycle.step()
-      if (!scene.state.isStarted && this.#isSettled(scene)) {
-        scene.stopTimer(STARTUP)
-        scene.state.isStarted = true
+      if (!context.state.isStarted && this.#isSettled(context)) {
+        context.stopTimer(STARTUP)
+        context.state.isStarted = true
       }
-      if (scene.state.isStarted) {
-        for (const group of scene.catalog.groups.values()) handover.step(group, lifecycle.wantedUnits(group.dn))
+      if (context.state.isStarted) {
+        for (const group of context.catalog.groups.values()) handover.step(group, lifecycle.wantedUnits(group.dn))
       }
       administration.finishShutdowns()
-      if (!scene.isChanged) return
+      if (!context.isChanged) return
     }
     throw new Error('the decisions go round in a circle')
   }
 
   /** True if every component that should run is running or has failed to start. */
-  #isSettled({ catalog, state }: Scene): boolean {
+  #isSettled({ catalog, state }: ManagerContext): boolean {
     if (![...state.nodes.values()].every(node => node.owner !== undefined)) return false
     return [...catalog.components.values()].every(component => {
       const { presence, order } = state.components.get(component.dn)!
@@ -411,24 +412,25 @@ export class AmfManager {
 
   /** The pending orders for all nodes of which `owner` is the agent. */
   ordersOf(owner: AmfOwner): readonly AmfOrder[] {
-    const scene = this.#scene
-    if (scene === undefined) return []
-    const units = [...scene.catalog.units.values()].filter(unit => isSameOwner(owner, scene.node(unit).owner))
+    const context = this.#context
+    if (context === undefined) return []
+    const units = [...context.catalog.units.values()].filter(unit => isSameOwner(owner, context.node(unit).owner))
     const components = units.flatMap(unit => unit.components)
     const names = new Set(components.map(({ dn }) => dn))
     return [
       ...components.flatMap(component => {
-        const { order, presence } = scene.component(component)
+        const { order, presence } = context.component(component)
         // rule: stops-reverse-the-starts
-        if (order === undefined || (order.kind !== 'instantiate' && waitsForDependents(scene, component.dn))) return []
-        const parts = scene.partsOf({ component: component.dn }).filter(part => part.mayBeActive)
+        if (order === undefined || (order.kind !== 'instantiate' && waitsForDependents(context, component.dn)))
+          return []
+        const parts = context.partsOf({ component: component.dn }).filter(part => part.mayBeActive)
         const work = parts.map(({ instance, part }) => ({ instance, part }))
         return [{ ...order, component: component.dn, work, ...(presence === 'termination_failed' && RETRY) }]
       }),
-      ...[...scene.state.parts.values()].flatMap(({ component, instance, part, order }) =>
+      ...[...context.state.parts.values()].flatMap(({ component, instance, part, order }) =>
         order === undefined ||
         !names.has(component) ||
-        (order.to === 'quiesced' && waitsForDependents(scene, component))
+        (order.to === 'quiesced' && waitsForDependents(context, component))
           ? []
           : [{ ...order, component, kind: 'assign' as const, instance, part }],
       ),
@@ -437,40 +439,41 @@ export class AmfManager {
 
   /** True if `owner` is the agent of a node. */
   hasJoined(owner: AmfOwner): boolean {
-    return [...(this.#scene?.state.nodes.values() ?? [])].some(node => isSameOwner(owner, node.owner))
+    return [...(this.#context?.state.nodes.values() ?? [])].some(node => isSameOwner(owner, node.owner))
   }
 
   /** True if nothing runs on the nodes of which `owner` is the agent. */
   hasEnded(owner: AmfOwner): boolean {
-    const units = [...(this.#scene?.catalog.units.values() ?? [])]
-    return units.every(unit => !isSameOwner(owner, this.#scene!.node(unit).owner) || this.#scene!.hasEnded(unit))
+    const units = [...(this.#context?.catalog.units.values() ?? [])]
+    return units.every(unit => !isSameOwner(owner, this.#context!.node(unit).owner) || this.#context!.hasEnded(unit))
   }
 
   componentOf(dn: string): Component | undefined {
-    return this.#scene?.catalog.components.get(dn)?.component
+    return this.#context?.catalog.components.get(dn)?.component
   }
 
   /** The merged attributes of the given parts. */
   attributesOf(work: readonly AmfWork[]): ComponentServiceInstance['attributes'] {
     const parts = work.flatMap(({ instance, part }) => {
-      const known = this.#scene?.catalog.instances.get(instance)?.instance.parts
+      const known = this.#context?.catalog.instances.get(instance)?.instance.parts
       return known?.find(({ name }) => name === part) ?? []
     })
     return Object.assign({}, ...parts.map(({ attributes }) => attributes))
   }
 
   get timers(): readonly TimerState[] {
-    return [...(this.#scene?.state.timers.values() ?? [])]
+    return [...(this.#context?.state.timers.values() ?? [])]
   }
 
   snapshot(): Uint8Array {
-    return new TextEncoder().encode(this.#scene === undefined ? '' : writeAmfState(this.#scene.state))
+    return new TextEncoder().encode(this.#context === undefined ? '' : writeAmfState(this.#context.state))
   }
 
   /** Replaces the whole state with the snapshot. */
   restore(snapshot: Uint8Array): void {
     const state = snapshot.length === 0 ? undefined : readAmfState(new TextDecoder().decode(snapshot))
-    this.#scene = state === undefined ? undefined : new Scene(new Catalog(state.model), state, this.#hasFailoverRules)
+    this.#context =
+      state === undefined ? undefined : new ManagerContext(new Catalog(state.model), state, this.#hasFailoverRules)
     if ([...(state?.nodes.values() ?? [])].some(({ isAbsent }) => isAbsent)) this.legacy.level = V0_2_LEVEL
   }
 }
@@ -486,7 +489,7 @@ function parseCommand(bytes: Uint8Array): DatedCommand {
 
 function wordsOf(refusal: AmfRefusal, operation: AmfOperation): string {
   if (refusal === 'not_exist') return 'there is nothing of that name'
-  return refusal === 'no_op' ? 'it is so already' : OPERATION_OBSTACLES[operation]
+  return refusal === 'no_op' ? 'it is so already' : OPERATION_BLOCKERS[operation]
 }
 
 function unknownCommand(command: { readonly do?: unknown }): RangeError {

@@ -2,8 +2,8 @@
 // of a lost node's lease. Out: the owner of each node, its timer, and the release of its work.
 
 import { nodeDnOf } from './catalog.js'
+import type { ManagerContext } from './context.js'
 import { dropClaim, lostTimer, mayBeSplit, needsConfirmation, quorumRuleOf } from './fencing.js'
-import type { Scene } from './scene.js'
 import { type AmfNodeState, type AmfOwner, isSameOwner, type QuorumRule } from './state.js'
 
 /** The facts that an agent reports when it joins, and with each heartbeat. */
@@ -36,21 +36,21 @@ export interface JoinRequest extends AgentFacts {
 }
 
 export class NodeAgents {
-  readonly #scene: Scene
+  readonly #context: ManagerContext
 
-  constructor(scene: Scene) {
-    this.#scene = scene
+  constructor(context: ManagerContext) {
+    this.#context = context
   }
 
   #nodesOf(owner: AmfOwner): readonly (readonly [string, AmfNodeState])[] {
-    return [...this.#scene.state.nodes].filter(([, node]) => isSameOwner(owner, node.owner))
+    return [...this.#context.state.nodes].filter(([, node]) => isSameOwner(owner, node.owner))
   }
 
   /** Makes the sender the agent of a node. Returns the reason if that is refused. */
   join(request: JoinRequest, owner: AmfOwner): string | undefined {
-    const scene = this.#scene
+    const context = this.#context
     const nodeDn = nodeDnOf(request.node)
-    const node = scene.state.nodes.get(nodeDn)
+    const node = context.state.nodes.get(nodeDn)
     if (node === undefined) return `there is no ${nodeDn}`
     if (node.owner !== undefined && !isSameOwner(owner, node.owner)) {
       return `process ${node.owner.pid} on node ${node.owner.nodeId} is the agent of ${nodeDn}`
@@ -59,21 +59,21 @@ export class NodeAgents {
     // rule: no-join-during-fence
     if (node.fencer !== undefined) return `${nodeDn} is being fenced`
     const isSure = request.isUnsure !== true && node.lastNodeId === owner.nodeId
-    if ((scene.state.timers.has(lostTimer(nodeDn)) || node.isUnconfirmed) && !isSure) {
+    if ((context.state.timers.has(lostTimer(nodeDn)) || node.isUnconfirmed) && !isSure) {
       return `what the last agent of ${nodeDn} has started may still run`
     }
-    const failed = scene.hasFailoverRules ? (request.failed ?? []).map(({ component }) => component) : []
+    const failed = context.hasFailoverRules ? (request.failed ?? []).map(({ component }) => component) : []
     // An unchanged boot id means that the node was not fenced, so no other node can have taken over its work.
     const keepsPrecedence =
-      mayBeSplit(scene) && isSure && request.bootId !== undefined && request.bootId === node.bootId
+      mayBeSplit(context) && isSure && request.bootId !== undefined && request.bootId === node.bootId
     this.#release(nodeDn, failed, keepsPrecedence)
     const last = { lastNodeId: owner.nodeId, lastGuard: request.guard }
     Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
     const hasRebooted = node.bootId !== undefined && node.bootId !== request.bootId
     this.#note(node, request)
     // rule: reboot-voids-confirmations
-    if (hasRebooted && mayBeSplit(scene)) this.#doubtAbsentNodes()
-    if (request.endsWithinMs !== undefined) scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
+    if (hasRebooted && mayBeSplit(context)) this.#doubtAbsentNodes()
+    if (request.endsWithinMs !== undefined) context.startTimer(lostTimer(nodeDn), node.endsWithinMs)
     return undefined
   }
 
@@ -82,20 +82,21 @@ export class NodeAgents {
    * partition, fenced the rebooted node, and taken over.
    */
   #doubtAbsentNodes(): void {
-    for (const [nodeDn, node] of this.#scene.state.nodes) {
-      if (node.owner === undefined && !node.isUnconfirmed) this.#scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
+    for (const [nodeDn, node] of this.#context.state.nodes) {
+      if (node.owner === undefined && !node.isUnconfirmed)
+        this.#context.startTimer(lostTimer(nodeDn), node.endsWithinMs)
     }
   }
 
   /** Re-evaluates unconfirmed nodes, because the new model may accept split brain or drop a node's fence agent. */
   modelChanged(): void {
-    for (const [nodeDn, { isUnconfirmed }] of this.#scene.state.nodes) if (isUnconfirmed) this.leaseExpired(nodeDn)
+    for (const [nodeDn, { isUnconfirmed }] of this.#context.state.nodes) if (isUnconfirmed) this.leaseExpired(nodeDn)
   }
 
   #note(node: AmfNodeState, { endsWithinMs, quorum, hasWatchdog, bootId, leaseMs }: AgentFacts): void {
     delete node.isAbsent
     node.endsWithinMs = endsWithinMs ?? node.endsWithinMs
-    if (!this.#scene.hasFailoverRules) return
+    if (!this.#context.hasFailoverRules) return
     for (const [key, value] of Object.entries({ quorum, hasWatchdog, bootId, leaseMs })) {
       if (value === undefined) Reflect.deleteProperty(node, key)
       else Object.assign(node, { [key]: value })
@@ -107,14 +108,14 @@ export class NodeAgents {
    * node.
    */
   alive(facts: AgentFacts, owner: AmfOwner): boolean {
-    const scene = this.#scene
+    const context = this.#context
     const own = this.#nodesOf(owner)
     for (const [nodeDn, node] of own) {
       this.#note(node, facts)
       // rule: heartbeat-stops-timer
-      scene.stopTimer(lostTimer(nodeDn))
+      context.stopTimer(lostTimer(nodeDn))
       // rule: heartbeat-starts-timer
-      scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
+      context.startTimer(lostTimer(nodeDn), node.endsWithinMs)
     }
     return own.length > 0
   }
@@ -130,7 +131,7 @@ export class NodeAgents {
   /** The lease for which this agent stays the owner of its nodes after it has left the group, if it does. */
   leaseMsOf(owner: AmfOwner): number | undefined {
     // If both sides can be quorate, the lease does not end, and the order of the fences decides.
-    return quorumRuleOf(this.#scene) === 'split' ? undefined : this.#nodesOf(owner)[0]?.[1].leaseMs
+    return quorumRuleOf(this.#context) === 'split' ? undefined : this.#nodesOf(owner)[0]?.[1].leaseMs
   }
 
   /** Called when such an agent has left the group, and may have renewed its lease on the other side. */
@@ -138,37 +139,37 @@ export class NodeAgents {
     for (const [nodeDn, node] of this.#nodesOf(owner)) {
       node.isAbsent = true
       // rule: follower-counts-from-absence
-      this.#scene.stopTimer(lostTimer(nodeDn))
-      this.#scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
+      this.#context.stopTimer(lostTimer(nodeDn))
+      this.#context.startTimer(lostTimer(nodeDn), node.endsWithinMs)
     }
   }
 
   /** Called when these processes have left the group, or their nodes have left the ring. */
   left(owners: readonly AmfOwner[]): void {
-    const scene = this.#scene
-    for (const [nodeDn, node] of scene.state.nodes) {
-      if (owners.some(owner => isSameOwner(owner, node.fencer))) dropClaim(scene, nodeDn)
+    const context = this.#context
+    for (const [nodeDn, node] of context.state.nodes) {
+      if (owners.some(owner => isSameOwner(owner, node.fencer))) dropClaim(context, nodeDn)
       if (!owners.some(owner => isSameOwner(owner, node.owner))) continue
       node.owner = undefined
       // Without majority quorum, the departed node may have renewed its lease on the other side, so restart its timer.
       // rule: follower-counts-from-departure
-      if (quorumRuleOf(scene) !== 'majority' && !node.isAbsent) scene.stopTimer(lostTimer(nodeDn))
+      if (quorumRuleOf(context) !== 'majority' && !node.isAbsent) context.stopTimer(lostTimer(nodeDn))
       // If the timer is already running, it keeps counting from the node's last heartbeat.
       // rule: wait-for-lost-node
-      scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
+      context.startTimer(lostTimer(nodeDn), node.endsWithinMs)
     }
   }
 
   leaseExpired(nodeDn: string): void {
-    const node = this.#scene.state.nodes.get(nodeDn)!
+    const node = this.#context.state.nodes.get(nodeDn)!
     node.owner = undefined
-    if (needsConfirmation(this.#scene, nodeDn)) node.isUnconfirmed = true
+    if (needsConfirmation(this.#context, nodeDn)) node.isUnconfirmed = true
     else this.#release(nodeDn)
   }
 
   /** The node runs nothing: it has left cleanly or was fenced, or an administrator has confirmed that it is down. */
   stopped(nodeDn: string): void {
-    const node = this.#scene.state.nodes.get(nodeDn)!
+    const node = this.#context.state.nodes.get(nodeDn)!
     node.owner = undefined
     delete node.quorum
     this.#release(nodeDn)
@@ -177,32 +178,32 @@ export class NodeAgents {
 
   /** Releases the work of a node on which nothing runs, except perhaps the `failed` components. */
   #release(nodeDn: string, failed: readonly string[] = [], keepsPrecedence = false): void {
-    const scene = this.#scene
-    const node = scene.state.nodes.get(nodeDn)!
+    const context = this.#context
+    const node = context.state.nodes.get(nodeDn)!
     node.isLeaving = false
     delete node.isAbsent
     delete node.isUnconfirmed
     delete node.fenceFailure
-    dropClaim(scene, nodeDn)
-    scene.stopTimer(lostTimer(nodeDn))
-    for (const unit of scene.unitsOn(nodeDn)) {
+    dropClaim(context, nodeDn)
+    context.stopTimer(lostTimer(nodeDn))
+    for (const unit of context.unitsOn(nodeDn)) {
       for (const component of unit.components) {
-        const state = scene.component(component)
+        const state = context.component(component)
         const hasFailed = failed.includes(component.dn)
         // rule: failed-cleanup-survives-join
-        if (!hasFailed) scene.forget(component)
-        for (const part of scene.partsOf({ component: component.dn })) part.order = undefined
-        for (const purpose of ['attempt', 'cleanup']) scene.stopTimer(`${purpose} ${component.dn}`)
+        if (!hasFailed) context.forget(component)
+        for (const part of context.partsOf({ component: component.dn })) part.order = undefined
+        for (const purpose of ['attempt', 'cleanup']) context.stopTimer(`${purpose} ${component.dn}`)
         const presence = hasFailed ? 'termination_failed' : 'uninstantiated'
         Object.assign(state, { presence, order: undefined, attempts: 0, isDelayed: false })
         delete state.isStray
-        if (hasFailed && !scene.partsOf({ component: component.dn }).some(part => part.mayBeActive))
+        if (hasFailed && !context.partsOf({ component: component.dn }).some(part => part.mayBeActive))
           state.isStray = true
       }
       const isEnabled = unit.components.every(({ dn }) => !failed.includes(dn))
       const fresh = { isEnabled, isRepairing: false, componentRestarts: 0, unitRestarts: 0, failovers: 0 }
-      Object.assign(scene.unit(unit), fresh, { isRestartedWhole: false })
-      for (const instance of keepsPrecedence ? [] : scene.state.instances.values()) {
+      Object.assign(context.unit(unit), fresh, { isRestartedWhole: false })
+      for (const instance of keepsPrecedence ? [] : context.state.instances.values()) {
         if (instance.lastUnit === unit.dn) delete instance.lastUnit
       }
     }

@@ -3,10 +3,10 @@
 
 import type { RedundancyModel, ServiceGroup, ServiceInstance } from '../../../engine/config/amf/model.js'
 import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance, type CatalogUnit } from './catalog.js'
+import { ManagerContext } from './context.js'
 import { amfEventLines } from './event-lines.js'
 import { isLost } from './fencing.js'
 import { isDoneNow } from './history.js'
-import { Scene } from './scene.js'
 import type { AdminState, AmfEventKind, AmfOwner, AmfState, PartState, Presence } from './state.js'
 
 export type OperationalState = 'enabled' | 'disabled'
@@ -106,7 +106,7 @@ export interface AmfEventInfo {
 }
 
 export function overviewOfAmf(state: AmfState): AmfOverview {
-  return new Overview(new Scene(new Catalog(state.model), state)).all()
+  return new Overview(new ManagerContext(new Catalog(state.model), state)).all()
 }
 
 /** How many units should have an instance in each role. */
@@ -120,14 +120,14 @@ export function wantedAssignments(
 }
 
 class Overview {
-  readonly #scene: Scene
+  readonly #context: ManagerContext
 
-  constructor(scene: Scene) {
-    this.#scene = scene
+  constructor(context: ManagerContext) {
+    this.#context = context
   }
 
   all(): AmfOverview {
-    const { catalog, state } = this.#scene
+    const { catalog, state } = this.#context
     const { model } = state
     return {
       name: model.name,
@@ -143,7 +143,7 @@ class Overview {
           administrative: this.#admin(dn),
           operational,
           agent: owner,
-          ...(isLost(this.#scene, dn) && { isLost: true }),
+          ...(isLost(this.#context, dn) && { isLost: true }),
           ...(isLeaving && owner && { isLeaving }),
           since: this.since(dn),
         }
@@ -164,11 +164,11 @@ class Overview {
   }
 
   #admin(dn: string): AdminState {
-    return this.#scene.adminOf(dn)
+    return this.#context.adminOf(dn)
   }
 
   since(key: string): Date | undefined {
-    return dateOfMs(this.#scene.state.facts.get(key)?.since)
+    return dateOfMs(this.#context.state.facts.get(key)?.since)
   }
 
   #group({ dn, group, units }: CatalogGroup): ServiceGroupInfo {
@@ -183,20 +183,20 @@ class Overview {
 
   #unit(unit: CatalogUnit): ServiceUnitInfo {
     const { dn, components } = unit
-    const parts = this.#scene.partsOf({ unit: dn }).filter(part => isDoneNow(this.#scene, part))
+    const parts = this.#context.partsOf({ unit: dn }).filter(part => isDoneNow(this.#context, part))
     const instances = [...new Set(parts.map(({ instance }) => instance))]
-    const readiness = readinessOf(this.#scene, unit)
+    const readiness = readinessOf(this.#context, unit)
     return {
       name: unit.unit.name,
       dn,
       node: unit.unit.node,
       administrative: this.#admin(dn),
-      operational: this.#scene.unit(unit).isEnabled ? 'enabled' : 'disabled',
+      operational: this.#context.unit(unit).isEnabled ? 'enabled' : 'disabled',
       readiness,
-      presence: presenceOf(this.#scene, components),
+      presence: presenceOf(this.#context, components),
       assignments: instances.flatMap(instance => {
         const ha = wholeStateOf(
-          this.#scene,
+          this.#context,
           parts.filter(part => part.instance === instance),
         )
         return ha === undefined ? [] : { instance: nameInDn(instance), ha, since: this.since(`${dn} ${instance}`) }
@@ -207,7 +207,7 @@ class Overview {
 
   #component(component: CatalogComponent, ofUnit: ReadinessState): ComponentInfo {
     const { dn } = component
-    const { presence } = this.#scene.component(component)
+    const { presence } = this.#context.component(component)
     const isEnabled = presence !== 'instantiation_failed' && presence !== 'termination_failed'
     return {
       name: component.component.name,
@@ -216,15 +216,15 @@ class Overview {
       readiness: isEnabled ? ofUnit : 'out_of_service',
       presence,
       since: this.since(dn),
-      assignments: this.#scene.partsOf({ component: dn }).flatMap(part => {
-        const ha = isDoneNow(this.#scene, part) ? haStateOf([part]) : undefined
+      assignments: this.#context.partsOf({ component: dn }).flatMap(part => {
+        const ha = isDoneNow(this.#context, part) ? haStateOf([part]) : undefined
         return ha === undefined ? [] : { instance: nameInDn(part.instance), part: part.part, ha }
       }),
     }
   }
 
   #instance({ dn, instance }: CatalogInstance, { dn: groupDn, group }: CatalogGroup): ServiceInstanceInfo {
-    const having = (ha: AmfHaState) => unitsWith(this.#scene, dn, ha).map(({ unit }) => unit.name)
+    const having = (ha: AmfHaState) => unitsWith(this.#context, dn, ha).map(({ unit }) => unit.name)
     const [active, standby] = [having('active'), having('standby')]
     const wanted = wantedAssignments(group, instance)
     const isFull = active.length >= wanted.active && standby.length >= wanted.standby
@@ -242,22 +242,22 @@ class Overview {
 }
 
 /** The units that currently serve the instance in that HA state. */
-export function unitsWith(scene: Scene, instanceDn: string, ha: AmfHaState): readonly CatalogUnit[] {
-  const parts = scene.partsOf({ instance: instanceDn }).filter(part => isDoneNow(scene, part))
+export function unitsWith(context: ManagerContext, instanceDn: string, ha: AmfHaState): readonly CatalogUnit[] {
+  const parts = context.partsOf({ instance: instanceDn }).filter(part => isDoneNow(context, part))
   const units = [...new Set(parts.map(({ unit }) => unit))]
   return units
     .filter(
       dn =>
         wholeStateOf(
-          scene,
+          context,
           parts.filter(({ unit }) => unit === dn),
         ) === ha,
     )
-    .map(dn => scene.catalog.units.get(dn)!)
+    .map(dn => context.catalog.units.get(dn)!)
 }
 
 /** A unit is active only when all parts of the instance are. */
-function wholeStateOf({ catalog }: Scene, parts: readonly PartState[]): AmfHaState | undefined {
+function wholeStateOf({ catalog }: ManagerContext, parts: readonly PartState[]): AmfHaState | undefined {
   const ha = haStateOf(parts)
   return ha === 'active' && parts.length < catalog.instances.get(parts[0]!.instance)!.instance.parts.length
     ? undefined
@@ -272,25 +272,25 @@ function haStateOf(parts: readonly PartState[]): AmfHaState | undefined {
   return parts.some(part => part.state === 'quiesced') ? 'quiesced' : undefined
 }
 
-export function readinessOf(scene: Scene, unit: CatalogUnit): ReadinessState {
-  const admin = scene.adminOf(...unit.around)
+export function readinessOf(context: ManagerContext, unit: CatalogUnit): ReadinessState {
+  const admin = context.adminOf(...unit.around)
   const runs = unit.components.every(component => {
-    const { presence } = scene.component(component)
+    const { presence } = context.component(component)
     return !component.isPreinstantiable || presence === 'instantiated' || presence === 'restarting'
   })
-  if (!runs || !scene.isFit(unit) || admin === 'locked') return 'out_of_service'
+  if (!runs || !context.isFit(unit) || admin === 'locked') return 'out_of_service'
   return admin === 'shutting_down' ? 'stopping' : 'in_service'
 }
 
-function presenceOf(scene: Scene, components: readonly CatalogComponent[]): Presence {
-  const all = components.map(component => scene.component(component).presence)
+function presenceOf(context: ManagerContext, components: readonly CatalogComponent[]): Presence {
+  const all = components.map(component => context.component(component).presence)
   const some: readonly Presence[] = ['termination_failed', 'instantiation_failed', 'terminating', 'instantiating']
   const found = some.find(presence => all.includes(presence))
   if (found !== undefined) return found
   if (all.every(presence => presence === 'restarting')) return 'restarting'
   const own = components.filter(component => component.isPreinstantiable)
   const counted = own.length === 0 ? components : own
-  const isOff = counted.some(component => scene.component(component).presence === 'uninstantiated')
+  const isOff = counted.some(component => context.component(component).presence === 'uninstantiated')
   return isOff ? 'uninstantiated' : 'instantiated'
 }
 

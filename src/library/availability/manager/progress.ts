@@ -2,13 +2,15 @@
 // the service groups that the name refers to.
 
 import { Catalog, type CatalogGroup } from './catalog.js'
-import { Scene } from './scene.js'
+import { ManagerContext } from './context.js'
 import type { AmfState } from './state.js'
 
 /** True if nothing in the entity's service groups is starting, stopping or being handed over. */
 export function isAmfSettled(state: AmfState, dn: string): boolean {
-  const scene = new Scene(new Catalog(state.model), state)
-  return [...scene.catalog.groups.values()].every(group => !isAbout(scene.catalog, group, dn) || isAtRest(scene, group))
+  const context = new ManagerContext(new Catalog(state.model), state)
+  return [...context.catalog.groups.values()].every(
+    group => !isAbout(context.catalog, group, dn) || isAtRest(context, group),
+  )
 }
 
 function isAbout({ instances, clusterDn }: Catalog, group: CatalogGroup, dn: string): boolean {
@@ -17,16 +19,16 @@ function isAbout({ instances, clusterDn }: Catalog, group: CatalogGroup, dn: str
   return dn.endsWith(`,${group.dn}`) || group.units.some(({ nodeDn }) => nodeDn === dn)
 }
 
-function isAtRest(scene: Scene, { dn, units, instances }: CatalogGroup): boolean {
-  const components = units.filter(unit => scene.isReachable(unit)).flatMap(unit => unit.components)
+function isAtRest(context: ManagerContext, { dn, units, instances }: CatalogGroup): boolean {
+  const components = units.filter(unit => context.isReachable(unit)).flatMap(unit => unit.components)
   const isBusy = components.some(component => {
-    const { order, isDelayed } = scene.component(component)
+    const { order, isDelayed } = context.component(component)
     return order !== undefined || isDelayed
   })
   if (isBusy) return false
-  const plan = scene.state.plans.get(dn) ?? []
+  const plan = context.state.plans.get(dn) ?? []
   return instances.every(({ dn: instance, instance: { name } }) => {
-    const parts = scene.partsOf({ instance })
+    const parts = context.partsOf({ instance })
     const roles = new Map(
       plan.filter(each => each.instance === name).map(({ unit, role }) => [`safSu=${unit},${dn}`, role]),
     )

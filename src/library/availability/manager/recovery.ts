@@ -4,21 +4,21 @@
 
 import type { ErrorRecovery } from '../../../engine/config/amf/model.js'
 import type { CatalogComponent, CatalogUnit } from './catalog.js'
-import type { Scene } from './scene.js'
+import type { ManagerContext } from './context.js'
 
 export class ErrorHandling {
-  readonly #scene: Scene
+  readonly #context: ManagerContext
 
-  constructor(scene: Scene) {
-    this.#scene = scene
+  constructor(context: ManagerContext) {
+    this.#context = context
   }
 
   /** `recommended`: the recovery action suggested by the reporter of the error. */
   failed(component: CatalogComponent, recommended: ErrorRecovery): void {
-    const { presence, order } = this.#scene.component(component)
+    const { presence, order } = this.#context.component(component)
     // Ignore errors of a component that is already stopping or has not started.
     if (presence !== 'instantiated' || order !== undefined) return
-    const unit = this.#scene.catalog.units.get(component.unitDn)!
+    const unit = this.#context.catalog.units.get(component.unitDn)!
     switch (this.#choose(component, recommended)) {
       case 'component_restart':
         this.#restart(component, unit)
@@ -49,17 +49,17 @@ export class ErrorHandling {
 
   /** Returns all units of the cluster (`depth` 0), or those of the given unit's application (`depth` 1). */
   #unitsAround(unit: CatalogUnit, depth: number): readonly CatalogUnit[] {
-    return [...this.#scene.catalog.units.values()].filter(each => each.around[depth] === unit.around[depth])
+    return [...this.#context.catalog.units.values()].filter(each => each.around[depth] === unit.around[depth])
   }
 
   #restart(component: CatalogComponent, unit: CatalogUnit): void {
-    const state = this.#scene.unit(unit)
-    const { group } = this.#scene.catalog.groups.get(unit.groupDn)!
+    const state = this.#context.unit(unit)
+    const { group } = this.#context.catalog.groups.get(unit.groupDn)!
     if (!state.isRestartedWhole) {
       state.componentRestarts++
-      this.#scene.startTimer(`component restarts ${unit.dn}`, group.componentRestarts.withinMs)
+      this.#context.startTimer(`component restarts ${unit.dn}`, group.componentRestarts.withinMs)
       if (state.componentRestarts <= group.componentRestarts.max) {
-        this.#scene.stop(component, 'restarting')
+        this.#context.stop(component, 'restarting')
         return
       }
       state.isRestartedWhole = true
@@ -75,41 +75,41 @@ export class ErrorHandling {
 
   /** Counts a restart of the unit. Returns false beyond the limit, which prevents an endless restart loop. */
   #mayRestart(unit: CatalogUnit): boolean {
-    const state = this.#scene.unit(unit)
-    const { unitRestarts } = this.#scene.catalog.groups.get(unit.groupDn)!.group
+    const state = this.#context.unit(unit)
+    const { unitRestarts } = this.#context.catalog.groups.get(unit.groupDn)!.group
     // rule: count-unit-restarts
     state.unitRestarts++
-    this.#scene.startTimer(`unit restarts ${unit.dn}`, unitRestarts.withinMs)
+    this.#context.startTimer(`unit restarts ${unit.dn}`, unitRestarts.withinMs)
     return state.unitRestarts <= unitRestarts.max
   }
 
   /** Disables the unit until an administrator repairs it. */
   #disable(unit: CatalogUnit): void {
-    Object.assign(this.#scene.unit(unit), { isEnabled: false, isRepairing: false })
+    Object.assign(this.#context.unit(unit), { isEnabled: false, isRepairing: false })
   }
 
   /** Node switchover: the node's other units hand over their work before they stop. */
   #leaveNode(unit: CatalogUnit, component: CatalogComponent): void {
     if (!this.#mayRestart(unit)) this.#disable(unit)
     this.#disableNode(unit.nodeDn)
-    this.#scene.stop(component, 'terminating')
+    this.#context.stop(component, 'terminating')
   }
 
   restartUnit(unit: CatalogUnit): void {
-    for (const component of unit.components) if (this.#runs(component)) this.#scene.stop(component, 'restarting')
+    for (const component of unit.components) if (this.#runs(component)) this.#context.stop(component, 'restarting')
   }
 
   #runs(component: CatalogComponent): boolean {
-    const { presence, order } = this.#scene.component(component)
+    const { presence, order } = this.#context.component(component)
     return presence === 'instantiated' || order?.kind === 'instantiate' || order?.kind === 'terminate'
   }
 
   /** Moves the unit's work to other units. `component`: the component that has failed. */
   failOver(unit: CatalogUnit, component?: CatalogComponent): void {
-    const state = this.#scene.unit(unit)
-    const node = this.#scene.node(unit)
-    const { group } = this.#scene.catalog.groups.get(unit.groupDn)!
-    const { unitFailovers } = this.#scene.catalog.nodes.get(unit.nodeDn)!
+    const state = this.#context.unit(unit)
+    const node = this.#context.node(unit)
+    const { group } = this.#context.catalog.groups.get(unit.groupDn)!
+    const { unitFailovers } = this.#context.catalog.nodes.get(unit.nodeDn)!
     // A unit that already needs a manual repair, for example after repeated start failures, is not repaired
     // automatically.
     const isGivenUp = !state.isEnabled && !state.isRepairing
@@ -117,13 +117,13 @@ export class ErrorHandling {
     state.isRepairing = group.isRepaired && !isGivenUp
     for (const each of unit.components) {
       // Clean up the failed component, or all if the unit fails as a whole. The others stop gracefully.
-      if (this.#runs(each) && (each === component || unit.unit.failsWhole)) this.#scene.stop(each, 'terminating')
+      if (this.#runs(each) && (each === component || unit.unit.failsWhole)) this.#context.stop(each, 'terminating')
     }
     // rule: count-unit-failovers
     state.failovers++
     // rule: count-node-failovers
     node.unitFailovers++
-    this.#scene.startTimer(`unit failovers ${unit.nodeDn}`, unitFailovers.withinMs)
+    this.#context.startTimer(`unit failovers ${unit.nodeDn}`, unitFailovers.withinMs)
     if (node.unitFailovers <= unitFailovers.max) return
     // Do not repair the unit automatically, because it would keep failing.
     state.isRepairing = false
@@ -133,15 +133,15 @@ export class ErrorHandling {
   /** Disables the node, and cleans up all its components immediately. */
   giveUpNode(nodeDn: string): void {
     this.#disableNode(nodeDn)
-    for (const unit of this.#scene.catalog.units.values()) {
+    for (const unit of this.#context.catalog.units.values()) {
       if (unit.nodeDn !== nodeDn) continue
-      for (const component of unit.components) if (this.#runs(component)) this.#scene.stop(component, 'terminating')
+      for (const component of unit.components) if (this.#runs(component)) this.#context.stop(component, 'terminating')
     }
   }
 
   /** Disables the node. If automatic repair is on, it is enabled again when its components have stopped. */
   #disableNode(nodeDn: string): void {
-    const { isRepaired } = this.#scene.catalog.nodes.get(nodeDn)!
-    Object.assign(this.#scene.state.nodes.get(nodeDn)!, { isEnabled: false, isRepairing: isRepaired })
+    const { isRepaired } = this.#context.catalog.nodes.get(nodeDn)!
+    Object.assign(this.#context.state.nodes.get(nodeDn)!, { isEnabled: false, isRepairing: isRepaired })
   }
 }

@@ -6,7 +6,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FieldReader } from '../../codecs/fields.js'
-import type { AttendanceChange } from '../../replication/consensus/attendance.js'
+import type { LoggedMembersChange } from '../../replication/consensus/logged-members.js'
 import type { GivenSnapshot, ReplicasChange, ServiceMachine, StateMachine } from '../../replication/machine/types.js'
 import { connectionCommand } from '../state/connections.js'
 
@@ -66,7 +66,7 @@ export function withBackupPause<Result>(
     // Snapshots wait for the pause too, because the replica that receives one does not see the marker.
     snapshot: () => afterPause(() => machine.snapshot()),
     restore: snapshot => afterPause(() => machine.restore(snapshot)),
-    membersChanged: (change: ReplicasChange, ids?: AttendanceChange) => machine.membersChanged?.(change, ids),
+    membersChanged: (change: ReplicasChange, ids?: LoggedMembersChange) => machine.membersChanged?.(change, ids),
     heard: nodeId => machine.heard?.(nodeId),
     featureLevelChanged: level => machine.featureLevelChanged?.(level),
     recovered: () => machine.recovered?.(),

@@ -64,7 +64,7 @@ export class HostReports implements RingHosts {
     this.#isReading = true
     try {
       this.#reports = await readHostReports(this.#cluster)
-      if (driver.status.stateId === undefined || driver.algorithm.obstacle?.kind === 'unread')
+      if (driver.status.stateId === undefined || driver.algorithm.blockingReason?.kind === 'unread')
         this.local = await this.#readLocal()
       this.areKnown = changes === this.#changes
     } catch (error) {

@@ -296,7 +296,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     this.#waiting++
     try {
       // Each step of the synchronization has its own timeout, so a brief majority would double the wait.
-      await this.#settleWithin(time, this.#lease.callSeconds, () => this.driver.algorithm.obstacle !== undefined)
+      await this.#settleWithin(time, this.#lease.callSeconds, () => this.driver.algorithm.blockingReason !== undefined)
     } catch (error) {
       // The error belongs to the clock synchronization, not to this command, which has not been sent.
       if (this.driver.isClosed) throw this.driver.closeError('no')
@@ -309,7 +309,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
 
   #noQuorum(cause: Error): NoQuorumError {
     if (cause instanceof NoQuorumError) return cause
-    return new NoQuorumError(0, 0, this.driver.algorithm.obstacle?.text ?? 'the other replicas have not replied')
+    return new NoQuorumError(0, 0, this.driver.algorithm.blockingReason?.text ?? 'the other replicas have not replied')
   }
 
   heartbeat(): Promise<void> {

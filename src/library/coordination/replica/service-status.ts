@@ -47,9 +47,9 @@ export function replicaStatus(service: string, driver: ReplicaDriver<unknown>, f
 }
 
 function whyNotReady(driver: ReplicaDriver<unknown>, { isExpected, failure }: DirectoryFacts): string | undefined {
-  const { state, obstacle, voters = [] } = driver.algorithm
+  const { state, blockingReason, voters = [] } = driver.algorithm
   const { isReady, isDurable, missingVoters } = driver.status
-  if (state !== 'active') return obstacle?.text ?? 'this node does not have the state yet'
+  if (state !== 'active') return blockingReason?.text ?? 'this node does not have the state yet'
   if (isDurable && isExpected && (failure !== undefined || driver.diskError !== undefined)) {
     return `this node cannot write the state to disk: ${failure ?? driver.diskError?.message}`
   }

@@ -223,7 +223,7 @@ class ServedClient {
     if (frame?.kind === 'open' && frame.service === STATUS_QUERY) this.#reportStatus()
     else if (frame?.kind === 'open' && frame.service === FINALIZE_QUERY) this.#finalize()
     else if (frame?.kind === 'open') this.#open(frame)
-    else if (frame?.kind === 'begin') this.#begin(frame)
+    else if (frame?.kind === 'begin') this.#forceRecovery(frame)
     else if (frame?.kind === 'backup') serveSnapshots(this.#socket, frame.services, name => this.#serviceOf(name))
     else if (this.#replica === undefined || frame === undefined) this.drop('it sent an invalid request')
     else if (frame.kind === 'submit') {
@@ -265,7 +265,7 @@ class ServedClient {
   }
 
   /** Handles a request for forced recovery. The service may have no state yet, so this cannot wait for `open`. */
-  async #begin({ service }: ClientFrame & { kind: 'begin' }): Promise<void> {
+  async #forceRecovery({ service }: ClientFrame & { kind: 'begin' }): Promise<void> {
     try {
       const replica = await this.#serviceOf(service)
       this.#send({ kind: 'begun', isNeeded: await replica.forceQuorum() })

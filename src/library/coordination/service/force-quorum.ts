@@ -26,9 +26,9 @@ export async function forceReplicaQuorum(driver: ReplicaDriver<unknown>): Promis
   for (let waitedMs = 0; waitedMs < TIMEOUT_MS; waitedMs += RETRY_MS) {
     const { algorithm } = driver
     if (algorithm.state === 'active' || algorithm.state === 'closed') return isForced
-    if (algorithm.begin?.()) isForced = true
+    if (algorithm.forceRecovery?.()) isForced = true
     await driver.timers.pause(RETRY_MS)
   }
-  const reason = driver.algorithm.obstacle?.text ?? 'the replicas have not agreed on a state'
+  const reason = driver.algorithm.blockingReason?.text ?? 'the replicas have not agreed on a state'
   throw new ClusterError(CsError.TRY_AGAIN, `'${driver.name}' cannot continue, even with a forced recovery: ${reason}`)
 }

@@ -137,7 +137,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   get blockingReason(): string | undefined {
     if (this.#isActive) return undefined
-    const reason = this.driver?.algorithm.obstacle?.text ?? this.#serverReason ?? this.lifecycle.failure?.message
+    const reason = this.driver?.algorithm.blockingReason?.text ?? this.#serverReason ?? this.lifecycle.failure?.message
     return reason ?? 'this node does not have the state yet'
   }
 

@@ -14,7 +14,7 @@ import type { MtuReport } from '../../../runtime/observe/explain-mtu.js'
 import type { Explanation } from '../../../runtime/observe/explain-quorum.js'
 import { EXPLAIN_MTU, unresolvedKey } from '../../../runtime/observe/keys.js'
 import type { Refusal } from '../../../runtime/observe/membership-record.js'
-import { explainStrangers } from '../../../runtime/observe/refused-packets.js'
+import { explainUnknownSenders } from '../../../runtime/observe/refused-packets.js'
 import {
   ExplainError,
   type Explained,
@@ -47,7 +47,7 @@ export async function explainAbsences(
   const strangers = refusals.filter(
     refusal => refusal.listedAs === undefined && !listed.some(node => node.nodeId === refusal.nodeId),
   )
-  const more = strangers.length === 0 ? [] : [explanationText(explainStrangers(strangers, listed.length > 0))]
+  const more = strangers.length === 0 ? [] : [explanationText(explainUnknownSenders(strangers, listed.length > 0))]
   if (missing.length === 0) {
     if (nodeId !== undefined) return { json: { absent: [] }, text: `Node ${nodeId} is a member.` }
     return { json: { absent: [], strangers }, text: ['Every configured node is a member.', ...more].join('\n') }

@@ -82,7 +82,7 @@ async function timerFacts(session: ExplainSession): Promise<TimerFacts> {
     wire,
     rotationMs: rotation?.type === 'u32' ? rotation.value / 1000 : 0,
     latencyMs: latency / 1000,
-    standstillMs: await recentStandstill(stats),
+    standstillMs: await recentStall(stats),
   }
 }
 
@@ -101,15 +101,15 @@ async function countedNodes({ cmap, nodes }: ExplainSession, wire: string | unde
 const NO_LATENCY = 0xffffffff
 
 /** Scheduling stalls older than this are ignored, because they no longer reflect the host's condition. */
-const STANDSTILLS_MS = 3_600_000
+const STALL_WINDOW_MS = 3_600_000
 
-async function recentStandstill(stats: ConfigurationMap): Promise<number> {
+async function recentStall(stats: ConfigurationMap): Promise<number> {
   const misses: Record<string, { timestamp: number; delay: number }> = {}
   for await (const [key, value] of stats.entries('stats.schedmiss.')) {
     const [, , place = '', field] = key.split('.')
     misses[place] ??= { timestamp: 0, delay: 0 }
     if (field === 'timestamp' || field === 'delay') misses[place][field] = Number(value.value)
   }
-  const since = Date.now() - STANDSTILLS_MS
+  const since = Date.now() - STALL_WINDOW_MS
   return Math.max(0, ...Object.values(misses).map(({ timestamp, delay }) => (timestamp >= since ? delay : 0)))
 }

@@ -46,7 +46,7 @@ export interface ChoiceInput extends PrecedenceRules {
   /** The ring is known to have the cluster's quorum. Relevant only with `followsQuorum`. */
   readonly isQuorate?: boolean
   /** True for a forced recovery or a takeover, which continues with the replicas that are present. */
-  readonly isOrdered: boolean
+  readonly isRecoveryForced: boolean
   /** The term that opens if this election chooses a log. */
   readonly term: Term
 }
@@ -66,7 +66,7 @@ export interface ChoiceInput extends PrecedenceRules {
  * - `restored`: a backup was restored, and these nodes still have the old cluster's state.
  * - `quorum`: the cluster is not quorate.
  */
-export interface Obstacle {
+export interface BlockingReason {
   readonly kind:
     | 'answers'
     | 'voters'
@@ -97,13 +97,13 @@ export interface ChosenLog {
    * True if too few recorded directories remain for a majority. The log then continues under a new state id, with the
    * directories that are present.
    */
-  readonly replacesHomes: boolean
+  readonly replacesDirectories: boolean
 }
 
 export type Choice =
   | ChosenLog
   | { readonly kind: 'new'; readonly founder: ReplicaId }
-  | { readonly kind: 'none'; readonly obstacle: Obstacle }
+  | { readonly kind: 'none'; readonly blockingReason: BlockingReason }
 
 export function chooseLog(input: ChoiceInput): Choice {
   const { members, statuses } = input
@@ -123,25 +123,26 @@ export function chooseLog(input: ChoiceInput): Choice {
       /* rule: backup-spares-durable-state */ (report.isDurable && input.configured.length > 0),
   )
   const isReplaced = used.length === 0 && votersWithout(input.voters, answers).length === 0
-  const mayContinue = choice.kind === 'none' ? choice.obstacle.kind === 'answers' : !input.isOrdered
+  const mayContinue = choice.kind === 'none' ? choice.blockingReason.kind === 'answers' : !input.isRecoveryForced
   if (mayContinue && !isReplaced) return choice
   const oldVoters = nodesOf(used).filter(node => input.voters.includes(node))
-  if (oldVoters.length > 0 && !input.isOrdered) return none('restored', oldVoters)
+  if (oldVoters.length > 0 && !input.isRecoveryForced) return none('restored', oldVoters)
   const others = answers.filter(status => !used.includes(status))
   return chooseWithoutMemory(input, others, silent)
 }
 
 function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], silent: readonly number[]): Choice {
-  const { isOverdue, isOrdered } = input
+  const { isOverdue, isRecoveryForced } = input
   const knowing = answers.filter(({ report }) => report.remembers)
   // rule: ignore-void-terms
   const remembering = withoutVoidTerms(knowing)
   const latest = bestOf(remembering)
   // Choose only among logs of the latest term. Each has all its committed entries, even if a witness's log is longer.
   const isLatest = ({ report }: ReplicaStatus) =>
-    isOrdered || /* rule: log-of-latest-term */ compareTerms(report.point.term, latest!.report.point.term) === 0
+    isRecoveryForced || /* rule: log-of-latest-term */ compareTerms(report.point.term, latest!.report.point.term) === 0
   const best = bestOf(remembering.filter(status => keepsState(status.replica) && isLatest(status)))
-  if (latest === undefined || (best === undefined && isOrdered)) return chooseWithoutMemory(input, answers, silent)
+  if (latest === undefined || (best === undefined && isRecoveryForced))
+    return chooseWithoutMemory(input, answers, silent)
   if (silent.length > 0 && !isOverdue) return none('answers', silent)
   const known = best ?? latest
   const { isDurable, voters, details } = known.report
@@ -151,32 +152,38 @@ function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], sile
     const absent = votersWithout(voters, answers)
     const isInSync = answers.some(({ report }) => report.isInSync)
     // rule: out-of-sync-needs-all-voters
-    if (absent.length > 0 && !isInSync && !isOrdered) return none('voters', absent)
+    if (absent.length > 0 && !isInSync && !isRecoveryForced) return none('voters', absent)
     // Only its directory shows whether it has.
     const unread = isDurable ? withoutReadDirectory(voters, answers) : []
     // rule: out-of-sync-needs-all-directories
-    if (unread.length > 0 && !isInSync && !isOrdered) return none('unread', unread)
+    if (unread.length > 0 && !isInSync && !isRecoveryForced) return none('unread', unread)
   }
-  const replacesHomes = !isOrdered && /* rule: half-of-the-directories-suffice */ mayReplaceHomes(known, answers, input)
-  const verdict = isOrdered
+  const replacesDirectories =
+    !isRecoveryForced && /* rule: half-of-the-directories-suffice */ mayReplaceDirectories(known, answers, input)
+  const verdict = isRecoveryForced
     ? undefined
     : isDurable
-      ? durableVerdict(known, answers, input, replacesHomes)
+      ? durableVerdict(known, answers, input, replacesDirectories)
       : memoryVerdict(known, answers, input)
-  const obstacle = verdict === 'may have lost' ? undefined : verdict
+  const blockingReason = verdict === 'may have lost' ? undefined : verdict
   // Allow time for disk writes before reporting them as the reason for blocking.
-  if (obstacle?.kind === 'disk' && !isOverdue) return none('answers', obstacle.nodes)
+  if (blockingReason?.kind === 'disk' && !isOverdue) return none('answers', blockingReason.nodes)
   // An unused state, a non-voter's copy or an interrupted recovery can be dropped without a forced recovery.
   const isDispensable = knowing.every(
     status =>
       status.report.isUnused || !isVoter(status) || /* rule: repeat-interrupted-recovery */ status.report.isRecovering,
   )
-  if (obstacle?.kind === 'memory' && input.isService && !isDurable && /* rule: restart-unused-state */ isDispensable) {
+  if (
+    blockingReason?.kind === 'memory' &&
+    input.isService &&
+    !isDurable &&
+    /* rule: restart-unused-state */ isDispensable
+  ) {
     return chooseWithoutMemory(input, answers, silent)
   }
-  if (obstacle !== undefined) return { kind: 'none', obstacle: asHeard(obstacle, silent, voters) }
+  if (blockingReason !== undefined) return { kind: 'none', blockingReason: asHeard(blockingReason, silent, voters) }
   if (best !== undefined)
-    return { ...chosen(best, remembering, false), mayHaveLost: verdict === 'may have lost', replacesHomes }
+    return { ...chosen(best, remembering, false), mayHaveLost: verdict === 'may have lost', replacesDirectories }
   return silent.length > 0 ? none('answers', silent) : none('witness', votersWithout(latest.report.voters, knowing))
 }
 
@@ -194,29 +201,29 @@ function withoutVoidTerms(remembering: readonly ReplicaStatus[]): readonly Repli
 
 /** Chooses a leftover log or a new state, for the case that no replica has held a state continuously. */
 function chooseWithoutMemory(input: ChoiceInput, answers: readonly ReplicaStatus[], silent: readonly number[]): Choice {
-  const { nodes, configured, voters, isOverdue, isOrdered, waitsForVoters } = input
+  const { nodes, configured, voters, isOverdue, isRecoveryForced, waitsForVoters } = input
   if (silent.length > 0) return none('answers', silent)
   // Wait for all nodes, not only the initial voters: the state may have moved to other nodes since.
   const missing = configured.filter(node => !nodes.includes(node))
   // rule: new-state-needs-all-nodes
-  if (missing.length > 0 && !isOrdered) return none('nodes', missing)
+  if (missing.length > 0 && !isRecoveryForced) return none('nodes', missing)
   const damaged = answers.filter(({ report }) => report.isDamaged)
-  const intact = answers.filter(({ report }) => hasHome(report) && !report.isDamaged)
+  const intact = answers.filter(({ report }) => hasDirectory(report) && !report.isDamaged)
   const mayHaveLost = voters.length - votersWithout(voters, intact).length < majorityOf(voters)
   // rule: damaged-directory-blocks-new-state
-  if (damaged.length > 0 && mayHaveLost && !isOrdered) return none('replaced', nodesOf(damaged))
+  if (damaged.length > 0 && mayHaveLost && !isRecoveryForced) return none('replaced', nodesOf(damaged))
   const full = answers.filter(({ replica }) => keepsState(replica))
   const restoredAt = Math.max(0, ...full.map(({ report }) => restoredAtOf(report)))
   const left = full.filter(({ report }) => report.point.length > 0 && restoredAtOf(report) === restoredAt)
   const longest = bestOf(left)
-  const unread = isOrdered ? undefined : unreadStorage(input, answers, longest === undefined)
-  if (unread !== undefined) return isOverdue ? { kind: 'none', obstacle: unread } : none('answers', unread.nodes)
+  const unread = isRecoveryForced ? undefined : unreadStorage(input, answers, longest === undefined)
+  if (unread !== undefined) return isOverdue ? { kind: 'none', blockingReason: unread } : none('answers', unread.nodes)
   // Wait for the voters: a replica that misses the creation of a state cannot prove later that it never held it.
   const isRestored = longest !== undefined && isBackup(longest.report)
   const needed = longest === undefined || isRestored ? voters : longest.report.voters
   const absent = votersWithout(needed, answers)
   // rule: new-state-needs-voters
-  if (absent.length > 0 && !isOrdered) {
+  if (absent.length > 0 && !isRecoveryForced) {
     if (!isOverdue) return none('answers', absent)
     // The backup may have been restored on the absent voters too.
     if (needed.length - absent.length < majorityOf(needed) || isRestored) return none('voters', absent)
@@ -236,12 +243,12 @@ function chosen(best: ReplicaStatus, candidates: readonly ReplicaStatus[], isLef
     holders: holders.map(({ replica }) => replica),
     isLeft,
     mayHaveLost: false,
-    replacesHomes: false,
+    replacesDirectories: false,
   }
 }
 
 /** Why the best log may not continue; undefined if it may. */
-type Verdict = Obstacle | 'may have lost' | undefined
+type Verdict = BlockingReason | 'may have lost' | undefined
 
 function memoryVerdict(best: ReplicaStatus, answers: readonly ReplicaStatus[], input: ChoiceInput): Verdict {
   const { stateId, point } = best.report
@@ -253,7 +260,7 @@ function memoryVerdict(best: ReplicaStatus, answers: readonly ReplicaStatus[], i
 }
 
 /** Returns a reason for blocking if an entry that was committed in memory may be missing from the best log. */
-function forgetfulMajority(best: ReplicaStatus, answers: readonly ReplicaStatus[]): Obstacle | undefined {
+function forgetfulMajority(best: ReplicaStatus, answers: readonly ReplicaStatus[]): BlockingReason | undefined {
   const { stateId, voters, point } = best.report
   const ofState = answers.filter(({ report }) => sameFingerprint(report.stateId, stateId))
   // The commit index on disk lags, so another replica with the same log may know that the change is committed.
@@ -281,16 +288,22 @@ function forgetfulMajority(best: ReplicaStatus, answers: readonly ReplicaStatus[
  * hold after a takeover, when one lost directory may have had the only copy. A state that follows the quorum therefore
  * needs a replica that is sure, and so does the state of an application.
  */
-function mayReplaceHomes({ report }: ReplicaStatus, answers: readonly ReplicaStatus[], input: ChoiceInput): boolean {
-  const { voters, homes } = report
+function mayReplaceDirectories(
+  { report }: ReplicaStatus,
+  answers: readonly ReplicaStatus[],
+  input: ChoiceInput,
+): boolean {
+  const { voters, directoryIds } = report
   if (!report.isDurable || report.votersMayChange) return false
   const isSure = ({ report: { sure, stateId, supportedLevel } }: ReplicaStatus): boolean =>
     // Older releases report that they are sure even if another voter may have taken over.
     sure && sameFingerprint(stateId, report.stateId) && (!input.followsQuorum || supportedLevel >= V0_2_LEVEL)
   const needsSure = !input.isService || input.followsQuorum
   if (needsSure && !(/* rule: sure-half-suffices */ answers.some(isSure))) return false
-  const onDisk = answers.filter(status => hasHome(status.report))
-  const counting = onDisk.filter(status => homes.some(home => sameReplica(home, status.report.home)))
+  const onDisk = answers.filter(status => hasDirectory(status.report))
+  const counting = onDisk.filter(status =>
+    directoryIds.some(directoryId => sameReplica(directoryId, status.report.directoryId)),
+  )
   const count = voters.length - votersWithout(voters, counting).length
   return votersWithout(voters, onDisk).length === 0 && count >= blockingOf(voters) && count < majorityOf(voters)
 }
@@ -299,13 +312,18 @@ function durableVerdict(
   best: ReplicaStatus,
   answers: readonly ReplicaStatus[],
   input: ChoiceInput,
-  replacesHomes: boolean,
+  replacesDirectories: boolean,
 ): Verdict {
   const { stateId, voters, point } = best.report
-  const obstacle = durableObstacleOf(best, answers, input.term, (replacesHomes ? blockingOf : majorityOf)(voters))
-  if (obstacle !== undefined) return obstacle
+  const blockingReason = durableBlockingReasonOf(
+    best,
+    answers,
+    input.term,
+    (replacesDirectories ? blockingOf : majorityOf)(voters),
+  )
+  if (blockingReason !== undefined) return blockingReason
   // A lost directory may have had the only intact copy of a batch.
-  if (replacesHomes && answers.some(({ report }) => compareLogs(point, report.details?.unreadable ?? point) < 0))
+  if (replacesDirectories && answers.some(({ report }) => compareLogs(point, report.details?.unreadable ?? point) < 0))
     return 'may have lost'
   const isSwitchCommitted = answers.some(
     ({ report }) => report.isDurable && !report.isBecomingDurable && sameFingerprint(report.stateId, stateId),
@@ -333,18 +351,20 @@ function durableVerdict(
  * Checks the quorum of a durable state. Votes belong to directories, not processes: each directory recorded in the log
  * votes for its node, even if it is empty. It must have stored a promise to take part in no earlier term.
  */
-function durableObstacleOf(
+function durableBlockingReasonOf(
   best: ReplicaStatus,
   answers: readonly ReplicaStatus[],
   term: Term,
   needed: number,
-): Obstacle | undefined {
-  const { voters, homes, point } = best.report
+): BlockingReason | undefined {
+  const { voters, directoryIds, point } = best.report
   const isMinority = (missing: readonly number[]) => voters.length - missing.length < needed
   const absent = votersWithout(voters, answers)
   if (isMinority(absent)) return { kind: 'voters', nodes: absent }
   // rule: vote-from-known-directory
-  const counting = answers.filter(({ report }) => homes.some(home => sameReplica(home, report.home)))
+  const counting = answers.filter(({ report }) =>
+    directoryIds.some(directoryId => sameReplica(directoryId, report.directoryId)),
+  )
   const lost = votersWithout(voters, counting)
   if (isMinority(lost)) return { kind: 'memory', nodes: lost }
   // An unreadable batch on disk may have been acknowledged. Continuing is safe only if the best log contains it, a
@@ -353,7 +373,7 @@ function durableObstacleOf(
   const intact = counting.filter(({ report }) => compareLogs(point, report.details?.unreadable ?? point) >= 0)
   // A node counts as present only if its replica has a directory. A client on it knows nothing of the unreadable batch.
   const unheard = lost.filter(
-    node => !answers.some(({ replica, report }) => replica.nodeId === node && hasHome(report)),
+    node => !answers.some(({ replica, report }) => replica.nodeId === node && hasDirectory(report)),
   )
   if (isMinority(votersWithout(voters, intact)) && unheard.length > 0) return { kind: 'damaged', nodes: unheard }
   // rule: promise-on-disk
@@ -362,22 +382,22 @@ function durableObstacleOf(
   return isMinority(late) ? { kind: 'disk', nodes: late } : undefined
 }
 
-function hasHome({ home }: StatusReport): boolean {
-  return !sameReplica(home, NO_REPLICA)
+function hasDirectory({ directoryId }: StatusReport): boolean {
+  return !sameReplica(directoryId, NO_REPLICA)
 }
 
 /** Reports 'answers' instead of the given reason while members that have not reported could complete a majority. */
-function asHeard(obstacle: Obstacle, silent: readonly number[], voters: readonly number[]): Obstacle {
-  const unheard = obstacle.nodes.filter(node => silent.includes(node))
-  const known = voters.length - obstacle.nodes.length
-  if (unheard.length === 0) return obstacle
+function asHeard(blockingReason: BlockingReason, silent: readonly number[], voters: readonly number[]): BlockingReason {
+  const unheard = blockingReason.nodes.filter(node => silent.includes(node))
+  const known = voters.length - blockingReason.nodes.length
+  if (unheard.length === 0) return blockingReason
   return known < majorityOf(voters) && known + unheard.length >= majorityOf(voters)
     ? { kind: 'answers', nodes: unheard }
-    : { ...obstacle, silent: unheard }
+    : { ...blockingReason, silent: unheard }
 }
 
-function none(kind: Obstacle['kind'], nodes: readonly number[]): Choice {
-  return { kind: 'none', obstacle: { kind, nodes } }
+function none(kind: BlockingReason['kind'], nodes: readonly number[]): Choice {
+  return { kind: 'none', blockingReason: { kind, nodes } }
 }
 
 /** Returns the status with the best log. The lowest replica wins a tie. */

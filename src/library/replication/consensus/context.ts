@@ -133,7 +133,7 @@ export interface ConsensusOptions {
    * The id of this replica's fsynced directory, which is the id of the replica that created it. If it is set without
    * `service`, the state must be durable.
    */
-  readonly home?: ReplicaId
+  readonly directoryId?: ReplicaId
   readonly service?: ServiceOptions | undefined
   /** Returns the nodes whose replicas run, but are excluded from the view because they have not answered. */
   readonly excluded?: () => readonly number[]
@@ -171,5 +171,5 @@ export interface ReplicaContext {
   readonly departures: number
   /** Ends the open term, and starts another election on the same ring. */
   electAgain(): void
-  reportStatus(extra?: Partial<Pick<StatusReport, 'answered' | 'asks' | 'orders' | 'isTakeover'>>): void
+  reportStatus(extra?: Partial<Pick<StatusReport, 'answered' | 'asks' | 'forcesRecovery' | 'isTakeover'>>): void
 }

@@ -13,7 +13,7 @@
 // stays, the remaining replicas choose a log again in a new round.
 
 import { FieldReader } from '../../codecs/fields.js'
-import { nextTerm, type Obstacle } from './choice.js'
+import { type BlockingReason, nextTerm } from './choice.js'
 import { atBaseLevel } from './command-parts.js'
 import type { ConsensusOptions, HaltReason, ReplicaContext } from './context.js'
 import { Election } from './election.js'
@@ -123,7 +123,7 @@ export class ConsensusCore implements ReplicaContext {
       output.levelChanged?.(log.features.levelOf(log.committed))
       output.restore(image.state, log.committed)
     }
-    const committed = memory.resume(log, saved, options.home !== undefined)
+    const committed = memory.resume(log, saved, options.directoryId !== undefined)
     const lastIndex = saved.entries.at(-1)?.index ?? log.point.length
     if (!log.isConsistent || lastIndex !== log.point.length) {
       throw new RangeError('the stored log does not match its length or its commit index')
@@ -141,9 +141,9 @@ export class ConsensusCore implements ReplicaContext {
    * are present.
    */
   inherit(stateId: Fingerprint, origin: Omit<LogPoint, 'length'>): void {
-    const { home, voters, service } = this.options
-    const isDurable = home !== undefined && service === undefined
-    this.memory.inherit({ stateId, voters, homes: [] }, { ...origin, length: isDurable ? 1 : 0 }, !isDurable)
+    const { directoryId, voters, service } = this.options
+    const isDurable = directoryId !== undefined && service === undefined
+    this.memory.inherit({ stateId, voters, directoryIds: [] }, { ...origin, length: isDurable ? 1 : 0 }, !isDurable)
     if (!isDurable) this.journal.replace(this.memory.log)
   }
 
@@ -158,21 +158,21 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   /** Why nothing is committed, as far as this replica can tell: no term is open, or too few voters hold its log. */
-  get obstacle(): Obstacle | undefined {
-    if (this.#election !== undefined) return this.#election.obstacle
-    const { voters, homes } = this.memory.log
+  get blockingReason(): BlockingReason | undefined {
+    if (this.#election !== undefined) return this.#election.blockingReason
+    const { voters, directoryIds } = this.memory.log
     if (!this.follows) return undefined
     if (!this.group.isQuorate(voters)) return { kind: 'voters', nodes: this.group.withoutHolder(voters) }
     if (!this.mayCommit) return { kind: 'quorum', nodes: [] }
     if (!this.awaitsDisks || !this.#haveDisksTimedOut) return undefined
-    return { kind: 'disk', nodes: this.group.withoutStored(voters, homes) }
+    return { kind: 'disk', nodes: this.group.withoutStored(voters, directoryIds) }
   }
 
   /** True if a term is open, but too few voters have stored its first entry. */
   get awaitsDisks(): boolean {
-    const { voters, homes, isDurable, openedAt } = this.memory.log
+    const { voters, directoryIds, isDurable, openedAt } = this.memory.log
     if (this.options.service?.commitsInMemory) return false
-    return this.follows && isDurable && this.group.storedLength(voters, homes) < openedAt
+    return this.follows && isDurable && this.group.storedLength(voters, directoryIds) < openedAt
   }
 
   /** The ring and round of the current election or term. */
@@ -183,7 +183,7 @@ export class ConsensusCore implements ReplicaContext {
   /** The open term, if it has committed its first entry and this replica can commit further ones. */
   get committingTerm(): Term | undefined {
     if (!this.follows || !this.isCertain || this.#isDeparting || this.#isUnfit) return undefined
-    const isHealthy = this.memory.log.isOpenCommitted && !this.awaitsDisks && this.obstacle === undefined
+    const isHealthy = this.memory.log.isOpenCommitted && !this.awaitsDisks && this.blockingReason === undefined
     return isHealthy ? this.#term?.id : undefined
   }
 
@@ -192,10 +192,10 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   get securedLength(): number {
-    const { voters, homes, isDurable, committed } = this.memory.log
+    const { voters, directoryIds, isDurable, committed } = this.memory.log
     if (!isDurable || !this.options.service?.commitsInMemory) return committed
     // rule: secure-changes-on-disk
-    return Math.min(committed, this.group.storedLength(voters, homes))
+    return Math.min(committed, this.group.storedLength(voters, directoryIds))
   }
 
   /** Older replicas commit without the cluster's quorum, so it applies only above the base level. */
@@ -233,7 +233,7 @@ export class ConsensusCore implements ReplicaContext {
     const others = group.staying.filter(
       member => compareAddresses(member, options.self) !== 0 && !group.isOutdated(member, log.features.level),
     )
-    const waitsFor = this.obstacle?.kind ?? 'answers'
+    const waitsFor = this.blockingReason?.kind ?? 'answers'
     const isOnDisks = log.isDurable && (!options.service?.commitsInMemory || memory.hasRestarted)
     // A replica that is in sync is about to continue, or to learn that its ring is inquorate.
     const isBrief =
@@ -268,8 +268,8 @@ export class ConsensusCore implements ReplicaContext {
   awaitsVote(member: ReplicaAddress): boolean {
     const { log } = this.memory
     if (!this.followsQuorum || !this.options.voters.includes(member.nodeId)) return false
-    const home = this.group.statusOf(member)?.report.home ?? NO_REPLICA
-    if (log.isDurable && sameReplica(home, NO_REPLICA)) return false
+    const directoryId = this.group.statusOf(member)?.report.directoryId ?? NO_REPLICA
+    if (log.isDurable && sameReplica(directoryId, NO_REPLICA)) return false
     return !log.voters.includes(member.nodeId) || log.votersMayChange || this.securedLength < log.votersAt
   }
 
@@ -329,9 +329,9 @@ export class ConsensusCore implements ReplicaContext {
    * because the next may have other nodes. Returns false if no recovery is needed. With `isTakeover`, this replica is
    * known to have all committed entries, and only the holders become voters.
    */
-  begin(isTakeover = false): boolean {
-    if (this.obstacle === undefined || !this.isCertain) return false
-    this.reportStatus({ orders: true, isTakeover })
+  forceRecovery(isTakeover = false): boolean {
+    if (this.blockingReason === undefined || !this.isCertain) return false
+    this.reportStatus({ forcesRecovery: true, isTakeover })
     return true
   }
 
@@ -350,7 +350,7 @@ export class ConsensusCore implements ReplicaContext {
     if (this.group.withoutHolder(voters).some(node => !log.voters.includes(node))) return 'no replica'
     // In a durable state, a new voter's directory must be recorded in the log before the voter is added.
     const added = voters.filter(node => !log.voters.includes(node))
-    if (log.isDurable && this.group.withoutStored(added, log.homes).length > 0) return 'not now'
+    if (log.isDurable && this.group.withoutStored(added, log.directoryIds).length > 0) return 'not now'
     if (!this.group.isQuorate(voters) || !this.group.hasStateOn(voters)) return 'no majority'
     this.#term.propose({ kind: EntryKind.ANNOUNCE, number: log.votersAt, voters })
     return 'proposed'
@@ -530,7 +530,7 @@ export class ConsensusCore implements ReplicaContext {
   #status(sender: ReplicaId, report: StatusReport): void {
     const { round } = report.term
     // A forced recovery during an open term starts a new round, in which all replicas report again.
-    const next = report.orders && report.inTerm ? round + 1 : round
+    const next = report.forcesRecovery && report.inTerm ? round + 1 : round
     this.group.reported({ replica: sender, report })
     this.#reportRelease()
     if (report.remembers && !report.isUnused && report.supportedLevel > 0) this.memory.usedState = report.stateId
@@ -540,7 +540,7 @@ export class ConsensusCore implements ReplicaContext {
       this.#beginRound({ ...this.#ring!, round: this.#ring!.round + 1 })
     }
     if (next > this.#ring!.round && this.isCertain) this.#beginRound({ ...this.#ring!, round: next })
-    if (report.orders) this.#election?.order(report.isTakeover)
+    if (report.forcesRecovery) this.#election?.forceRecovery(report.isTakeover)
     if (this.#term !== undefined) {
       if (!report.inTerm && this.follows) this.#term.reported(sender)
       if (this.#term.lacksLog(sender, report)) this.group.needs({ replica: sender, report })

@@ -43,7 +43,7 @@ export class Donor {
     if (this.#isGiving || nextTransfer === undefined) return
     this.#isGiving = true
     const counter = ++this.#transfers | (log.isUnused ? 0 : MarkerFlag.IN_USE)
-    for (const status of group.needy(level)) {
+    for (const status of group.awaitingState(level)) {
       const base = this.#baseOf(status)
       if (base === undefined || this.#offered.some(replica => sameReplica(replica, status.replica))) continue
       this.#offered.push(status.replica)

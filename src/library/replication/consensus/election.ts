@@ -1,13 +1,13 @@
 // One election round of a ring, until its term opens. It collects the replicas' status reports, and sends OPEN if this
 // replica is the chosen one. The rules are in choice.ts.
 
-import { type Choice, chooseLog, nextTerm, type Obstacle, type ReplicaStatus } from './choice.js'
+import { type BlockingReason, type Choice, chooseLog, nextTerm, type ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
 import { BASE_LEVEL } from './features.js'
 import { GroupMessage, type StatusReport } from './messages.js'
 import { addressKey, type ReplicaAddress, type ReplicaId } from './replica-id.js'
 import { addToFingerprint, NO_FINGERPRINT, type Term } from './term.js'
-import { commonLevel, durableHomes, homesOf, withoutHome } from './upgrade.js'
+import { commonLevel, directoryIdsOf, durableDirectoryIds, nodesWithoutDirectory } from './upgrade.js'
 
 /**
  * A service with a directory waits this many timeouts, about 3 s, for the replicas of all voters before it starts a
@@ -28,7 +28,7 @@ export class Election {
   #isForced = false
   #isTakeoverRequested = false
   #hasProposed = false
-  #obstacle: Obstacle | undefined
+  #blockingReason: BlockingReason | undefined
 
   constructor(context: ReplicaContext, ring: Term) {
     this.#context = context
@@ -36,13 +36,13 @@ export class Election {
   }
 
   /** Why no term is open, as far as this replica can tell. */
-  get obstacle(): Obstacle | undefined {
-    return this.#obstacle
+  get blockingReason(): BlockingReason | undefined {
+    return this.#blockingReason
   }
 
   /** True if all members have reported, and the election waits only for nodes that have no replica in the group. */
   get isComplete(): boolean {
-    const kind = this.#obstacle?.kind
+    const kind = this.#blockingReason?.kind
     return (kind === 'nodes' || kind === 'voters') && this.#statuses.size === this.#context.group.members.length
   }
 
@@ -73,7 +73,7 @@ export class Election {
   }
 
   /** A forced recovery, or the takeover of a replica that follows the cluster's quorum. */
-  order(isTakeover: boolean): void {
+  forceRecovery(isTakeover: boolean): void {
     if (isTakeover) this.#isTakeoverRequested = true
     else this.#isForced = true
     this.#choose()
@@ -97,7 +97,7 @@ export class Election {
     return this.#isTakeoverRequested && !this.#isForced && /* rule: takeover-needs-report */ hasAll
   }
 
-  get #isOrdered(): boolean {
+  get #isRecoveryForced(): boolean {
     return this.#isForced || this.#isTakeover
   }
 
@@ -121,17 +121,17 @@ export class Election {
       voters,
       isOverdue: this.#timeouts > 0,
       waitsForVoters:
-        service !== undefined && homesOf(this.statuses).length > 0 && this.#timeouts < DURABLE_START_TIMEOUTS,
+        service !== undefined && directoryIdsOf(this.statuses).length > 0 && this.#timeouts < DURABLE_START_TIMEOUTS,
       isQuorate: this.#context.isQuorate,
       isService: service !== undefined,
       commitsInMemory: service?.commitsInMemory,
       running: service?.running?.(),
       hosts: service?.hosts,
       followsQuorum: service?.followsQuorum,
-      isOrdered: this.#isOrdered,
+      isRecoveryForced: this.#isRecoveryForced,
       term: this.#nextTerm,
     })
-    this.#obstacle = choice.kind === 'none' ? choice.obstacle : undefined
+    this.#blockingReason = choice.kind === 'none' ? choice.blockingReason : undefined
     if (choice.kind === 'none') return
     const proposer = choice.kind === 'log' ? choice.best.replica : choice.founder
     if (addressKey(proposer) !== addressKey(self)) return
@@ -151,9 +151,9 @@ export class Election {
     const { log } = memory
     const { nodeId, pid, incarnation } = options.self
     const isNew = choice.kind === 'new'
-    const isOrdered = this.#isOrdered
-    const mayHaveLost = !isNew && (choice.isLeft || choice.mayHaveLost || (isOrdered && !this.#isTakeover))
-    const isOther = isNew || mayHaveLost || isOrdered || choice.replacesHomes
+    const isRecoveryForced = this.#isRecoveryForced
+    const mayHaveLost = !isNew && (choice.isLeft || choice.mayHaveLost || (isRecoveryForced && !this.#isTakeover))
+    const isOther = isNew || mayHaveLost || isRecoveryForced || choice.replacesDirectories
     // Start a new era, so that a replica that holds the old state and misses this message cannot block the new one.
     const givesUpState = (isNew || choice.isLeft) && this.statuses.some(({ report }) => report.remembers)
     const term = this.#nextTerm
@@ -169,12 +169,12 @@ export class Election {
       incarnation,
       // A forced recovery starts a new era, so that discarded logs lose against it wherever they reappear.
       // rule: forced-recovery-starts-era
-      term: isOrdered || givesUpState ? { ...term, era: term.era + 1 } : term,
+      term: isRecoveryForced || givesUpState ? { ...term, era: term.era + 1 } : term,
       isNew,
       stateId: isOther ? addToFingerprint(NO_FINGERPRINT, words) : log.stateId,
       point: log.point,
       voters,
-      homes: isOther ? this.#homesOf(choice, level, voters) : [],
+      directoryIds: isOther ? this.#directoryIdsOf(choice, level, voters) : [],
       holders: isNew ? [] : choice.holders,
       members,
       level,
@@ -186,13 +186,14 @@ export class Election {
   #votersOf(choice: Proposal, members: readonly ReplicaId[]): readonly number[] {
     const { options, memory } = this.#context
     const { voters, isDurable } = memory.log
-    if (!this.#isOrdered) return choice.kind === 'new' || voters.length === 0 ? options.voters : voters
+    if (!this.#isRecoveryForced) return choice.kind === 'new' || voters.length === 0 ? options.voters : voters
     const present = [...new Set(members.map(({ nodeId }) => nodeId))]
     const candidates =
       this.#isTakeover && choice.kind === 'log' ? this.#takeoverVotersOf(choice.holders, present) : [present]
     // Clients on nodes without a directory must not end the durability of a service.
-    const homeless = options.service !== undefined && isDurable ? withoutHome(present, homesOf(this.statuses)) : []
-    const durable = candidates.map(nodes => nodes.filter(node => !homeless.includes(node)))
+    const withoutDirectories =
+      options.service !== undefined && isDurable ? nodesWithoutDirectory(present, directoryIdsOf(this.statuses)) : []
+    const durable = candidates.map(nodes => nodes.filter(node => !withoutDirectories.includes(node)))
     return [...durable, ...candidates].find(nodes => nodes.length > 0) ?? present
   }
 
@@ -214,11 +215,11 @@ export class Election {
   }
 
   /** Returns the voting directories for a new state, or for a log that continues under a new state id. */
-  #homesOf(choice: Proposal, level: number, voters: readonly number[]): readonly ReplicaId[] {
+  #directoryIdsOf(choice: Proposal, level: number, voters: readonly number[]): readonly ReplicaId[] {
     const { options, memory } = this.#context
-    if (options.service === undefined) return options.home === undefined ? [] : homesOf(this.statuses)
-    if (choice.kind === 'log' && choice.mayHaveLost && !choice.replacesHomes && !this.#isOrdered)
-      return memory.log.homes
-    return durableHomes(level, voters, this.statuses)
+    if (options.service === undefined) return options.directoryId === undefined ? [] : directoryIdsOf(this.statuses)
+    if (choice.kind === 'log' && choice.mayHaveLost && !choice.replacesDirectories && !this.#isRecoveryForced)
+      return memory.log.directoryIds
+    return durableDirectoryIds(level, voters, this.statuses)
   }
 }

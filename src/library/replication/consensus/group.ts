@@ -19,14 +19,14 @@ import { countVoters, majorityOf } from './voters.js'
 export interface StoredLog {
   readonly replica: ReplicaId
   /** The id of the holder's directory. */
-  readonly home: ReplicaId
+  readonly directoryId: ReplicaId
   readonly length: number
 }
 
 interface StoredLengthMemo {
   readonly stored: readonly StoredLog[]
   readonly voters: readonly number[]
-  readonly homes: readonly ReplicaId[]
+  readonly directoryIds: readonly ReplicaId[]
   readonly length: number
 }
 
@@ -45,7 +45,7 @@ export class ReplicaGroup {
   #stored: readonly StoredLog[] = []
   #lastStoredLength: StoredLengthMemo | undefined
   /** Members that have requested the state since the last transfer to their kind (replica or witness) started. */
-  readonly #needy = new Map<string, ReplicaStatus>()
+  readonly #awaitingState = new Map<string, ReplicaStatus>()
   /** Members whose latest request for the state was refused. */
   readonly #refused = new Set<string>()
   /** The last report of each member. */
@@ -77,7 +77,7 @@ export class ReplicaGroup {
 
   termEnded(): void {
     this.setHolders([])
-    this.#needy.clear()
+    this.#awaitingState.clear()
     this.#latecomers.clear()
   }
 
@@ -97,7 +97,7 @@ export class ReplicaGroup {
     }
     this.#known = this.#known.filter(replica => present.has(addressKey(replica)))
     for (const member of left) {
-      for (const table of [this.#needy, this.#refused, this.#statuses, this.#releases, this.#departed])
+      for (const table of [this.#awaitingState, this.#refused, this.#statuses, this.#releases, this.#departed])
         table.delete(addressKey(member))
     }
     this.removeHolders(left)
@@ -183,7 +183,7 @@ export class ReplicaGroup {
     this.#holders = [...holders].sort(compareAddresses)
     this.#holderNodes = new Set(holders.map(({ nodeId }) => nodeId))
     this.#stored = this.#stored.filter(({ replica }) => holders.some(holder => sameReplica(holder, replica)))
-    for (const holder of holders) this.#needy.delete(addressKey(holder))
+    for (const holder of holders) this.#awaitingState.delete(addressKey(holder))
   }
 
   addHolder(replica: ReplicaId): void {
@@ -233,28 +233,31 @@ export class ReplicaGroup {
   }
 
   /** The log length that a quorum of the voters has stored in their recorded directories. */
-  storedLength(voters: readonly number[], homes: readonly ReplicaId[]): number {
+  storedLength(voters: readonly number[], directoryIds: readonly ReplicaId[]): number {
     // Called several times for each message. All three lists are replaced, never changed.
     const last = this.#lastStoredLength
-    if (last?.stored === this.#stored && last.voters === voters && last.homes === homes) return last.length
+    if (last?.stored === this.#stored && last.voters === voters && last.directoryIds === directoryIds)
+      return last.length
     const needed = Math.max(majorityOf(voters), Math.min(this.#quorum, voters.length))
-    const lengths = voters.map(voter => this.#lengthOf(voter, homes))
+    const lengths = voters.map(voter => this.#lengthOf(voter, directoryIds))
     let length = 0
     for (const candidate of lengths) {
       if (candidate > length && lengths.filter(other => other >= candidate).length >= needed) length = candidate
     }
-    this.#lastStoredLength = { stored: this.#stored, voters, homes, length }
+    this.#lastStoredLength = { stored: this.#stored, voters, directoryIds, length }
     return length
   }
 
   /** Returns the voters that have stored nothing in a recorded directory. */
-  withoutStored(voters: readonly number[], homes: readonly ReplicaId[]): readonly number[] {
-    return voters.filter(voter => this.#lengthOf(voter, homes) === 0)
+  withoutStored(voters: readonly number[], directoryIds: readonly ReplicaId[]): readonly number[] {
+    return voters.filter(voter => this.#lengthOf(voter, directoryIds) === 0)
   }
 
-  #lengthOf(voter: number, homes: readonly ReplicaId[]): number {
-    const home = homes.find(({ nodeId }) => nodeId === voter)
-    return home === undefined ? 0 : (this.#stored.find(stored => sameReplica(stored.home, home))?.length ?? 0)
+  #lengthOf(voter: number, directoryIds: readonly ReplicaId[]): number {
+    const directoryId = directoryIds.find(({ nodeId }) => nodeId === voter)
+    return directoryId === undefined
+      ? 0
+      : (this.#stored.find(stored => sameReplica(stored.directoryId, directoryId))?.length ?? 0)
   }
 
   /** Returns the given nodes that have no holder of the log. */
@@ -273,18 +276,18 @@ export class ReplicaGroup {
   }
 
   needs(status: ReplicaStatus): void {
-    this.#needy.set(addressKey(status.replica), status)
+    this.#awaitingState.set(addressKey(status.replica), status)
     this.#refused.delete(addressKey(status.replica))
   }
 
   /** The members that have asked for the state and support its feature level. */
-  needy(level: number): readonly ReplicaStatus[] {
-    return [...this.#needy.values()].filter(({ replica }) => !this.isOutdated(replica, level))
+  awaitingState(level: number): readonly ReplicaStatus[] {
+    return [...this.#awaitingState.values()].filter(({ replica }) => !this.isOutdated(replica, level))
   }
 
   /** The members that have asked for the state and do not support its feature level, once for each request. */
   takeOutdated(level: number): readonly ReplicaStatus[] {
-    const outdated = [...this.#needy].filter(
+    const outdated = [...this.#awaitingState].filter(
       ([key, { replica }]) => this.isOutdated(replica, level) && !this.#refused.has(key),
     )
     for (const [key] of outdated) this.#refused.add(key)
@@ -293,24 +296,24 @@ export class ReplicaGroup {
 
   /** A transfer has started for the members that match. Returns their requests. */
   transferBegan(isReceiver: (replica: ReplicaId) => boolean): readonly ReplicaStatus[] {
-    const served = [...this.#needy.values()].filter(({ replica }) => isReceiver(replica))
-    for (const { replica } of served) this.#needy.delete(addressKey(replica))
+    const served = [...this.#awaitingState.values()].filter(({ replica }) => isReceiver(replica))
+    for (const { replica } of served) this.#awaitingState.delete(addressKey(replica))
     return served
   }
 
   /** The kind of member that gets the next transfer. Full replicas go before witnesses. */
   nextTransfer(level: number): 'replicas' | 'witnesses' | undefined {
-    if (this.#needy.size === 0) return undefined
-    const needy = this.needy(level)
-    if (needy.length === 0) return undefined
-    return needy.some(({ replica }) => keepsState(replica)) ? 'replicas' : 'witnesses'
+    if (this.#awaitingState.size === 0) return undefined
+    const awaitingState = this.awaitingState(level)
+    if (awaitingState.length === 0) return undefined
+    return awaitingState.some(({ replica }) => keepsState(replica)) ? 'replicas' : 'witnesses'
   }
 
   /** True if no member has the state: each one either needs it or is a witness. */
   get isWithoutState(): boolean {
     return this.#members.every(member => {
       const isWitness = (holder: ReplicaId) => !keepsState(holder) && compareAddresses(holder, member) === 0
-      return this.#needy.has(addressKey(member)) || this.#holders.some(isWitness)
+      return this.#awaitingState.has(addressKey(member)) || this.#holders.some(isWitness)
     })
   }
 }

@@ -4,9 +4,9 @@
 // membership or the transport.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { Attendance, type AttendanceChange } from './attendance.js'
 import { isBookkeeping } from './command-parts.js'
 import { BASE_LEVEL, isBaseLevel, LogFeatures } from './features.js'
+import { LoggedMembers, type LoggedMembersChange } from './logged-members.js'
 import {
   REPLICA_ID_BYTES,
   type ReplicaId,
@@ -46,7 +46,7 @@ export const EntryKind = {
   VOTERS: 3,
   MEMBERS: 4,
   SYNC: 5,
-  HOME: 6,
+  DIRECTORY: 6,
   UPGRADE: 7,
 } as const
 export type EntryKindCode = (typeof EntryKind)[keyof typeof EntryKind]
@@ -64,7 +64,7 @@ export interface LogEntry {
   readonly data: Uint8Array
   /** ANNOUNCE: the new list. UPGRADE: the new feature level, as the only element. */
   readonly voters: readonly number[]
-  /** OPEN, MEMBERS: the replicas in the group. HOME: one directory. UPGRADE: all, if the state becomes durable. */
+  /** OPEN, MEMBERS: the replicas in the group. DIRECTORY: one directory. UPGRADE: all, if the state becomes durable. */
   readonly members: readonly ReplicaId[]
 }
 
@@ -77,7 +77,7 @@ export interface LogBeginning {
    * For a durable state: the directory from which each node votes, identified by the replica that created it. Empty if
    * the state is not durable.
    */
-  readonly homes: readonly ReplicaId[]
+  readonly directoryIds: readonly ReplicaId[]
   /** The feature level, if it is above the base level. */
   readonly level?: number | undefined
 }
@@ -87,7 +87,7 @@ export interface CommittedEntry {
   readonly entry: LogEntry
   readonly index: number
   /** For OPEN and MEMBERS: the membership change since the previous such entry. */
-  readonly attendance: AttendanceChange | undefined
+  readonly loggedMembers: LoggedMembersChange | undefined
 }
 
 /** The minimum encoded size of an entry: kind, term, submitter, number and three lengths. */
@@ -113,14 +113,14 @@ export class ReplicaLog {
   #votersAt = 0
   #announced: readonly number[] | undefined
   #announcedAt = 0
-  #homes: readonly ReplicaId[] = []
+  #directoryIds: readonly ReplicaId[] = []
   /** The index of the entry that last changed the directories. */
-  #homesAt = 0
+  #directoryIdsAt = 0
   /** The last command number of each submitter, least recently active first. */
   #sessions = new Map<number, number>()
   /** The most recent submitter. It is already last in `#sessions`, which saves a slow move. */
   #lastSession: number | undefined
-  #attendance = new Attendance()
+  #loggedMembers = new LoggedMembers()
   /** The index of the last member list. */
   #membersAt = 0
 
@@ -236,12 +236,12 @@ export class ReplicaLog {
   }
 
   /** The directory from which each node votes. A voter without one has no vote. */
-  get homes(): readonly ReplicaId[] {
-    return this.#homes
+  get directoryIds(): readonly ReplicaId[] {
+    return this.#directoryIds
   }
 
-  get homesAt(): number {
-    return this.#homesAt
+  get directoryIdsAt(): number {
+    return this.#directoryIdsAt
   }
 
   /** The voters may be about to change, as far as this replica knows. */
@@ -250,7 +250,7 @@ export class ReplicaLog {
   }
 
   get members(): readonly ReplicaId[] {
-    return this.#attendance.members
+    return this.#loggedMembers.members
   }
 
   get membersAt(): number {
@@ -258,7 +258,7 @@ export class ReplicaLog {
   }
 
   departuresOf(replica: ReplicaId): number {
-    return this.#attendance.departuresOf(replica)
+    return this.#loggedMembers.departuresOf(replica)
   }
 
   /** The number of a submitter's last command in the log; 0 if there is none. */
@@ -268,7 +268,7 @@ export class ReplicaLog {
   }
 
   /** Resets this log to the empty log of a new state. */
-  begin({ stateId, voters, homes, level = BASE_LEVEL }: LogBeginning): void {
+  begin({ stateId, voters, directoryIds, level = BASE_LEVEL }: LogBeginning): void {
     this.features = new LogFeatures()
     this.features.raise(level, 1)
     this.features.root = stateId
@@ -276,9 +276,9 @@ export class ReplicaLog {
     this.#written = NO_TERM
     this.#writtenAt = 0
     this.#stateId = stateId
-    this.#isDurable = homes.length > 0
-    this.#homes = homes
-    this.#homesAt = 0
+    this.#isDurable = directoryIds.length > 0
+    this.#directoryIds = directoryIds
+    this.#directoryIdsAt = 0
     this.#point = { term: NO_TERM, length: 0, fingerprint: stateId }
     this.#committed = 0
     this.#openedAt = 0
@@ -288,7 +288,7 @@ export class ReplicaLog {
     this.#announced = undefined
     this.#announcedAt = 0
     this.#sessions = new Map()
-    this.#attendance = new Attendance()
+    this.#loggedMembers = new LoggedMembers()
     this.#membersAt = 0
   }
 
@@ -302,13 +302,13 @@ export class ReplicaLog {
   }
 
   /** Continues this log under another state id. */
-  rename({ stateId, voters, homes, level = BASE_LEVEL }: LogBeginning): void {
+  rename({ stateId, voters, directoryIds, level = BASE_LEVEL }: LogBeginning): void {
     this.features.raise(level, this.#point.length + 1)
     this.features.durableAt = 0
     this.#stateId = stateId
-    this.#isDurable = homes.length > 0
-    this.#homes = homes
-    this.#homesAt = this.#point.length + 1
+    this.#isDurable = directoryIds.length > 0
+    this.#directoryIds = directoryIds
+    this.#directoryIdsAt = this.#point.length + 1
     this.#point = { ...this.#point, fingerprint: addToFingerprint(this.#point.fingerprint, stateId) }
     this.#voters = voters
     this.#votersAt = this.#point.length + 1
@@ -334,10 +334,10 @@ export class ReplicaLog {
         this.#openedAt = this.#point.length + 1
         this.terms.add({ term, at: this.#openedAt, before: this.#point.fingerprint })
         this.#membersAt = this.#openedAt
-        this.#attendance.append(members)
+        this.#loggedMembers.append(members)
         return true
       case EntryKind.MEMBERS:
-        if (number !== this.#membersAt || !this.#attendance.append(members)) return false
+        if (number !== this.#membersAt || !this.#loggedMembers.append(members)) return false
         this.#membersAt = this.#point.length + 1
         return true
       case EntryKind.COMMAND:
@@ -359,9 +359,9 @@ export class ReplicaLog {
         this.#announced = undefined
         this.#votersAt = this.#point.length + 1
         return true
-      case EntryKind.HOME:
-        if (number !== this.#homesAt || !this.#moveTo(members[0])) return false
-        this.#homesAt = this.#point.length + 1
+      case EntryKind.DIRECTORY:
+        if (number !== this.#directoryIdsAt || !this.#moveTo(members[0])) return false
+        this.#directoryIdsAt = this.#point.length + 1
         return true
       case EntryKind.UPGRADE:
         // Ignore the upgrade if the members have changed since it was proposed: a new member may run an older release.
@@ -369,14 +369,15 @@ export class ReplicaLog {
     }
   }
 
-  #upgrade(level: number, homes: readonly ReplicaId[]): boolean {
+  #upgrade(level: number, directoryIds: readonly ReplicaId[]): boolean {
     const index = this.#point.length + 1
     const isRaised = level > this.features.level
     this.features.raise(level, index)
-    if (this.#isDurable || !this.#voters.every(voter => homes.some(({ nodeId }) => nodeId === voter))) return isRaised
+    if (this.#isDurable || !this.#voters.every(voter => directoryIds.some(({ nodeId }) => nodeId === voter)))
+      return isRaised
     this.#isDurable = true
-    this.#homes = homes
-    this.#homesAt = index
+    this.#directoryIds = directoryIds
+    this.#directoryIdsAt = index
     this.features.durableAt = index
     return true
   }
@@ -384,11 +385,11 @@ export class ReplicaLog {
   /**
    * Records a node's new directory. This takes two entries: the first removes the node's vote, the second restores it.
    */
-  #moveTo(home: ReplicaId | undefined): boolean {
-    if (home === undefined || this.#homes.some(other => sameReplica(other, home))) return false
-    const others = this.#homes.filter(({ nodeId }) => nodeId !== home.nodeId)
+  #moveTo(directoryId: ReplicaId | undefined): boolean {
+    if (directoryId === undefined || this.#directoryIds.some(other => sameReplica(other, directoryId))) return false
+    const others = this.#directoryIds.filter(({ nodeId }) => nodeId !== directoryId.nodeId)
     // rule: move-directory-in-two-steps
-    this.#homes = others.length < this.#homes.length ? others : [...others, home]
+    this.#directoryIds = others.length < this.#directoryIds.length ? others : [...others, directoryId]
     return true
   }
 
@@ -421,8 +422,8 @@ export class ReplicaLog {
     return entries.map((entry, i) => {
       if (entry.kind === EntryKind.COMMAND) this.#writtenAt = before + i + 1
       const hasMembers = entry.kind === EntryKind.OPEN || entry.kind === EntryKind.MEMBERS
-      const attendance = hasMembers ? this.#attendance.commit(entry.members) : undefined
-      return { entry, index: before + i + 1, attendance }
+      const loggedMembers = hasMembers ? this.#loggedMembers.commit(entry.members) : undefined
+      return { entry, index: before + i + 1, loggedMembers }
     })
   }
 
@@ -446,14 +447,14 @@ export class ReplicaLog {
     fields.list(this.#announced ?? [], node => fields.u32(node))
     fields.u53(this.#announcedAt)
     fields.u32(this.#isDurable ? 1 : 0)
-    fields.list(this.#homes, home => writeReplicaId(fields, home))
-    fields.u53(this.#homesAt)
+    fields.list(this.#directoryIds, directoryId => writeReplicaId(fields, directoryId))
+    fields.u53(this.#directoryIdsAt)
     fields.list([...this.#sessions], ([session, number]) => {
       fields.u53(session)
       fields.u53(number)
     })
     fields.u53(this.#membersAt)
-    this.#attendance.write(fields)
+    this.#loggedMembers.write(fields)
   }
 
   /** The fields that replicas without feature levels do not know. They come last in an image or a transfer. */
@@ -497,11 +498,11 @@ export class ReplicaLog {
     log.#announced = isAnnounced ? announced : undefined
     log.#announcedAt = fields.u53()
     log.#isDurable = fields.u32() !== 0
-    log.#homes = fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
-    log.#homesAt = fields.u53()
+    log.#directoryIds = fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
+    log.#directoryIdsAt = fields.u53()
     log.#sessions = new Map(fields.list(SESSION_LEAST_BYTES, () => [fields.u53(), fields.u53()]))
     log.#membersAt = fields.u53()
-    log.#attendance = Attendance.read(fields)
+    log.#loggedMembers = LoggedMembers.read(fields)
     return log
   }
 }

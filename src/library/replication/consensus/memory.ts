@@ -1,7 +1,7 @@
 // The state that a replica keeps across rings: its log, and the facts that decide how that log counts in an election.
 // It is lost when the process exits, except for what the journal stores.
 
-import { Companions } from './companions.js'
+import { ContinuousPeers } from './continuous-peers.js'
 import { Copies } from './copies.js'
 import { V0_1_LEVEL } from './features.js'
 import type { Journal, LogBound, SavedReplica } from './journal.js'
@@ -36,7 +36,7 @@ export class ReplicaMemory {
   readonly #journal: Journal
   #remembers = false
   #sawBeginning = false
-  readonly #companions = new Companions()
+  readonly #continuousPeers = new ContinuousPeers()
   /** True if the state was created here and has not been sent to another replica. */
   #isOnlyCopy = false
   /** An upper bound of the election terms that may have started on earlier Totem rings. */
@@ -66,7 +66,7 @@ export class ReplicaMemory {
     // rule: sure-after-departures
     if (this.copies.areAccountedFor) return true
     // rule: sure-replica
-    return /* rule: only-copy-is-sure */ this.#isOnlyCopy || this.#companions.areSure(this.log.voters)
+    return /* rule: only-copy-is-sure */ this.#isOnlyCopy || this.#continuousPeers.areSure(this.log.voters)
   }
 
   /** True if this replica saw the state being created, and neither it nor its node has held the state since. */
@@ -208,17 +208,17 @@ export class ReplicaMemory {
     this.#remembers = true
     this.#sawBeginning = false
     this.#isOnlyCopy = false
-    this.#companions.end()
+    this.#continuousPeers.end()
   }
 
   heldBy(nodes: readonly number[] | undefined): void {
-    if (nodes === undefined) this.#companions.end()
-    else this.#companions.begin(nodes)
+    if (nodes === undefined) this.#continuousPeers.end()
+    else this.#continuousPeers.begin(nodes)
   }
 
   /** Records that others continue without this replica. `forNode`: one of them runs on this node and takes its vote. */
   stayBehind(forNode: boolean): void {
-    this.#companions.end()
+    this.#continuousPeers.end()
     this.copies.end()
     // rule: stale-replica-abstains
     if (!forNode) return
@@ -230,7 +230,7 @@ export class ReplicaMemory {
   }
 
   ringEnds(along: readonly number[]): void {
-    this.#companions.cameAlong(along)
+    this.#continuousPeers.cameAlong(along)
     this.copies.ringEnds(along)
   }
 

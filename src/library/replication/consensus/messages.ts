@@ -3,22 +3,24 @@
 //
 //   +0 'R' 'M' | +2 version | +3 type | +4 incarnation u32 | +8 term (era u32, node u32, ring f64, round u32) | +28
 //
-//   STATUS   33  flags u32 (1 remembers, 2 sure, 4 asks, 8 in term, 16 saw beginning, 32 order, 64 durable, 128 voters
-//                may change), answered u32, state id 8, point 36, seen 20, voters, homes, home 12, promised 20
+//   STATUS   33  flags u32 (1 remembers, 2 sure, 4 asks, 8 in term, 16 saw beginning, 32 force, 64 durable, 128 voters
+//                may change), answered u32, state id 8, point 36, seen 20, voters, directories, directory 12,
+//                promised 20
 //                More flags: 256 unused, 512 restarted, 1024 takeover, 2048 becoming durable, 4096 damaged, 8192 in
 //                sync, and the supported feature level in the highest byte. Optional: level u32, restored at f64,
 //                root 8, written 20, unreadable u32, its term 20, its length f64
 //                Flags from the host's marker: 32768 unread state, 65536 was durable
 //                Bits 20 to 23 of the flags: the number of levels that a hold keeps back
-//                Without the optional fields, the root is the last of the homes, as a directory of node 0
-//   OPEN     34  new state u32, state id 8, point 36, voters, homes, holders, members. Optional: level u32, loss u32
+//                Without the optional fields, the root is the last of the directories, as a directory of node 0
+//   OPEN     34  new state u32, state id 8, point 36, voters, directories, holders, members
+//                Optional: level u32, loss u32
 //   COMMAND  35  number f64, bytes
 //   ENTRY    36  kind u32, place of the list to replace f64, voters, members
 //   MARKER   37  counter u32, for witnesses u32
 //   CHUNK    38  counter u32, offset f64, total f64, bytes
 //   READY    39
 //   SYNC     40  number f64
-//   STORED   41  home 12, length f64
+//   STORED   41  directory 12, length f64
 //   LEAVE    42  sure u32, point 36
 //   CATCH_UP 43  counter u32, receiver 12, point 36
 //   RECORD   44  a COMMAND of a state that waits for disks, from feature level 4 on
@@ -79,7 +81,7 @@ const StatusFlag = {
   ASKS: 4,
   IN_TERM: 8,
   BEGINNING: 16,
-  ORDERS: 32,
+  FORCES_RECOVERY: 32,
   DURABLE: 64,
   CHANGING: 128,
   UNUSED: 256,
@@ -115,7 +117,7 @@ export interface StatusReport extends Header {
   /** Asks all members to reply with their status, because the sender wants to create a new state. */
   readonly asks: boolean
   /** Requests a forced recovery, which continues with the replicas that are present. */
-  readonly orders: boolean
+  readonly forcesRecovery: boolean
   /** True if a term is already open, in which case the report requests a state transfer. */
   readonly inTerm: boolean
   /** The incarnation of the replica whose request this report answers, or 0. */
@@ -130,9 +132,9 @@ export interface StatusReport extends Header {
   /** True if the sender's state is durable. */
   readonly isDurable: boolean
   /** The voting directories, as recorded in the sender's log. */
-  readonly homes: readonly ReplicaId[]
+  readonly directoryIds: readonly ReplicaId[]
   /** The directory in which the sender makes its log durable; NO_REPLICA when it does not. */
-  readonly home: ReplicaId
+  readonly directoryId: ReplicaId
   /** The sender has stored a promise to take part in no term before this one. */
   readonly promised: Term
   /** The highest feature level that the sender supports; 0 if it predates feature levels. */
@@ -143,7 +145,7 @@ export interface StatusReport extends Header {
   readonly isUnused: boolean
   /** True if the sender's log comes from disk, so it may lack entries that were committed in memory. */
   readonly hasRestarted: boolean
-  /** With `orders`: the sender is in sync and has the cluster's quorum, so nothing is lost. */
+  /** With `forcesRecovery`: the sender is in sync and has the cluster's quorum, so nothing is lost. */
   readonly isTakeover: boolean
   /** True while the sender's switch from a memory-only state to a durable one is not known to be committed. */
   readonly isBecomingDurable: boolean
@@ -185,7 +187,7 @@ export interface OpenMessage extends Header {
   /** The voters of a state that is new or continues under another id; otherwise empty. */
   readonly voters: readonly number[]
   /** The voting directories of a state that is new or continues under another id. Empty if it is not durable. */
-  readonly homes: readonly ReplicaId[]
+  readonly directoryIds: readonly ReplicaId[]
   readonly holders: readonly ReplicaId[]
   /** All replicas in the group. */
   readonly members: readonly ReplicaId[]
@@ -261,7 +263,7 @@ export interface HolderMessage extends Header {
 /** Reports that the sender has stored the term's log on disk, up to `length`. */
 export interface StoredMessage extends Header {
   readonly type: typeof GroupMessage.STORED
-  readonly home: ReplicaId
+  readonly directoryId: ReplicaId
   readonly length: number
 }
 
@@ -306,7 +308,7 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       fields.fingerprint(message.stateId)
       writePoint(fields, message.point)
       fields.list(message.voters, node => fields.u32(node))
-      for (const list of [message.homes, message.holders, message.members]) {
+      for (const list of [message.directoryIds, message.holders, message.members]) {
         fields.list(list, replica => writeReplicaId(fields, replica))
       }
       if (message.level === undefined || isBaseLevel(message.level)) break
@@ -351,19 +353,19 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       fields.raw(message.data)
       break
     case GroupMessage.STORED:
-      writeReplicaId(fields, message.home)
+      writeReplicaId(fields, message.directoryId)
       fields.u53(message.length)
   }
   return fields.finish()
 }
 
 function writeStatus(fields: FieldWriter, status: StatusReport): void {
-  const { remembers, sawBeginning, sure, asks, orders, inTerm, isDurable, votersMayChange } = status
+  const { remembers, sawBeginning, sure, asks, forcesRecovery, inTerm, isDurable, votersMayChange } = status
   fields.u32(
     (remembers ? StatusFlag.REMEMBERS : 0) |
       (sure ? StatusFlag.SURE : 0) |
       (asks ? StatusFlag.ASKS : 0) |
-      (orders ? StatusFlag.ORDERS : 0) |
+      (forcesRecovery ? StatusFlag.FORCES_RECOVERY : 0) |
       (inTerm ? StatusFlag.IN_TERM : 0) |
       (sawBeginning ? StatusFlag.BEGINNING : 0) |
       (isDurable ? StatusFlag.DURABLE : 0) |
@@ -385,8 +387,10 @@ function writeStatus(fields: FieldWriter, status: StatusReport): void {
   writePoint(fields, status.point)
   writeTerm(fields, status.seen)
   fields.list(status.voters, node => fields.u32(node))
-  fields.list([...status.homes, ...rootAsHome(status)], home => writeReplicaId(fields, home))
-  writeReplicaId(fields, status.home)
+  fields.list([...status.directoryIds, ...rootAsDirectoryId(status)], directoryId =>
+    writeReplicaId(fields, directoryId),
+  )
+  writeReplicaId(fields, status.directoryId)
   writeTerm(fields, status.promised)
   if (status.details === undefined) return
   const { level, restoredAt, root, written, unreadable } = status.details
@@ -419,9 +423,9 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       const stateId = fields.fingerprint()
       const point = readPoint(fields)
       const voters = fields.list(4, () => fields.u32())
-      const homes = readReplicas()
+      const directoryIds = readReplicas()
       const holders = readReplicas()
-      const open = { type, ...header, isNew, stateId, point, voters, homes, holders, members: readReplicas() }
+      const open = { type, ...header, isNew, stateId, point, voters, directoryIds, holders, members: readReplicas() }
       return fields.isWhole ? open : { ...open, level: fields.u32(), mayHaveLost: fields.u32() !== 0 }
     }
     // This is the hot path. Avoid an object spread, which would double its cost.
@@ -458,7 +462,7 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
     case GroupMessage.CATCH_UP:
       return { type, ...header, counter: fields.u32(), target: readReplicaId(fields), base: readPoint(fields) }
     case GroupMessage.STORED:
-      return { type, ...header, home: readReplicaId(fields), length: fields.u53() }
+      return { type, ...header, directoryId: readReplicaId(fields), length: fields.u53() }
     default:
       return undefined
   }
@@ -466,8 +470,8 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
 
 /** True for the entry kinds that an ENTRY message may carry. */
 function isEntry(kind: number): kind is EntryMessage['kind'] {
-  const { ANNOUNCE, VOTERS, MEMBERS, HOME, UPGRADE } = EntryKind
-  return kind === ANNOUNCE || kind === VOTERS || kind === MEMBERS || kind === HOME || kind === UPGRADE
+  const { ANNOUNCE, VOTERS, MEMBERS, DIRECTORY, UPGRADE } = EntryKind
+  return kind === ANNOUNCE || kind === VOTERS || kind === MEMBERS || kind === DIRECTORY || kind === UPGRADE
 }
 
 function readStatus(fields: FieldReader, header: Header): StatusReport {
@@ -479,7 +483,7 @@ function readStatus(fields: FieldReader, header: Header): StatusReport {
     remembers: (flags & StatusFlag.REMEMBERS) !== 0,
     sure: (flags & StatusFlag.SURE) !== 0,
     asks: (flags & StatusFlag.ASKS) !== 0,
-    orders: (flags & StatusFlag.ORDERS) !== 0,
+    forcesRecovery: (flags & StatusFlag.FORCES_RECOVERY) !== 0,
     inTerm: (flags & StatusFlag.IN_TERM) !== 0,
     sawBeginning: (flags & StatusFlag.BEGINNING) !== 0,
     answered: fields.u32(),
@@ -489,8 +493,8 @@ function readStatus(fields: FieldReader, header: Header): StatusReport {
     voters: fields.list(4, () => fields.u32()),
     isDurable: (flags & StatusFlag.DURABLE) !== 0,
     votersMayChange: (flags & StatusFlag.CHANGING) !== 0,
-    ...readHomesAndRoot(fields),
-    home: readReplicaId(fields),
+    ...readDirectoryIdsAndRoot(fields),
+    directoryId: readReplicaId(fields),
     promised: readTerm(fields),
     supportedLevel: flags >>> LEVEL_SHIFT,
     ...(heldBack > 0 && { heldBack }),
@@ -508,14 +512,16 @@ function readStatus(fields: FieldReader, header: Header): StatusReport {
 }
 
 /** Older releases drop a report with more fields, but ignore a directory that no replica has. */
-function rootAsHome({ root = NO_FINGERPRINT }: StatusReport): readonly ReplicaId[] {
+function rootAsDirectoryId({ root = NO_FINGERPRINT }: StatusReport): readonly ReplicaId[] {
   return sameFingerprint(root, NO_FINGERPRINT) ? [] : [{ nodeId: 0, pid: root[0], incarnation: root[1] }]
 }
 
-function readHomesAndRoot(fields: FieldReader): Pick<StatusReport, 'homes' | 'root'> {
-  const homes = fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
-  const last = homes.at(-1)
-  return last?.nodeId === 0 ? { homes: homes.slice(0, -1), root: [last.pid, last.incarnation] } : { homes }
+function readDirectoryIdsAndRoot(fields: FieldReader): Pick<StatusReport, 'directoryIds' | 'root'> {
+  const directoryIds = fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
+  const last = directoryIds.at(-1)
+  return last?.nodeId === 0
+    ? { directoryIds: directoryIds.slice(0, -1), root: [last.pid, last.incarnation] }
+    : { directoryIds }
 }
 
 function readDetails(fields: FieldReader): StatusDetails {

@@ -18,26 +18,26 @@ interface OtherDirectories {
   readonly writing: number
 }
 
-function isRecorded(homes: readonly ReplicaId[], home: ReplicaId | undefined): boolean {
-  return home !== undefined && homes.some(other => sameReplica(other, home))
+function isRecorded(directoryIds: readonly ReplicaId[], directoryId: ReplicaId | undefined): boolean {
+  return directoryId !== undefined && directoryIds.some(other => sameReplica(other, directoryId))
 }
 
 function directoryOf({ group, memory }: ReplicaContext, member: ReplicaAddress): keyof OtherDirectories | undefined {
   const stored = group.stored.find(({ replica }) => compareAddresses(replica, member) === 0)
-  const home = stored?.home ?? group.statusOf(member)?.report.home ?? NO_REPLICA
-  if (sameReplica(home, NO_REPLICA)) return undefined
-  const { homes, homesAt, committed } = memory.log
-  if (!isRecorded(homes, home)) return 'unrecorded'
+  const directoryId = stored?.directoryId ?? group.statusOf(member)?.report.directoryId ?? NO_REPLICA
+  if (sameReplica(directoryId, NO_REPLICA)) return undefined
+  const { directoryIds, directoryIdsAt, committed } = memory.log
+  if (!isRecorded(directoryIds, directoryId)) return 'unrecorded'
   // rule: new-directory-is-committed
-  const isChanging = homesAt > committed
+  const isChanging = directoryIdsAt > committed
   return isChanging ? 'writing' : 'recorded'
 }
 
 /** Undefined unless this replica has the recorded directory of a voter. */
 function otherDirectories(context: ReplicaContext): OtherDirectories | undefined {
-  const { self, home } = context.options
-  const { isDurable, voters, homes } = context.memory.log
-  if (!isDurable || !voters.includes(self.nodeId) || !isRecorded(homes, home)) return undefined
+  const { self, directoryId } = context.options
+  const { isDurable, voters, directoryIds } = context.memory.log
+  if (!isDurable || !voters.includes(self.nodeId) || !isRecorded(directoryIds, directoryId)) return undefined
   const counts = { recorded: 0, unrecorded: 0, writing: 0 }
   const { staying } = context.group
   for (const voter of voters) {

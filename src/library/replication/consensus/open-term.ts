@@ -35,7 +35,7 @@ import {
 import { IncomingState } from './transfer.js'
 import { decodeMissed, decodeTransferHistory, type Holders } from './transfer-history.js'
 import { areUnrelated, winsOverUnrelated } from './unrelated.js'
-import { allowedLevelOf, blocksFinalize, commonLevel, durableHomes, levelLimits } from './upgrade.js'
+import { allowedLevelOf, blocksFinalize, commonLevel, durableDirectoryIds, levelLimits } from './upgrade.js'
 import { blockingOf } from './voters.js'
 
 /** Defaults for the fields that most entries do not use. */
@@ -68,7 +68,7 @@ export class OpenTerm {
   /** The index of the voter list whose replacement this replica has proposed. */
   #replaced = -1
   /** The index of the directory list to which this replica has proposed a change. */
-  #rehomed = -1
+  #proposedDirectoriesAt = -1
   /** The stored log length that this replica last reported. */
   #reportedLength = 0
   /** True if all members reported in the election of this term, and this replica's state did not win over theirs. */
@@ -115,7 +115,7 @@ export class OpenTerm {
   open(sender: ReplicaId, message: OpenMessage, statuses: readonly ReplicaStatus[]): void {
     const { group, journal, memory, options, isCertain, nodes, send } = this.#context
     const { self } = options
-    const { isNew, stateId, homes, voters } = message
+    const { isNew, stateId, directoryIds, voters } = message
     const holders = isNew ? [sender] : group.present(message.holders)
     group.setHolders(holders)
     this.#unheardHolders = message.holders.filter(holder => !holders.includes(holder))
@@ -131,7 +131,7 @@ export class OpenTerm {
     const isBeginning = isNew || !sameFingerprint(stateId, memory.log.stateId)
     const continuesLog = sameLog(memory.log.point, message.point) && areInOrder([memory.log.point.term, this.id])
     const hasLog = isNew || ((memory.remembers || isBeginning) && continuesLog)
-    if (isHolder && isBeginning && !this.#fits(homes.length > 0)) return
+    if (isHolder && isBeginning && !this.#fits(directoryIds.length > 0)) return
     // Create a state only if the other replicas are certain to learn of it. Otherwise its only holder would block the
     // creation of a later state.
     const isNamed = isHolder && hasLog && /* rule: new-state-must-be-known */ (isCertain || !isBeginning)
@@ -177,9 +177,14 @@ export class OpenTerm {
     return memory.log.isDurable || memory.log.features.restoredAt > 0
   }
 
-  #isNeededIn({ voters, homes }: OpenMessage): boolean {
-    const { self, home, service } = this.#context.options
-    if (!service?.followsQuorum || home === undefined || !homes.some(other => sameReplica(other, home))) return false
+  #isNeededIn({ voters, directoryIds }: OpenMessage): boolean {
+    const { self, directoryId, service } = this.#context.options
+    if (
+      !service?.followsQuorum ||
+      directoryId === undefined ||
+      !directoryIds.some(other => sameReplica(other, directoryId))
+    )
+      return false
     return voters.includes(self.nodeId) && blockingOf(voters) === 1
   }
 
@@ -243,7 +248,7 @@ export class OpenTerm {
     // rule: takeover-of-locks-waits-for-disk
     if (this.#isTakeoverUnstored) return
     // rule: commit-waits-for-disks
-    const length = this.#waitsForDisks ? group.storedLength(log.voters, log.homes) : log.point.length
+    const length = this.#waitsForDisks ? group.storedLength(log.voters, log.directoryIds) : log.point.length
     // Stored lengths come from other members, and may be wrong.
     this.#apply(log.commit(Math.min(length, log.point.length)))
     if (!this.#hasNotedCopies && log.isOpenCommitted && group.isHolder(options.self)) {
@@ -257,10 +262,11 @@ export class OpenTerm {
   /** Even a state that commits in memory must record a takeover, or a power cut would leave no trace of its commits. */
   get #isTakeoverUnstored(): boolean {
     const { group, memory, options } = this.#context
-    const { isDurable, voters, votersAt, homes, homesAt, committed } = memory.log
+    const { isDurable, voters, votersAt, directoryIds, directoryIdsAt, committed } = memory.log
     // Only a change of the state id sets the voters and the directories in one entry.
-    if (votersAt <= committed || votersAt !== homesAt || !isDurable || !options.service?.followsQuorum) return false
-    return group.storedLength(voters, homes) < votersAt
+    if (votersAt <= committed || votersAt !== directoryIdsAt || !isDurable || !options.service?.followsQuorum)
+      return false
+    return group.storedLength(voters, directoryIds) < votersAt
   }
 
   get #waitsForDisks(): boolean {
@@ -298,7 +304,7 @@ export class OpenTerm {
     const statuses = group.statusesOfAll
     if (statuses === undefined) return
     const level = commonLevel(this.#context, voters, statuses)
-    this.#proposeUpgrade(level, isDurable ? [] : durableHomes(level, voters, statuses))
+    this.#proposeUpgrade(level, isDurable ? [] : durableDirectoryIds(level, voters, statuses))
   }
 
   finalize(): void {
@@ -309,15 +315,15 @@ export class OpenTerm {
     this.#proposeUpgrade(service.level, [])
   }
 
-  #proposeUpgrade(level: number, homes: readonly ReplicaId[]): void {
+  #proposeUpgrade(level: number, directoryIds: readonly ReplicaId[]): void {
     const { memory, securedLength } = this.#context
     const { features, membersAt, openedAt, votersMayChange } = memory.log
-    if (level <= features.level && homes.length === 0) return
+    if (level <= features.level && directoryIds.length === 0) return
     if (votersMayChange || securedLength < Math.max(openedAt, features.levelAt)) return
-    const proposal = `${membersAt} ${level} ${homes.length}`
+    const proposal = `${membersAt} ${level} ${directoryIds.length}`
     if (this.#upgraded === proposal) return
     this.#upgraded = proposal
-    this.propose({ kind: EntryKind.UPGRADE, number: membersAt, voters: [level], members: homes })
+    this.propose({ kind: EntryKind.UPGRADE, number: membersAt, voters: [level], members: directoryIds })
   }
 
   /**
@@ -347,23 +353,23 @@ export class OpenTerm {
 
   takeStored(): StoredMessage | undefined {
     const { journal, memory, options } = this.#context
-    const { home, self } = options
-    if (home === undefined || !memory.log.isDurable) return undefined
+    const { directoryId, self } = options
+    if (directoryId === undefined || !memory.log.isDurable) return undefined
     // The others may commit on this report and close, so this replica must be able to commit the same entries.
     // rule: stored-report-needs-quorum
     if (!this.#context.mayCommit) return undefined
     const length = journal.storedLength < memory.log.openedAt ? 0 : journal.storedLength
     if (length === this.#reportedLength) return undefined
     this.#reportedLength = length
-    return { type: GroupMessage.STORED, incarnation: self.incarnation, term: this.id, home, length }
+    return { type: GroupMessage.STORED, incarnation: self.incarnation, term: this.id, directoryId, length }
   }
 
-  stored(sender: ReplicaId, { home, length }: StoredMessage): void {
+  stored(sender: ReplicaId, { directoryId, length }: StoredMessage): void {
     const { group } = this.#context
-    if (this.#incoming !== undefined) this.#postpone(() => group.addStored({ replica: sender, home, length }), 0)
-    group.addStored({ replica: sender, home, length })
+    if (this.#incoming !== undefined) this.#postpone(() => group.addStored({ replica: sender, directoryId, length }), 0)
+    group.addStored({ replica: sender, directoryId, length })
     this.commit()
-    this.#moveHomes()
+    this.#recordNewDirectory()
     this.#upgrade()
   }
 
@@ -371,21 +377,21 @@ export class OpenTerm {
    * Records a node's new or replaced directory in the log, one change at a time. This includes non-voters, which may
    * become voters later.
    */
-  #moveHomes(): void {
+  #recordNewDirectory(): void {
     const { group, memory, options, securedLength } = this.#context
-    const { homes, homesAt } = memory.log
-    if (!this.#follows || !group.speaks(options.self) || this.#rehomed === homesAt) return
+    const { directoryIds, directoryIdsAt } = memory.log
+    if (!this.#follows || !group.speaks(options.self) || this.#proposedDirectoriesAt === directoryIdsAt) return
     // rule: one-directory-change-at-a-time
-    if (homesAt > securedLength) return
+    if (directoryIdsAt > securedLength) return
     const { stored } = group
-    const homeOf = (nodeId: number) => homes.find(home => home.nodeId === nodeId)
-    const isLost = (home: ReplicaId) => !stored.some(other => sameReplica(other.home, home))
+    const directoryIdOf = (nodeId: number) => directoryIds.find(directoryId => directoryId.nodeId === nodeId)
+    const isLost = (directoryId: ReplicaId) => !stored.some(other => sameReplica(other.directoryId, directoryId))
     // Add missing directories first, because the changes that follow may need their votes.
-    const first = stored.find(({ replica }) => homeOf(replica.nodeId) === undefined)
-    const newcomer = first ?? stored.find(({ replica }) => isLost(homeOf(replica.nodeId)!))
+    const first = stored.find(({ replica }) => directoryIdOf(replica.nodeId) === undefined)
+    const newcomer = first ?? stored.find(({ replica }) => isLost(directoryIdOf(replica.nodeId)!))
     if (newcomer === undefined) return
-    this.#rehomed = homesAt
-    this.propose({ kind: EntryKind.HOME, number: homesAt, members: [newcomer.home] })
+    this.#proposedDirectoriesAt = directoryIdsAt
+    this.propose({ kind: EntryKind.DIRECTORY, number: directoryIdsAt, members: [newcomer.directoryId] })
   }
 
   // Holders and state transfers.
@@ -599,7 +605,7 @@ export class OpenTerm {
   /** Refuses a state whose durability differs from this replica's. A coordination service accepts both. */
   #fits(isStateDurable: boolean): boolean {
     const { options, refuse } = this.#context
-    if (options.service !== undefined || isStateDurable === (options.home !== undefined)) return true
+    if (options.service !== undefined || isStateDurable === (options.directoryId !== undefined)) return true
     refuse(isStateDurable)
     return false
   }

@@ -17,7 +17,7 @@ type ReportedLog = Pick<
   | 'voters'
   | 'votersMayChange'
   | 'isDurable'
-  | 'homes'
+  | 'directoryIds'
   | 'isUnused'
   | 'isBecomingDurable'
   | 'isRecovering'
@@ -32,7 +32,7 @@ export function reportedLog(log: ReplicaLog, unreadable?: LogBound): ReportedLog
     voters,
     votersMayChange,
     isDurable,
-    homes,
+    directoryIds,
     isUnused,
     isBecomingDurable,
     isRecovering,
@@ -46,7 +46,7 @@ export function reportedLog(log: ReplicaLog, unreadable?: LogBound): ReportedLog
     voters,
     votersMayChange,
     isDurable,
-    homes,
+    directoryIds,
     isUnused,
     isBecomingDurable,
     isRecovering,
@@ -94,17 +94,17 @@ export function statusReports(
     // Other replicas rely on this, so it waits until the ring has been checked for quorum and for pauses.
     isInSync: memory.isInSync && /* rule: report-sync-after-check */ isQuorate,
     ...options.service?.hosts?.local,
-    home: options.home ?? NO_REPLICA,
+    directoryId: options.directoryId ?? NO_REPLICA,
     promised: journal.promised,
     ...reportedLevels(options),
     ...reportedLog(log, unreadable),
     answered: 0,
     asks: false,
-    orders: false,
+    forcesRecovery: false,
     isTakeover: false,
     ...extra,
   }
   if (report.details?.level !== BASE_LEVEL) return [report]
   // The report without details names no directory, so that it does not count toward a majority.
-  return [{ ...report, home: NO_REPLICA, details: undefined, root: report.details.root }, report]
+  return [{ ...report, directoryId: NO_REPLICA, details: undefined, root: report.details.root }, report]
 }

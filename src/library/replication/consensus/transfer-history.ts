@@ -22,9 +22,9 @@ export interface MissedEntries extends Holders {
 
 function writeHolders(fields: FieldWriter, { holders, stored }: ReplicaGroup): void {
   fields.list(holders, holder => writeReplicaId(fields, holder))
-  fields.list(stored, ({ replica, home, length }) => {
+  fields.list(stored, ({ replica, directoryId, length }) => {
     writeReplicaId(fields, replica)
-    writeReplicaId(fields, home)
+    writeReplicaId(fields, directoryId)
     fields.u53(length)
   })
 }
@@ -32,7 +32,7 @@ function writeHolders(fields: FieldWriter, { holders, stored }: ReplicaGroup): v
 function readHolders(fields: FieldReader): Holders {
   const holders = fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
   const stored = fields.list(STORED_BYTES, () => {
-    return { replica: readReplicaId(fields), home: readReplicaId(fields), length: fields.u53() }
+    return { replica: readReplicaId(fields), directoryId: readReplicaId(fields), length: fields.u53() }
   })
   return { holders, stored }
 }

@@ -38,9 +38,11 @@ function standingOf(status: ReplicaStatus, answers: readonly ReplicaStatus[]): S
   const possible = answers.filter(({ report }) => !report.remembers || !areUnrelated(report, status.report))
   const holders = possible.filter(({ report }) => report.remembers)
   const best = holders.reduce((a, b) => (compareLogs(b.report.point, a.report.point) > 0 ? b : a), status)
-  const { voters, homes } = best.report
-  const directories = homes.filter(
-    home => voters.includes(home.nodeId) && possible.some(({ report }) => sameReplica(report.home, home)),
+  const { voters, directoryIds } = best.report
+  const directories = directoryIds.filter(
+    directoryId =>
+      voters.includes(directoryId.nodeId) &&
+      possible.some(({ report }) => sameReplica(report.directoryId, directoryId)),
   ).length
   return {
     directories,

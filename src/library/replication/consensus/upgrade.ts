@@ -87,7 +87,8 @@ function absentVoters(context: ReplicaContext, voters: readonly number[]): reado
     if (!nodes.includes(nodeId)) return { nodeId, level: BASE_LEVEL, cause: 'down' }
     // The server of a recorded directory may be older than its daemon, or hold the level.
     // rule: stopped-voter-keeps-level
-    if (withoutHome([nodeId], memory.log.homes).length === 0) return { nodeId, level: BASE_LEVEL, cause: 'stopped' }
+    if (nodesWithoutDirectory([nodeId], memory.log.directoryIds).length === 0)
+      return { nodeId, level: BASE_LEVEL, cause: 'stopped' }
     const host = service?.hosts?.areKnown ? service.hosts.of(nodeId) : undefined
     // rule: daemon-stands-in-for-replica
     const level = host === undefined || host.hasStoredState ? BASE_LEVEL : host.supportedLevel
@@ -100,24 +101,24 @@ function withoutMember({ group }: ReplicaContext, nodes: readonly number[]): rea
 }
 
 /** Returns the directory ids in the status reports, at most one per node. */
-export function homesOf(statuses: readonly ReplicaStatus[]): readonly ReplicaId[] {
-  const homes = new Map<number, ReplicaId>()
+export function directoryIdsOf(statuses: readonly ReplicaStatus[]): readonly ReplicaId[] {
+  const directoryIds = new Map<number, ReplicaId>()
   for (const { replica, report } of statuses) {
-    if (!sameReplica(report.home, NO_REPLICA)) homes.set(replica.nodeId, report.home)
+    if (!sameReplica(report.directoryId, NO_REPLICA)) directoryIds.set(replica.nodeId, report.directoryId)
   }
-  return [...homes.values()]
+  return [...directoryIds.values()]
 }
 
-export function withoutHome(nodes: readonly number[], homes: readonly ReplicaId[]): readonly number[] {
-  return nodes.filter(node => !homes.some(({ nodeId }) => nodeId === node))
+export function nodesWithoutDirectory(nodes: readonly number[], directoryIds: readonly ReplicaId[]): readonly number[] {
+  return nodes.filter(node => !directoryIds.some(({ nodeId }) => nodeId === node))
 }
 
 /** Returns the voting directories with which a service can become durable; empty if it must stay in memory. */
-export function durableHomes(
+export function durableDirectoryIds(
   level: number,
   voters: readonly number[],
   statuses: readonly ReplicaStatus[],
 ): readonly ReplicaId[] {
-  const homes = homesOf(statuses)
-  return !isBaseLevel(level) && withoutHome(voters, homes).length === 0 ? homes : []
+  const directoryIds = directoryIdsOf(statuses)
+  return !isBaseLevel(level) && nodesWithoutDirectory(voters, directoryIds).length === 0 ? directoryIds : []
 }

@@ -1,7 +1,7 @@
 // Explains to an operator why majority replicas cannot commit, and what to do about it.
 
 import { nodesInWords } from '../../core/members.js'
-import type { Obstacle } from '../consensus/choice.js'
+import type { BlockingReason } from '../consensus/choice.js'
 
 export interface ReplicaObstacle {
   /**
@@ -19,16 +19,16 @@ export interface ReplicaObstacle {
    * - `restored`: a backup was restored, and these nodes have the old cluster's state.
    * - `quorum`: the state follows the cluster's quorum, and the cluster is not quorate.
    */
-  readonly kind: Obstacle['kind']
+  readonly kind: BlockingReason['kind']
   /** The nodes to which the reason refers. */
   readonly nodes: readonly number[]
   /** The reason as text, with the remedy if that is not obvious. */
   readonly text: string
 }
 
-interface ObstacleAdvice {
+interface BlockingAdvice {
   /** How an administrator forces a recovery. */
-  readonly order?: string | undefined
+  readonly recoveryHint?: string | undefined
   /** The nodes of the ring. */
   readonly ring: readonly number[]
   /** The advice while the other nodes keep this node out of their ring. */
@@ -47,7 +47,10 @@ interface ObstacleAdvice {
  * Builds the blocking reason for an operator. A forced recovery can lose writes, so the text suggests one only if no
  * replica is left to start or to wait for.
  */
-export function toObstacle({ kind, nodes, silent = [] }: Obstacle, advice: ObstacleAdvice): ReplicaObstacle {
+export function toBlockingReason(
+  { kind, nodes, silent = [] }: BlockingReason,
+  advice: BlockingAdvice,
+): ReplicaObstacle {
   // Nothing is known about the state of a replica that has not answered.
   const unheard = nodes.filter(node => silent.includes(node) || advice.excluded.includes(node))
   const isCause = kind === 'voters' ? unheard.length === nodes.length : kind !== 'states' && kind !== 'restored'
@@ -55,8 +58,8 @@ export function toObstacle({ kind, nodes, silent = [] }: Obstacle, advice: Obsta
   return { kind, nodes, text: textOf(kind, nodes, advice) }
 }
 
-function textOf(kind: Obstacle['kind'], nodes: readonly number[], advice: ObstacleAdvice): string {
-  const { order = 'call forceRecovery()', replicas, isConfigurable, isOutOfSync } = advice
+function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: BlockingAdvice): string {
+  const { recoveryHint = 'call forceRecovery()', replicas, isConfigurable, isOutOfSync } = advice
   // The missing nodes are running, so any advice to start, remove or override them would be wrong.
   if (advice.keptOut !== undefined && (kind === 'quorum' || nodes.some(node => !advice.ring.includes(node))))
     return advice.keptOut
@@ -64,7 +67,7 @@ function textOf(kind: Obstacle['kind'], nodes: readonly number[], advice: Obstac
   const [has, them] = nodes.length === 1 ? ['has', 'it'] : ['have', 'them']
   const absent = nodes.filter(node => !replicas.includes(node))
   const present = nodes.filter(node => replicas.includes(node))
-  const remedy = absent.length > 0 ? startAdvice(absent, advice) : `to accept the loss, ${order}`
+  const remedy = absent.length > 0 ? startAdvice(absent, advice) : `to accept the loss, ${recoveryHint}`
   switch (kind) {
     case 'voters': {
       const fact = isOutOfSync
@@ -94,7 +97,7 @@ function textOf(kind: Obstacle['kind'], nodes: readonly number[], advice: Obstac
       return (
         `${list} ${has} a state directory that has not been read: start the coordination server ` +
         '(corosync-services serve) or the application there with that directory, or see its log for why it cannot ' +
-        `open it; to give up what is stored there, ${order}`
+        `open it; to give up what is stored there, ${recoveryHint}`
       )
     case 'states':
       return `${list} ${has} a state that began independently: close the replicas of one state`
@@ -105,7 +108,7 @@ function textOf(kind: Obstacle['kind'], nodes: readonly number[], advice: Obstac
       return `a directory is damaged, and acknowledged writes may exist only on ${list}: ${step}`
     }
     case 'replaced':
-      return `the directory was damaged on ${list}, and no other replica has the state: restore a backup, or ${order}`
+      return `the directory was damaged on ${list}, and no other replica has the state: restore a backup, or ${recoveryHint}`
     case 'restored':
       return `a backup was restored, but ${list} still ${has} the state of the old cluster: move the old directories away`
     case 'quorum':
@@ -122,7 +125,7 @@ function unresponsive(nodes: readonly number[]): string {
 }
 
 /** Advice for absent replicas. If the node is in the ring, only the replica's process is missing. */
-function startAdvice(absent: readonly number[], { ring }: ObstacleAdvice): string {
+function startAdvice(absent: readonly number[], { ring }: BlockingAdvice): string {
   const down = absent.filter(node => !ring.includes(node))
   const up = absent.filter(node => ring.includes(node))
   return [

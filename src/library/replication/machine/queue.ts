@@ -7,9 +7,9 @@ import { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { bytesOf, isPromise } from '../../core/arguments.js'
 import { CommandOutdatedError } from '../../core/errors.js'
 import type { Member } from '../../core/events.js'
-import type { AttendanceChange } from '../consensus/attendance.js'
 import { CommandParts } from '../consensus/command-parts.js'
 import { type CommittedEntry, EntryKind } from '../consensus/log.js'
+import type { LoggedMembersChange } from '../consensus/logged-members.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
 import { MAX_BACKLOG_BYTES } from '../consensus/transfer.js'
 import { MachineCalls } from './calls.js'
@@ -141,15 +141,15 @@ export class MachineQueue<Result> {
         next()
         continue
       }
-      const { entry, attendance } = next
+      const { entry, loggedMembers } = next
       this.#workBytes -= entry.data.length
       if (entry.kind === EntryKind.COMMAND || entry.kind === EntryKind.SYNC) this.#service?.heard?.(entry.from.nodeId)
       if (entry.kind === EntryKind.COMMAND) this.#apply(entry)
       else if (entry.kind === EntryKind.SYNC && sameReplica(entry.from, this.#self)) this.#owner.synced(entry.number)
-      else if (attendance !== undefined) {
+      else if (loggedMembers !== undefined) {
         // Report the recovery before the departures, which may pass locks on to waiters.
         if (entry.kind === EntryKind.OPEN && entry.number === 1) this.#machine.recovered?.()
-        this.#changeMembers(attendance)
+        this.#changeMembers(loggedMembers)
       }
     }
   }
@@ -180,15 +180,15 @@ export class MachineQueue<Result> {
     }
   }
 
-  #changeMembers(attendance: AttendanceChange): void {
-    for (const replica of attendance.left) this.#parts.drop(replica)
-    const left = membersOf(attendance.left)
-    const joined = membersOf(attendance.joined)
+  #changeMembers(loggedMembers: LoggedMembersChange): void {
+    for (const replica of loggedMembers.left) this.#parts.drop(replica)
+    const left = membersOf(loggedMembers.left)
+    const joined = membersOf(loggedMembers.joined)
     if (left.length + joined.length === 0) return
-    const change = { members: membersOf(attendance.members), left, joined }
+    const change = { members: membersOf(loggedMembers.members), left, joined }
     this.#calls.call(
       () =>
-        this.#service ? this.#service.membersChanged?.(change, attendance) : this.#machine.membersChanged?.(change),
+        this.#service ? this.#service.membersChanged?.(change, loggedMembers) : this.#machine.membersChanged?.(change),
       () => {},
       error => this.#owner.failed(error),
     )

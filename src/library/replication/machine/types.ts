@@ -3,9 +3,9 @@
 
 import type { Bytes } from '../../core/arguments.js'
 import type { Member, MemberChange } from '../../core/events.js'
-import type { AttendanceChange } from '../consensus/attendance.js'
 import type { WriteLoss } from '../consensus/context.js'
 import type { HandoverState } from '../consensus/core.js'
+import type { LoggedMembersChange } from '../consensus/logged-members.js'
 import type { ReplicaObstacle } from './blocking-reason.js'
 import type { AppliedCommand } from './history.js'
 
@@ -13,7 +13,7 @@ import type { AppliedCommand } from './history.js'
 export interface ServiceMachine {
   /** A command or a read of a replica on that node is about to be applied. */
   heard?(nodeId: number): void
-  membersChanged?(change: ReplicasChange, ids?: AttendanceChange): void
+  membersChanged?(change: ReplicasChange, ids?: LoggedMembersChange): void
 }
 
 export interface CommandMeta extends Member {
@@ -184,7 +184,7 @@ export interface ReplicationAlgorithm<Result> {
   /** True if this replica cannot proceed until other replicas have replied. */
   readonly awaitsReplies: boolean
   /** Why no command is committed. */
-  readonly obstacle?: ReplicaObstacle | undefined
+  readonly blockingReason?: ReplicaObstacle | undefined
   readonly voters?: readonly number[]
   /** The lifecycle operations of the majority algorithm; undefined while the optimistic algorithm runs. */
   readonly control?: MajorityControl | undefined
@@ -217,6 +217,6 @@ export interface ReplicationAlgorithm<Result> {
   readonly quorumTimedOut?: (() => void) | undefined
   /** Present if the algorithm needs safe delivery. Called before the first event if the group lacks that. */
   confirmByMessage?(): void
-  begin?(): boolean
+  forceRecovery?(): boolean
   setVoter?(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void
 }

@@ -38,7 +38,7 @@ export class ConfiguredVoters {
     const wanted = lists?.voters ?? []
     const done = this.#done
     if (wanted.length === 0 || (done.wanted === wanted && done.voters === voters && done.holders === holders)) return
-    if (!core.follows || core.obstacle !== undefined || log.votersMayChange || !log.isOpenCommitted) return
+    if (!core.follows || core.blockingReason !== undefined || log.votersMayChange || !log.isOpenCommitted) return
     const last = this.#proposed
     if (last?.votersAt === votersAt && compareTerms(last.term, point.term) === 0) return
 

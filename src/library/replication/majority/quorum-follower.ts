@@ -160,7 +160,7 @@ export class QuorumFollower {
     const isVoid = !core.isCertain && core.group.holders.length === 1 && core.group.isHolder(self)
     const isBehind = core.hasOpenTerm && !core.follows && !isVoid
     if (isExcluded || isBehind || !log.voters.includes(self.nodeId)) this.#core.memory.isInSync = false
-    else if (core.isCertain && core.follows && core.followsQuorum && core.obstacle === undefined) {
+    else if (core.isCertain && core.follows && core.followsQuorum && core.blockingReason === undefined) {
       // Events from before a pause may still be queued, so only a later entry shows that this replica is up to date.
       // rule: sync-needs-entry-after-pause
       const isCurrent = !core.pending.has(this.#syncAfterPause)
@@ -170,7 +170,7 @@ export class QuorumFollower {
     if (!this.#core.memory.isInSync || !this.#needsTakeover || this.#requested === core.round) return
     // The election may need no takeover once it has the report that this replica is in sync.
     if (!core.follows && !core.group.statusOf(self)?.report.isInSync) return
-    if (core.begin(true)) this.#requested = core.round
+    if (core.forceRecovery(true)) this.#requested = core.round
   }
 
   /**
@@ -184,7 +184,7 @@ export class QuorumFollower {
 
   get #needsTakeover(): boolean {
     const core = this.#core
-    const kind = core.obstacle?.kind
+    const kind = core.blockingReason?.kind
     if (!core.isQuorate || (kind !== 'voters' && kind !== 'memory' && kind !== 'damaged')) return false
     // No takeover is needed if the voters that are still receiving the state will complete the majority.
     return !core.follows || !this.#hasMajority

@@ -17,7 +17,7 @@ import type { CommittedEntry } from '../consensus/log.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
 import { type Fingerprint, type LogPoint, NO_FINGERPRINT, sameFingerprint } from '../consensus/term.js'
 import { majorityOf } from '../consensus/voters.js'
-import { type ReplicaObstacle, toObstacle } from '../machine/blocking-reason.js'
+import { type ReplicaObstacle, toBlockingReason } from '../machine/blocking-reason.js'
 import { type CommandCallbacks, type MachineOwner, MachineQueue, membersOf } from '../machine/queue.js'
 import type {
   GivenSnapshot,
@@ -41,7 +41,7 @@ import { VoterChanges } from './voter-changes.js'
 
 /** The storage of a replica. The simulator has its own implementation. */
 export type StateDirectory = ReplicaStorage &
-  Pick<ReplicaDirectory, 'attach' | 'home' | 'isSynced'> & {
+  Pick<ReplicaDirectory, 'attach' | 'directoryId' | 'isSynced'> & {
     takeFound(): Pick<FoundFiles, 'saved'> | undefined
   }
 
@@ -62,7 +62,7 @@ export interface MajorityReplicaOptions<Result> {
   readonly chunkBytes?: number
   readonly partBytes?: number
   /** How an administrator forces a recovery, as text. The default names `forceRecovery()`. */
-  readonly order?: string | undefined
+  readonly recoveryHint?: string | undefined
   /** Has advice for the operator while the other nodes keep this node out. */
   readonly keptOut?: { readonly advice: string | undefined }
   /** Set for a coordination service. */
@@ -149,7 +149,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       ...(quorum === undefined ? {} : { quorum }),
       ...(chunkBytes === undefined ? {} : { chunkBytes }),
       ...(directory === undefined ? {} : { storage: directory }),
-      ...(directory?.isSynced ? { home: directory.home } : {}),
+      ...(directory?.isSynced ? { directoryId: directory.directoryId } : {}),
     })
     this.#barriers = new ReadBarriers(this.#core, {
       completed: ({ resolve, reject }) => {
@@ -231,13 +231,13 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return this.#core.pending.count
   }
 
-  get obstacle(): ReplicaObstacle | undefined {
-    const { obstacle } = this.#core
-    if (obstacle === undefined) return undefined
-    const { configuration, order } = this.#options
+  get blockingReason(): ReplicaObstacle | undefined {
+    const { blockingReason } = this.#core
+    if (blockingReason === undefined) return undefined
+    const { configuration, recoveryHint } = this.#options
     const { followsQuorum, memory } = this.#core
-    return toObstacle(obstacle, {
-      order,
+    return toBlockingReason(blockingReason, {
+      recoveryHint,
       ring: this.#ringNodes,
       keptOut: this.#options.keptOut?.advice,
       replicas: this.#replicas.map(({ nodeId }) => nodeId),
@@ -377,10 +377,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return error !== undefined
   }
 
-  begin(): boolean {
-    const isOrdered = !this.#isClosed && this.#core.begin()
+  forceRecovery(): boolean {
+    const isRecoveryForced = !this.#isClosed && this.#core.forceRecovery()
     this.#options.output.wake()
-    return isOrdered
+    return isRecoveryForced
   }
 
   /** Fails all pending calls, because the quorum timeout has expired. */
@@ -413,8 +413,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   get #missing(): string {
-    const { obstacle } = this
-    if (obstacle !== undefined) return obstacle.text
+    const { blockingReason } = this
+    if (blockingReason !== undefined) return blockingReason.text
     return this.#state === 'waiting' ? 'this replica is getting the state' : 'the replicas have not agreed on a state'
   }
 
@@ -534,10 +534,12 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#group.ignore(nonReplicas)
     this.#core.repliesTimedOut()
     this.#quorumFollower?.repliesTimedOut()
-    if (this.#core.obstacle?.kind === 'disk') this.#diskTimeouts++
+    if (this.#core.blockingReason?.kind === 'disk') this.#diskTimeouts++
     this.#review()
-    const { obstacle } = this.#core
-    return obstacle?.kind === 'answers' ? this.members.filter(({ nodeId }) => obstacle.nodes.includes(nodeId)) : []
+    const { blockingReason } = this.#core
+    return blockingReason?.kind === 'answers'
+      ? this.members.filter(({ nodeId }) => blockingReason.nodes.includes(nodeId))
+      : []
   }
 
   confirmationsTimedOut(): void {
@@ -558,7 +560,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     // rule: stalled-calls-fail
     if (limit === undefined || !hasCalls || this.#stalledSeconds < limit()) return
     const cause = 'the daemon of this node may be frozen, or a majority of the replicas is busy'
-    this.#failCalls(this.obstacle?.text ?? `nothing was committed for ${this.#stalledSeconds} s: ${cause}`)
+    this.#failCalls(this.blockingReason?.text ?? `nothing was committed for ${this.#stalledSeconds} s: ${cause}`)
     this.#stalledSeconds = 0
   }
 
@@ -682,24 +684,24 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #currentState(): ReplicaState {
     if (this.#isClosed) return 'closed'
     if (!this.#hasRing) return 'joining'
-    const { follows, obstacle, memory } = this.#core
+    const { follows, blockingReason, memory } = this.#core
     if (this.#isGettingState) return 'waiting'
     // A takeover is hidden from the application, as an election is.
     if (this.#state === 'active' && this.#quorumFollower?.isDeciding) return 'active'
     // Stay active while disks are slow: a majority of the voters is in this ring, so no other partition can commit, and
     // lock holders must not lose their locks.
-    if (this.#state === 'active' && obstacle?.kind === 'disk' && this.#diskTimeouts < SLOW_DISK_TIMEOUTS)
+    if (this.#state === 'active' && blockingReason?.kind === 'disk' && this.#diskTimeouts < SLOW_DISK_TIMEOUTS)
       return 'active'
     if (follows) {
-      if (obstacle === undefined) return 'active'
+      if (blockingReason === undefined) return 'active'
       // The other replicas of a new state are about to receive it.
       const isBeginning = this.#state === 'electing' || this.#state === 'waiting'
-      const isExpected = obstacle.nodes.some(nodeId => this.members.some(member => member.nodeId === nodeId))
+      const isExpected = blockingReason.nodes.some(nodeId => this.members.some(member => member.nodeId === nodeId))
       return isBeginning && isExpected ? 'waiting' : 'readonly'
     }
     const isHolder = this.#state === 'active' || this.#state === 'readonly'
     // An election takes milliseconds, and is hidden from the application.
-    if (obstacle === undefined || obstacle.kind === 'answers') return isHolder ? this.#state : 'electing'
+    if (blockingReason === undefined || blockingReason.kind === 'answers') return isHolder ? this.#state : 'electing'
     return memory.remembers ? 'readonly' : 'waiting'
   }
 }

@@ -12,7 +12,7 @@ import { encodeSnapshot } from '../machine/queue.js'
 function restoredHistory(restoredAt: number, level: number): Uint8Array {
   const stateId = addToFingerprint(NO_FINGERPRINT, [restoredAt >>> 0, Math.floor(restoredAt / 2 ** 32), 1])
   const log = new ReplicaLog()
-  log.inherit({ stateId, voters: [], homes: [], level }, { term: NO_TERM, length: 1, fingerprint: stateId })
+  log.inherit({ stateId, voters: [], directoryIds: [], level }, { term: NO_TERM, length: 1, fingerprint: stateId })
   log.features.restoredAt = restoredAt
   const fields = new FieldWriter()
   log.write(fields)

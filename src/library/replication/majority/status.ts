@@ -4,16 +4,16 @@ import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
 import { V0_1_LEVEL } from '../consensus/features.js'
 import { hasDurableWrites } from '../consensus/status.js'
-import { homesOf, withoutHome } from '../consensus/upgrade.js'
+import { directoryIdsOf, nodesWithoutDirectory } from '../consensus/upgrade.js'
 import type { ReplicaHealth } from '../machine/types.js'
 
 export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHealth {
   const { group, memory, options } = core
   const { log } = memory
-  const { self, home } = options
-  const isHolder = isActive && core.follows && core.obstacle === undefined && group.isHolder(self)
-  const mustStore = log.isDurable && home !== undefined && log.voters.includes(self.nodeId)
-  const isStored = !mustStore || group.withoutStored([self.nodeId], log.homes).length === 0
+  const { self, directoryId } = options
+  const isHolder = isActive && core.follows && core.blockingReason === undefined && group.isHolder(self)
+  const mustStore = log.isDurable && directoryId !== undefined && log.voters.includes(self.nodeId)
+  const isStored = !mustStore || group.withoutStored([self.nodeId], log.directoryIds).length === 0
   const isDurable = log.isDurable && !log.isBecomingDurable
   // A takeover has removed the voters that were absent.
   const allVoters = [...new Set([...log.voters, ...options.voters])]
@@ -25,7 +25,7 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
     stateId: memory.remembers ? log.stateId.join('.') : undefined,
     restoredAt: log.features.restoredAt,
     memoryOnlyReason: isDurable ? undefined : memoryOnlyReason(core),
-    missingVoters: log.isDurable ? group.withoutStored(voters, log.homes) : group.withoutHolder(voters),
+    missingVoters: log.isDurable ? group.withoutStored(voters, log.directoryIds) : group.withoutHolder(voters),
     settledVoters: isHolder && !log.votersMayChange && core.securedLength >= log.votersAt ? log.voters : undefined,
     hasDurableWrites: hasDurableWrites(memory),
     era: log.point.term.era,
@@ -33,7 +33,7 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
 }
 
 function memoryOnlyReason({ group, memory, options, follows }: ConsensusCore): string {
-  if (options.home === undefined && memory.log.voters.includes(options.self.nodeId)) {
+  if (options.directoryId === undefined && memory.log.voters.includes(options.self.nodeId)) {
     return `node ${options.self.nodeId} has no directory`
   }
   if (!follows) return 'this node does not have the state yet'
@@ -45,6 +45,8 @@ function memoryOnlyReason({ group, memory, options, follows }: ConsensusCore): s
   const statuses = group.statusesOfAll
   // A replica that has joined a running ring does not know the reports of the others.
   if (statuses === undefined) return 'a voter has no directory, or a replica runs an older release'
-  const homeless = withoutHome(voters, homesOf(statuses))
-  return homeless.length > 0 ? `there is no directory on ${nodesInWords(homeless)}` : 'the switch to disks is under way'
+  const withoutDirectories = nodesWithoutDirectory(voters, directoryIdsOf(statuses))
+  return withoutDirectories.length > 0
+    ? `there is no directory on ${nodesInWords(withoutDirectories)}`
+    : 'the switch to disks is under way'
 }

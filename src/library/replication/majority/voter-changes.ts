@@ -56,7 +56,7 @@ export class VoterChanges {
     const core = this.#core
     const { log } = core.memory
     // Wait while another list may be in effect on other replicas, or may be about to take effect.
-    if (!core.follows || core.obstacle !== undefined || log.votersMayChange) return 'wait'
+    if (!core.follows || core.blockingReason !== undefined || log.votersMayChange) return 'wait'
     const { voters, votersAt, point } = log
     if (voters.includes(nodeId) === isVoter) return 'done'
     const wanted = isVoter ? [...voters, nodeId].sort((a, b) => a - b) : voters.filter(voter => voter !== nodeId)

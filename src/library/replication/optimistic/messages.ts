@@ -50,7 +50,7 @@ export interface CollectExceptMessage {
   readonly incarnation: number
   readonly counter: number
   readonly members: readonly Member[]
-  readonly strangers: readonly Member[]
+  readonly ignoredMembers: readonly Member[]
 }
 
 /** The sender's state, in answer to a collect message. */
@@ -132,8 +132,8 @@ export function encodeOptimisticMessage(message: AnyOptimisticMessage): Uint8Arr
     }
     case OptimisticMessage.COLLECT:
     case OptimisticMessage.COLLECT_EXCEPT: {
-      const strangers = message.type === OptimisticMessage.COLLECT ? [] : message.strangers
-      const listed = [...message.members, ...strangers]
+      const ignoredMembers = message.type === OptimisticMessage.COLLECT ? [] : message.ignoredMembers
+      const listed = [...message.members, ...ignoredMembers]
       const length = COLLECT_HEADER_BYTES + listed.length * MEMBER_BYTES
       const [bytes, view] = begin(message.type, message.incarnation, length)
       view.setUint32(8, message.counter, true)
@@ -204,7 +204,7 @@ export function decodeOptimisticMessage(bytes: Uint8Array): AnyOptimisticMessage
         return listed.length === count ? { type, incarnation, counter, members: listed } : undefined
       }
       if (listed.length < count) return undefined
-      return { type, incarnation, counter, members: listed.slice(0, count), strangers: listed.slice(count) }
+      return { type, incarnation, counter, members: listed.slice(0, count), ignoredMembers: listed.slice(count) }
     }
     case OptimisticMessage.STATUS:
       if (bytes.length !== STATUS_BYTES) return undefined

@@ -88,7 +88,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
   // All members of the group. This and the following fields derive from the stream, and are equal on all members.
   #everyone: readonly Member[] = []
   /** Members that are believed not to be replicas. */
-  #strangers: readonly Member[] = []
+  #ignoredMembers: readonly Member[] = []
   /** Members that have sent a replica message since the last membership change. */
   readonly #spoken = new Set<string>()
   /** The members that are replicas. */
@@ -266,13 +266,13 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     if (this.#phase !== 'joining') {
       for (const member of joined) if (member.reason === 'join') this.#silent.add(keyOf(member))
     }
-    this.#strangers = this.#strangers.filter(member => includesMember(everyone, member))
+    this.#ignoredMembers = this.#ignoredMembers.filter(member => includesMember(everyone, member))
     this.#replicasChanged(left, joined)
     this.#review()
   }
 
   #replicasChanged(left: readonly MemberChange[], joined: readonly Member[]): void {
-    const members = without(this.#everyone, this.#strangers)
+    const members = without(this.#everyone, this.#ignoredMembers)
     this.#members = members
     // This replica's own departure ends the stream; the owner then closes it.
     if (left.some(member => sameMember(member, this.#self))) return
@@ -300,7 +300,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     const silent = missing.filter(member => this.#silent.has(keyOf(member)) || !includesMember(replicas, member))
     const lowest = without(this.#side, silent)[0]
     if ((silent.length > 0 || this.#wasMisheard()) && lowest !== undefined && sameMember(lowest, this.#self)) {
-      this.#askForStates([...this.#strangers, ...silent])
+      this.#askForStates([...this.#ignoredMembers, ...silent])
       this.#options.output.wake()
     }
     return missing
@@ -370,12 +370,12 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     if (lowest !== undefined && sameMember(lowest, this.#self)) this.#askForStates()
   }
 
-  #askForStates(strangers = this.#strangers): void {
+  #askForStates(ignoredMembers = this.#ignoredMembers): void {
     const { incarnation } = this.#options
     const counter = ++this.#counter
     const members = this.#everyone
-    if (strangers.length === 0) this.#send({ type: OptimisticMessage.COLLECT, incarnation, counter, members })
-    else this.#send({ type: OptimisticMessage.COLLECT_EXCEPT, incarnation, counter, members, strangers })
+    if (ignoredMembers.length === 0) this.#send({ type: OptimisticMessage.COLLECT, incarnation, counter, members })
+    else this.#send({ type: OptimisticMessage.COLLECT_EXCEPT, incarnation, counter, members, ignoredMembers })
   }
 
   /** Records a replica message. If its sender was considered a non-replica, it now counts as a replica. */
@@ -384,19 +384,20 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#spoken.add(key)
     this.#round?.heard.add(key)
     this.#silent.delete(key)
-    if (!includesMember(this.#strangers, from)) return
-    this.#strangers = without(this.#strangers, [from])
+    if (!includesMember(this.#ignoredMembers, from)) return
+    this.#ignoredMembers = without(this.#ignoredMembers, [from])
     this.#replicasChanged([], [from])
   }
 
   #collectExcept(from: Member, message: CollectExceptMessage): void {
-    const { incarnation, counter, members, strangers } = message
+    const { incarnation, counter, members, ignoredMembers } = message
     // The message is stale if the membership has changed since, or an excluded member has sent something.
-    if (!sameMemberList(members, this.#everyone) || strangers.some(member => this.#spoken.has(keyOf(member)))) return
-    for (const member of without(strangers, this.#strangers)) this.#options.output.ignored?.(member)
-    this.#strangers = strangers
-    this.#members = without(this.#everyone, strangers)
-    this.#side = without(this.#side, strangers)
+    if (!sameMemberList(members, this.#everyone) || ignoredMembers.some(member => this.#spoken.has(keyOf(member))))
+      return
+    for (const member of without(ignoredMembers, this.#ignoredMembers)) this.#options.output.ignored?.(member)
+    this.#ignoredMembers = ignoredMembers
+    this.#members = without(this.#everyone, ignoredMembers)
+    this.#side = without(this.#side, ignoredMembers)
     this.#collect(from, { type: OptimisticMessage.COLLECT, incarnation, counter, members: this.#members })
   }
 

@@ -82,7 +82,7 @@ export async function lockDirectory(files: StorageFiles): Promise<void> {
 }
 
 export class ReplicaDirectory implements ReplicaStorage {
-  readonly home: ReplicaId
+  readonly directoryId: ReplicaId
   readonly #identity: Identity
   readonly #files: StorageFiles
   /** True if writes are synced to disk before they are reported as stored. */
@@ -173,8 +173,8 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#batchMs = options.batchMs ?? 0
     this.#salt = options.self.incarnation
     this.#found = found
-    this.home = found.home
-    this.#identity = { home: found.home, name: options.name }
+    this.directoryId = found.directoryId
+    this.#identity = { directoryId: found.directoryId, name: options.name }
     this.#promiseRecord = found.promise
     this.#lastPromise = saved.promised
     this.#manifestRecord = manifest

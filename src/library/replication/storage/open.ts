@@ -64,7 +64,7 @@ export async function writeRestoredDirectory(
   return withFiles(path, async files => {
     await lockDirectory(files)
     try {
-      await createWithImage(files, { name, home: newHome(nodeId) }, state)
+      await createWithImage(files, { name, directoryId: newDirectoryId(nodeId) }, state)
     } finally {
       await files.unlock()
     }
@@ -77,12 +77,12 @@ async function openDirectory(
   options: Omit<DirectoryOptions, 'self' | 'log'>,
 ): Promise<ReplicaDirectory> {
   const { ReplicaDirectory } = await import('./directory.js')
-  const self = newHome(cluster.nodeId)
+  const self = newDirectoryId(cluster.nodeId)
   const log: DirectoryOptions['log'] = (level, message) => cluster.context.log(level, message)
   return withFiles(path, files => ReplicaDirectory.open(files, { ...options, self, log }))
 }
 
-function newHome(nodeId: number): ReplicaId {
+function newDirectoryId(nodeId: number): ReplicaId {
   return { nodeId, pid: process.pid, incarnation: randomInt(FIRST_WITNESS) }
 }
 

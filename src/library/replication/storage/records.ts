@@ -19,7 +19,7 @@ export const BATCH_ID_BYTES = 64
 
 export interface Identity {
   /** The replica that created the directory. */
-  readonly home: ReplicaId
+  readonly directoryId: ReplicaId
   /** The name of the replicated state. */
   readonly name: string
 }
@@ -89,9 +89,9 @@ export function decode<T>(content: Uint8Array, read: (fields: FieldReader) => T)
   return fields.isWhole ? value : undefined
 }
 
-export function encodeIdentity({ home, name }: Identity): Uint8Array {
+export function encodeIdentity({ directoryId, name }: Identity): Uint8Array {
   return encodeBlock(BlockKind.IDENTITY, fields => {
-    writeReplicaId(fields, home)
+    writeReplicaId(fields, directoryId)
     fields.raw(new TextEncoder().encode(name))
   })
 }
@@ -100,7 +100,7 @@ export function decodeIdentity(bytes: Uint8Array): (Identity & { readonly versio
   const block = decodeBlock(bytes, 0)
   if (block?.kind !== BlockKind.IDENTITY) return undefined
   return decode(block.content, fields => {
-    return { home: readReplicaId(fields), name: new TextDecoder().decode(fields.rest()), version: block.version }
+    return { directoryId: readReplicaId(fields), name: new TextDecoder().decode(fields.rest()), version: block.version }
   })
 }
 

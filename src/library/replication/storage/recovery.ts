@@ -48,7 +48,7 @@ export interface RecoveryOptions {
 }
 
 export interface Recovered extends FoundFiles {
-  readonly home: ReplicaId
+  readonly directoryId: ReplicaId
 }
 
 const EMPTY: Manifest = { state: 0, logs: [], closed: undefined, unreadable: undefined, isDamaged: false }
@@ -71,7 +71,7 @@ export async function recover(files: StorageFiles, options: RecoveryOptions): Pr
       `${path}/${error.message}. The replica '${options.name}' keeps its files as ${path}/${DAMAGED_PREFIX}*, and ` +
         'does not vote until it has received the state from the other nodes.',
     )
-    await replaceDamaged(files, { home: options.self, name: options.name })
+    await replaceDamaged(files, { directoryId: options.self, name: options.name })
     return recover(files, { ...options, replacesDamaged: false })
   }
 }
@@ -80,7 +80,7 @@ async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Pro
   const names = await files.list()
   // rule: damage-outlasts-crash
   if (names.includes(REPLACING_FILE)) throw new Damage(`${REPLACING_FILE} shows that damage was found before`)
-  let identity: Identity = { home: options.self, name: options.name }
+  let identity: Identity = { directoryId: options.self, name: options.name }
   if (names.includes(IDENTITY_FILE)) {
     const stored = await parseFile(files, IDENTITY_FILE, decodeIdentity)
     if (stored === undefined) throw Damage.at(IDENTITY_FILE, 0)
@@ -107,7 +107,7 @@ async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Pro
     if (isTemporary(name) || (fileNumber(name) !== undefined && !listed.has(name))) await files.remove(name)
   }
   report(files, found, options)
-  return { ...found, home: identity.home }
+  return { ...found, directoryId: identity.directoryId }
 }
 
 function report(
@@ -130,15 +130,19 @@ function report(
   }
 }
 
-function checkIdentity(files: StorageFiles, { home, name }: Identity, { self, name: own }: RecoveryOptions): void {
+function checkIdentity(
+  files: StorageFiles,
+  { directoryId, name }: Identity,
+  { self, name: own }: RecoveryOptions,
+): void {
   if (name !== own) {
     throw new ReplicaFilesError(CsError.INVALID_PARAM, `${files.path} belongs to the state '${name}', not '${own}'`)
   }
   // rule: refuse-copied-directory
-  if (home.nodeId !== self.nodeId) {
+  if (directoryId.nodeId !== self.nodeId) {
     throw new ReplicaFilesError(
       CsError.INVALID_PARAM,
-      `${files.path} belongs to node ${home.nodeId}, and this is node ${self.nodeId}. Each node needs a directory of ` +
+      `${files.path} belongs to node ${directoryId.nodeId}, and this is node ${self.nodeId}. Each node needs a directory of ` +
         'its own, and must not get a copy.',
     )
   }
@@ -168,11 +172,11 @@ export async function writeIdentity(files: StorageFiles, identity: Identity): Pr
 }
 
 /** True if a reclaimed directory has no identity. Throws if it has that of another replica. */
-export async function lacksIdentity(files: StorageFiles, { home }: Identity): Promise<boolean> {
+export async function lacksIdentity(files: StorageFiles, { directoryId }: Identity): Promise<boolean> {
   if (!(await files.list()).includes(IDENTITY_FILE)) return true
   const stored = await parseFile(files, IDENTITY_FILE, decodeIdentity)
   // rule: spare-other-replica
-  if (stored !== undefined && !sameReplica(stored.home, home)) {
+  if (stored !== undefined && !sameReplica(stored.directoryId, directoryId)) {
     throw new Error(`${files.path} holds the files of another replica now`)
   }
   return stored === undefined

@@ -27,7 +27,7 @@ export interface HandOverMessage {
   readonly type: typeof UpgradeMessage.HAND_OVER
   readonly incarnation: number
   /** Forced by an administrator, even if nodes are missing. */
-  readonly isOrdered: boolean
+  readonly isRecoveryForced: boolean
   readonly members: readonly Member[]
 }
 
@@ -37,7 +37,7 @@ export function encodeUpgradeMessage(message: PresentMessage | HandOverMessage):
   fields.u32(message.incarnation)
   if (message.type === UpgradeMessage.PRESENT) fields.u32(message.hasLog ? 1 : 0)
   else {
-    fields.u32(message.isOrdered ? 1 : 0)
+    fields.u32(message.isRecoveryForced ? 1 : 0)
     fields.list(message.members, ({ nodeId, pid }) => {
       fields.u32(nodeId)
       fields.u32(pid)
@@ -53,7 +53,7 @@ export function decodeHandOver(bytes: Uint8Array): HandOverMessage | undefined {
   const message = {
     type: UpgradeMessage.HAND_OVER,
     incarnation: fields.u32(),
-    isOrdered: fields.u32() !== 0,
+    isRecoveryForced: fields.u32() !== 0,
     members: fields.list(MEMBER_BYTES, () => ({ nodeId: fields.u32(), pid: fields.u32() })),
   }
   return fields.isWhole ? message : undefined

@@ -89,7 +89,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
   #seconds = 0
   #hasProposed = false
   /** A forced recovery is pending until the replicas have reported their logs. */
-  #isOrdered = false
+  #isRecoveryForced = false
   readonly #reported = new Set<string>()
   /** The last decision of the quorum service, for a majority replica that starts later. */
   #decision: readonly [ringSeq: number, isQuorate: boolean] | undefined
@@ -108,7 +108,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
       // UpgradingReplica reports members that are not replicas itself, so drop the inner replica's reports.
       ignored: () => {},
       changed: () => {
-        if (!this.#core.awaitsReplies) this.#isOrdered = false
+        if (!this.#core.awaitsReplies) this.#isRecoveryForced = false
         this.#options.output.changed()
       },
     }
@@ -149,8 +149,8 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     return this.#core.pending + (this.#early?.length ?? 0)
   }
 
-  get obstacle(): ReplicaObstacle | undefined {
-    return this.#core instanceof MajorityReplica ? this.#core.obstacle : undefined
+  get blockingReason(): ReplicaObstacle | undefined {
+    return this.#core instanceof MajorityReplica ? this.#core.blockingReason : undefined
   }
 
   get voters(): readonly number[] {
@@ -225,9 +225,9 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
   }
 
   /** In the optimistic phase, a forced recovery switches without waiting for missing nodes. */
-  begin(): boolean {
+  forceRecovery(): boolean {
     const core = this.#core
-    if (core instanceof MajorityReplica) return core.begin()
+    if (core instanceof MajorityReplica) return core.forceRecovery()
     const canAll = core.members.every(member => this.#versions.isNew(member))
     if (core.state === 'closed' || this.#uncertain !== undefined || !canAll) return false
     this.#propose(true)
@@ -278,7 +278,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#nodes = nodes
     this.#uncertain = undefined
     this.#hasProposed = false
-    this.#isOrdered = false
+    this.#isRecoveryForced = false
     if (this.#core instanceof MajorityReplica) this.#core.ringChanged(ring, nodes)
     else {
       this.#core.inOrder(() => {
@@ -366,7 +366,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
       this.#review()
       return core.repliesTimedOut([...replicas, ...this.#everyone.filter(member => this.#versions.isOld(member))])
     }
-    if (this.#isOrdered && core.begin()) this.#isOrdered = false
+    if (this.#isRecoveryForced && core.forceRecovery()) this.#isRecoveryForced = false
     const silent = this.#silent.filter(member => !includesMember(replicas, member))
     const mayAsk = this.#questions++ < QUESTIONS_MAX
     this.#isAsking = mayAsk && silent.length > 0
@@ -490,16 +490,17 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     if (this.#isEverywhere || this.#seconds > MISSING_NODES_SECONDS) this.#propose(false)
   }
 
-  #propose(isOrdered: boolean): void {
+  #propose(isRecoveryForced: boolean): void {
     this.#hasProposed = true
     const { incarnation } = this.#options
     const { members } = this.#core
-    this.#send(encodeUpgradeMessage({ type: UpgradeMessage.HAND_OVER, incarnation, isOrdered, members }))
+    this.#send(encodeUpgradeMessage({ type: UpgradeMessage.HAND_OVER, incarnation, isRecoveryForced, members }))
   }
 
   #handOver(old: OptimisticReplica<Result>, from: Member, message: HandOverMessage): void {
     if (this.#isDue(old, message)) {
-      this.#isOrdered = message.isOrdered && old.state !== 'active' && sameMember(from, this.#options.self)
+      this.#isRecoveryForced =
+        message.isRecoveryForced && old.state !== 'active' && sameMember(from, this.#options.self)
       this.#change(old)
       this.#options.output.upgraded?.()
     } else {
@@ -509,11 +510,11 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
   }
 
   /** True if HAND_OVER takes effect. The result follows from the total order, so it is the same on all replicas. */
-  #isDue(old: OptimisticReplica<Result>, { members, isOrdered }: HandOverMessage): boolean {
+  #isDue(old: OptimisticReplica<Result>, { members, isRecoveryForced }: HandOverMessage): boolean {
     if (this.#uncertain?.isTorn) return false
     if (members.length !== old.members.length || !members.every(member => includesMember(old.members, member)))
       return false
-    return isOrdered || (old.state === 'active' && old.established.length === members.length)
+    return isRecoveryForced || (old.state === 'active' && old.established.length === members.length)
   }
 
   /** Makes the current state the start of a log. */

@@ -24,7 +24,7 @@ const MEMBERSHIPS = new FeatureKey<RefCounted<Memberships>>()
 
 const GROUP = `${SHARED_GROUP_PREFIX}clm`
 /** How long a new view waits for announcements before it is settled without the missing ones. */
-const PATIENCE_MS = 1000
+const TIMEOUT_MS = 1000
 
 export interface DescribedView {
   readonly viewNumber: number
@@ -48,7 +48,7 @@ export class Memberships implements Closable {
   readonly #listeners = new Set<ViewListener>()
   #group: Group | undefined
   #view: DescribedView | undefined
-  #patience: NodeJS.Timeout | undefined
+  #timer: NodeJS.Timeout | undefined
   /** Serializes the lookups of node names, so that views are reported in order. */
   #describing: Promise<void> = Promise.resolve()
   #firstView: () => void = () => {}
@@ -88,7 +88,7 @@ export class Memberships implements Closable {
   }
 
   async close(): Promise<void> {
-    clearTimeout(this.#patience)
+    clearTimeout(this.#timer)
     await Promise.allSettled([this.#names.stop(), this.#group?.leave()])
   }
 
@@ -122,14 +122,14 @@ export class Memberships implements Closable {
       if (event.joined.some(({ reason }) => reason === 'join')) this.#announce()
     } else if (this.#exchange.ringChanged(event.ring, event.members)) {
       this.#announce()
-      clearTimeout(this.#patience)
-      this.#patience = setTimeout(() => {
+      clearTimeout(this.#timer)
+      this.#timer = setTimeout(() => {
         this.#exchange.settle()
         this.#describe()
-      }, PATIENCE_MS)
+      }, TIMEOUT_MS)
     }
     if (this.#exchange.isWaiting) return
-    clearTimeout(this.#patience)
+    clearTimeout(this.#timer)
     this.#describe()
   }
 
@@ -162,7 +162,7 @@ export class Memberships implements Closable {
 
   #ended(error: Error): void {
     this.error = error
-    clearTimeout(this.#patience)
+    clearTimeout(this.#timer)
     this.#firstView()
     for (const listener of this.#listeners) listener.ended()
   }

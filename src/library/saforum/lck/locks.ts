@@ -59,7 +59,7 @@ export interface LckResource {
 export type LckVerdict = 'granted' | 'waiting' | 'duplicate' | 'orphaned' | 'deadlock' | 'not queued' | 'busy'
 
 /** Decides a lock request. `isQueued`: the request may be queued. `contended`: all resources that have waiters. */
-export function judgeLckRequest(
+export function evaluateLckRequest(
   request: LckLock,
   isQueued: boolean,
   mayWait: boolean,

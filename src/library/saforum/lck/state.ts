@@ -9,8 +9,8 @@ import { WaitQueue } from '../../coordination/state/wait-queue.js'
 import { isLockLckCommand, type LckLockRequest, type LckOpenRequest, readLckCommand } from './commands.js'
 import {
   conflictsWithHolders,
+  evaluateLckRequest,
   isCompatible,
-  judgeLckRequest,
   type LckConnection,
   type LckLock,
   type LckOpen,
@@ -166,7 +166,7 @@ export class LckTable {
     if (open === undefined) return 'absent'
     const order = ++this.#order
     const lock: LckLock = { owner, number, open, isExclusive, isOrphanable, signal, isGranted: false, order }
-    const verdict = judgeLckRequest(lock, request.isQueued, request.mayWait, this.#contended)
+    const verdict = evaluateLckRequest(lock, request.isQueued, request.mayWait, this.#contended)
     if (verdict !== 'granted' && verdict !== 'waiting') return verdict
     if (this.#count >= this.#limit) return 'full'
     lock.isGranted = verdict === 'granted'

@@ -12,7 +12,7 @@ import { encodeMsgCommand, type MsgAnswer, type MsgBody, msgAnswer } from './com
 import type { MsgRequest } from './requests.js'
 
 /** How long a call waits for a majority. This is longer than a leader election takes. */
-const PATIENCE_MS = 1000
+const TIMEOUT_MS = 1000
 /** The delay before a received message is acknowledged, unless another command carries the acknowledgement first. */
 const TAKEN_MS = 100
 const RETRY_MS = 100
@@ -199,7 +199,7 @@ export class MsgCalls {
     let timer: NodeJS.Timeout | undefined
     await new Promise<void>(resolve => {
       this.#awaitingActive.push(resolve)
-      timer = setTimeout(resolve, PATIENCE_MS)
+      timer = setTimeout(resolve, TIMEOUT_MS)
     })
     clearTimeout(timer)
     if (!this.#isActive) throw new SaError(SA_AIS_ERR_TRY_AGAIN)

@@ -37,8 +37,8 @@ const DISCARD_SLOT_BYTES = 64
 const DISCARD_MESSAGES = 64
 const DISCARD_ROUNDS_MAX = 1024
 /** At most this many packets from unknown senders are recorded per interval, which bounds the cost of a flood. */
-const STRANGERS_MAX = 100
-const STRANGERS_MS = 100
+const UNKNOWN_SENDERS_MAX = 100
+const UNKNOWN_SENDERS_MS = 100
 
 /** The receiver of incoming packets: the node, or the redundant ring layer below it. */
 export type DatagramTaker = Pick<DrivenNode, 'receive'>
@@ -82,8 +82,8 @@ export class Receiver {
   /** The number of tokens that have been read but are deferred until the multicast socket is drained. */
   #waitingTokens = 0
   #discardings = 0
-  #strangers = 0
-  #strangersUntil = 0
+  #unknownSenders = 0
+  #unknownSendersUntil = 0
 
   constructor(options: ReceiverOptions) {
     this.#options = options
@@ -249,7 +249,7 @@ export class Receiver {
     for (let i = 0; i < count; i++) {
       const member = this.#memberAt(batch, i)
       if (member === undefined && this.#takeSides(batch, i, now)) continue
-      const from = member === undefined ? this.#strangerText(batch, i, now) : member.address.text
+      const from = member === undefined ? this.#unknownSenderText(batch, i, now) : member.address.text
       if (from === undefined) continue
       const length = batch.length(i)
       if (batch.truncated(i)) {
@@ -309,7 +309,7 @@ export class Receiver {
   #takeSide(batch: ReceiveBatch, index: number, off: number, size: number, now: number): void {
     const sources = batch.sources.bytes
     const at = batch.sourceOffset(index)
-    const from = this.#options.book.strangerText(sources, at)
+    const from = this.#options.book.unknownSenderText(sources, at)
     this.peers?.sideDatagram(now, batch.slab.bytes.subarray(off, off + size), from, sockaddrPort(sources, at))
   }
 
@@ -328,7 +328,7 @@ export class Receiver {
   }
 
   /** Text of a source that is no member's address, or undefined when its message has to be dropped. */
-  #strangerText(batch: ReceiveBatch, index: number, now: number): string | undefined {
+  #unknownSenderText(batch: ReceiveBatch, index: number, now: number): string | undefined {
     const { book, refusals } = this.#options
     const sources = batch.sources.bytes
     const off = batch.sourceOffset(index)
@@ -336,12 +336,12 @@ export class Receiver {
       this.#stats.rejectedOwn++
       return undefined
     }
-    if (now >= this.#strangersUntil) {
-      this.#strangersUntil = now + STRANGERS_MS
-      this.#strangers = 0
+    if (now >= this.#unknownSendersUntil) {
+      this.#unknownSendersUntil = now + UNKNOWN_SENDERS_MS
+      this.#unknownSenders = 0
     }
-    if (this.#strangers++ < STRANGERS_MAX) {
-      const from = book.strangerText(sources, off)
+    if (this.#unknownSenders++ < UNKNOWN_SENDERS_MAX) {
+      const from = book.unknownSenderText(sources, off)
       const length = batch.segmentOf(index) || batch.length(index)
       this.peers?.unknownSender(now, from, announcerOf(batch.slab.bytes, batch.offset(index), length))
       if (this.#blockUnlisted) {
@@ -349,10 +349,10 @@ export class Receiver {
         this.generations?.unreadable(now, batch.slab.bytes, batch.offset(index), length, from)
       }
     }
-    if (!this.#blockUnlisted) return book.strangerText(sources, off)
+    if (!this.#blockUnlisted) return book.unknownSenderText(sources, off)
     this.#stats.rejectedSource++
     if (this.#rejections.ready(now))
-      this.#rejections.write(now, `Packet rejected from ${book.strangerText(sources, off)}`)
+      this.#rejections.write(now, `Packet rejected from ${book.unknownSenderText(sources, off)}`)
     return undefined
   }
 

@@ -38,7 +38,7 @@ export class Administrator {
   start(host: MemberHost): void {
     if (host.process !== undefined) return
     const { cluster, prng, running } = this
-    const { latest } = cluster.judge
+    const { latest } = cluster.checker
     const { firstList } = cluster
     if (running.length > 0 && prng.chance(0.3) && cluster.join(host, prng.pick(running))) return
     // Without a stored list, a node that is given no other current voter belongs to another cluster.
@@ -66,10 +66,10 @@ export class Administrator {
       },
       (error: unknown) => {
         cluster.tell(`  node ${id}: ${error}`)
-        if (!(error instanceof ClusterError)) this.operator.cluster.judge.violated(`node ${id} throws ${error}`)
+        if (!(error instanceof ClusterError)) this.operator.cluster.checker.violated(`node ${id} throws ${error}`)
         const hasFailed = [ClosedError, NoQuorumError, WaitTimeoutError].some(kind => error instanceof kind)
         call.result = hasFailed ? 'failed' : 'refused'
-        if (!hasFailed) cluster.judge.sights.add('change refused')
+        if (!hasFailed) cluster.checker.sights.add('change refused')
       },
     )
     return call
@@ -94,9 +94,9 @@ export class Administrator {
     cluster.partition()
     cluster.network.hasFaults = false
     // A call from before may still change the list.
-    for (let list: unknown; list !== cluster.judge.latest; ) {
-      list = cluster.judge.latest
-      yield* this.#converge(() => list !== cluster.judge.latest)
+    for (let list: unknown; list !== cluster.checker.latest; ) {
+      list = cluster.checker.latest
+      yield* this.#converge(() => list !== cluster.checker.latest)
     }
     cluster.network.hasFaults = true
   }
@@ -104,7 +104,7 @@ export class Administrator {
   *#converge(isOutdated: () => boolean): Turns {
     const { cluster } = this
     const { listed } = cluster
-    const { latest } = cluster.judge
+    const { latest } = cluster.checker
     const expect = (operator: Operator, what: string, condition: () => boolean): Turns =>
       operator.expect(what, () => {
         if (isOutdated()) return true
@@ -149,8 +149,8 @@ export class Administrator {
       yield* expect(operator, 'the replicas agree', haveAgreed)
       operator.cluster.hasLoad = true
       if (isOutdated()) return
-      const { judge, processes } = operator.cluster
-      judge.agreed(nodes[0]!.process!.state, processes, false)
+      const { checker, processes } = operator.cluster
+      checker.agreed(nodes[0]!.process!.state, processes, false)
     }
   }
 }

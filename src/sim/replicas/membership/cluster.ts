@@ -8,8 +8,8 @@ import { Prng } from '../../prng.js'
 import { OperatedCluster, type OperatedNode } from '../operator/cluster.js'
 import { modelDisk } from '../operator/node-disk.js'
 import type { ClusterPlan } from '../operator/plan.js'
+import { MembershipChecker } from './checker.js'
 import { DatagramNetwork } from './datagrams.js'
-import { MembershipJudge } from './judge.js'
 import { MemberProcess } from './member.js'
 
 const HOST_IDS = [1, 2, 3, 4, 5, 6] as const
@@ -51,7 +51,7 @@ export class MembershipCluster {
   readonly tell: (line: string) => void
   readonly services: readonly OperatedCluster[]
   readonly hosts: readonly MemberHost[]
-  readonly judge: MembershipJudge
+  readonly checker: MembershipChecker
   readonly network: DatagramNetwork
   turns = 0
   #mustReform = false
@@ -68,7 +68,7 @@ export class MembershipCluster {
       const replicas = this.services.map(({ nodes }) => nodes[i]!)
       return { id, replicas, address: `10.0.0.${id}`, side: 0, stored: undefined, process: undefined }
     })
-    this.judge = new MembershipJudge(this.firstList, this.services[0]!.judge, tell)
+    this.checker = new MembershipChecker(this.firstList, this.services[0]!.checker, tell)
   }
 
   /** The list with which the cluster was founded, with the current addresses. */
@@ -82,11 +82,11 @@ export class MembershipCluster {
   }
 
   get listed(): readonly MemberHost[] {
-    return this.hosts.filter(({ id }) => this.judge.isListed(id))
+    return this.hosts.filter(({ id }) => this.checker.isListed(id))
   }
 
   get violation(): string | undefined {
-    return this.services.find(({ judge }) => judge.violation !== undefined)?.judge.violation
+    return this.services.find(({ checker }) => checker.violation !== undefined)?.checker.violation
   }
 
   host(nodeId: number): MemberHost {
@@ -173,7 +173,7 @@ export class MembershipCluster {
     for (const host of this.hosts) {
       if (host.process === undefined) continue
       const state = host.replicas[0]!.process?.state
-      if (state !== undefined) this.judge.entryIn(state, this.turns)
+      if (state !== undefined) this.checker.entryIn(state, this.turns)
       host.process.turn()
       if (host.replicas.some(node => node.host.isUp)) continue
       host.process = undefined

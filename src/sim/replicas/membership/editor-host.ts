@@ -1,6 +1,6 @@
-// The surroundings of the real list editor in a simulated process: a virtual clock, and the list as an entry of the first
-// service. Input: calls of the editor, and turns. Output: writes. A promise that waits settles only in a turn of its
-// process, so the editor of a stalled or crashed process makes no progress.
+// The surroundings of the real list editor in a simulated process: a virtual clock, and the list as an entry of the
+// first service. Input: calls of the editor, and turns. Output: writes. A promise that waits settles only in a turn of
+// its process, so the editor of a stalled or crashed process makes no progress.
 
 import type { LogLevel } from '../../../base/log-types.js'
 import { ClosedError, NoQuorumError } from '../../../library/core/errors.js'
@@ -8,8 +8,8 @@ import type { EditorHost, FollowingReplica } from '../../../library/membership/l
 import type { NodeList } from '../../../library/membership/node-list.js'
 import { VirtualClock } from '../../../testing/virtual-clock.js'
 import type { ServiceProcess } from '../operator/process.js'
+import type { ListEntry } from './checker.js'
 import type { MembershipCluster } from './cluster.js'
-import type { ListEntry } from './judge.js'
 import type { MemberProcess } from './member.js'
 
 /** The time after which a read or a write fails. */
@@ -98,7 +98,7 @@ export class SimEditorHost implements EditorHost {
   }
 
   #entryIn({ state }: ServiceProcess): ListEntry | undefined {
-    return this.#cluster.judge.entryIn(state, this.#cluster.turns)
+    return this.#cluster.checker.entryIn(state, this.#cluster.turns)
   }
 
   /** Reads the entry and replaces it by compare-and-set, until there is no conflict. */
@@ -111,7 +111,7 @@ export class SimEditorHost implements EditorHost {
       const list = next(previous?.list)
       if (list === undefined) return previous?.list
       const entry = { list, previous }
-      await this.#call(service, done => service.write(this.#cluster.judge.propose(entry), () => done(true)))
+      await this.#call(service, done => service.write(this.#cluster.checker.propose(entry), () => done(true)))
       if (isInChain(entry, this.#entryIn(service))) return list
     }
   }

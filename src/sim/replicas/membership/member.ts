@@ -147,11 +147,11 @@ export class MemberProcess {
         this.#editor.catchUp().then(done)
       },
       store: known => {
-        cluster.judge.stored(host.id, known.list)
+        cluster.checker.stored(host.id, known.list)
         if (cluster.plan.hasDisks) host.stored = known
       },
       excluded: () => {
-        cluster.judge.excluded(host.id, this.#startedAt - DELAY_MAX_TURNS)
+        cluster.checker.excluded(host.id, this.#startedAt - DELAY_MAX_TURNS)
         this.#editor.excluded()
         this.#stop()
       },

@@ -23,7 +23,7 @@ export class ChangeRound {
 
   constructor(administrator: Administrator) {
     const { cluster, prng } = administrator
-    const voters = listedVoters(cluster.judge.latest).length
+    const voters = listedVoters(cluster.checker.latest).length
     const isFlaky = cluster.plan.hasDisks && voters >= TOLERANT_VOTERS && prng.chance(0.4)
     this.#administrator = administrator
     this.#flaky = isFlaky ? prng.pick(cluster.listed) : undefined
@@ -33,8 +33,8 @@ export class ChangeRound {
 
   *play(): Turns {
     const { cluster, prng, operator } = this.#administrator
-    for (const { plan, judge } of cluster.services)
-      if (plan.commitsInMemory && plan.onDisk.length > 0) judge.excuse('locks')
+    for (const { plan, checker } of cluster.services)
+      if (plan.commitsInMemory && plan.onDisk.length > 0) checker.excuse('locks')
     const faultRate = prng.pick(FAULT_RATES)
     for (let steps = 2 + prng.int(10); steps > 0; steps--) {
       if (prng.chance(faultRate)) this.#fault()
@@ -57,8 +57,8 @@ export class ChangeRound {
     const { prng, running, cluster } = administrator
     if (running.length === 0) return
     const caller = prng.pick(running)
-    const unlisted = cluster.hosts.filter(({ id }) => findNode(cluster.judge.latest, id)?.isLeaving !== false)
-    const removed = unlisted.filter(({ id }) => cluster.judge.latest.removed.includes(id))
+    const unlisted = cluster.hosts.filter(({ id }) => findNode(cluster.checker.latest, id)?.isLeaving !== false)
+    const removed = unlisted.filter(({ id }) => cluster.checker.latest.removed.includes(id))
     const roll = prng.float()
     if (roll < 0.4 && unlisted.length > 0) yield* this.#add(caller, prng.pick(unlisted))
     else if (roll < 0.8) this.#remove(caller)
@@ -69,7 +69,7 @@ export class ChangeRound {
   *#add(caller: MemberHost, host: MemberHost): Turns {
     const administrator = this.#administrator
     const { prng, cluster } = administrator
-    const { sights, latest } = cluster.judge
+    const { sights, latest } = cluster.checker
     if (host.stored !== undefined && latest.removed.includes(host.id)) sights.add('return with the old disk')
     const isRunning = cluster.plan.isAuthenticated && host.process === undefined && prng.chance(0.3)
     const node = { nodeId: host.id, address: host.address, sharedState: prng.chance(0.85) }
@@ -86,14 +86,14 @@ export class ChangeRound {
   #remove(caller: MemberHost): void {
     const administrator = this.#administrator
     const { prng, cluster } = administrator
-    const { listed, judge } = cluster
+    const { listed, checker } = cluster
     const host = prng.pick([caller, listed[0]!, prng.pick(listed), prng.pick(listed)])
     if (this.#removable-- <= 0) return
     if (host !== caller && prng.chance(0.3)) this.#takeAway(host)
     const isPresent = host.process !== undefined && host.side === caller.side
-    judge.sights.add(isPresent ? 'removal of a present node' : 'removal of an absent node')
-    if (host === caller) judge.sights.add('removal of itself')
-    if (host === listed[0]) judge.sights.add('removal of the lowest node')
+    checker.sights.add(isPresent ? 'removal of a present node' : 'removal of an absent node')
+    if (host === caller) checker.sights.add('removal of itself')
+    if (host === listed[0]) checker.sights.add('removal of the lowest node')
     administrator.call(caller, `remove node ${host.id}`, editor => editor.remove(host.id, {}))
   }
 
@@ -111,7 +111,7 @@ export class ChangeRound {
     this.#mayMove = false
     cluster.crash(host, false)
     host.address = `10.${1 + (cluster.turns >> 8)}.${cluster.turns & 255}.${host.id}`
-    cluster.judge.sights.add('new address')
+    cluster.checker.sights.add('new address')
     const { id, address } = host
     if (prng.chance(0.5))
       administrator.call(caller, `move ${id} to ${address}`, editor => editor.setAddress(id, address))
@@ -120,7 +120,7 @@ export class ChangeRound {
 
   #fault(): void {
     const { cluster, prng } = this.#administrator
-    const { hosts, judge } = cluster
+    const { hosts, checker } = cluster
     const host = prng.pick(cluster.listed)
     const roll = prng.float() * (cluster.plan.hasDisks ? 1 : 0.5)
     if (roll < 0.25) cluster.partition(...[0, 1].map(() => hosts.filter(() => prng.chance(0.25))))
@@ -130,7 +130,7 @@ export class ChangeRound {
     else if (roll < 0.62) cluster.stop(host)
     else if (roll < 0.74) cluster.crash(host, prng.chance(0.5))
     else if (roll < 0.82) {
-      judge.sights.add('power cut')
+      checker.sights.add('power cut')
       for (const each of hosts) cluster.crash(each, true)
     } else if (this.#flaky !== undefined) this.#damage(this.#flaky)
   }
@@ -139,11 +139,11 @@ export class ChangeRound {
     const { cluster, prng } = this.#administrator
     cluster.crash(host, true)
     if (prng.chance(0.5)) {
-      cluster.judge.sights.add('lost disk')
+      cluster.checker.sights.add('lost disk')
       cluster.replaceDisk(host)
       return
     }
-    cluster.judge.sights.add('directory damaged')
+    cluster.checker.sights.add('directory damaged')
     cluster.tell(`damage on node ${host.id}: ${prng.pick(host.replicas).disk?.damage()}`)
   }
 }

@@ -5,7 +5,7 @@
 import { setImmediate as runPromises } from 'node:timers/promises'
 import { Prng } from '../../prng.js'
 import type { HistoryOutcome } from '../campaign.js'
-import { CommitViolation } from '../judge.js'
+import { CommitViolation } from '../checker.js'
 import type { Turns } from '../operator/operator.js'
 import { Administrator } from './administrator.js'
 import { MembershipCluster, type MembershipPlan } from './cluster.js'
@@ -30,8 +30,8 @@ export async function runMembershipHistory(seed: number, options: MembershipOpti
   const plan = { ...planCluster(prng), ...options.plan }
   tell(JSON.stringify(plan))
   const cluster = new MembershipCluster(plan, seed, line => tell(`${cluster.turns} ${line}`))
-  const { judge, services } = cluster
-  if (services.length > 1) judge.sights.add('second service')
+  const { checker, services } = cluster
+  if (services.length > 1) checker.sights.add('second service')
   let violation: string | undefined
   try {
     for (const _ of operate(new Administrator(cluster, prng), script)) {
@@ -46,9 +46,9 @@ export async function runMembershipHistory(seed: number, options: MembershipOpti
   }
   violation ??= cluster.violation
   return {
-    committed: services.reduce((sum, service) => sum + service.judge.tree.size, 0),
-    answers: services.reduce((sum, service) => sum + service.judge.answers, 0),
-    sights: judge.sights,
+    committed: services.reduce((sum, service) => sum + service.checker.tree.size, 0),
+    answers: services.reduce((sum, service) => sum + service.checker.answers, 0),
+    sights: checker.sights,
     fault: violation && `seed ${seed}: ${violation}`,
   }
 }

@@ -8,9 +8,9 @@ import { FEATURE_LEVEL } from '../../../library/replication/consensus/features.j
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
 import type { Prng } from '../../prng.js'
 import { type BusHost, SafeBus } from '../bus.js'
-import { CommitViolation } from '../judge.js'
+import { CommitViolation } from '../checker.js'
+import { OperatorChecker } from './checker.js'
 import { SimHosts } from './hosts.js'
-import { OperatorJudge } from './judge.js'
 import type { DiskFactory, NodeDisk, RestoredLog } from './node-disk.js'
 import type { ClusterPlan } from './plan.js'
 import { type ReleaseOptions, ServiceProcess, TURNS_PER_SECOND } from './process.js'
@@ -78,7 +78,7 @@ export class OperatedNode {
 
 export class OperatedCluster {
   readonly plan: ClusterPlan
-  readonly judge: OperatorJudge
+  readonly checker: OperatorChecker
   readonly nodes: readonly OperatedNode[]
   readonly tell: (line: string) => void
   /** The nodes and voters listed in the configuration file, which is the same on all nodes. */
@@ -101,7 +101,7 @@ export class OperatedCluster {
   constructor(plan: ClusterPlan, prng: Prng, createDisk: DiskFactory, tell: (line: string) => void) {
     this.plan = plan
     this.tell = tell
-    this.judge = new OperatorJudge(tell)
+    this.checker = new OperatorChecker(tell)
     this.lists = { nodes: plan.nodes, voters: plan.voters }
     this.#prng = prng
     this.#bus = new SafeBus(prng, plan.nodes.length)
@@ -220,7 +220,7 @@ export class OperatedCluster {
   /** Pauses the node's ring past the token timeout, and with `isWholeHost` its process too. */
   pauseRing(node: OperatedNode, isWholeHost: boolean): void {
     this.tell(`the ${isWholeHost ? 'host' : 'daemon'} of node ${node.id} is paused`)
-    this.judge.sights.add('ring paused')
+    this.checker.sights.add('ring paused')
     node.isPaused = true
     if (isWholeHost && node.process !== undefined) node.process.stalledUntil = Number.POSITIVE_INFINITY
     this.#mustReform = true
@@ -312,13 +312,23 @@ export class OperatedCluster {
   #launch(node: OperatedNode, self: ReplicaId): void {
     const directory = node.disk?.directory
     if (node.host.ring === undefined || (directory === undefined && this.#usesDisk(node))) return
-    const { plan, judge } = this
+    const { plan, checker } = this
     const { isOld, release, changing } = node
     const configuration = () => node.lists ?? this.lists
     node.starting = undefined
     const hasUnreadState = directory === undefined ? node.marker !== undefined : node.unusedDisk !== undefined
     const hosts = new SimHosts({ hasUnreadState, wasDurable: node.marker?.wasDurable === true })
-    node.process = new ServiceProcess({ self, hosts, plan, judge, isOld, release, directory, configuration, changing })
+    node.process = new ServiceProcess({
+      self,
+      hosts,
+      plan,
+      checker,
+      isOld,
+      release,
+      directory,
+      configuration,
+      changing,
+    })
     this.tell(`${node.process.name} starts${directory === undefined ? ' without a directory' : ''}`)
     this.#lastEventAt = this.turns
     this.#bus.join(node.host, node.process)
@@ -364,7 +374,7 @@ export class OperatedCluster {
     const isLeftBehind = node.isOld && !node.isUnwelcome && !(hadState && this.lists.voters.includes(node.id))
     if (!node.isUnwelcome && !isLeftBehind) throw new CommitViolation(`${name} stops with an error: ${failure}`)
     this.tell(`${name} is refused: ${failure}`)
-    this.judge.sights.add(node.isOld ? 'old replica refused' : 'old cluster refused')
+    this.checker.sights.add(node.isOld ? 'old replica refused' : 'old cluster refused')
     this.#exit(node, true)
     if (!isLeftBehind) return
     node.isOld = false

@@ -76,7 +76,7 @@ class ModelDisk implements NodeDisk {
     this.#wasClosedCleanly = false
     this.#core = undefined
     this.directory = {
-      home: files.home,
+      directoryId: files.directoryId,
       isSynced: true,
       attach: core => {
         this.#core = core

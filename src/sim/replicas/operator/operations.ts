@@ -4,7 +4,7 @@
 
 import { majorityOf } from '../../../library/replication/consensus/voters.js'
 import { restoredImage } from '../../../library/replication/majority/restored.js'
-import { CommitViolation } from '../judge.js'
+import { CommitViolation } from '../checker.js'
 import type { OperatedNode } from './cluster.js'
 import type { Operator, Turns } from './operator.js'
 import { snapshotOf, TURNS_PER_SECOND } from './process.js'
@@ -13,13 +13,13 @@ export type Procedure = (operator: Operator) => Turns
 
 /** Permits the data loss that is possible if replicas crash faster than the state is transferred. */
 export function excuseCrashes(operator: Operator): void {
-  const { judge, plan } = operator.cluster
-  if (plan.quorum === 'both sides') judge.excuse('merge')
+  const { checker, plan } = operator.cluster
+  if (plan.quorum === 'both sides') checker.excuse('merge')
   if (operator.isDurable) {
-    if (plan.commitsInMemory) judge.excuse('locks')
+    if (plan.commitsInMemory) checker.excuse('locks')
     return
   }
-  judge.excuse('memory')
+  checker.excuse('memory')
   operator.mayForce = true
 }
 
@@ -28,13 +28,13 @@ export function* cleanRollingRestart(operator: Operator): Turns {
   const { cluster, prng } = operator
   const pace = prng.pick(['at once', 'at once', 'after a pause', 'when ready'] as const)
   cluster.tell(`a clean rolling restart, ${pace}`)
-  cluster.judge.sights.add('clean rolling restart')
+  cluster.checker.sights.add('clean rolling restart')
   // Without a quorum provider, a node that has just started is quorate on its own.
-  if (cluster.plan.quorum === 'both sides') cluster.judge.excuse('merge')
+  if (cluster.plan.quorum === 'both sides') cluster.checker.excuse('merge')
   // A voter that was running without a majority can restart alone, without waiting for a non-voter that holds the
   // in-memory lock state. Locks may then be lost.
   const mayRestartAlone = cluster.plan.quorum !== undefined && cluster.voters.length < cluster.nodes.length
-  if (mayRestartAlone && cluster.plan.commitsInMemory && operator.isDurable) cluster.judge.excuse('locks')
+  if (mayRestartAlone && cluster.plan.commitsInMemory && operator.isDurable) cluster.checker.excuse('locks')
   const { timeouts } = cluster
   for (let rounds = 1 + prng.int(2); rounds > 0; rounds--) {
     for (const node of prng.shuffled(cluster.nodes)) {
@@ -54,11 +54,11 @@ export function* rollOntoNewDisks(operator: Operator): Turns {
   const { cluster, prng } = operator
   if (!operator.isDurable) return
   cluster.tell('a clean roll onto new disks')
-  cluster.judge.sights.add('roll onto new disks')
+  cluster.checker.sights.add('roll onto new disks')
   const { timeouts } = cluster
   // New directories of half of the voters give the log a new id. If a ring change interrupts that, locks are recovered.
   const mayChangeId = cluster.voters.length % 2 === 0 || cluster.plan.quorum !== undefined
-  if (cluster.plan.commitsInMemory && mayChangeId) cluster.judge.excuse('locks')
+  if (cluster.plan.commitsInMemory && mayChangeId) cluster.checker.excuse('locks')
   const isAtOnce = prng.chance(0.6)
   const keepsDaemons = !cluster.plan.isEmbedded && prng.chance(0.7)
   for (const node of prng.shuffled(cluster.nodes)) {
@@ -77,7 +77,7 @@ export function* killedRollingRestart(operator: Operator): Turns {
   const { cluster, prng } = operator
   const waitsForReady = prng.chance(0.5)
   cluster.tell(`a rolling restart by SIGKILL${waitsForReady ? ', when ready' : ''}`)
-  cluster.judge.sights.add('killed rolling restart')
+  cluster.checker.sights.add('killed rolling restart')
   if (!waitsForReady || cluster.plan.quorum === 'both sides') excuseCrashes(operator)
   for (const node of prng.shuffled(cluster.nodes)) {
     cluster.kill(node)
@@ -93,7 +93,7 @@ export function* killedRollingRestart(operator: Operator): Turns {
  */
 export function* restartOfAll(operator: Operator): Turns {
   const { cluster, prng } = operator
-  const { nodes, judge, plan } = cluster
+  const { nodes, checker, plan } = cluster
   const { isDurable } = operator
   const how = prng.pick(['stop', 'kill', 'power cut'] as const)
   cluster.tell(`a restart of all nodes: ${how}`)
@@ -102,12 +102,12 @@ export function* restartOfAll(operator: Operator): Turns {
   operator.mayForce = false
   yield* operator.pause()
   if (how === 'stop') {
-    judge.sights.add('stop of all')
+    checker.sights.add('stop of all')
     const { timeouts } = cluster
     yield* operator.stop(nodes, false)
     if (cluster.timeouts > timeouts) throw new CommitViolation('a hand-over times out while all nodes stop')
   } else {
-    judge.sights.add('power cut')
+    checker.sights.add('power cut')
     for (const node of prng.shuffled(nodes)) {
       if (how === 'kill') cluster.kill(node)
       else cluster.cutPower(node)
@@ -119,12 +119,12 @@ export function* restartOfAll(operator: Operator): Turns {
   yield* operator.start(majority)
   if (how === 'stop') yield* operator.expectWrites(majority)
   else if (!(yield* operator.tryWrites(majority, 4 * TURNS_PER_SECOND))) {
-    if (!majority.some(({ process }) => process?.replica.obstacle?.kind === 'damaged')) {
+    if (!majority.some(({ process }) => process?.replica.blockingReason?.kind === 'damaged')) {
       yield* operator.expectWrites(majority)
     }
     return
   }
-  judge.sights.add('start with a majority')
+  checker.sights.add('start with a majority')
 }
 
 /**
@@ -174,11 +174,11 @@ export function* flappingNetwork(operator: Operator): Turns {
  */
 export function* clientsFirst(operator: Operator): Turns {
   const { cluster, prng } = operator
-  const { nodes, judge, plan } = cluster
+  const { nodes, checker, plan } = cluster
   if (!operator.isDurable || plan.isEmbedded) return
   cluster.tell('clients start before their servers')
   excuseCrashes(operator)
-  judge.excuse('memory')
+  checker.excuse('memory')
   for (const node of nodes) cluster.cutPower(node)
   for (const node of nodes) {
     node.marker = undefined
@@ -220,7 +220,7 @@ function* damage(operator: Operator, node: OperatedNode): Turns {
   if (node.process !== undefined && prng.chance(0.2)) yield* operator.stop([node])
   else cluster.cutPower(node)
   cluster.tell(`damage on node ${node.id}: ${node.disk.damage()}`)
-  cluster.judge.sights.add('directory damaged')
+  cluster.checker.sights.add('directory damaged')
   operator.hasLostDisk = true
 }
 
@@ -306,7 +306,7 @@ export function* changeOfVoters(operator: Operator): Turns {
   const voters = prng.shuffled(candidates).slice(0, 3 + prng.int(candidates.length - 2))
   cluster.lists = { nodes: plan.nodes, voters: voters.sort((a, b) => a - b) }
   cluster.tell(`the configuration names the voters ${voters.join(' ')}`)
-  cluster.judge.sights.add('voters changed')
+  cluster.checker.sights.add('voters changed')
   if (!operator.isDurable) return
   excuseCrashes(operator)
   yield* operator.pause()
@@ -319,9 +319,9 @@ export function* changeOfVoters(operator: Operator): Turns {
 /** Performs a rolling upgrade. The feature level switch waits for the last voter, and faults may interrupt it. */
 export function* upgrade(operator: Operator): Turns {
   const { cluster, prng } = operator
-  const { judge } = cluster
+  const { checker } = cluster
   cluster.tell('an upgrade')
-  judge.sights.add('upgrade')
+  checker.sights.add('upgrade')
   const order = prng.shuffled(cluster.nodes)
   const absent = cluster.voters.length > 2 && prng.chance(0.3) ? prng.pick(cluster.voters) : undefined
   for (const node of order.filter(each => each !== absent)) {
@@ -348,7 +348,7 @@ export function* upgrade(operator: Operator): Turns {
   // Inject faults around the time of the feature level switch.
   yield* operator.waitFor(() => cluster.processes.every(({ replica }) => replica.state === 'active'))
   yield* operator.wait(prng.int(12))
-  judge.excuse('memory')
+  checker.excuse('memory')
   operator.mayForce = true
   for (let faults = 2 + prng.int(8); faults > 0; faults--) {
     yield* fault(operator, [])
@@ -383,18 +383,18 @@ export function* expectRefusal(operator: Operator, node: OperatedNode): Turns {
 /** A backup under load is restored into empty directories. Then a node of the old cluster returns. */
 export function* backupAndRestore(operator: Operator): Turns {
   const { cluster, prng } = operator
-  const { nodes, judge } = cluster
+  const { nodes, checker } = cluster
   if (!operator.isDurable) return
   cluster.tell('a backup')
-  judge.sights.add('restore')
+  checker.sights.add('restore')
   const { state } = prng.pick(cluster.processes)
   yield* operator.pause()
   const oldDisks = nodes.map(({ disk }) => disk)
   for (const node of nodes) cluster.cutPower(node)
-  judge.restoredFrom(state)
+  checker.restoredFrom(state)
   // The lock service reports one more recovery if its first term after the restore is interrupted, so permit that
   // report.
-  if (cluster.plan.commitsInMemory) judge.excuse('locks')
+  if (cluster.plan.commitsInMemory) checker.excuse('locks')
   const restored = restoredImage(snapshotOf(state), cluster.turns)
   const first = prng.pick(cluster.voters)
   const isEverywhere = prng.chance(0.5)
@@ -422,7 +422,7 @@ export function* backupAndRestore(operator: Operator): Turns {
 /** A node loses power, and the others continue. It may then start while they are down. */
 export function* failover(operator: Operator): Turns {
   const { cluster, prng } = operator
-  const { nodes, judge, plan } = cluster
+  const { nodes, checker, plan } = cluster
   const victim = prng.pick(cluster.voters)
   const survivors = nodes.filter(node => node !== victim)
   cluster.tell(`node ${victim.id} fails`)
@@ -430,7 +430,7 @@ export function* failover(operator: Operator): Turns {
   if (prng.chance(0.5)) cluster.cutPower(victim)
   else yield* operator.stop([victim])
   yield* operator.expectWrites(survivors)
-  judge.sights.add('continued alone')
+  checker.sights.add('continued alone')
   if (prng.chance(0.3)) return
   const { isDurable } = operator
   excuseCrashes(operator)
@@ -449,7 +449,7 @@ export function* failover(operator: Operator): Turns {
   yield* operator.start(survivors)
   // The survivors must accept writes again, unless the power cut damaged the last write batch in one of their logs.
   if (!(yield* operator.tryWrites(survivors, 4 * TURNS_PER_SECOND))) {
-    if (!survivors.some(({ process }) => process?.replica.obstacle?.kind === 'damaged')) {
+    if (!survivors.some(({ process }) => process?.replica.blockingReason?.kind === 'damaged')) {
       yield* operator.expectWrites(survivors)
     }
   }
@@ -472,7 +472,7 @@ export function* restartOfVoters(operator: Operator): Turns {
   const areDisksNew = operator.isDurable && isPartitioned && !isRestored && prng.chance(0.4)
   if (areDisksNew) {
     cluster.tell('their disks are replaced')
-    cluster.judge.excuse('forced')
+    cluster.checker.excuse('forced')
   }
   for (const node of voters) {
     cluster.kill(node, !areDisksNew && !cluster.plan.isEmbedded)

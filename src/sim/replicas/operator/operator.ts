@@ -2,7 +2,7 @@
 // a generator that yields once for each turn of the cluster.
 
 import type { Prng } from '../../prng.js'
-import { CommitViolation } from '../judge.js'
+import { CommitViolation } from '../checker.js'
 import type { OperatedCluster, OperatedNode } from './cluster.js'
 import { type ServiceProcess, TURNS_PER_SECOND } from './process.js'
 
@@ -64,8 +64,8 @@ export class Operator {
   }
 
   #stuck(what: string): CommitViolation {
-    const states = this.cluster.processes.map(({ name, replica: { state, obstacle } }) => {
-      return `${name} ${state}${obstacle === undefined ? '' : ` (${obstacle.kind} ${obstacle.nodes.join(' ')})`}`
+    const states = this.cluster.processes.map(({ name, replica: { state, blockingReason } }) => {
+      return `${name} ${state}${blockingReason === undefined ? '' : ` (${blockingReason.kind} ${blockingReason.nodes.join(' ')})`}`
     })
     return new CommitViolation(`timed out waiting until ${what}; ${states.join(', ')}`)
   }
@@ -112,7 +112,7 @@ export class Operator {
   /** Ends an operation: all nodes run and are connected. Then all must become ready, write, and agree on the state. */
   *recover(): Turns {
     const { cluster } = this
-    const { nodes, judge, plan } = cluster
+    const { nodes, checker, plan } = cluster
     cluster.tell('all is repaired')
     cluster.partition()
     yield* this.expect('the replicas stop', () => nodes.every(({ stopping }) => stopping === undefined))
@@ -131,18 +131,18 @@ export class Operator {
     yield* this.expect('the replicas agree', () =>
       processes.every(({ state, replica }) => state === processes[0]!.state && replica.pending === 0),
     )
-    judge.agreed(processes[0]!.state, processes, plan.quorum !== undefined && canBeDurable && !this.hasLostDisk)
+    checker.agreed(processes[0]!.state, processes, plan.quorum !== undefined && canBeDurable && !this.hasLostDisk)
     cluster.hasLoad = true
     this.mayForce = false
     this.hasLostDisk = false
   }
 
   *#forceIfBlocked(): Turns {
-    const { nodes, judge, processes, tell } = this.cluster
+    const { nodes, checker, processes, tell } = this.cluster
     for (let i = 0; i < FORCED_RECOVERIES_MAX && !(yield* this.tryWrites(nodes, 4 * TURNS_PER_SECOND)); i++) {
       tell('the operator forces a recovery')
-      judge.excuse('forced')
-      if (processes.some(({ replica }) => replica.begin())) judge.sights.add('forced recovery')
+      checker.excuse('forced')
+      if (processes.some(({ replica }) => replica.forceRecovery())) checker.sights.add('forced recovery')
     }
   }
 }

@@ -8,7 +8,7 @@ import { TURNS_PER_SECOND } from './process.js'
 /** The ring of some voters is paused while the other nodes write. Those may lose power before it resumes. */
 export function* pausedVoters(operator: Operator): Turns {
   const { cluster, prng } = operator
-  const { nodes, voters, plan, judge } = cluster
+  const { nodes, voters, plan, checker } = cluster
   const paused = prng.shuffled(voters).slice(0, 1 + prng.int(voters.length - 1))
   const others = nodes.filter(node => !paused.includes(node))
   const { isDurable } = operator
@@ -16,7 +16,7 @@ export function* pausedVoters(operator: Operator): Turns {
   for (const node of paused) cluster.pauseRing(node, plan.isEmbedded || prng.chance(0.5))
   yield* operator.expectWrites(others)
   if (isDurable && prng.chance(0.7)) {
-    if (plan.commitsInMemory) judge.excuse('locks')
+    if (plan.commitsInMemory) checker.excuse('locks')
     for (const node of others) cluster.cutPower(node)
   } else if (prng.chance(0.5)) cluster.partition(paused)
   for (const node of paused) cluster.resumeRing(node)

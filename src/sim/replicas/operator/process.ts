@@ -15,8 +15,8 @@ import type { UpgradingReplica } from '../../../library/replication/upgrade/repl
 import { routeMessage } from '../../../library/replication/upgrade/routing.js'
 import type { BusEvent, BusProgram } from '../bus.js'
 import { startUpgradingReplica } from '../upgrading.js'
+import { type CheckedProcess, type OperatorChecker, RECOVERED } from './checker.js'
 import type { SimHosts } from './hosts.js'
-import { type JudgedProcess, type OperatorJudge, RECOVERED } from './judge.js'
 import type { ClusterPlan } from './plan.js'
 import { SimPauses } from './quorum.js'
 import type { StateNode } from './state-tree.js'
@@ -36,7 +36,7 @@ export interface ProcessOptions {
   readonly self: ReplicaId
   readonly hosts: SimHosts
   readonly plan: ClusterPlan
-  readonly judge: OperatorJudge
+  readonly checker: OperatorChecker
   /** True for the old release, which supports only feature level 1. */
   readonly isOld: boolean
   readonly release?: ReleaseOptions | undefined
@@ -52,7 +52,7 @@ const BOOKKEEPING = 'a handle is opened'
 /** The snapshot sent to old replicas, which their state machine rejects. */
 const REFUSAL = encoder.encode('a later release')
 
-export class ServiceProcess implements BusProgram, JudgedProcess {
+export class ServiceProcess implements BusProgram, CheckedProcess {
   readonly nodeId: number
   readonly pid: number
   readonly name: string
@@ -73,14 +73,14 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   /** The error with which the replica stopped, if any. */
   failure: string | undefined
   readonly #front: UpgradingReplica<StateNode>
-  readonly #judge: OperatorJudge
+  readonly #checker: OperatorChecker
   readonly #commitsInMemory: boolean
   #flushing: { readonly state: StateNode; readonly isStored: () => boolean | undefined } | undefined
   #members: readonly Member[] = []
   #turns = 0
   #repliesDueAt: number | undefined
 
-  constructor({ self, hosts, plan, judge, isOld, release, directory, configuration, changing }: ProcessOptions) {
+  constructor({ self, hosts, plan, checker, isOld, release, directory, configuration, changing }: ProcessOptions) {
     const { nodeId, pid, incarnation } = self
     const { commitsInMemory } = plan
     this.nodeId = nodeId
@@ -89,8 +89,8 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     this.name = `${nodeId}:${incarnation}${isOld ? ' (old)' : ''}`
     this.isOld = isOld
     this.hasSafeDelivery = plan.hasSafeDelivery
-    this.state = judge.tree.root
-    this.#judge = judge
+    this.state = checker.tree.root
+    this.#checker = checker
     this.#commitsInMemory = commitsInMemory
     const { front, majority } = startUpgradingReplica({
       self: { nodeId, pid },
@@ -125,24 +125,24 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   }
 
   get #machine(): StateMachine<StateNode> {
-    const judge = this.#judge
+    const checker = this.#checker
     const names = (members: readonly { readonly nodeId: number }[]) => members.map(({ nodeId }) => nodeId).join(' ')
     return {
       apply: command => {
         const words = decoder.decode(command)
-        this.state = words === BOOKKEEPING ? judge.tree.after(this.state, words) : judge.applied(this, words)
+        this.state = words === BOOKKEEPING ? checker.tree.after(this.state, words) : checker.applied(this, words)
         return this.state
       },
       membersChanged: ({ left, joined }) => {
-        this.state = judge.tree.after(this.state, `left: ${names(left)}, joined: ${names(joined)}`)
+        this.state = checker.tree.after(this.state, `left: ${names(left)}, joined: ${names(joined)}`)
       },
       recovered: () => {
-        this.state = judge.tree.after(this.state, RECOVERED)
+        this.state = checker.tree.after(this.state, RECOVERED)
       },
       isBookkeeping: command => decoder.decode(command) === BOOKKEEPING,
       snapshot: () => snapshotOf(this.state),
       restore: snapshot => {
-        const state = judge.tree.byId(Number(decoder.decode(snapshot)))
+        const state = checker.tree.byId(Number(decoder.decode(snapshot)))
         if (state === undefined) throw new Error('the snapshot is of another version')
         this.replaced.push(this.state)
         this.state = state
@@ -159,8 +159,8 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
         this.failure = error instanceof Error ? error.message : String(error)
         this.#front.close(new Error(this.failure))
       },
-      lost: ({ kind }) => this.#judge.lossReported(this, kind),
-      droppedBatch: () => this.#judge.sights.add('last batch dropped'),
+      lost: ({ kind }) => this.#checker.lossReported(this, kind),
+      droppedBatch: () => this.#checker.sights.add('last batch dropped'),
     }
   }
 
@@ -169,8 +169,8 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   /** Submits a write. `done` receives whether it was acknowledged. */
   write(words: string, done: (isAcknowledged: boolean) => void = () => {}): void {
     const acknowledged = (write: StateNode) => {
-      if (write.event !== words) this.#judge.violated(`${this.name} has the result of another write for '${words}'`)
-      this.#judge.acknowledged(write, !this.#commitsInMemory && this.isDurable)
+      if (write.event !== words) this.#checker.violated(`${this.name} has the result of another write for '${words}'`)
+      this.#checker.acknowledged(write, !this.#commitsInMemory && this.isDurable)
       done(true)
     }
     this.algorithm.submit(encoder.encode(words), acknowledged, () => done(false))
@@ -182,9 +182,9 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   }
 
   read(): void {
-    const { mark } = this.#judge
+    const { mark } = this.#checker
     this.algorithm.sync(
-      () => this.#judge.read(this, mark),
+      () => this.#checker.read(this, mark),
       () => {},
     )
   }
@@ -197,8 +197,8 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     const isStored = this.#flushing?.isStored()
     if (isStored === undefined) return
     if (isStored) {
-      this.#judge.sights.add('flushed')
-      this.#judge.stored(this.#flushing!.state)
+      this.#checker.sights.add('flushed')
+      this.#checker.stored(this.#flushing!.state)
     }
     this.#flushing = undefined
   }

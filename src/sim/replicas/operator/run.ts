@@ -2,9 +2,9 @@
 // seed. Output: the first violation, if any, and the events covered.
 
 import { Prng } from '../../prng.js'
-import { CommitViolation } from '../judge.js'
+import { CommitViolation } from '../checker.js'
+import type { OperatorSight } from './checker.js'
 import { OperatedCluster } from './cluster.js'
-import type { OperatorSight } from './judge.js'
 import { type DiskFactory, modelDisk } from './node-disk.js'
 import {
   backupAndRestore,
@@ -104,19 +104,19 @@ export function* operatorHistory(seed: number, options: OperatorOptions = {}): T
   )
   tell(`${plan.isEmbedded ? 'embedded' : 'daemons'}, ${plan.hasSafeDelivery ? 'safe' : 'agreed'} delivery`)
   const cluster = new OperatedCluster(plan, new Prng(seed, 'cluster'), createDisk, tell)
-  const { judge } = cluster
+  const { checker } = cluster
   try {
     for (const _ of script(new Operator(cluster, prng))) {
       cluster.turn()
-      if (judge.violation !== undefined) break
+      if (checker.violation !== undefined) break
       yield
     }
   } catch (error) {
     if (!(error instanceof CommitViolation)) throw error
-    judge.violated(error.message)
+    checker.violated(error.message)
   }
-  const fault = judge.violation && `seed ${seed}: ${judge.violation}`
-  return { committed: judge.tree.size, answers: judge.answers, sights: judge.sights, fault }
+  const fault = checker.violation && `seed ${seed}: ${checker.violation}`
+  return { committed: checker.tree.size, answers: checker.answers, sights: checker.sights, fault }
 }
 
 function* operate(operator: Operator): Turns {

@@ -39,7 +39,7 @@ export function* tryEveryProcess(operator: Operator): Turns {
   yield* operator.tryWrites(running, FOUNDING_TURNS)
   for (const process of cluster.processes) {
     if (process.replica.state === 'active') process.read()
-    if (process.replica.obstacle?.kind === 'unread') cluster.judge.sights.add('waited for an unread directory')
+    if (process.replica.blockingReason?.kind === 'unread') cluster.checker.sights.add('waited for an unread directory')
   }
 }
 
@@ -58,7 +58,7 @@ function* startInAnyOrder(operator: Operator, mayMisplace: boolean): Turns {
     const kind = prng.pick(kinds)
     if (kind === 'client' && node.marker === undefined && cluster.voters.includes(node)) {
       // This voter has never had a directory, so a restored state runs in memory until its server starts.
-      cluster.judge.excuse('memory')
+      cluster.checker.excuse('memory')
       operator.mayForce = true
       operator.hasLostDisk = true
     }
@@ -94,7 +94,7 @@ export function restoreOn(operator: Operator, first: OperatedNode, areHostsNew: 
   const { state } = cluster.processes[0]!
   cluster.tell(`a backup is restored on node ${first.id}${areHostsNew ? ', on new hosts' : ''}`)
   excuseCrashes(operator)
-  cluster.judge.restoredFrom(state)
+  cluster.checker.restoredFrom(state)
   for (const node of cluster.nodes) {
     cluster.cutPower(node)
     if (areHostsNew) node.marker = undefined

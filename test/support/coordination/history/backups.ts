@@ -1,4 +1,4 @@
-// Backups and restores of the one service of a scene, on simulated disks.
+// Backups and restores of the one service of a fixture, on simulated disks.
 
 import { SHARED_GROUP_PREFIX } from '../../../../src/engine/services/cpg/shared-groups.js'
 import type { BackupOrigin } from '../../../../src/library/backup/counter-floors.js'
@@ -9,30 +9,33 @@ import { restoredImage } from '../../../../src/library/replication/majority/rest
 import { createWithImage } from '../../../../src/library/replication/storage/recovery.js'
 import { SimulatedFiles } from '../../replication/simulated-files.js'
 import type { Host } from './deployment.js'
-import type { Scene } from './scene.js'
+import type { Fixture } from './fixture.js'
 
-export interface SceneBackup extends BackupOrigin {
+export interface FixtureBackup extends BackupOrigin {
   readonly state: Uint8Array
 }
 
-export function backUp(scene: Scene, host: Host): Promise<SceneBackup> {
-  return scene.on(host, async cluster => {
-    const replica = loadedReplicas(cluster).get(scene.stage.setup.services[0]!)!
+export function backUp(fixture: Fixture, host: Host): Promise<FixtureBackup> {
+  return fixture.on(host, async cluster => {
+    const replica = loadedReplicas(cluster).get(fixture.stage.setup.services[0]!)!
     return { state: replica.snapshot().slice(), takenAt: clock(), featureLevel: replica.level }
   })
 }
 
 /** Stops all hosts, empties their disks, restores on one, and starts them all. */
-export async function restore(scene: Scene, host: Host, backup: SceneBackup): Promise<void> {
-  const { setup, now } = scene.stage
+export async function restore(fixture: Fixture, host: Host, backup: FixtureBackup): Promise<void> {
+  const { setup, now } = fixture.stage
   const service = setup.services[0]!
-  scene.stopAll()
-  for (const { disks } of scene.hosts) disks.clear()
+  fixture.stopAll()
+  for (const { disks } of fixture.hosts) disks.clear()
   const files = new SimulatedFiles()
   host.disks.set(service, files)
   const restoredAt = Math.max((host.clockStartMs + now) * 1000, backup.takenAt) + 1
-  const identity = { name: `${SHARED_GROUP_PREFIX}${service}`, home: { nodeId: host.nodeId, pid: 1, incarnation: 1 } }
+  const identity = {
+    name: `${SHARED_GROUP_PREFIX}${service}`,
+    directoryId: { nodeId: host.nodeId, pid: 1, incarnation: 1 },
+  }
   const image = restoredImage(restoredState(service, backup.state, restoredAt, backup), restoredAt)
   await createWithImage(files.mount(true), identity, image)
-  await scene.start()
+  await fixture.start()
 }

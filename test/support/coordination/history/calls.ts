@@ -37,7 +37,7 @@ export class Calls {
   }
 
   /** False if the search has given up. */
-  judge(): boolean {
+  verify(): boolean {
     const verdict = checkLinearizable([...this.#operations])
     if (verdict.kind !== 'violated') return verdict.kind === 'linearizable'
     const { called, answered, output } = verdict.operation

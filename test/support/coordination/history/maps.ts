@@ -67,9 +67,9 @@ export class MapWorkload implements Workload {
     await lifetimes.finish(client)
     for (const { registers, transactions, watches } of this.#states) {
       for (const calls of [registers.calls.x, registers.calls.y, transactions.calls]) {
-        if (calls.judge()) this.#stage.count('linearizable objects')
+        if (calls.verify()) this.#stage.count('linearizable objects')
       }
-      watches.judge(transactions.revisions)
+      watches.verify(transactions.revisions)
     }
   }
 }

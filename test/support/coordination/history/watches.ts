@@ -59,7 +59,7 @@ export class Watches {
   }
 
   /** To be called at rest, with the revisions of acknowledged writes. */
-  judge(acknowledged: Iterable<number>): void {
+  verify(acknowledged: Iterable<number>): void {
     const all = [...new Set([...this.#changes.keys(), ...acknowledged])]
     for (const [client, { start, revisions, close }] of this.#watchers) {
       const isOpen = close !== undefined && client.host.client === client

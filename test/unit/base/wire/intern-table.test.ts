@@ -64,8 +64,8 @@ describe('a table of byte strings', () => {
     for (let n = 0; n < CAPACITY; n++) names.intern(key(n))
     names.beginMessage()
     const known = names.intern(key(1))!
-    const strangers = Array.from({ length: CAPACITY - 1 }, (_, n) => names.intern(key(100 + n))!)
-    for (const entry of [known, ...strangers]) assert.equal(names.get(entry.id), entry)
+    const outsiders = Array.from({ length: CAPACITY - 1 }, (_, n) => names.intern(key(100 + n))!)
+    for (const entry of [known, ...outsiders]) assert.equal(names.get(entry.id), entry)
     assert.equal(names.intern(key(200)), undefined)
     names.beginMessage()
     assert.notEqual(names.intern(key(200)), undefined)

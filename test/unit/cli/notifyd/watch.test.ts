@@ -50,7 +50,7 @@ class ScriptedMap implements FollowedMap {
 
 const LINK = 'stats.knet.node2.link1.connected'
 
-class Scene {
+class Fixture {
   readonly map = new ScriptedMap({ 'runtime.members.2.ip': text('r(0) ip(10.0.0.2) r(1) ip(10.0.1.2) ') })
   readonly stats = new ScriptedMap({ [LINK]: bit(1), 'stats.knet.node2.link1.enabled': bit(1) })
   readonly decisions = new EventStream<QuorumTrackEvent>('quorum', async () => {})
@@ -81,90 +81,90 @@ class Scene {
 
 describe('a watch of the cluster', () => {
   it('tells of quorum when it changes, and begins without it', async () => {
-    const scene = new Scene()
-    await scene.watch.start()
-    for (const quorate of [false, true, true, false]) scene.quorate(quorate)
-    await scene.watch.close()
-    assert.deepEqual(scene.lines, ['here[1] is now quorate', 'here[1] has lost quorum'])
+    const fixture = new Fixture()
+    await fixture.watch.start()
+    for (const quorate of [false, true, true, false]) fixture.quorate(quorate)
+    await fixture.watch.close()
+    assert.deepEqual(fixture.lines, ['here[1] is now quorate', 'here[1] has lost quorum'])
   })
 
   it('names members by the address of their last link, those that it knew and those that are new', async () => {
-    const scene = new Scene()
-    await scene.watch.start()
-    scene.member(2, 'status', 'left')
-    scene.member(3, 'ip', 'r(0) ip(fd00::3) ', 'add')
-    scene.member(3, 'join_count', 'no text in truth', 'add')
-    scene.member(3, 'status', 'joined', 'add')
-    await scene.watch.close()
-    assert.deepEqual(scene.lines, ['name-of-10.0.1.2[2] ip:10.0.1.2 left', 'name-of-fd00::3[3] ip:fd00::3 joined'])
+    const fixture = new Fixture()
+    await fixture.watch.start()
+    fixture.member(2, 'status', 'left')
+    fixture.member(3, 'ip', 'r(0) ip(fd00::3) ', 'add')
+    fixture.member(3, 'join_count', 'no text in truth', 'add')
+    fixture.member(3, 'status', 'joined', 'add')
+    await fixture.watch.close()
+    assert.deepEqual(fixture.lines, ['name-of-10.0.1.2[2] ip:10.0.1.2 left', 'name-of-fd00::3[3] ip:fd00::3 joined'])
   })
 
   it('tells of nodes while the names of others are looked up, and of each in order', async () => {
-    const scene = new Scene()
+    const fixture = new Fixture()
     const late: ((name: string) => void)[] = []
-    scene.nameOf = address =>
+    fixture.nameOf = address =>
       address === '10.0.1.2' ? new Promise(resolve => late.push(resolve)) : Promise.resolve('three')
-    await scene.watch.start()
-    scene.member(2, 'status', 'left')
-    scene.member(3, 'ip', 'r(0) ip(10.0.0.3) ', 'add')
-    scene.member(3, 'status', 'joined')
-    scene.member(2, 'status', 'joined')
-    while (late.length < 2 || scene.lines.length === 0) await new Promise(setImmediate)
-    assert.deepEqual(scene.lines, ['three[3] ip:10.0.0.3 joined'])
+    await fixture.watch.start()
+    fixture.member(2, 'status', 'left')
+    fixture.member(3, 'ip', 'r(0) ip(10.0.0.3) ', 'add')
+    fixture.member(3, 'status', 'joined')
+    fixture.member(2, 'status', 'joined')
+    while (late.length < 2 || fixture.lines.length === 0) await new Promise(setImmediate)
+    assert.deepEqual(fixture.lines, ['three[3] ip:10.0.0.3 joined'])
     for (const answer of late.reverse()) answer('two')
-    await scene.watch.close()
-    assert.deepEqual(scene.lines.slice(1), ['two[2] ip:10.0.1.2 left', 'two[2] ip:10.0.1.2 joined'])
+    await fixture.watch.close()
+    assert.deepEqual(fixture.lines.slice(1), ['two[2] ip:10.0.1.2 left', 'two[2] ip:10.0.1.2 joined'])
   })
 
   it('tells of programs by the names of their connections', async () => {
-    const scene = new Scene()
-    await scene.watch.start()
+    const fixture = new Fixture()
+    await fixture.watch.start()
     const key = 'stats.ipcs.service2.77.0xab.procname'
-    scene.stats.tell('stats.ipcs.', 'add', 'stats.ipcs.service2.77.0xab.sent', bit(0))
-    scene.stats.tell('stats.ipcs.', 'add', key, text('cpgtool'))
-    scene.stats.tell('stats.ipcs.', 'delete', key, text('cpgtool'))
-    await scene.watch.close()
-    assert.deepEqual(scene.lines, [
+    fixture.stats.tell('stats.ipcs.', 'add', 'stats.ipcs.service2.77.0xab.sent', bit(0))
+    fixture.stats.tell('stats.ipcs.', 'add', key, text('cpgtool'))
+    fixture.stats.tell('stats.ipcs.', 'delete', key, text('cpgtool'))
+    await fixture.watch.close()
+    assert.deepEqual(fixture.lines, [
       'here[1] 0xab.77.cpgtool is now connected to corosync',
       'here[1] 0xab.77.cpgtool is now disconnected from corosync',
     ])
   })
 
   it('follows links as they come and go', async () => {
-    const scene = new Scene()
-    await scene.watch.start()
-    assert.deepEqual([...scene.stats.tracked.keys()], ['stats.ipcs.', 'stats.knet.', LINK])
-    scene.stats.tell(LINK, 'modify', LINK, bit(0))
+    const fixture = new Fixture()
+    await fixture.watch.start()
+    assert.deepEqual([...fixture.stats.tracked.keys()], ['stats.ipcs.', 'stats.knet.', LINK])
+    fixture.stats.tell(LINK, 'modify', LINK, bit(0))
     const fresh = 'stats.knet.node3.link0.connected'
-    scene.stats.tell('stats.knet.', 'add', fresh, bit(0))
-    scene.stats.tell('stats.knet.', 'delete', LINK, bit(0))
-    while (!scene.stats.tracked.has(fresh) || scene.stats.tracked.has(LINK)) await new Promise(setImmediate)
-    scene.stats.tell(fresh, 'modify', fresh, bit(1))
-    await scene.watch.close()
-    assert.deepEqual(scene.lines, [
+    fixture.stats.tell('stats.knet.', 'add', fresh, bit(0))
+    fixture.stats.tell('stats.knet.', 'delete', LINK, bit(0))
+    while (!fixture.stats.tracked.has(fresh) || fixture.stats.tracked.has(LINK)) await new Promise(setImmediate)
+    fixture.stats.tell(fresh, 'modify', fresh, bit(1))
+    await fixture.watch.close()
+    assert.deepEqual(fixture.lines, [
       'here[1] link 1 to node 2 is now disconnected',
       'here[1] link 0 to node 3 is now operational',
     ])
   })
 
   it('tells everything that came before the daemon went', async () => {
-    const scene = new Scene()
-    await scene.watch.start()
-    for (let i = 0; i < 1000; i++) scene.member(2, 'status', i % 2 === 0 ? 'left' : 'joined')
-    scene.quorate(true)
+    const fixture = new Fixture()
+    await fixture.watch.start()
+    for (let i = 0; i < 1000; i++) fixture.member(2, 'status', i % 2 === 0 ? 'left' : 'joined')
+    fixture.quorate(true)
     const error = new ConnectionLostError('gone')
-    for (const service of [scene.map, scene.stats]) service.close(error)
-    await assert.rejects(scene.watch.lost, error)
-    await scene.watch.close()
-    assert.equal(scene.lines.filter(line => line.endsWith(' left')).length, 500)
-    assert.equal(scene.lines.filter(line => line.endsWith(' joined')).length, 500)
-    assert.ok(scene.lines.includes('here[1] is now quorate'))
+    for (const service of [fixture.map, fixture.stats]) service.close(error)
+    await assert.rejects(fixture.watch.lost, error)
+    await fixture.watch.close()
+    assert.equal(fixture.lines.filter(line => line.endsWith(' left')).length, 500)
+    assert.equal(fixture.lines.filter(line => line.endsWith(' joined')).length, 500)
+    assert.ok(fixture.lines.includes('here[1] is now quorate'))
   })
 
   it('says which step failed, and how', async () => {
-    const scene = new Scene()
-    scene.stats.connect = () => Promise.reject(new ConnectionError(Errno.EACCES, 'not for you'))
-    await assert.rejects(scene.watch.start(), new WatchError('Failed to initialize the cmap stats API. Error 11'))
-    await scene.watch.close()
+    const fixture = new Fixture()
+    fixture.stats.connect = () => Promise.reject(new ConnectionError(Errno.EACCES, 'not for you'))
+    await assert.rejects(fixture.watch.start(), new WatchError('Failed to initialize the cmap stats API. Error 11'))
+    await fixture.watch.close()
   })
 })

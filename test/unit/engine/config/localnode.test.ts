@@ -104,8 +104,8 @@ nodelist {
   })
 
   it('are also those of nodes, and of own addresses, when it is not', () => {
-    const stranger = fakeHost({ interfaces: ['192.0.2.1/24'] })
-    assert.deepEqual(namesToResolve(Buffer.from(text), stranger), {
+    const outsider = fakeHost({ interfaces: ['192.0.2.1/24'] })
+    assert.deepEqual(namesToResolve(Buffer.from(text), outsider), {
       names: ['group.lan', 'm1.lan', 'one.lan', 'one', 'two'],
       nodeNames: ['one', 'two'],
       reverse: true,

@@ -280,12 +280,12 @@ describe('zero copy', () => {
 
   it('says why nothing is sent', () => {
     const world = new World(1)
-    const stranger = world.program(1, 11)
-    assert.equal(send(stranger, allocate(stranger, 10), 1), CsError.NOT_EXIST, 'it is in no group')
+    const nonMember = world.program(1, 11)
+    assert.equal(send(nonMember, allocate(nonMember, 10), 1), CsError.NOT_EXIST, 'it is in no group')
     const program = member(world)
     const file = allocate(program, 10)
     assert.equal(send(program, file, 11), CsError.INVALID_PARAM)
-    assert.equal(send(stranger, file, 1), CsError.NOT_EXIST, 'numbers of buffers are those of a program')
+    assert.equal(send(nonMember, file, 1), CsError.NOT_EXIST, 'numbers of buffers are those of a program')
     const unusable = new DataView(new ArrayBuffer(64))
     assert.equal(send(program, unusable, 1), CsError.NO_RESOURCES)
     let sent = 0

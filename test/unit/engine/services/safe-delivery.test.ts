@@ -45,8 +45,14 @@ describe('a connection with safe delivery', () => {
     world.safe()
     const counts = () => [early.look().length, plain.look().length]
     counts()
-    const home = { nodeId: 2, pid: 20, incarnation: 1 }
-    const receipt = encodeGroupMessage({ type: GroupMessage.STORED, incarnation: 1, term: NO_TERM, home, length: 7 })
+    const directoryId = { nodeId: 2, pid: 20, incarnation: 1 }
+    const receipt = encodeGroupMessage({
+      type: GroupMessage.STORED,
+      incarnation: 1,
+      term: NO_TERM,
+      directoryId,
+      length: 7,
+    })
     plain.mcast(receipt)
     plain.mcast('a')
     world.run()
@@ -73,7 +79,7 @@ describe('a connection with safe delivery', () => {
     const { layer, queue } = world.nodes[0]!
     const record = queue.position
     assert.deepEqual([early.look().length, layer.awaitsSafe()], [1, true])
-    early.mcast(encodeGroupMessage({ type: GroupMessage.STORED, ...header, home: NO_REPLICA, length: 1 }))
+    early.mcast(encodeGroupMessage({ type: GroupMessage.STORED, ...header, directoryId: NO_REPLICA, length: 1 }))
     world.run()
     assert.equal(early.look().length, 0)
     layer.safeReached(record)

@@ -16,9 +16,9 @@ import { type Member, RingNetwork } from '../../../support/engine/ring-network.j
 const SEEDS = Number(process.env.FORGERY_SEEDS ?? 60)
 const FIRST = Number(process.env.FORGERY_FIRST ?? 1)
 /** More than 64 rounds of token and consensus timeout. */
-const PATIENCE_MS = 64 * 880 + 5000
+const TIMEOUT_MS = 64 * 880 + 5000
 /** The maximum fraction of runs that may leave members waiting for each other until that timeout. */
-const IMPATIENT_MAX = 0.2
+const LATE_RUNS_MAX = 0.2
 const wire = createGeneration3()
 
 class Forger {
@@ -150,7 +150,7 @@ class Forger {
 
 describe('random forgeries', () => {
   it('leave the members able to form a ring and to talk', () => {
-    let impatient = 0
+    let lateRuns = 0
     for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
       const network = new RingNetwork()
       const members = [1, 2, 3].map(id => network.start(id))
@@ -159,8 +159,8 @@ describe('random forgeries', () => {
       network.run(8000)
       // Forged joins can make members wait for each other, which ends after 64 rounds.
       if (members.some(member => member.ring.members.length < 3)) {
-        impatient++
-        network.run(PATIENCE_MS)
+        lateRuns++
+        network.run(TIMEOUT_MS)
       }
       for (const member of members) {
         assert.equal(member.ring.state, 'operational', `seed ${seed}, node ${member.nodeId}`)
@@ -173,6 +173,6 @@ describe('random forgeries', () => {
         assert.equal(heard.length, 3, `seed ${seed}, node ${member.nodeId}: ${heard}`)
       }
     }
-    assert.ok(impatient <= IMPATIENT_MAX * SEEDS, `${impatient} of ${SEEDS}`)
+    assert.ok(lateRuns <= LATE_RUNS_MAX * SEEDS, `${lateRuns} of ${SEEDS}`)
   })
 })

@@ -11,7 +11,7 @@ import { Traffic } from '../../../support/engine/ring-traffic.js'
 const wire = createGeneration3()
 
 /** A merge detect of a ring of one. */
-function strangerBytes(id: number): Uint8Array {
+function nonMemberBytes(id: number): Uint8Array {
   const message = { nodeId: id, targetNodeId: 0, systemFrom: id, ring: { rep: id, seq: 1000 } }
   const bytes = new Uint8Array(64)
   return bytes.subarray(0, wire.writeMergeDetect(message, bytes, 0))
@@ -85,7 +85,7 @@ describe('joins that name hundreds of failed nodes', () => {
   it('leave room also when unknown nodes send joins as well', () => {
     const { network, members } = form([1, 2, 3])
     network.inject(joinBytes({ systemFrom: 2, procList: [1, 2, 3], failedList: numbers(1000, 10), ringSeq: 1000 }), 1)
-    for (let i = 0; i < 400; i++) network.inject(strangerBytes(2000 + i), 1)
+    for (let i = 0; i < 400; i++) network.inject(nonMemberBytes(2000 + i), 1)
     network.run(9000)
     assertWhole(network, members, 'after them')
   })

@@ -7,14 +7,14 @@ import { locksOf } from '../../../../src/library/coordination/locks/replica.js'
 import { LockTable } from '../../../../src/library/coordination/locks/state.js'
 import { backUp, restore } from '../../../support/coordination/history/backups.js'
 import type { Host } from '../../../support/coordination/history/deployment.js'
-import { Scene } from '../../../support/coordination/history/scene.js'
+import { Fixture } from '../../../support/coordination/history/fixture.js'
 import { IGNORED, ServedMachine } from '../../../support/coordination/served-machine.js'
 
 const MINUTE_MS = 60_000
 const YEAR_MS = 365 * 24 * 60 * MINUTE_MS
 const ON_DISK = { kind: 'embedded', isDurable: true } as const
 
-class TokenScene extends Scene {
+class TokenFixture extends Fixture {
   highest = 0
 
   constructor(nodes: readonly number[]) {
@@ -45,10 +45,10 @@ class TokenScene extends Scene {
 
 describe('fencing tokens', () => {
   it('gain no lead over the clock from restarts', () => {
-    const scene = new TokenScene([1])
-    return scene.play(async () => {
-      await scene.restart(20)
-      const leadMs = scene.highest / 1000 - scene.hosts[0].clockStartMs - scene.stage.now
+    const fixture = new TokenFixture([1])
+    return fixture.play(async () => {
+      await fixture.restart(20)
+      const leadMs = fixture.highest / 1000 - fixture.hosts[0].clockStartMs - fixture.stage.now
       assert.ok(leadMs <= 10 * MINUTE_MS, `the lead is ${leadMs} ms`)
     })
   })
@@ -60,57 +60,57 @@ describe('fencing tokens', () => {
     [[1, 2, 3], -YEAR_MS],
   ] as const) {
     it(`increase over two restores and more (${nodes.length} voters, a clock is off by ${errorMs} ms)`, () => {
-      const scene = new TokenScene(nodes)
-      return scene.play(async () => {
-        await scene.grant()
-        const first = await backUp(scene, scene.hosts[0])
-        for (const host of scene.hosts) {
+      const fixture = new TokenFixture(nodes)
+      return fixture.play(async () => {
+        await fixture.grant()
+        const first = await backUp(fixture, fixture.hosts[0])
+        for (const host of fixture.hosts) {
           host.clockStartMs += errorMs
-          await scene.restart(2)
-          await restore(scene, host, first)
-          await scene.grant()
-          await restore(scene, host, await backUp(scene, host))
-          await scene.grant()
+          await fixture.restart(2)
+          await restore(fixture, host, first)
+          await fixture.grant()
+          await restore(fixture, host, await backUp(fixture, host))
+          await fixture.grant()
           host.clockStartMs -= errorMs
         }
-        await scene.restart(2)
-        await restore(scene, scene.hosts[0], first)
-        await scene.grant()
+        await fixture.restart(2)
+        await restore(fixture, fixture.hosts[0], first)
+        await fixture.grant()
       })
     })
   }
 
   it('increase over a forced recovery on a node that has missed restarts', () => {
-    const scene = new TokenScene([1, 2, 3])
-    const [one, two, three] = scene.hosts
-    return scene.play(async () => {
-      await scene.grant()
-      await scene.sleep(1000)
+    const fixture = new TokenFixture([1, 2, 3])
+    const [one, two, three] = fixture.hosts
+    return fixture.play(async () => {
+      await fixture.grant()
+      await fixture.sleep(1000)
       for (let i = 0; i < 2; i++) {
-        scene.stopAll()
-        await scene.start([one, two])
-        await scene.grant([one])
+        fixture.stopAll()
+        await fixture.start([one, two])
+        await fixture.grant([one])
       }
-      scene.stopAll()
-      await scene.stage.deployment.start(three)
-      await scene.on(three, cluster => locksOf(cluster).replica.forceQuorum())
-      await scene.grant([three])
+      fixture.stopAll()
+      await fixture.stage.deployment.start(three)
+      await fixture.on(three, cluster => locksOf(cluster).replica.forceQuorum())
+      await fixture.grant([three])
     })
   })
 
   it('honour a stored ceiling that is far ahead, in restarts and in restores', () => {
-    const scene = new TokenScene([1])
-    const [host] = scene.hosts
+    const fixture = new TokenFixture([1])
+    const [host] = fixture.hosts
     host.clockStartMs += YEAR_MS
-    return scene.play(async () => {
-      await scene.grant()
+    return fixture.play(async () => {
+      await fixture.grant()
       host.clockStartMs -= YEAR_MS
-      await scene.grant()
-      const backup = await backUp(scene, host)
+      await fixture.grant()
+      const backup = await backUp(fixture, host)
       for (let i = 0; i < 2; i++) {
-        await scene.restart(3)
-        await restore(scene, host, backup)
-        await scene.grant()
+        await fixture.restart(3)
+        await restore(fixture, host, backup)
+        await fixture.grant()
       }
     })
   })
@@ -124,16 +124,16 @@ describe('fencing tokens', () => {
 
 describe('job ids', () => {
   it('increase over a restore by a clock that is hours behind', () => {
-    const scene = new Scene('queues', ON_DISK)
-    const [a, b] = scene.hosts
+    const fixture = new Fixture('queues', ON_DISK)
+    const [a, b] = fixture.hosts
     b.clockStartMs -= 120 * MINUTE_MS
-    return scene.play(async () => {
-      await scene.on(a, cluster => cluster.queue('q').put(1))
-      const backup = await backUp(scene, a)
-      await scene.sleep(1000)
-      const lost = await scene.on(a, cluster => cluster.queue('q').put(2))
-      await restore(scene, b, backup)
-      assert.ok((await scene.on(b, cluster => cluster.queue('q').put(3))) > lost)
+    return fixture.play(async () => {
+      await fixture.on(a, cluster => cluster.queue('q').put(1))
+      const backup = await backUp(fixture, a)
+      await fixture.sleep(1000)
+      const lost = await fixture.on(a, cluster => cluster.queue('q').put(2))
+      await restore(fixture, b, backup)
+      assert.ok((await fixture.on(b, cluster => cluster.queue('q').put(3))) > lost)
     })
   })
 })

@@ -77,10 +77,10 @@ describe('the node:dgram driver', () => {
     const node = new FakeNode()
     node.onReceive = () => assert.fail('handed in')
     const driver = await driverOf(node, { transport: unicastTransport(1, addresses, port), log })
-    const stranger = await driverOf(new FakeNode(), {
+    const unknownSender = await driverOf(new FakeNode(), {
       transport: unicastTransport(1, ['127.0.0.9', '127.0.0.1'], port),
     })
-    stranger.multicast(new Uint8Array(20), 0, 20)
+    unknownSender.multicast(new Uint8Array(20), 0, 20)
     await eventually(() => driver.stats.rejectedSource === 1)
     assert.ok(lines.includes('debug [TOTEM] Packet rejected from 127.0.0.9'))
   })

@@ -7,15 +7,15 @@ import { ReplicaTimeouts } from '../../../../src/library/replication/timeouts.js
 interface Shown {
   state: ReplicaState
   awaitsReplies: boolean
-  obstacle: ReplicationAlgorithm<unknown>['obstacle']
+  blockingReason: ReplicationAlgorithm<unknown>['blockingReason']
 }
 
 describe('the log of a replica that waits', () => {
   it('says after five seconds why nothing is committed, once, and when it continues', t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
-    const core: Shown = { state: 'active', awaitsReplies: false, obstacle: undefined }
+    const core: Shown = { state: 'active', awaitsReplies: false, blockingReason: undefined }
     const lines: string[] = []
-    const patience = new ReplicaTimeouts(core as unknown as ReplicationAlgorithm<unknown>, {
+    const timeouts = new ReplicaTimeouts(core as unknown as ReplicationAlgorithm<unknown>, {
       timers: SYSTEM_TIMERS,
       quorumTimeoutMs: 10_000,
       replicas: () => undefined,
@@ -23,8 +23,8 @@ describe('the log of a replica that waits', () => {
     })
     const become = (state: ReplicaState, text?: string): void => {
       core.state = state
-      core.obstacle = text === undefined ? undefined : { kind: 'voters', nodes: [2], text }
-      patience.review()
+      core.blockingReason = text === undefined ? undefined : { kind: 'voters', nodes: [2], text }
+      timeouts.review()
     }
     become('readonly', 'node 2 is away')
     t.mock.timers.tick(4000)
@@ -50,13 +50,13 @@ describe('a replica without a quorum', () => {
     let refusals = 0
     const core = { state: 'readonly', awaitsReplies: false, quorumTimedOut: () => refusals++ }
     for (const quorumTimeoutMs of [10_000, 3e9, Number.POSITIVE_INFINITY]) {
-      const patience = new ReplicaTimeouts(core as unknown as ReplicationAlgorithm<unknown>, {
+      const timeouts = new ReplicaTimeouts(core as unknown as ReplicationAlgorithm<unknown>, {
         timers: SYSTEM_TIMERS,
         quorumTimeoutMs,
         replicas: () => undefined,
         report: () => {},
       })
-      patience.review()
+      timeouts.review()
     }
     t.mock.timers.tick(10_000)
     assert.equal(refusals, 1)

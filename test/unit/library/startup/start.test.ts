@@ -55,7 +55,7 @@ async function firstLoss(group: Group): Promise<string | undefined> {
   return undefined
 }
 
-/** A recorded ring of one, judged: what the judge says, and its status. */
+/** A recorded ring of one, judged: what the checker says, and its status. */
 async function recordedAlone(engine: 'native' | 'dgram'): Promise<{ status: number; report: string }> {
   const record = join(directory, `trace-${engine}`)
   const cluster = await start({ config: describeNodes(1, await freeUdpPort())(1), engine, record })

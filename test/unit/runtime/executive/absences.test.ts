@@ -3,14 +3,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { LiveMap } from '../../../../src/engine/services/cmap/live-map.js'
-import { Absences, PATIENCE_MS } from '../../../../src/runtime/executive/absences.js'
+import { ABSENCE_REPORT_MS, Absences } from '../../../../src/runtime/executive/absences.js'
 import type { ListedRefusal, MeasuredLink } from '../../../../src/runtime/executive/transport/transport.js'
 import type { MtuReport } from '../../../../src/runtime/observe/explain-mtu.js'
 
-const LATER = 4 * PATIENCE_MS
+const LATER = 4 * ABSENCE_REPORT_MS
 
 /** Node 1 of three, alone. */
-class Scene {
+class Fixture {
   readonly lines: string[] = []
   readonly asked: number[] = []
   members = [1]
@@ -62,117 +62,120 @@ class Scene {
 
 describe('nodes that stay apart', () => {
   it('are named once where this node does not list them', () => {
-    const scene = new Scene()
-    scene.refusals = [{ cause: 'unknown node', from: '10.0.0.9', nodeId: 9, listedAs: undefined }]
-    assert.deepEqual(scene.pass(LATER), [
+    const fixture = new Fixture()
+    fixture.refusals = [{ cause: 'unknown node', from: '10.0.0.9', nodeId: 9, listedAs: undefined }]
+    assert.deepEqual(fixture.pass(LATER), [
       'warning TOTEM Node 9 at 10.0.0.9 sends packets, but is missing from the nodelist of this node: compare the nodelist on both nodes.',
     ])
-    assert.deepEqual(scene.pass(LATER), [])
+    assert.deepEqual(fixture.pass(LATER), [])
   })
 
   it('are named once where their hosts answer, but nothing comes from them', () => {
-    const scene = new Scene()
-    scene.answering = [3]
-    const lines = scene.pass(LATER)
+    const fixture = new Fixture()
+    fixture.answering = [3]
+    const lines = fixture.pass(LATER)
     assert.equal(lines.length, 1)
     assert.match(lines[0]!, /^warning TOTEM Absence explained: Node 3 \(n3\) .*does not list this node/)
-    assert.deepEqual(scene.pass(LATER), [])
+    assert.deepEqual(fixture.pass(LATER), [])
   })
 
   it('are named with both ids where the lists have different ones', () => {
-    const scene = new Scene()
-    scene.members = [1, 2]
-    scene.refusals = [{ cause: 'unknown node', from: '10.0.0.3', nodeId: 7, listedAs: 3 }]
-    const [line = '', ...more] = scene.pass(LATER)
+    const fixture = new Fixture()
+    fixture.members = [1, 2]
+    fixture.refusals = [{ cause: 'unknown node', from: '10.0.0.3', nodeId: 7, listedAs: 3 }]
+    const [line = '', ...more] = fixture.pass(LATER)
     assert.match(line, /Node 3 \(n3\) calls itself node 7, which the nodelist of this node does not have/)
     assert.deepEqual(more, [])
   })
 
   it('are named where they send, but reject what this node sends', () => {
-    const scene = new Scene()
-    scene.members = [1, 2]
-    scene.pings = 5
-    assert.match(scene.pass(LATER).join('\n'), /^warning .* Node 3 \(n3\) .*compare the nodelist on both nodes[^\n]*$/)
+    const fixture = new Fixture()
+    fixture.members = [1, 2]
+    fixture.pings = 5
+    assert.match(
+      fixture.pass(LATER).join('\n'),
+      /^warning .* Node 3 \(n3\) .*compare the nodelist on both nodes[^\n]*$/,
+    )
   })
 
   it('are named again after they were members', () => {
-    const scene = new Scene()
-    scene.members = [1, 2]
-    scene.refusals = [{ cause: 'address', from: '10.0.0.8', nodeId: 3, listedAs: undefined }]
-    assert.equal(scene.pass(LATER).length, 1)
-    scene.members = [1, 2, 3]
-    assert.deepEqual(scene.pass(LATER), [])
-    scene.members = [1, 2]
-    assert.equal(scene.pass(LATER).length, 1)
+    const fixture = new Fixture()
+    fixture.members = [1, 2]
+    fixture.refusals = [{ cause: 'address', from: '10.0.0.8', nodeId: 3, listedAs: undefined }]
+    assert.equal(fixture.pass(LATER).length, 1)
+    fixture.members = [1, 2, 3]
+    assert.deepEqual(fixture.pass(LATER), [])
+    fixture.members = [1, 2]
+    assert.equal(fixture.pass(LATER).length, 1)
   })
 })
 
 describe('no line is written', () => {
-  const cases: readonly [string, (scene: Scene) => void][] = [
+  const cases: readonly [string, (fixture: Fixture) => void][] = [
     ['about hosts that are down', () => {}],
-    ['about members', scene => Object.assign(scene, { members: [1, 2, 3], answering: [2, 3] })],
+    ['about members', fixture => Object.assign(fixture, { members: [1, 2, 3], answering: [2, 3] })],
     [
       'about hosts on which no daemon runs',
-      scene => Object.assign(scene, { link: { down: 'unreachable' }, answering: [2, 3] }),
+      fixture => Object.assign(fixture, { link: { down: 'unreachable' }, answering: [2, 3] }),
     ],
   ]
   for (const [name, arrange] of cases)
     it(name, () => {
-      const scene = new Scene()
-      arrange(scene)
-      assert.deepEqual(scene.pass(LATER), [])
+      const fixture = new Fixture()
+      arrange(fixture)
+      assert.deepEqual(fixture.pass(LATER), [])
     })
 
   it('about former members that send nothing: their departure has been explained', () => {
-    const scene = new Scene()
-    scene.members = [1, 2, 3]
-    scene.pass(10_000)
-    scene.members = [1]
-    scene.answering = [2, 3]
-    assert.deepEqual(scene.pass(LATER), [])
+    const fixture = new Fixture()
+    fixture.members = [1, 2, 3]
+    fixture.pass(10_000)
+    fixture.members = [1]
+    fixture.answering = [2, 3]
+    assert.deepEqual(fixture.pass(LATER), [])
   })
 
   for (const wasMember of [false, true])
     it(`about a daemon that ran briefly${wasMember ? ', and was a member between two checks' : ''}`, () => {
-      const scene = new Scene()
-      scene.members = [1, 2]
-      scene.pass(LATER)
-      scene.pings = 5
-      assert.deepEqual(scene.pass(5000), [])
-      if (wasMember) scene.absences.joined([3])
-      else scene.pings = 0
-      assert.deepEqual(scene.pass(10_000), [])
+      const fixture = new Fixture()
+      fixture.members = [1, 2]
+      fixture.pass(LATER)
+      fixture.pings = 5
+      assert.deepEqual(fixture.pass(5000), [])
+      if (wasMember) fixture.absences.joined([3])
+      else fixture.pings = 0
+      assert.deepEqual(fixture.pass(10_000), [])
     })
 
   it('about nodes that find each other in time, or a packet that came late', () => {
-    const scene = new Scene()
-    scene.refusals = [{ cause: 'unknown node', from: '10.0.0.9', nodeId: 9, listedAs: undefined }]
-    scene.answering = [2, 3]
-    assert.deepEqual(scene.pass(PATIENCE_MS - 5000), [])
-    scene.refusals = []
-    scene.members = [1, 2, 3]
-    assert.deepEqual(scene.pass(LATER), [])
+    const fixture = new Fixture()
+    fixture.refusals = [{ cause: 'unknown node', from: '10.0.0.9', nodeId: 9, listedAs: undefined }]
+    fixture.answering = [2, 3]
+    assert.deepEqual(fixture.pass(ABSENCE_REPORT_MS - 5000), [])
+    fixture.refusals = []
+    fixture.members = [1, 2, 3]
+    assert.deepEqual(fixture.pass(LATER), [])
   })
 
   it('for every forged sender', () => {
-    const scene = new Scene()
-    scene.members = [1, 2, 3]
-    scene.refusals = Array.from({ length: 90 }, (_, i) => ({
+    const fixture = new Fixture()
+    fixture.members = [1, 2, 3]
+    fixture.refusals = Array.from({ length: 90 }, (_, i) => ({
       cause: 'unknown node',
       from: `10.1.0.${i}`,
       nodeId: 100 + i,
       listedAs: undefined,
     }))
-    assert.equal(scene.pass(LATER).length, 16)
+    assert.equal(fixture.pass(LATER).length, 16)
   })
 })
 
 describe('nodes behind a network that drops large packets', () => {
   it('are never said to send nothing', () => {
-    const scene = new Scene()
-    scene.answering = [2, 3]
-    scene.mtu = { ...scene.mtu, stall: 'recent', paths: [{ nodeId: 3, address: '10.0.0.3', mtu: 1280 }] }
-    assert.deepEqual(scene.pass(LATER), [
+    const fixture = new Fixture()
+    fixture.answering = [2, 3]
+    fixture.mtu = { ...fixture.mtu, stall: 'recent', paths: [{ nodeId: 3, address: '10.0.0.3', mtu: 1280 }] }
+    assert.deepEqual(fixture.pass(LATER), [
       'warning TOTEM Absence explained: Node 3 (n3) is reached by small packets, but not by large ones: the path MTU is 1280 bytes; see totem.netmtu.',
     ])
   })

@@ -209,10 +209,10 @@ describe('sources', () => {
   it('that no member has are rejected, whatever the port', async () => {
     const port = await freeUdpPort()
     const node = new FakeNode()
-    const stranger = new FakeNode()
+    const unknownSender = new FakeNode()
     const { lines, log } = keptLog()
     const loop = makeLoop(node, { transport: unicastTransport(1, ['127.0.0.1', '127.0.0.2'], port), log })
-    const other = makeLoop(stranger, {
+    const other = makeLoop(unknownSender, {
       transport: { ...unicastTransport(1, ['127.0.0.9', '127.0.0.1'], port), nodeId: 1, bindAddress: '127.0.0.9' },
     })
     loop.turn(0)

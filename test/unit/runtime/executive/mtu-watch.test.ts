@@ -14,7 +14,7 @@ const STEP_MS = 50
 const ROTATION_MS = 700
 
 /** Node 1 of three. */
-class Scene {
+class Fixture {
   readonly lines: string[] = []
   readonly probes: MtuProbe[] = []
   readonly map = new LiveMap()
@@ -70,21 +70,21 @@ const carries = (mtu: number) => (probe: MtuProbe) => probe.bytes <= mtu
 
 describe('a healthy ring', () => {
   it('causes no probe and no wake-up', () => {
-    const scene = new Scene()
-    scene.take({ kind: 'recoveryEntered', ring: RING, window: 0 }, { kind: 'operationalEntered', ring: RING })
-    scene.take({ kind: 'synchronised' })
-    for (let seq = 1; seq < 1000; seq++) scene.take({ kind: 'retransmitList', seqs: [seq, seq + 1] })
-    assert.equal(scene.watch.nextDeadline(), Number.POSITIVE_INFINITY)
-    scene.pass(60_000)
-    assert.deepEqual([scene.probes, scene.lines], [[], []])
+    const fixture = new Fixture()
+    fixture.take({ kind: 'recoveryEntered', ring: RING, window: 0 }, { kind: 'operationalEntered', ring: RING })
+    fixture.take({ kind: 'synchronised' })
+    for (let seq = 1; seq < 1000; seq++) fixture.take({ kind: 'retransmitList', seqs: [seq, seq + 1] })
+    assert.equal(fixture.watch.nextDeadline(), Number.POSITIVE_INFINITY)
+    fixture.pass(60_000)
+    assert.deepEqual([fixture.probes, fixture.lines], [[], []])
   })
 })
 
 describe('a network that drops large packets', () => {
   it('is reported once, with the nodes behind it and a netmtu that also fits recovery', () => {
-    const scene = new Scene()
-    scene.answers = probe => probe.address !== '10.0.0.3' || probe.bytes <= 1450
-    assert.deepEqual(scene.stall(120_000), [
+    const fixture = new Fixture()
+    fixture.answers = probe => probe.address !== '10.0.0.3' || probe.bytes <= 1450
+    assert.deepEqual(fixture.stall(120_000), [
       'MTU problem: Small packets reach node 3, but large ones do not: the path MTU is 1450 bytes. Repair the network, or set totem.netmtu to 1422 on all nodes and restart them.',
     ])
   })
@@ -93,71 +93,71 @@ describe('a network that drops large packets', () => {
     const losses = fc.array(fc.constantFrom(false, false, true), { minLength: 97, maxLength: 97 })
     fc.assert(
       fc.property(fc.integer({ min: 200, max: 8999 }), losses, (mtu, lost) => {
-        const scene = new Scene({ netMtu: 9000 }, [1, 2])
+        const fixture = new Fixture({ netMtu: 9000 }, [1, 2])
         let count = 0
         // Never more than six in a row, which the proof of a size has to survive.
-        scene.answers = ({ bytes }) => (++count % 7 === 0 || !lost[count % 97]) && bytes <= mtu
-        scene.stall(60_000)
-        assert.deepEqual(scene.watch.report().paths, [{ nodeId: 2, address: '10.0.0.2', mtu }])
+        fixture.answers = ({ bytes }) => (++count % 7 === 0 || !lost[count % 97]) && bytes <= mtu
+        fixture.stall(60_000)
+        assert.deepEqual(fixture.watch.report().paths, [{ nodeId: 2, address: '10.0.0.2', mtu }])
       }),
       { numRuns: 40 },
     )
   })
 
   it('is found when the services of a new ring do not synchronise, even without a nodelist', () => {
-    const scene = new Scene({ transport: 'udp' }, [])
-    scene.map.set('runtime.totem.wire', { type: 'str', value: '1.4' })
-    scene.answers = carries(1300)
-    scene.take({ kind: 'membershipFormed', ring: RING, joined: [5], left: [], unannounced: [] })
-    scene.take({ kind: 'operationalEntered', ring: RING })
-    scene.pass(10_000)
-    assert.match(scene.lines.join(), /reach node 5, .* 1300 bytes.* totem\.netmtu to 1183 /)
+    const fixture = new Fixture({ transport: 'udp' }, [])
+    fixture.map.set('runtime.totem.wire', { type: 'str', value: '1.4' })
+    fixture.answers = carries(1300)
+    fixture.take({ kind: 'membershipFormed', ring: RING, joined: [5], left: [], unannounced: [] })
+    fixture.take({ kind: 'operationalEntered', ring: RING })
+    fixture.pass(10_000)
+    assert.match(fixture.lines.join(), /reach node 5, .* 1300 bytes.* totem\.netmtu to 1183 /)
   })
 
   it('is found when a C daemon serves the requests of this node, which therefore never come back', () => {
-    const scene = new Scene()
-    scene.answers = carries(1280)
-    scene.take({ kind: 'messageOverdue' })
-    scene.pass(10_000)
-    assert.match(scene.lines.join(), /path MTU is 1280 bytes/)
+    const fixture = new Fixture()
+    fixture.answers = carries(1280)
+    fixture.take({ kind: 'messageOverdue' })
+    fixture.pass(10_000)
+    assert.match(fixture.lines.join(), /path MTU is 1280 bytes/)
   })
 
   it('is found when only the commit token is too large', () => {
-    const scene = new Scene()
-    scene.answers = carries(1000)
-    scene.take({ kind: 'gatherEntered', reason: 'tokenLostInCommit' })
-    scene.pass(10_000)
-    assert.match(scene.lines.join(), /reach nodes 2, 3, .* 1000 bytes/)
+    const fixture = new Fixture()
+    fixture.answers = carries(1000)
+    fixture.take({ kind: 'gatherEntered', reason: 'tokenLostInCommit' })
+    fixture.pass(10_000)
+    assert.match(fixture.lines.join(), /reach nodes 2, 3, .* 1000 bytes/)
   })
 
   it('is found when only the wrapped frames of recovery are too large', () => {
-    const scene = new Scene({ netMtu: 1400 })
-    scene.answers = carries(1400)
-    scene.state = 'recovery'
-    assert.match(scene.stall(20_000).join(), /totem\.netmtu to 1372 /)
+    const fixture = new Fixture({ netMtu: 1400 })
+    fixture.answers = carries(1400)
+    fixture.state = 'recovery'
+    assert.match(fixture.stall(20_000).join(), /totem\.netmtu to 1372 /)
   })
 
   it('needs a repair if no setting is small enough', () => {
-    const scene = new Scene()
-    scene.answers = carries(590)
-    assert.match(scene.stall(20_000).join(), /No value of totem\.netmtu is small enough/)
+    const fixture = new Fixture()
+    fixture.answers = carries(590)
+    assert.match(fixture.stall(20_000).join(), /No value of totem\.netmtu is small enough/)
   })
 
   it('is forgotten after the repair, and the probes stop', () => {
-    const scene = new Scene()
-    scene.answers = carries(1400)
-    scene.stall(20_000)
-    scene.answers = () => true
-    scene.pass(2 * MEASURE_AGAIN_MS)
-    assert.deepEqual(scene.watch.report(), { key: 'totem.netmtu', adapts: false, paths: [] })
-    assert.deepEqual([scene.watch.nextDeadline(), scene.isOpen], [Number.POSITIVE_INFINITY, false])
+    const fixture = new Fixture()
+    fixture.answers = carries(1400)
+    fixture.stall(20_000)
+    fixture.answers = () => true
+    fixture.pass(2 * MEASURE_AGAIN_MS)
+    assert.deepEqual(fixture.watch.report(), { key: 'totem.netmtu', adapts: false, paths: [] })
+    assert.deepEqual([fixture.watch.nextDeadline(), fixture.isOpen], [Number.POSITIVE_INFINITY, false])
   })
 
   it('is named as the probable cause where ICMP is blocked', () => {
-    const scene = new Scene()
-    scene.answers = () => false
-    assert.deepEqual(scene.stall(10_000), [])
-    const lines = scene.stall(120_000)
+    const fixture = new Fixture()
+    fixture.answers = () => false
+    assert.deepEqual(fixture.stall(10_000), [])
+    const lines = fixture.stall(120_000)
     assert.equal(lines.length, 1)
     assert.match(lines.join(), /probably drops large packets: compare its MTU with totem\.netmtu/)
   })
@@ -165,56 +165,56 @@ describe('a network that drops large packets', () => {
 
 describe('other faults', () => {
   it('random loss is not reported', () => {
-    const scene = new Scene()
+    const fixture = new Fixture()
     let count = 0
-    scene.answers = () => ++count % 5 < 2
-    scene.take({ kind: 'unableToForm' })
-    assert.deepEqual(scene.stall(120_000, { kind: 'tokenResent' }), [])
-    assert.ok(scene.probes.length > 0)
+    fixture.answers = () => ++count % 5 < 2
+    fixture.take({ kind: 'unableToForm' })
+    assert.deepEqual(fixture.stall(120_000, { kind: 'tokenResent' }), [])
+    assert.ok(fixture.probes.length > 0)
   })
 
   it('requests that repeat while the token is lost too are not reported where ICMP is blocked', () => {
-    const scene = new Scene()
-    scene.answers = () => false
-    scene.stall(5000)
+    const fixture = new Fixture()
+    fixture.answers = () => false
+    fixture.stall(5000)
     for (let i = 0; i < 10; i++)
-      assert.deepEqual([scene.stall(8000), scene.stall(1, { kind: 'tokenResent' })], [[], []])
+      assert.deepEqual([fixture.stall(8000), fixture.stall(1, { kind: 'tokenResent' })], [[], []])
   })
 
   it('messages that arrive after many quick retransmissions are not reported', () => {
-    const scene = new Scene({ transport: 'udp' })
-    for (let seq = 1; seq < 100; seq++, scene.pass(100)) {
-      for (let i = 0; i < 40; i++) scene.take({ kind: 'retransmitList', seqs: [seq] })
+    const fixture = new Fixture({ transport: 'udp' })
+    for (let seq = 1; seq < 100; seq++, fixture.pass(100)) {
+      for (let i = 0; i < 40; i++) fixture.take({ kind: 'retransmitList', seqs: [seq] })
     }
-    assert.deepEqual(scene.lines, [])
+    assert.deepEqual(fixture.lines, [])
   })
 
   it('a node that dies during the measurement is not reported', () => {
-    const scene = new Scene({}, [1, 2])
-    scene.answers = ({ bytes }) => bytes < 1500 && scene.probes.length < 20
-    scene.take({ kind: 'gatherEntered', reason: 'tokenLostInCommit' })
-    scene.pass(60_000)
-    assert.deepEqual([scene.lines, scene.watch.nextDeadline()], [[], Number.POSITIVE_INFINITY])
+    const fixture = new Fixture({}, [1, 2])
+    fixture.answers = ({ bytes }) => bytes < 1500 && fixture.probes.length < 20
+    fixture.take({ kind: 'gatherEntered', reason: 'tokenLostInCommit' })
+    fixture.pass(60_000)
+    assert.deepEqual([fixture.lines, fixture.watch.nextDeadline()], [[], Number.POSITIVE_INFINITY])
   })
 })
 
 describe('knet', () => {
   it('reports its own measurement once the link loses no pings, and needs no ICMP', () => {
-    const scene = new Scene({ transport: 'knet' })
-    scene.link = { connected: true, loss: 60, blackHoleMtu: 1380 }
-    assert.deepEqual(scene.stall(60_000), [])
-    scene.link.loss = 0
-    assert.deepEqual(scene.stall(60_000), [
+    const fixture = new Fixture({ transport: 'knet' })
+    fixture.link = { connected: true, loss: 60, blackHoleMtu: 1380 }
+    assert.deepEqual(fixture.stall(60_000), [])
+    fixture.link.loss = 0
+    assert.deepEqual(fixture.stall(60_000), [
       'MTU problem: Small packets reach node 2, but large ones do not: the path MTU is 1380 bytes. knet now sends smaller packets. Repair the network, or set totem.knet_mtu to 1380 on all nodes.',
     ])
-    assert.deepEqual(scene.probes, [])
+    assert.deepEqual(fixture.probes, [])
   })
 
   it('is probed at the size of totem.knet_mtu if that is set', () => {
-    const scene = new Scene({ transport: 'knet', netMtu: 65536 })
-    scene.map.set('totem.knet_mtu', { type: 'u32', value: 9000 })
-    scene.answers = carries(1500)
-    assert.match(scene.stall(20_000).join(), /totem\.knet_mtu to 1500 on all nodes and restart them: a reload needs/)
-    assert.equal(Math.max(...scene.probes.map(({ bytes }) => bytes)), 9000)
+    const fixture = new Fixture({ transport: 'knet', netMtu: 65536 })
+    fixture.map.set('totem.knet_mtu', { type: 'u32', value: 9000 })
+    fixture.answers = carries(1500)
+    assert.match(fixture.stall(20_000).join(), /totem\.knet_mtu to 1500 on all nodes and restart them: a reload needs/)
+    assert.equal(Math.max(...fixture.probes.map(({ bytes }) => bytes)), 9000)
   })
 })

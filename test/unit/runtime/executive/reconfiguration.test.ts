@@ -22,7 +22,7 @@ function nodes(...ids: readonly number[]): ValidConfiguration {
   return { kind: 'valid', file: [], derived: [], nodes: listed }
 }
 
-class Scene {
+class Fixture {
   readonly map = new LiveMap()
   readonly log = keptLog()
   now = 1000
@@ -72,12 +72,12 @@ class Scene {
       },
       ordered: order => this.orders.push(order),
     })
-    const scene = this
+    const fixture = this
     this.reconfiguration.attach({
       ring: { members: [1, 2], frameRoom: 1410 },
       layer: {
         get sent() {
-          return scene.sent
+          return fixture.sent
         },
       },
       setTotemParameters: (_now, parameters) => this.parameters.push(parameters),
@@ -87,74 +87,74 @@ class Scene {
 
 describe('a timer that a program writes into the map', () => {
   it('applies at once, with all that follows from it', () => {
-    const scene = new Scene({ 'totem.token': u32(1000) })
-    scene.map.set('totem.token', u32(2000))
-    const [parameters] = scene.parameters
+    const fixture = new Fixture({ 'totem.token': u32(1000) })
+    fixture.map.set('totem.token', u32(2000))
+    const [parameters] = fixture.parameters
     assert.deepEqual(
       [parameters?.tokenTimeoutMs, parameters?.tokenRetransmitMs, parameters?.holdMs, parameters?.consensusMs],
       [2000, 476, 370, 2400],
     )
-    assert.equal(scene.map.getNumber('runtime.config.totem.token', 'u32'), 2000)
-    assert.equal(scene.map.getNumber('runtime.config.totem.consensus', 'u32'), 2400)
+    assert.equal(fixture.map.getNumber('runtime.config.totem.token', 'u32'), 2000)
+    assert.equal(fixture.map.getNumber('runtime.config.totem.consensus', 'u32'), 2400)
   })
 
   it('counts the nodes of the list', () => {
-    const scene = new Scene()
-    for (let i = 0; i < 4; i++) scene.map.set(`nodelist.node.${i}.ring0_addr`, str(`10.0.0.${i}`))
-    scene.map.set('totem.token', u32(1000))
-    assert.equal(scene.parameters.at(-1)?.tokenTimeoutMs, 1000 + 2 * 650)
+    const fixture = new Fixture()
+    for (let i = 0; i < 4; i++) fixture.map.set(`nodelist.node.${i}.ring0_addr`, str(`10.0.0.${i}`))
+    fixture.map.set('totem.token', u32(1000))
+    assert.equal(fixture.parameters.at(-1)?.tokenTimeoutMs, 1000 + 2 * 650)
   })
 
   it('that is deleted, or has the wrong type, is the default again', () => {
-    const scene = new Scene({ 'totem.token': u32(1000) })
-    scene.map.set('totem.token', str('2000'))
-    scene.map.set('totem.token', u32(2000))
-    scene.map.delete('totem.token')
+    const fixture = new Fixture({ 'totem.token': u32(1000) })
+    fixture.map.set('totem.token', str('2000'))
+    fixture.map.set('totem.token', u32(2000))
+    fixture.map.delete('totem.token')
     assert.deepEqual(
-      scene.parameters.map(parameters => parameters.tokenTimeoutMs),
+      fixture.parameters.map(parameters => parameters.tokenTimeoutMs),
       [3000, 2000, 3000],
     )
   })
 
   it('that cannot be is told, and changes nothing', () => {
-    const scene = new Scene({ 'totem.token': u32(1000) })
-    scene.map.set('totem.token', u32(50))
-    assert.deepEqual(scene.parameters, [])
-    assert.equal(scene.map.has('runtime.config.totem.token'), false)
-    assert.deepEqual(scene.log.lines, [
+    const fixture = new Fixture({ 'totem.token': u32(1000) })
+    fixture.map.set('totem.token', u32(50))
+    assert.deepEqual(fixture.parameters, [])
+    assert.equal(fixture.map.has('runtime.config.totem.token'), false)
+    assert.deepEqual(fixture.log.lines, [
       'error [TOTEM] parse error in config: Not appropriate token or token_retransmits_before_loss_const value set',
     ])
   })
 
   it('is told apart from what the file says', () => {
-    const scene = new Scene({ 'totem.token': u32(1000) })
+    const fixture = new Fixture({ 'totem.token': u32(1000) })
     const stats = new StatsMap()
-    scene.reconfiguration.defineStats(stats)
-    scene.map.set('totem.token', u32(2000))
-    scene.map.set('totem.join', u32(60))
+    fixture.reconfiguration.defineStats(stats)
+    fixture.map.set('totem.token', u32(2000))
+    fixture.map.set('totem.join', u32(60))
     assert.deepEqual(stats.get(EXPLAIN_FILE_TOTEM), str('{"token":1000}'))
-    scene.reconfiguration.apply(nodes())
+    fixture.reconfiguration.apply(nodes())
     assert.deepEqual(stats.get(EXPLAIN_FILE_TOTEM), str('{"join":60,"token":2000}'))
   })
 
   it('waits until a reload is over', () => {
-    const scene = new Scene()
-    scene.map.set(RELOAD_TOTEM_KEY, u8(1))
-    scene.map.set('totem.token', u32(1500))
-    scene.map.set('totem.join', u32(60))
-    assert.deepEqual(scene.parameters, [])
-    scene.map.set(RELOAD_TOTEM_KEY, u8(0))
+    const fixture = new Fixture()
+    fixture.map.set(RELOAD_TOTEM_KEY, u8(1))
+    fixture.map.set('totem.token', u32(1500))
+    fixture.map.set('totem.join', u32(60))
+    assert.deepEqual(fixture.parameters, [])
+    fixture.map.set(RELOAD_TOTEM_KEY, u8(0))
     assert.deepEqual(
-      scene.parameters.map(({ tokenTimeoutMs, joinMs }) => [tokenTimeoutMs, joinMs]),
+      fixture.parameters.map(({ tokenTimeoutMs, joinMs }) => [tokenTimeoutMs, joinMs]),
       [[1500, 60]],
     )
   })
 
   it('of the transport goes to the transport', () => {
-    const scene = new Scene()
-    scene.map.set('totem.block_unlisted_ips', str('no'))
-    scene.map.set('totem.downcheck', u32(200))
-    assert.deepEqual(scene.tuned, [
+    const fixture = new Fixture()
+    fixture.map.set('totem.block_unlisted_ips', str('no'))
+    fixture.map.set('totem.downcheck', u32(200))
+    assert.deepEqual(fixture.tuned, [
       [false, 1000],
       [false, 200],
     ])
@@ -162,38 +162,39 @@ describe('a timer that a program writes into the map', () => {
 })
 
 describe('log settings in the map', () => {
-  const told = (scene: Scene) => scene.logging.map(entries => entries.map(({ key, value }) => `${key}=${value.value}`))
+  const told = (fixture: Fixture) =>
+    fixture.logging.map(entries => entries.map(({ key, value }) => `${key}=${value.value}`))
 
   it('are told once per turn, all of them', () => {
-    const scene = new Scene({ 'logging.to_syslog': str('no') })
-    assert.equal(scene.reconfiguration.nextDeadline(), Number.POSITIVE_INFINITY)
-    scene.map.set('logging.debug', str('on'))
-    scene.map.set('logging.timestamp', str('off'))
-    assert.deepEqual(told(scene), [])
-    assert.ok(scene.reconfiguration.nextDeadline() < scene.now)
-    assert.equal(scene.reconfiguration.work(scene.now), true)
-    assert.equal(scene.reconfiguration.work(scene.now), false)
-    assert.deepEqual(told(scene), [['logging.debug=on', 'logging.timestamp=off', 'logging.to_syslog=no']])
+    const fixture = new Fixture({ 'logging.to_syslog': str('no') })
+    assert.equal(fixture.reconfiguration.nextDeadline(), Number.POSITIVE_INFINITY)
+    fixture.map.set('logging.debug', str('on'))
+    fixture.map.set('logging.timestamp', str('off'))
+    assert.deepEqual(told(fixture), [])
+    assert.ok(fixture.reconfiguration.nextDeadline() < fixture.now)
+    assert.equal(fixture.reconfiguration.work(fixture.now), true)
+    assert.equal(fixture.reconfiguration.work(fixture.now), false)
+    assert.deepEqual(told(fixture), [['logging.debug=on', 'logging.timestamp=off', 'logging.to_syslog=no']])
   })
 
   it('that are as before are not told, nor are values of other types', () => {
-    const scene = new Scene({ 'logging.debug': str('off') })
-    scene.map.set('logging.debug', str('on'))
-    scene.map.set('logging.debug', str('off'))
-    scene.map.set('logging.number', u32(1))
-    scene.reconfiguration.work(scene.now)
-    assert.deepEqual(told(scene), [])
+    const fixture = new Fixture({ 'logging.debug': str('off') })
+    fixture.map.set('logging.debug', str('on'))
+    fixture.map.set('logging.debug', str('off'))
+    fixture.map.set('logging.number', u32(1))
+    fixture.reconfiguration.work(fixture.now)
+    assert.deepEqual(told(fixture), [])
   })
 
   it('wait until a reload is over', () => {
-    const scene = new Scene()
-    scene.map.set(RELOAD_TOTEM_KEY, u8(1))
-    scene.map.set('logging.debug', str('on'))
-    scene.reconfiguration.work(scene.now)
-    assert.deepEqual(told(scene), [])
-    scene.map.set(RELOAD_TOTEM_KEY, u8(0))
-    scene.reconfiguration.work(scene.now)
-    assert.deepEqual(told(scene), [['logging.debug=on']])
+    const fixture = new Fixture()
+    fixture.map.set(RELOAD_TOTEM_KEY, u8(1))
+    fixture.map.set('logging.debug', str('on'))
+    fixture.reconfiguration.work(fixture.now)
+    assert.deepEqual(told(fixture), [])
+    fixture.map.set(RELOAD_TOTEM_KEY, u8(0))
+    fixture.reconfiguration.work(fixture.now)
+    assert.deepEqual(told(fixture), [['logging.debug=on']])
   })
 })
 
@@ -204,7 +205,7 @@ describe('keys of packets', () => {
   })
 
   it('go to the transport in their phases, unless they are the same', () => {
-    const { reconfiguration, keys, log } = new Scene()
+    const { reconfiguration, keys, log } = new Fixture()
     assert.equal(reconfiguration.loadCrypto(nodes(1, 2, 3)), false)
     assert.equal(reconfiguration.loadCrypto(keyed('aes256', 1)), true)
     reconfiguration.activateCrypto()
@@ -223,56 +224,56 @@ describe('keys of packets', () => {
 
 describe('a list of nodes that changes', () => {
   it('lets new nodes in at once', () => {
-    const scene = new Scene()
-    scene.reconfiguration.apply(nodes(1, 2, 3, 4))
-    assert.deepEqual(scene.members, ['1 2 3 4'])
-    scene.reconfiguration.work(scene.now)
-    assert.deepEqual(scene.members, ['1 2 3 4'])
+    const fixture = new Fixture()
+    fixture.reconfiguration.apply(nodes(1, 2, 3, 4))
+    assert.deepEqual(fixture.members, ['1 2 3 4'])
+    fixture.reconfiguration.work(fixture.now)
+    assert.deepEqual(fixture.members, ['1 2 3 4'])
   })
 
   it('cuts off those who are not in it when this node has said what it had to say', () => {
-    const scene = new Scene()
-    scene.sent = false
-    scene.reconfiguration.apply(nodes(1, 2, 4))
-    assert.deepEqual(scene.orders, [{ kind: 'removed', nodeId: 3 }])
-    assert.equal(scene.reconfiguration.work(scene.now), false)
-    assert.deepEqual(scene.members, ['1 2 3 4'])
-    scene.sent = true
-    assert.equal(scene.reconfiguration.work(scene.now), true)
-    assert.deepEqual(scene.members, ['1 2 3 4', '1 2 4'])
-    assert.equal(scene.reconfiguration.nextDeadline(), Number.POSITIVE_INFINITY)
+    const fixture = new Fixture()
+    fixture.sent = false
+    fixture.reconfiguration.apply(nodes(1, 2, 4))
+    assert.deepEqual(fixture.orders, [{ kind: 'removed', nodeId: 3 }])
+    assert.equal(fixture.reconfiguration.work(fixture.now), false)
+    assert.deepEqual(fixture.members, ['1 2 3 4'])
+    fixture.sent = true
+    assert.equal(fixture.reconfiguration.work(fixture.now), true)
+    assert.deepEqual(fixture.members, ['1 2 3 4', '1 2 4'])
+    assert.equal(fixture.reconfiguration.nextDeadline(), Number.POSITIVE_INFINITY)
   })
 
   it('cuts them off after a moment when the ring takes nothing', () => {
-    const scene = new Scene()
-    scene.sent = false
-    scene.reconfiguration.apply(nodes(1, 2))
-    const until = scene.reconfiguration.nextDeadline()
-    assert.ok(until > scene.now && until <= scene.now + 1000)
-    scene.reconfiguration.work(until - 1)
-    assert.deepEqual(scene.members, ['1 2 3'])
-    scene.reconfiguration.work(until)
-    assert.deepEqual(scene.members, ['1 2 3', '1 2'])
+    const fixture = new Fixture()
+    fixture.sent = false
+    fixture.reconfiguration.apply(nodes(1, 2))
+    const until = fixture.reconfiguration.nextDeadline()
+    assert.ok(until > fixture.now && until <= fixture.now + 1000)
+    fixture.reconfiguration.work(until - 1)
+    assert.deepEqual(fixture.members, ['1 2 3'])
+    fixture.reconfiguration.work(until)
+    assert.deepEqual(fixture.members, ['1 2 3', '1 2'])
   })
 
   it('and changes back in between keeps everybody', () => {
-    const scene = new Scene()
-    scene.sent = false
-    scene.reconfiguration.apply(nodes(1, 2))
-    scene.reconfiguration.apply(nodes(1, 2, 3))
-    scene.sent = true
-    scene.reconfiguration.work(scene.now + 10_000)
-    assert.deepEqual(scene.members.at(-1), '1 2 3')
+    const fixture = new Fixture()
+    fixture.sent = false
+    fixture.reconfiguration.apply(nodes(1, 2))
+    fixture.reconfiguration.apply(nodes(1, 2, 3))
+    fixture.sent = true
+    fixture.reconfiguration.work(fixture.now + 10_000)
+    assert.deepEqual(fixture.members.at(-1), '1 2 3')
   })
 
   it('is refused when a node in it would have another address', () => {
-    const scene = new Scene()
+    const fixture = new Fixture()
     const moved = { ...nodes(1, 2, 3), nodes: [{ nodeId: 3, addresses: ['10.0.0.33'] }] }
-    assert.match(scene.reconfiguration.refuses(moved) ?? '', /must be deleted and recreated/)
-    assert.deepEqual(scene.log.lines, [
+    assert.match(fixture.reconfiguration.refuses(moved) ?? '', /must be deleted and recreated/)
+    assert.deepEqual(fixture.log.lines, [
       'error [TOTEM] new config has different address for link 0 (addr changed from 10.0.0.3 to 10.0.0.33). Internal value was NOT changed.',
     ])
-    assert.equal(scene.reconfiguration.refuses(nodes(1, 3, 9)), undefined)
+    assert.equal(fixture.reconfiguration.refuses(nodes(1, 3, 9)), undefined)
   })
 
   it('is refused when a link in it would have another protocol', () => {
@@ -283,33 +284,33 @@ describe('a list of nodes that changes', () => {
       file: keys.map(([key, value]) => ({ key, value })),
     })
     const both = [listed(0), listed(1)]
-    const udp = new Scene(Object.fromEntries(both), 'knet')
+    const udp = new Fixture(Object.fromEntries(both), 'knet')
     assert.match(udp.reconfiguration.refuses(file(...both, protocol)) ?? '', /must be deleted and recreated/)
     assert.deepEqual(udp.log.lines, [
       'error [TOTEM] New config has different knet transport for link 1. Internal value was NOT changed.',
     ])
     assert.equal(udp.reconfiguration.refuses(file(...both)), undefined)
     assert.equal(udp.reconfiguration.refuses(file(listed(0), protocol)), undefined)
-    const sctp = new Scene(Object.fromEntries([...both, protocol]), 'knet')
+    const sctp = new Fixture(Object.fromEntries([...both, protocol]), 'knet')
     assert.match(sctp.reconfiguration.refuses(file(...both)) ?? '', /must be deleted and recreated/)
   })
 
   it('forgets the address of a node that was not in it', () => {
-    const scene = new Scene()
-    scene.reconfiguration.apply(nodes(1, 2))
+    const fixture = new Fixture()
+    fixture.reconfiguration.apply(nodes(1, 2))
     const moved = { ...nodes(1, 2), nodes: [...nodes(1, 2).nodes, { nodeId: 3, addresses: ['10.0.0.33'] }] }
-    assert.equal(scene.reconfiguration.refuses(moved), undefined)
+    assert.equal(fixture.reconfiguration.refuses(moved), undefined)
   })
 
   it('that is empty leaves membership open', () => {
-    const scene = new Scene()
-    scene.reconfiguration.apply(nodes())
-    assert.deepEqual(scene.members, [])
+    const fixture = new Fixture()
+    fixture.reconfiguration.apply(nodes())
+    assert.deepEqual(fixture.members, [])
   })
 })
 
 describe('the status of a node', () => {
-  const { links } = new Scene().reconfiguration
+  const { links } = new Fixture().reconfiguration
 
   it('is that of the membership, with the address of the node where C daemons have it', () => {
     assert.deepEqual(links.nodeStatus(2), {

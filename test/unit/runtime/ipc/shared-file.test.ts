@@ -65,8 +65,8 @@ describe('a file of zero copy', () => {
       [`/tmp/${good.slice('/dev/shm/'.length)}`, /not a zero-copy file/],
     ]
     for (const [path, reason] of wrong) assert.throws(() => openSharedFile(path, 100, program), reason)
-    const stranger = { ...program, uid: program.uid + 1 }
-    assert.throws(() => openSharedFile(good, 100, stranger), /does not belong/)
+    const unknownSender = { ...program, uid: program.uid + 1 }
+    assert.throws(() => openSharedFile(good, 100, unknownSender), /does not belong/)
     assert.equal(existsSync(good) && existsSync(other), true, 'what is refused stays')
   })
 

@@ -93,8 +93,8 @@ describe('the address book', () => {
 
   it('names strangers', () => {
     const book = new AddressBook(5405)
-    assert.equal(book.strangerText(sockaddr('192.0.2.9'), 0), '192.0.2.9')
-    assert.equal(book.strangerText(sockaddr('fd77::9'), 0), 'fd77::9')
-    assert.equal(book.strangerText(new Uint8Array(SOCKADDR_SIZE), 0), 'unknown')
+    assert.equal(book.unknownSenderText(sockaddr('192.0.2.9'), 0), '192.0.2.9')
+    assert.equal(book.unknownSenderText(sockaddr('fd77::9'), 0), 'fd77::9')
+    assert.equal(book.unknownSenderText(new Uint8Array(SOCKADDR_SIZE), 0), 'unknown')
   })
 })

@@ -19,7 +19,7 @@ import {
 const TOKEN_MS = 1000
 
 /** Node 1 of three, with one link to each of the others. */
-class Scene {
+class Fixture {
   readonly records: MembershipRecord[] = []
   now = 5000
   members: readonly number[] = [1, 2, 3]
@@ -71,7 +71,7 @@ class Scene {
 
 describe('the evidence', () => {
   it('names the ring as the log does', () => {
-    const { after, ...record } = new Scene().formed([], [3])
+    const { after, ...record } = new Fixture().formed([], [3])
     const evidence = membershipEvidence({ ...record, after: { ...after, nodeId: 172359681, seq: 26 } })
     assert.match(evidence.join('\n'), /until ring a460001\.1a was formed/)
   })
@@ -86,139 +86,142 @@ describe('a node that is lost', () => {
   ]
   for (const [name, change, departure] of cases) {
     it(name, () => {
-      const record = new Scene().lose(change)
+      const record = new Fixture().lose(change)
       assert.equal(departureOf(record, 3), departure)
       assert.match(membershipSentence(record), /^node 3 /)
     })
   }
 
   it('and whose host answers is frozen, or without measured links just gone', () => {
-    const scene = new Scene()
-    const { number } = scene.lose({ connected: false, down: 'no-answer' })
-    assert.equal(departureOf(scene.journal.hostsAnswered(number, [3])!, 3), 'frozen')
-    scene.links = []
-    assert.equal(departureOf(scene.journal.hostsAnswered(scene.lose({}).number, [3])!, 3), 'gone')
-    assert.equal(departureOf(scene.lose({}), 3), 'silent')
+    const fixture = new Fixture()
+    const { number } = fixture.lose({ connected: false, down: 'no-answer' })
+    assert.equal(departureOf(fixture.journal.hostsAnswered(number, [3])!, 3), 'frozen')
+    fixture.links = []
+    assert.equal(departureOf(fixture.journal.hostsAnswered(fixture.lose({}).number, [3])!, 3), 'gone')
+    assert.equal(departureOf(fixture.lose({}), 3), 'silent')
   })
 
   it('because an administrator wanted it is told so, once', () => {
-    const scene = new Scene()
-    scene.journal.ordered(scene.now, { kind: 'killed', nodeId: 3, by: 2 })
+    const fixture = new Fixture()
+    fixture.journal.ordered(fixture.now, { kind: 'killed', nodeId: 3, by: 2 })
     const ended = { connected: false, down: 'unreachable' } as const
-    assert.equal(membershipSentence(scene.lose(ended)), 'node 3 was killed by an administrator on node 2')
-    assert.equal(departureOf(scene.lose(ended), 3), 'ended')
-    scene.journal.ordered(scene.now, { kind: 'removed', nodeId: 3 })
-    assert.equal(membershipSentence(scene.lose(ended)), 'node 3 was removed from the nodelist')
-    scene.journal.ordered(scene.now, { kind: 'removed', nodeId: 3 })
-    scene.after(61_000)
-    assert.equal(departureOf(scene.lose(ended), 3), 'ended')
-    scene.journal.ordered(scene.now, { kind: 'removed', nodeId: 3 })
-    scene.formed([3], [])
-    assert.equal(departureOf(scene.lose(ended), 3), 'ended')
+    assert.equal(membershipSentence(fixture.lose(ended)), 'node 3 was killed by an administrator on node 2')
+    assert.equal(departureOf(fixture.lose(ended), 3), 'ended')
+    fixture.journal.ordered(fixture.now, { kind: 'removed', nodeId: 3 })
+    assert.equal(membershipSentence(fixture.lose(ended)), 'node 3 was removed from the nodelist')
+    fixture.journal.ordered(fixture.now, { kind: 'removed', nodeId: 3 })
+    fixture.after(61_000)
+    assert.equal(departureOf(fixture.lose(ended), 3), 'ended')
+    fixture.journal.ordered(fixture.now, { kind: 'removed', nodeId: 3 })
+    fixture.formed([3], [])
+    assert.equal(departureOf(fixture.lose(ended), 3), 'ended')
   })
 
   it('without measured links, because another node uses its id', () => {
-    const scene = new Scene()
-    scene.links = []
-    const last = 1_700_000_000_000 + scene.now + TOKEN_MS + 1200
-    scene.refusals = [{ cause: 'address', from: '10.0.0.2', nodeId: 3, listedAs: 2, accepted: true, count: 9, last }]
-    const record = scene.journal.hostsAnswered(scene.lose({}).number, [3])!
+    const fixture = new Fixture()
+    fixture.links = []
+    const last = 1_700_000_000_000 + fixture.now + TOKEN_MS + 1200
+    fixture.refusals = [{ cause: 'address', from: '10.0.0.2', nodeId: 3, listedAs: 2, accepted: true, count: 9, last }]
+    const record = fixture.journal.hostsAnswered(fixture.lose({}).number, [3])!
     assert.match(membershipSentence(record), /^node 3 was lost: node 2 \(10\.0\.0\.2\) uses the same nodeid/)
   })
 
   it('is none when a ring is formed anew, and only a lost token is called one', () => {
-    const scene = new Scene()
-    scene.after(0, { kind: 'heldForFailed', nodeIds: [9], by: 3, because: 'names' })
-    scene.after(0, { kind: 'gatherEntered', reason: 'foreignMessageInOperational' })
-    assert.match(membershipSentence(scene.formed([], [])), /same members: a message of another ring arrived$/)
+    const fixture = new Fixture()
+    fixture.after(0, { kind: 'heldForFailed', nodeIds: [9], by: 3, because: 'names' })
+    fixture.after(0, { kind: 'gatherEntered', reason: 'foreignMessageInOperational' })
+    assert.match(membershipSentence(fixture.formed([], [])), /same members: a message of another ring arrived$/)
   })
 
   it('because this one is not in the list any more', () => {
-    const scene = new Scene()
-    scene.journal.listed(scene.now, false)
+    const fixture = new Fixture()
+    fixture.journal.listed(fixture.now, false)
     const silent = { connected: false, down: 'no-answer' } as const
-    const sentence = membershipSentence(scene.lose(silent))
+    const sentence = membershipSentence(fixture.lose(silent))
     assert.equal(sentence, 'this node lost node 3, because its own configuration file no longer lists this node')
-    scene.after(61_000)
-    assert.equal(departureOf(scene.lose(silent), 3), 'silent')
+    fixture.after(61_000)
+    assert.equal(departureOf(fixture.lose(silent), 3), 'silent')
   })
 
   it('because it uses another key is told so, unless it only stopped while keys changed', () => {
     const refused = (agoMs: number) => {
-      const scene = new Scene()
-      const last = 1_700_000_000_000 + scene.now + TOKEN_MS + 1200 - agoMs
-      scene.refusals = [{ cause: 'key', from: '10.0.0.3', listedAs: 3, count: 9, last }]
-      return scene.lose({ connected: false, down: 'no-answer' })
+      const fixture = new Fixture()
+      const last = 1_700_000_000_000 + fixture.now + TOKEN_MS + 1200 - agoMs
+      fixture.refusals = [{ cause: 'key', from: '10.0.0.3', listedAs: 3, count: 9, last }]
+      return fixture.lose({ connected: false, down: 'no-answer' })
     }
     assert.match(membershipSentence(refused(200)), /^node 3 uses another key/)
     assert.equal(departureOf(refused(2100), 3), 'silent')
   })
 
   it('because its packets are refused has a reason of its own', () => {
-    const scene = new Scene()
-    const last = 1_700_000_000_000 + scene.now + TOKEN_MS + 1200
-    scene.refusals = [
+    const fixture = new Fixture()
+    const last = 1_700_000_000_000 + fixture.now + TOKEN_MS + 1200
+    fixture.refusals = [
       { cause: 'key', from: '10.0.0.2', listedAs: 2, count: 9, last },
       { cause: 'address', from: '10.0.0.9', nodeId: 3, count: 9, last },
     ]
-    scene.after(TOKEN_MS, { kind: 'tokenLost', tokenTimeoutMs: TOKEN_MS, consensusMs: 1200 })
-    scene.links = scene.links.map(link => ({ ...link, connected: false, down: 'no-answer' }))
-    scene.after(1200, { kind: 'silentProcessors', nodeIds: [2, 3] })
-    const said = membershipSentence(scene.formed([], [2, 3]))
+    fixture.after(TOKEN_MS, { kind: 'tokenLost', tokenTimeoutMs: TOKEN_MS, consensusMs: 1200 })
+    fixture.links = fixture.links.map(link => ({ ...link, connected: false, down: 'no-answer' }))
+    fixture.after(1200, { kind: 'silentProcessors', nodeIds: [2, 3] })
+    const said = membershipSentence(fixture.formed([], [2, 3]))
     assert.match(said, /^node 2 uses another key.*; node 3 sends from an address/)
   })
 
   it('to a network that loses packets is told apart from one that this node loses them on', () => {
-    const scene = new Scene()
+    const fixture = new Fixture()
     const heard = { pings: 14, pongs: 14, loss: 500 }
-    assert.match(membershipSentence(scene.lose(heard)), /^node 3 was lost: the network to node 3 loses 50 % of pings$/)
-    scene.links = scene.links.map(link => ({ ...link, loss: 500 }))
-    scene.members = [1, 2, 3]
-    scene.formed([3], [])
-    assert.match(membershipSentence(scene.lose({ pings: 19, pongs: 19 })), /the network of this node loses 50 %/)
+    assert.match(
+      membershipSentence(fixture.lose(heard)),
+      /^node 3 was lost: the network to node 3 loses 50 % of pings$/,
+    )
+    fixture.links = fixture.links.map(link => ({ ...link, loss: 500 }))
+    fixture.members = [1, 2, 3]
+    fixture.formed([3], [])
+    assert.match(membershipSentence(fixture.lose({ pings: 19, pongs: 19 })), /the network of this node loses 50 %/)
   })
 
   it('because its messages did not arrive, though the token did', () => {
-    const scene = new Scene()
-    scene.after(0, { kind: 'gatherEntered', reason: 'failedToReceive' })
+    const fixture = new Fixture()
+    fixture.after(0, { kind: 'gatherEntered', reason: 'failedToReceive' })
     assert.match(
-      membershipSentence(scene.formed([], [2, 3])),
+      membershipSentence(fixture.formed([], [2, 3])),
       /^this node left nodes 2, 3: it received the token, but not their messages/,
     )
   })
 
   it('because it, or another node, held somebody for failed', () => {
-    const scene = new Scene()
+    const fixture = new Fixture()
     const held = (by: number) => {
-      scene.after(0, { kind: 'heldForFailed', nodeIds: [3], by, because: 'names' })
-      scene.links = scene.links.map(link => ({ ...link, pings: link.pings + 5, pongs: link.pongs + 5 }))
-      return membershipSentence(scene.formed([], [3]))
+      fixture.after(0, { kind: 'heldForFailed', nodeIds: [3], by, because: 'names' })
+      fixture.links = fixture.links.map(link => ({ ...link, pings: link.pings + 5, pongs: link.pongs + 5 }))
+      return membershipSentence(fixture.formed([], [3]))
     }
     assert.equal(held(3), 'node 3 declared this node failed')
     assert.match(held(2), /^node 3 was declared failed by node 2, but can reach this node/)
-    scene.links = []
+    fixture.links = []
     assert.equal(held(2), 'node 3 is unreachable')
   })
 
   it('that said goodbye has left', () => {
-    const scene = new Scene()
-    scene.after(0, { kind: 'heldForFailed', nodeIds: [3], by: 3, because: 'leaves' })
-    assert.equal(membershipSentence(scene.formed([], [3], [])), 'node 3 left cleanly')
+    const fixture = new Fixture()
+    fixture.after(0, { kind: 'heldForFailed', nodeIds: [3], by: 3, because: 'leaves' })
+    assert.equal(membershipSentence(fixture.formed([], [3], [])), 'node 3 left cleanly')
   })
 
   it('while this one stood still is not to blame', () => {
-    const scene = new Scene()
-    scene.after(4000, { kind: 'pauseDetected', gapMs: 4000, discarded: 3 })
-    const record = scene.lose({ connected: false, down: 'no-answer' })
+    const fixture = new Fixture()
+    fixture.after(4000, { kind: 'pauseDetected', gapMs: 4000, discarded: 3 })
+    const record = fixture.lose({ connected: false, down: 'no-answer' })
     assert.equal(membershipSentence(record), 'this node was paused for 4.0 s and lost node 3')
   })
 
   it('long after this one stood still is another matter', () => {
-    const scene = new Scene()
-    scene.after(4000, { kind: 'pauseDetected', gapMs: 4000, discarded: 3 })
-    scene.formed([], [])
-    scene.after(5000)
-    const record = scene.lose({ connected: false, down: 'unreachable' })
+    const fixture = new Fixture()
+    fixture.after(4000, { kind: 'pauseDetected', gapMs: 4000, discarded: 3 })
+    fixture.formed([], [])
+    fixture.after(5000)
+    const record = fixture.lose({ connected: false, down: 'unreachable' })
     assert.equal(departureOf(record, 3), 'ended')
     assert.match(membershipEvidence(record).join('\n'), /had been paused for up to 4\.0 s/)
   })
@@ -226,43 +229,43 @@ describe('a node that is lost', () => {
 
 describe('a change without a loss', () => {
   it('names who has joined', () => {
-    const scene = new Scene()
-    scene.after(0, { kind: 'gatherEntered', reason: 'mergeInOperational' })
-    assert.equal(membershipSentence(scene.formed([4, 5], [])), 'nodes 4, 5 have joined')
+    const fixture = new Fixture()
+    fixture.after(0, { kind: 'gatherEntered', reason: 'mergeInOperational' })
+    assert.equal(membershipSentence(fixture.formed([4, 5], [])), 'nodes 4, 5 have joined')
   })
 
   it('of the same members says why there is a new ring', () => {
-    const scene = new Scene()
-    scene.after(0, { kind: 'tokenLost', tokenTimeoutMs: TOKEN_MS, consensusMs: 1200 })
-    assert.match(membershipSentence(scene.formed([], [])), /same members: the token was lost/)
+    const fixture = new Fixture()
+    fixture.after(0, { kind: 'tokenLost', tokenTimeoutMs: TOKEN_MS, consensusMs: 1200 })
+    assert.match(membershipSentence(fixture.formed([], [])), /same members: the token was lost/)
   })
 })
 
 describe('a ring that does not come about', () => {
   it('is told of while it lasts', () => {
-    const scene = new Scene()
-    assert.equal(scene.journal.forming(scene.now), undefined)
-    scene.after(0, { kind: 'gatherEntered', reason: 'joinInOperational' })
-    scene.after(900, { kind: 'gatherEntered', reason: 'tokenLostInRecovery' })
+    const fixture = new Fixture()
+    assert.equal(fixture.journal.forming(fixture.now), undefined)
+    fixture.after(0, { kind: 'gatherEntered', reason: 'joinInOperational' })
+    fixture.after(900, { kind: 'gatherEntered', reason: 'tokenLostInRecovery' })
     assert.match(
-      formingSentence(scene.journal.forming(scene.now + 100)!),
+      formingSentence(fixture.journal.forming(fixture.now + 100)!),
       /^a new ring has been forming for 1\.0 s \(2 attempts\); the last one had nodes 1, 2, 3$/,
     )
-    scene.after(0, { kind: 'recoveryEntered', ring: { nodeId: 1, seq: 20 }, window: 0 })
-    assert.match(formingSentence(scene.journal.forming(scene.now)!), /lack messages of the last ring/)
-    scene.formed([], [])
-    assert.equal(scene.journal.forming(scene.now), undefined)
+    fixture.after(0, { kind: 'recoveryEntered', ring: { nodeId: 1, seq: 20 }, window: 0 })
+    assert.match(formingSentence(fixture.journal.forming(fixture.now)!), /lack messages of the last ring/)
+    fixture.formed([], [])
+    assert.equal(fixture.journal.forming(fixture.now), undefined)
   })
 })
 
 describe('the evidence', () => {
   it('holds the steps, the links in trouble, and who was refused meanwhile', () => {
-    const scene = new Scene()
-    scene.refusals = [
-      { cause: 'key', from: '10.0.0.9', count: 7, last: 1_700_000_000_000 + scene.now + TOKEN_MS },
+    const fixture = new Fixture()
+    fixture.refusals = [
+      { cause: 'key', from: '10.0.0.9', count: 7, last: 1_700_000_000_000 + fixture.now + TOKEN_MS },
       { cause: 'key', from: '10.0.0.8', count: 1, last: 1 },
     ]
-    const lines = membershipEvidence(scene.lose({ connected: false, down: 'no-answer', loss: 300 }))
+    const lines = membershipEvidence(fixture.lose({ connected: false, down: 'no-answer', loss: 300 }))
     const text = lines.join('\n')
     assert.match(text, /\+10 ms the token did not come back \(1000 ms\)/)
     assert.match(text, /\+1210 ms no answer from node 3/)
@@ -272,42 +275,42 @@ describe('the evidence', () => {
   })
 
   it('of a large cluster is shortened to what says why nodes were lost', () => {
-    const scene = new Scene()
-    const last = 1_700_000_000_000 + scene.now + TOKEN_MS + 1200
+    const fixture = new Fixture()
+    const last = 1_700_000_000_000 + fixture.now + TOKEN_MS + 1200
     const strangers = Array.from({ length: 300 }, (_, i) => ({ from: `10.0.1.${i}`, nodeId: 9 }))
-    scene.refusals = [{ from: '10.0.0.9', nodeId: 3 }, ...strangers].map(who => ({
+    fixture.refusals = [{ from: '10.0.0.9', nodeId: 3 }, ...strangers].map(who => ({
       cause: 'address',
       ...who,
       count: 9,
       last,
     }))
-    const record = scene.lose({ connected: false, down: 'no-answer' })
+    const record = fixture.lose({ connected: false, down: 'no-answer' })
     const shorter = shortenedRecord(record)
     assert.deepEqual(shorter.refusals, record.refusals.slice(0, 1))
     assert.equal(membershipSentence(shorter), membershipSentence(record))
   })
 
   it('is kept for the last changes only', () => {
-    const scene = new Scene()
-    for (let i = 0; i < 3 * RECORDS_MAX; i++) scene.formed([], [])
-    assert.equal(scene.journal.records.length, RECORDS_MAX)
-    assert.equal(scene.journal.records[0]?.number, 3 * RECORDS_MAX + 1)
+    const fixture = new Fixture()
+    for (let i = 0; i < 3 * RECORDS_MAX; i++) fixture.formed([], [])
+    assert.equal(fixture.journal.records.length, RECORDS_MAX)
+    assert.equal(fixture.journal.records[0]?.number, 3 * RECORDS_MAX + 1)
   })
 })
 
 describe('a node that is lost before any timeout', () => {
   const lose = (evidence: 'refused' | 'silent') => {
-    const scene = new Scene()
-    scene.links = []
-    scene.after(200, { kind: 'failedByEvidence', nodeIds: [3], evidence, by: 2 })
-    return scene.formed([], [3])
+    const fixture = new Fixture()
+    fixture.links = []
+    fixture.after(200, { kind: 'failedByEvidence', nodeIds: [3], evidence, by: 2 })
+    return fixture.formed([], [3])
   }
 
   it('is known to have exited, even if it was back before the ring changed', () => {
-    const scene = new Scene()
-    scene.after(100, { kind: 'deathNoticeAccepted', nodeId: 3, isDeferred: true })
-    scene.after(900, { kind: 'failedByEvidence', nodeIds: [3], evidence: 'exited', by: 2 })
-    const record = scene.formed([3], [3])
+    const fixture = new Fixture()
+    fixture.after(100, { kind: 'deathNoticeAccepted', nodeId: 3, isDeferred: true })
+    fixture.after(900, { kind: 'failedByEvidence', nodeIds: [3], evidence: 'exited', by: 2 })
+    const record = fixture.formed([3], [3])
     assert.equal(departureOf(record, 3), 'ended')
     assert.deepEqual(
       membershipEvidence(record).filter(line => /notice/.test(line)),
@@ -329,11 +332,11 @@ describe('a node that is lost before any timeout', () => {
 
 describe('a node that is lost to a cut', () => {
   const sentence = (...ways: (readonly [number, number])[]) => {
-    const scene = new Scene()
-    scene.links = []
-    scene.after(2000, { kind: 'heldForFailed', nodeIds: [3], by: 3, because: 'holdsMe' })
-    scene.after(10, { kind: 'waysBroken', ways: ways.map(([from, to]) => ({ from, to })) })
-    return membershipSentence(scene.formed([], [3]))
+    const fixture = new Fixture()
+    fixture.links = []
+    fixture.after(2000, { kind: 'heldForFailed', nodeIds: [3], by: 3, because: 'holdsMe' })
+    fixture.after(10, { kind: 'waysBroken', ways: ways.map(([from, to]) => ({ from, to })) })
+    return membershipSentence(fixture.formed([], [3]))
   }
 
   it('has the broken pair named, or the direction', () => {

@@ -1,21 +1,21 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Refusal, RefusalCause } from '../../../../src/runtime/observe/membership-record.js'
-import { explainStrangers } from '../../../../src/runtime/observe/refused-packets.js'
+import { explainUnknownSenders } from '../../../../src/runtime/observe/refused-packets.js'
 
 const refusal = (cause: RefusalCause, from: string): Refusal => ({ cause, from, count: 3, last: 0 })
 
 describe('packets of senders that are no configured nodes', () => {
   it('point to the nodelist, where there is one', () => {
-    const { summary, details } = explainStrangers([refusal('key', '10.0.0.2')], true)
+    const { summary, details } = explainUnknownSenders([refusal('key', '10.0.0.2')], true)
     assert.match(summary, /not in the nodelist/)
     assert.deepEqual(details, ['rejected 3 packets with another key, or damaged in transit, from 10.0.0.2'])
   })
 
   it('say why their nodes do not join, where any node may', () => {
-    const { summary } = explainStrangers([refusal('key', '10.0.0.2')], false)
+    const { summary } = explainUnknownSenders([refusal('key', '10.0.0.2')], false)
     assert.match(summary, /^The node at 10\.0\.0\.2 cannot join\. It uses another key, cipher or hash: .*\.$/)
-    const many = explainStrangers([refusal('version', '10.0.0.2'), refusal('version', '10.0.0.3')], false)
+    const many = explainUnknownSenders([refusal('version', '10.0.0.2'), refusal('version', '10.0.0.3')], false)
     assert.match(many.summary, /^Some nodes cannot join\. They use another protocol/)
   })
 })

@@ -67,7 +67,7 @@ function trace(node: number, story: string, started = 0): string {
   return `${[header, ...lines.map(line => encodeEvent(eventOf(line)))].join('\n')}\n`
 }
 
-function judged(...texts: string[]): { status: number; output: string } {
+function checked(...texts: string[]): { status: number; output: string } {
   const lines: string[] = []
   const paths = texts.map(write)
   const print = (line: string) => lines.push(line)
@@ -84,7 +84,7 @@ describe('a correct history', () => {
     const story = (node: number, sends: string) =>
       `${ring(node)}, ${sends} D 1.8 1 1, T 1.c 1.8 1 2, D 1.8 3 2, R 1.c 1 2, ` +
       `T 1.10 1.c 1 2, R 1.10 1 2 3, ${node === 1 ? 'N 1.10 9,' : ''} D 1.10 9 1, E settled`
-    const { status, output } = judged(
+    const { status, output } = checked(
       trace(1, story(1, 'N 1.8 1,')),
       trace(2, story(2, 'N 1.8 3,')),
       // Node 3 dies with packet 2, which no other node has.
@@ -102,7 +102,7 @@ describe('a correct history', () => {
     const receives = packets('D')
       .map(line => `${line} 1`)
       .join(',')
-    const { status, output } = judged(
+    const { status, output } = checked(
       trace(1, `${A1},${sends},${receives},E left`),
       trace(2, `${A2},${receives},E left`),
     )
@@ -116,7 +116,7 @@ describe('a correct history', () => {
       [one, two],
       [two, one],
     ]) {
-      const { status, output } = judged(...texts)
+      const { status, output } = checked(...texts)
       assert.equal(status, 0, output)
       assert.match(output, /engines of node 1, node 2 \(2 lives\)/)
     }
@@ -127,7 +127,7 @@ describe('a ring id', () => {
   it('is decimal in a recording, and hexadecimal in the verdict', () => {
     const text = trace(172359681, 'R 172359681.1a 172359681, D 172359681.1a 7 172359681')
     assert.ok(text.includes('"ring":"172359681.1a"'), text)
-    const { status, output } = judged(text)
+    const { status, output } = checked(text)
     assert.equal(status, 1, output)
     assert.match(output, /\ba460001\.1a\b/)
     assert.doesNotMatch(output, /172359681\.1a/)
@@ -182,14 +182,14 @@ describe('a violation is found:', () => {
   ]
   for (const [property, what, one, two] of cases) {
     it(`${property}: ${what}`, () => {
-      const { status, output } = judged(trace(1, one), trace(2, two))
+      const { status, output } = checked(trace(1, one), trace(2, two))
       assert.equal(status, 1, output)
       assert.match(output, new RegExp(`violation of ${property} `))
     })
   }
 
   it('D4: numbers that are left out, where every member is recorded to the end', () => {
-    const { status, output } = judged(
+    const { status, output } = checked(
       trace(1, `${A1}, N 1.8 1, N 1.8 4, D 1.8 1 1, E settled`),
       trace(2, `${A2}, D 1.8 1 1, E settled`),
     )
@@ -198,19 +198,19 @@ describe('a violation is found:', () => {
   })
 
   it('D4: a number that cannot be of this ring', () => {
-    const { output } = judged(trace(1, `${A1}, N 1.8 1, N 1.8 2000000000`), trace(2, A2))
+    const { output } = checked(trace(1, `${A1}, N 1.8 1, N 1.8 2000000000`), trace(2, A2))
     assert.match(output, /violation of D4 at all.*packet 2000000000, far behind 1/)
   })
 
   it('C3 over a restart', () => {
-    const { output } = judged(trace(1, 'T 1.c - 1, R 1.c 1', 1), trace(1, 'T 1.8 - 1, R 1.8 1', 2))
+    const { output } = checked(trace(1, 'T 1.c - 1, R 1.c 1', 1), trace(1, 'T 1.8 - 1, R 1.8 1', 2))
     assert.match(output, /violation of C3 /)
   })
 })
 
 describe('nothing is held against a recording that lacks', () => {
   it('its end: what the node did afterwards is known by what others saw', () => {
-    const { status, output } = judged(
+    const { status, output } = checked(
       trace(1, `${A1}, D 1.8 1 2, D 1.8 2 2, T 1.c 1.8 1 2, R 1.c 1 2, D 1.c 5 2, E left`),
       `${trace(2, `${A2}, N 1.8 1`)}{"t":12.5,"event":"numb`,
     )
@@ -223,21 +223,21 @@ describe('nothing is held against a recording that lacks', () => {
   it('a piece: it is judged again from the next configuration on', () => {
     const two = (rest: string) => trace(2, `${A2}, N 1.8 1, G 7, D 1.8 9 2, T 1.c 1.8 1 2, R 1.c 1 2, ${rest}`)
     const one = trace(1, `${A1}, D 1.8 1 2, D 1.8 2 2, T 1.c 1.8 1 2, R 1.c 1 2, N 1.c 4, D 1.c 4 1, E left`)
-    const { status, output } = judged(one, two('D 1.c 4 1, E left'))
+    const { status, output } = checked(one, two('D 1.c 4 1, E left'))
     assert.equal(status, 0, output)
     assert.match(output, /trace-\d+:1: 1 gap, 7 events were lost; checked again from the next configuration on/)
-    assert.match(judged(one, two('D 1.c 4 1, D 1.c 4 1, E left')).output, /violation of B2 at node 2/)
+    assert.match(checked(one, two('D 1.c 4 1, D 1.c 4 1, E left')).output, /violation of B2 at node 2/)
   })
 
   it('a whole node, such as one that runs the C daemon', () => {
     const story = (node: number) => `T 1.8 - ${node}, R 1.8 1 2 3, D 1.8 1 3, D 1.8 2 3, E left`
-    const { status, output } = judged(trace(1, story(1)), trace(2, story(2)))
+    const { status, output } = checked(trace(1, story(1)), trace(2, story(2)))
     assert.equal(status, 0, output)
     assert.match(output, /without a recording of the engine: node 3/)
     assert.match(output, /B1 .* not judged +4 deliveries: the packet was numbered out of sight/)
     // Two receivers must still agree on the packet's content.
     const other = story(2).replace('D 1.8 2 3', 'D 1.8 2 3 66')
-    assert.match(judged(trace(1, story(1)), trace(2, other)).output, /violation of D4 at node [12]/)
+    assert.match(checked(trace(1, story(1)), trace(2, other)).output, /violation of D4 at node [12]/)
   })
 })
 
@@ -264,7 +264,7 @@ describe('what is no recording', () => {
   ]
   for (const [what, text, message] of cases) {
     it(`is refused with its place: ${what}`, () => {
-      const { status, output } = judged(text)
+      const { status, output } = checked(text)
       assert.equal(status, 2)
       assert.match(output, message)
     })
@@ -275,7 +275,7 @@ describe('what is no recording', () => {
       check([join(folder, 'none')], assert.fail, text => assert.match(text, /ENOENT.*none/)),
       2,
     )
-    const { status, output } = judged(whole, whole)
+    const { status, output } = checked(whole, whole)
     assert.equal(status, 2)
     assert.match(output, /trace-\d+:1 and .*trace-\d+:1 are recordings of the same life of node 1/)
   })

@@ -1,9 +1,9 @@
-// The judge of groups must be able to fail: each violation it knows is shown to it once, beside a correct history.
+// The checker of groups must be able to fail: each violation it knows is shown to it once, beside a correct history.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { type EndKind, encodeEvent, encodeHeader, type MemberEvent } from '../../../../src/runtime/recorder/format.js'
-import { judge, report } from '../../../../src/sim/recordings/check.js'
+import { report, verify } from '../../../../src/sim/recordings/check.js'
 import type { TraceViolation } from '../../../../src/sim/recordings/verdict.js'
 import { livesOf } from '../../../support/sim/recorded-run.js'
 
@@ -65,12 +65,12 @@ function textOf({ node, lines, end = 'settled' }: Story): string {
   return `${all.join('\n')}\n`
 }
 
-function judged(...stories: Story[]) {
-  return judge(stories.flatMap(story => livesOf(`n${story.node}`, textOf(story))))
+function checked(...stories: Story[]) {
+  return verify(stories.flatMap(story => livesOf(`n${story.node}`, textOf(story))))
 }
 
 function verdict(...stories: Story[]): readonly TraceViolation[] {
-  return judged(...stories)[0]!.violations
+  return checked(...stories)[0]!.violations
 }
 
 function deliveries(node: number, ...seqs: number[]): string[] {
@@ -131,7 +131,7 @@ describe('a correct history', () => {
 })
 
 describe('what cannot be judged is said:', () => {
-  const lines = (...stories: Story[]) => report(judged(...stories)).join('\n')
+  const lines = (...stories: Story[]) => report(checked(...stories)).join('\n')
 
   it('a sender without a recording', () => {
     const text = lines({ node: 1, lines: [both, ...deliveries(2, 0, 1)] })

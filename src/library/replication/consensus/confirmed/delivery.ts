@@ -83,7 +83,7 @@ export class ConfirmedDelivery {
   /** The number of the view's messages that this replica's last confirmation covered. */
   #confirmed = 0
   /** The number of timeouts since replicas started to wait for a view. */
-  #patience = 0
+  #waitedTimeouts = 0
 
   /** `isSafe` is true if the process group itself provides safe delivery; `uncertain` and `torn` are then called. */
   constructor(core: ConsensusCore, isSafe: boolean, barriers?: BarrierSource) {
@@ -138,7 +138,7 @@ export class ConfirmedDelivery {
     this.#waiting = []
     this.#isOpening = false
     this.#isConfirming = false
-    this.#patience = 0
+    this.#waitedTimeouts = 0
     this.#roster.ringChanged()
     this.#control.length = 0
     this.#greet()
@@ -166,8 +166,8 @@ export class ConfirmedDelivery {
   }
 
   /** Sets the members that are known not to be replicas. Views do not wait for them. */
-  ignore(strangers: readonly ReplicaAddress[]): void {
-    this.#roster.ignore(strangers)
+  ignore(ignoredMembers: readonly ReplicaAddress[]): void {
+    this.#roster.ignore(ignoredMembers)
     this.#review()
   }
 
@@ -183,13 +183,13 @@ export class ConfirmedDelivery {
     if (!isIn) this.#greet()
     const { greeted } = this.#roster
     if (greeted.length === 0) {
-      this.#patience = 0
+      this.#waitedTimeouts = 0
       return
     }
     const candidates = isIn ? this.#view!.participants : greeted
     const rank = candidates.findIndex(candidate => sameReplica(candidate, this.#self))
     const isSure = isIn || (this.#isInformed && this.#isVacant)
-    if (rank >= 0 && this.#patience++ > rank + (isSure ? 0 : OUTSIDER_TIMEOUTS)) this.#admitGreeted()
+    if (rank >= 0 && this.#waitedTimeouts++ > rank + (isSure ? 0 : OUTSIDER_TIMEOUTS)) this.#admitGreeted()
   }
 
   /** Returns the next message to send, if any. The caller must send every returned message, in order. */
@@ -344,14 +344,14 @@ export class ConfirmedDelivery {
     // rule: excluded-nodes-are-absent
     this.#viewNodes = this.#nodes.filter(node => !outside.includes(node))
     // rule: companions-of-view
-    const companions = view.isOwn ? this.#viewNodes : [this.#self.nodeId]
+    const survivors = view.isOwn ? this.#viewNodes : [this.#self.nodeId]
     // rule: view-end-is-uncertain
-    core.uncertain(companions)
+    core.uncertain(survivors)
     // rule: flush-old-view
     if (this.#view?.isOwn) this.#flush()
     this.#view = view
     this.#first = first
-    this.#patience = 0
+    this.#waitedTimeouts = 0
     this.#confirmed = 0
     if (!view.isOwn) {
       this.#greet()

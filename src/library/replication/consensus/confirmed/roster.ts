@@ -6,7 +6,7 @@ import { addressKey, compareAddresses, type ReplicaAddress, type ReplicaId } fro
 import type { Participant } from './messages.js'
 
 /** The most timeouts that a repeatedly excluded member is allowed before its next exclusion. */
-const MAX_PATIENCE = 16
+const TIMEOUTS_MAX = 16
 
 export class Roster {
   #members: readonly ReplicaAddress[] = []
@@ -14,9 +14,9 @@ export class Roster {
   readonly #incarnations = new Map<string, number | undefined>()
   readonly #greeted = new Map<string, Participant>()
   /** By address: the number of timeouts allowed to members that were excluded on this ring. */
-  readonly #patience = new Map<string, number>()
+  readonly #allowedTimeouts = new Map<string, number>()
   /** Members that are known not to be replicas. */
-  #strangers = new Set<string>()
+  #ignoredMembers = new Set<string>()
 
   get members(): readonly ReplicaAddress[] {
     return this.#members
@@ -24,12 +24,12 @@ export class Roster {
 
   /** Members that may be replicas. */
   get candidates(): readonly ReplicaAddress[] {
-    return this.#members.filter(member => !this.#strangers.has(addressKey(member)))
+    return this.#members.filter(member => !this.#ignoredMembers.has(addressKey(member)))
   }
 
   /** Replaces the list of members that are known not to be replicas. */
-  ignore(strangers: readonly ReplicaAddress[]): void {
-    this.#strangers = new Set(strangers.map(addressKey))
+  ignore(ignoredMembers: readonly ReplicaAddress[]): void {
+    this.#ignoredMembers = new Set(ignoredMembers.map(addressKey))
   }
 
   /** The members that have asked to join a view, in address order. */
@@ -40,7 +40,7 @@ export class Roster {
   ringChanged(): void {
     this.#incarnations.clear()
     this.#greeted.clear()
-    this.#patience.clear()
+    this.#allowedTimeouts.clear()
   }
 
   /**
@@ -49,13 +49,13 @@ export class Roster {
    */
   leftOut(replica: ReplicaId): void {
     // rule: double-timeout
-    const timeouts = Math.min(2 * this.timeoutsOf(replica), MAX_PATIENCE)
-    this.#patience.set(addressKey(replica), timeouts)
+    const timeouts = Math.min(2 * this.timeoutsOf(replica), TIMEOUTS_MAX)
+    this.#allowedTimeouts.set(addressKey(replica), timeouts)
   }
 
   /** The number of timeouts after which an unresponsive replica is excluded. */
   timeoutsOf(replica: ReplicaId): number {
-    return this.#patience.get(addressKey(replica)) ?? 1
+    return this.#allowedTimeouts.get(addressKey(replica)) ?? 1
   }
 
   /** Sets the members, and returns those that have left. */
@@ -65,13 +65,13 @@ export class Roster {
     const left = this.#members.filter(member => !present.has(addressKey(member)))
     for (const member of left) {
       this.#greeted.delete(addressKey(member))
-      this.#patience.delete(addressKey(member))
+      this.#allowedTimeouts.delete(addressKey(member))
     }
     for (const key of present) {
       if (before.has(key)) continue
       // Members that joined before this replica may already have sent messages.
       if (before.size > 0) this.#incarnations.set(key, undefined)
-      this.#strangers.delete(key)
+      this.#ignoredMembers.delete(key)
     }
     this.#members = members
     return left
@@ -81,7 +81,7 @@ export class Roster {
   heard(replica: ReplicaId): boolean {
     if (!this.#members.some(member => compareAddresses(member, replica) === 0)) return false
     this.#incarnations.set(addressKey(replica), replica.incarnation)
-    this.#strangers.delete(addressKey(replica))
+    this.#ignoredMembers.delete(addressKey(replica))
     return true
   }
 

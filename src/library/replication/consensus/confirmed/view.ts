@@ -126,13 +126,13 @@ export class View {
    * nothing for its allowed number of timeouts, so a slow member that still sends is not. A member that reports being
    * in no view is returned too.
    */
-  takeLate(patience: (replica: ReplicaId) => number): readonly Participant[] {
+  takeLate(allowedTimeouts: (replica: ReplicaId) => number): readonly Participant[] {
     const late = this.#members.filter(member => {
       // rule: exclude-silent-replicas
       const isSilent = !member.isHeard && member.confirmed < this.#mark && this.#isToConfirm(member)
       member.silent = isSilent ? member.silent + 1 : 0
       member.isHeard = false
-      return !this.#isSelf(member) && (member.isGreeting || member.silent >= patience(member.participant))
+      return !this.#isSelf(member) && (member.isGreeting || member.silent >= allowedTimeouts(member.participant))
     })
     this.#mark = this.#length
     return late.map(({ participant }) => participant)

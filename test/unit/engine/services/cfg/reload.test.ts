@@ -36,7 +36,7 @@ function valid(
 
 const UNREADABLE: ConfigurationRead = { kind: 'unreadable', problem: 'parser error: x:4: something' }
 
-class Scene {
+class Fixture {
   readonly cluster = new FakeCluster()
   readonly nodes: CfgNode[]
   readonly node: CfgNode
@@ -62,15 +62,15 @@ class Scene {
 
 describe('an order to reload', () => {
   it('makes every node read its file, and the one who ordered it answer', () => {
-    const scene = new Scene(3)
-    const program = scene.order()
-    for (const node of scene.nodes) {
+    const fixture = new Fixture(3)
+    const program = fixture.order()
+    for (const node of fixture.nodes) {
       assert.deepEqual(node.asked, ['readConfiguration'])
       assert.deepEqual(node.lines(), ['notice CFG Config reload requested by node 1'])
     }
-    scene.nodes[1]!.cfg.configurationRead(UNREADABLE)
+    fixture.nodes[1]!.cfg.configurationRead(UNREADABLE)
     assert.equal(program.answers.length, 0)
-    scene.node.cfg.configurationRead(valid({}))
+    fixture.node.cfg.configurationRead(valid({}))
     assert.deepEqual(program.result(), [RELOADED, CsError.OK])
   })
 
@@ -80,87 +80,87 @@ describe('an order to reload', () => {
       [{ kind: 'invalid', problem: 'x' }, CsError.INVALID_PARAM],
       [valid({}), CsError.OK],
     ] as const) {
-      const scene = new Scene()
-      const program = scene.order()
-      scene.node.cfg.configurationRead(read)
+      const fixture = new Fixture()
+      const program = fixture.order()
+      fixture.node.cfg.configurationRead(read)
       assert.deepEqual(program.result(), [RELOADED, result])
     }
   })
 
   it('waits while a file is being read, and all that wait are satisfied by the next reading', () => {
-    const scene = new Scene(2)
-    const [one, two, three] = [scene.order(), scene.order(), scene.order()]
-    assert.deepEqual(scene.node.asked, ['readConfiguration'])
-    scene.node.lines()
-    scene.node.cfg.configurationRead(UNREADABLE)
+    const fixture = new Fixture(2)
+    const [one, two, three] = [fixture.order(), fixture.order(), fixture.order()]
+    assert.deepEqual(fixture.node.asked, ['readConfiguration'])
+    fixture.node.lines()
+    fixture.node.cfg.configurationRead(UNREADABLE)
     assert.deepEqual(one.result(), [RELOADED, CsError.INVALID_PARAM])
-    assert.deepEqual(scene.node.asked, ['readConfiguration', 'readConfiguration'])
+    assert.deepEqual(fixture.node.asked, ['readConfiguration', 'readConfiguration'])
     assert.equal(two.answers.length + three.answers.length, 0)
-    scene.node.cfg.configurationRead(valid({}))
+    fixture.node.cfg.configurationRead(valid({}))
     assert.deepEqual(two.result(), [RELOADED, CsError.OK])
     assert.deepEqual(three.result(), [RELOADED, CsError.OK])
-    const requested = scene.node.lines().filter(line => line.endsWith('requested by node 1'))
+    const requested = fixture.node.lines().filter(line => line.endsWith('requested by node 1'))
     assert.equal(requested.length, 2)
   })
 
   it('of a program twice is answered twice', () => {
-    const scene = new Scene()
-    const program = scene.node.connect()
+    const fixture = new Fixture()
+    const program = fixture.node.connect()
     program.send(RELOAD)
     program.send(RELOAD)
-    scene.run()
-    scene.node.cfg.configurationRead(valid({}))
-    scene.node.cfg.configurationRead(valid({}))
+    fixture.run()
+    fixture.node.cfg.configurationRead(valid({}))
+    fixture.node.cfg.configurationRead(valid({}))
     assert.deepEqual([program.result(), program.result()].flat(), [RELOADED, CsError.OK, RELOADED, CsError.OK])
     assert.equal(program.answers.length, 0)
   })
 
   it('of a program that has gone is carried out, and nobody else gets its answer', () => {
     for (const when of ['before it comes back', 'while the file is read'] as const) {
-      const scene = new Scene()
-      const program = scene.node.connect()
+      const fixture = new Fixture()
+      const program = fixture.node.connect()
       program.send(RELOAD)
-      if (when === 'while the file is read') scene.run()
+      if (when === 'while the file is read') fixture.run()
       program.disconnect()
-      scene.run()
-      scene.node.cfg.configurationRead(valid({}))
-      assert.deepEqual([scene.node.asked.at(-1), program.answers.length], ['apply', 0], when)
+      fixture.run()
+      fixture.node.cfg.configurationRead(valid({}))
+      assert.deepEqual([fixture.node.asked.at(-1), program.answers.length], ['apply', 0], when)
     }
   })
 
   it('cannot be given while the ring takes nothing', () => {
-    const scene = new Scene(2)
-    scene.cluster.form([1, 2])
-    const program = scene.node.connect()
+    const fixture = new Fixture(2)
+    fixture.cluster.form([1, 2])
+    const program = fixture.node.connect()
     program.send(RELOAD)
     assert.deepEqual(program.result(), [RELOADED, CsError.TRY_AGAIN])
   })
 
   it('that floods is bounded', () => {
-    const scene = new Scene(2)
+    const fixture = new Fixture(2)
     const buf = new Uint8Array(64)
     const source = { nodeId: 2, connection: 1 }
     for (let i = 0; i < RELOADS_WAITING_MAX + 10; i++) {
       const length = wire.writeCfgSource(wire.CfgFunction.reloadConfig, source, buf, 0, true)
-      assert.ok(scene.nodes[1]!.layer.port.send(buf, 0, length, buf, 0, 0))
+      assert.ok(fixture.nodes[1]!.layer.port.send(buf, 0, length, buf, 0, 0))
     }
-    scene.run()
-    scene.node.lines()
-    scene.node.cfg.configurationRead(valid({}))
-    assert.equal(scene.node.lines().length, RELOADS_WAITING_MAX)
+    fixture.run()
+    fixture.node.lines()
+    fixture.node.cfg.configurationRead(valid({}))
+    assert.equal(fixture.node.lines().length, RELOADS_WAITING_MAX)
   })
 
   it('is answered before the node ends', () => {
-    const scene = new Scene()
-    const [reading, waiting] = [scene.order(), scene.order()]
-    const sent = scene.node.connect()
+    const fixture = new Fixture()
+    const [reading, waiting] = [fixture.order(), fixture.order()]
+    const sent = fixture.node.connect()
     sent.send(RELOAD)
-    scene.node.layer.exit()
+    fixture.node.layer.exit()
     for (const program of [reading, waiting, sent]) {
       assert.deepEqual(program.result(), [RELOADED, CsError.TRY_AGAIN])
     }
-    scene.node.cfg.configurationRead(valid({}))
-    assert.equal(scene.node.applied.length, 0)
+    fixture.node.cfg.configurationRead(valid({}))
+    assert.equal(fixture.node.applied.length, 0)
   })
 
   it('has nothing to reload in a simulation', () => {
@@ -186,11 +186,11 @@ describe('what a reload does to the map', () => {
   const DERIVED = { 'nodelist.local_node_pos': u32(0), 'runtime.config.totem.token': u32(1700) }
 
   function reload(read: ConfigurationRead, before: Readonly<Record<string, MapValue>> = BEFORE) {
-    const scene = new Scene(1, before)
-    const seen = scene.node.watch()
-    scene.order()
-    scene.node.cfg.configurationRead(read)
-    return { seen, node: scene.node, scene }
+    const fixture = new Fixture(1, before)
+    const seen = fixture.node.watch()
+    fixture.order()
+    fixture.node.cfg.configurationRead(read)
+    return { seen, node: fixture.node, fixture }
   }
 
   it('comes in the order of the C daemon', () => {
@@ -278,16 +278,16 @@ describe('what a reload does to the map', () => {
   })
 
   it('is applied before the flags fall, once everything is in the map', () => {
-    const scene = new Scene(1, BEFORE)
-    const seen = scene.node.watch()
+    const fixture = new Fixture(1, BEFORE)
+    const seen = fixture.node.watch()
     let at = -1
-    scene.node.apply = configuration => {
+    fixture.node.apply = configuration => {
       at = seen.length
-      assert.equal(scene.node.map.getNumber('totem.token', 'u32'), 1700)
-      scene.node.applied.push(configuration)
+      assert.equal(fixture.node.map.getNumber('totem.token', 'u32'), 1700)
+      fixture.node.applied.push(configuration)
     }
-    scene.order()
-    scene.node.cfg.configurationRead(valid(FILE, DERIVED))
+    fixture.order()
+    fixture.node.cfg.configurationRead(valid(FILE, DERIVED))
     assert.deepEqual([at, seen[at]], [8, 'add config.reload_status = 1'])
   })
 
@@ -319,20 +319,20 @@ describe('what a reload does to the map', () => {
   })
 
   it('is nothing but a status when links would have to change', () => {
-    const scene = new Scene(1, BEFORE)
-    const seen = scene.node.watch()
-    scene.node.refusal = 'they are in use'
-    scene.order()
-    scene.node.cfg.configurationRead(valid(FILE, DERIVED))
+    const fixture = new Fixture(1, BEFORE)
+    const seen = fixture.node.watch()
+    fixture.node.refusal = 'they are in use'
+    fixture.order()
+    fixture.node.cfg.configurationRead(valid(FILE, DERIVED))
     assert.deepEqual(seen, rejected('they are in use'))
     const line = 'error CFG they are in use'
-    assert.ok(scene.node.logged.includes(line))
-    assert.ok(!scene.node.asked.includes('apply'))
+    assert.ok(fixture.node.logged.includes(line))
+    assert.ok(!fixture.node.asked.includes('apply'))
   })
 
   it('keeps the reason of a failure until a reload has succeeded', () => {
-    const { scene, node } = reload(UNREADABLE)
-    scene.order()
+    const { fixture, node } = reload(UNREADABLE)
+    fixture.order()
     assert.ok(node.map.has(RELOAD_ERROR_KEY))
     node.cfg.configurationRead(valid(FILE, DERIVED))
     assert.ok(!node.map.has(RELOAD_ERROR_KEY))
@@ -362,9 +362,9 @@ describe('what a reload does to the map', () => {
   })
 
   it('goes on where it can also after one that could not', () => {
-    const { scene, node } = reload(UNREADABLE)
+    const { fixture, node } = reload(UNREADABLE)
     const seen = node.watch()
-    const program = scene.order()
+    const program = fixture.order()
     node.cfg.configurationRead(valid(FILE, DERIVED))
     assert.deepEqual(program.result(), [RELOADED, CsError.OK])
     assert.equal(seen.at(-1), 'modify config.reload_in_progress = 0')
@@ -373,22 +373,22 @@ describe('what a reload does to the map', () => {
 
 describe('new keys of packets', () => {
   it('are used when every node has told that it knows them, and the old ones go afterwards', () => {
-    const scene = new Scene(2)
-    scene.order()
+    const fixture = new Fixture(2)
+    fixture.order()
     const changed = valid(
       {},
       {},
       { crypto: { model: 'nss', cipher: 'aes256', hash: 'sha256', key: new Uint8Array(128) } },
     )
-    scene.node.cfg.configurationRead(changed)
-    scene.run()
-    assert.deepEqual(scene.node.asked.slice(-2), ['activateCrypto', 'cleanUpCrypto'])
-    assert.ok(!scene.nodes[1]!.asked.includes('activateCrypto'))
-    scene.nodes[1]!.cfg.configurationRead(changed)
-    scene.run()
-    assert.deepEqual(scene.nodes[1]!.asked.slice(-2), ['activateCrypto', 'cleanUpCrypto'])
+    fixture.node.cfg.configurationRead(changed)
+    fixture.run()
+    assert.deepEqual(fixture.node.asked.slice(-2), ['activateCrypto', 'cleanUpCrypto'])
+    assert.ok(!fixture.nodes[1]!.asked.includes('activateCrypto'))
+    fixture.nodes[1]!.cfg.configurationRead(changed)
+    fixture.run()
+    assert.deepEqual(fixture.nodes[1]!.asked.slice(-2), ['activateCrypto', 'cleanUpCrypto'])
     // Each sends two messages and gets four.
-    for (const node of scene.nodes) {
+    for (const node of fixture.nodes) {
       const counters = node.layer.table.counters.find(each => each.service === node.cfg)
       const { cryptoReconfig } = wire.CfgFunction
       assert.deepEqual([counters?.sent[cryptoReconfig], counters?.received[cryptoReconfig]], [2, 4])

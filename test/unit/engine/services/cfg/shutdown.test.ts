@@ -17,7 +17,7 @@ const REPLY = 13
 const TRACKED = 2
 const STOPPED = 3
 
-class Scene {
+class Fixture {
   readonly cluster = new FakeCluster()
   readonly nodes: CfgNode[]
   readonly node: CfgNode
@@ -48,36 +48,36 @@ class Scene {
 
 describe('a shutdown that is asked for', () => {
   it('is agreed at once when nobody wants to be asked', () => {
-    const scene = new Scene()
-    scene.requester.send(tryShutdown(ShutdownFlag.request))
-    assert.deepEqual(scene.requester.result(), [TRY, CsError.OK])
-    assert.ok(scene.ends)
+    const fixture = new Fixture()
+    fixture.requester.send(tryShutdown(ShutdownFlag.request))
+    assert.deepEqual(fixture.requester.result(), [TRY, CsError.OK])
+    assert.ok(fixture.ends)
   })
 
   it('does not ask the requester itself', () => {
-    const scene = new Scene()
-    scene.requester.send(TRACK_START)
-    scene.requester.result()
-    scene.requester.send(tryShutdown(ShutdownFlag.request))
-    assert.deepEqual(scene.requester.result(), [TRY, CsError.OK])
-    assert.equal(scene.requester.events.length, 0)
+    const fixture = new Fixture()
+    fixture.requester.send(TRACK_START)
+    fixture.requester.result()
+    fixture.requester.send(tryShutdown(ShutdownFlag.request))
+    assert.deepEqual(fixture.requester.result(), [TRY, CsError.OK])
+    assert.equal(fixture.requester.events.length, 0)
   })
 
   it('is told to every node, and ends only the one that it is about', () => {
-    const scene = new Scene(3)
-    scene.requester.send(tryShutdown(ShutdownFlag.immediate))
-    assert.ok(scene.ends)
-    for (const node of scene.nodes) {
+    const fixture = new Fixture(3)
+    fixture.requester.send(tryShutdown(ShutdownFlag.immediate))
+    assert.ok(fixture.ends)
+    for (const node of fixture.nodes) {
       assert.deepEqual(node.lines(), ['notice CFG Node 1 was shut down by sysadmin'])
-      assert.equal(node.asked.length, node === scene.node ? 1 : 0)
+      assert.equal(node.asked.length, node === fixture.node ? 1 : 0)
     }
   })
 
   it('asks those who track, with its flags', () => {
-    const scene = new Scene()
-    const trackers = [scene.tracker(), scene.tracker()]
-    scene.requester.send(tryShutdown(ShutdownFlag.regardless))
-    assert.equal(scene.requester.answers.length, 0)
+    const fixture = new Fixture()
+    const trackers = [fixture.tracker(), fixture.tracker()]
+    fixture.requester.send(tryShutdown(ShutdownFlag.regardless))
+    assert.equal(fixture.requester.answers.length, 0)
     for (const tracker of trackers) {
       const events = tracker.look().map(event => Buffer.from(event))
       assert.equal(events.length, 1)
@@ -87,136 +87,136 @@ describe('a shutdown that is asked for', () => {
   })
 
   it('is refused when one says no', () => {
-    const scene = new Scene()
-    const [one, two] = [scene.tracker(), scene.tracker()]
-    scene.requester.send(tryShutdown(ShutdownFlag.request))
+    const fixture = new Fixture()
+    const [one, two] = [fixture.tracker(), fixture.tracker()]
+    fixture.requester.send(tryShutdown(ShutdownFlag.request))
     one.send(reply(true))
     assert.deepEqual(one.result(), [REPLY, CsError.OK])
-    assert.equal(scene.requester.answers.length, 0)
+    assert.equal(fixture.requester.answers.length, 0)
     two.send(reply(false))
     assert.deepEqual(two.result(), [REPLY, CsError.OK])
-    assert.deepEqual(scene.requester.result(), [TRY, CsError.BUSY])
-    assert.ok(!scene.ends)
+    assert.deepEqual(fixture.requester.result(), [TRY, CsError.BUSY])
+    assert.ok(!fixture.ends)
   })
 
   it('is agreed when all say yes', () => {
-    const scene = new Scene()
-    const trackers = [scene.tracker(), scene.tracker()]
-    scene.requester.send(tryShutdown(ShutdownFlag.request))
+    const fixture = new Fixture()
+    const trackers = [fixture.tracker(), fixture.tracker()]
+    fixture.requester.send(tryShutdown(ShutdownFlag.request))
     for (const tracker of trackers) tracker.send(reply(true))
-    assert.deepEqual(scene.requester.result(), [TRY, CsError.OK])
-    assert.ok(scene.ends)
+    assert.deepEqual(fixture.requester.result(), [TRY, CsError.OK])
+    assert.ok(fixture.ends)
   })
 
   it('regardless waits for the votes and then goes on, whatever they are', () => {
-    const scene = new Scene()
-    const tracker = scene.tracker()
-    scene.requester.send(tryShutdown(ShutdownFlag.regardless))
-    assert.equal(scene.requester.answers.length, 0)
+    const fixture = new Fixture()
+    const tracker = fixture.tracker()
+    fixture.requester.send(tryShutdown(ShutdownFlag.regardless))
+    assert.equal(fixture.requester.answers.length, 0)
     tracker.send(reply(false))
-    assert.deepEqual(scene.requester.result(), [TRY, CsError.OK])
-    assert.ok(scene.ends)
+    assert.deepEqual(fixture.requester.result(), [TRY, CsError.OK])
+    assert.ok(fixture.ends)
   })
 
   it('immediately asks nobody, also while votes are awaited', () => {
-    const scene = new Scene()
-    const tracker = scene.tracker()
-    scene.requester.send(tryShutdown(ShutdownFlag.request))
-    const other = scene.node.connect()
+    const fixture = new Fixture()
+    const tracker = fixture.tracker()
+    fixture.requester.send(tryShutdown(ShutdownFlag.request))
+    const other = fixture.node.connect()
     other.send(tryShutdown(ShutdownFlag.immediate))
     assert.deepEqual(other.result(), [TRY, CsError.OK])
     assert.equal(tracker.events.length, 1)
-    assert.ok(scene.ends)
+    assert.ok(fixture.ends)
   })
 
   it('is not taken twice at a time', () => {
-    const scene = new Scene()
-    const tracker = scene.tracker()
-    scene.requester.send(tryShutdown(ShutdownFlag.request))
-    const other = scene.node.connect()
+    const fixture = new Fixture()
+    const tracker = fixture.tracker()
+    fixture.requester.send(tryShutdown(ShutdownFlag.request))
+    const other = fixture.node.connect()
     other.send(tryShutdown(ShutdownFlag.regardless))
     assert.deepEqual(other.result(), [TRY, CsError.EXIST])
     tracker.send(reply(false))
-    assert.deepEqual(scene.requester.result(), [TRY, CsError.BUSY])
+    assert.deepEqual(fixture.requester.result(), [TRY, CsError.BUSY])
     other.send(tryShutdown(ShutdownFlag.request))
     assert.equal(other.answers.length, 0)
   })
 
   it('with flags that mean nothing is refused', () => {
-    const scene = new Scene()
-    scene.requester.send(tryShutdown(3))
-    assert.deepEqual(scene.requester.result(), [TRY, CsError.INVALID_PARAM])
-    assert.ok(!scene.ends)
+    const fixture = new Fixture()
+    fixture.requester.send(tryShutdown(3))
+    assert.deepEqual(fixture.requester.result(), [TRY, CsError.INVALID_PARAM])
+    assert.ok(!fixture.ends)
   })
 })
 
 describe('a vote', () => {
   it('that nobody asked for is refused', () => {
-    const scene = new Scene()
-    const tracker = scene.tracker()
+    const fixture = new Fixture()
+    const tracker = fixture.tracker()
     tracker.send(reply(true))
     assert.deepEqual(tracker.result(), [REPLY, CsError.ACCESS])
   })
 
   it('given twice counts once, the last word', () => {
-    const scene = new Scene()
-    const [one, two] = [scene.tracker(), scene.tracker()]
-    scene.requester.send(tryShutdown(ShutdownFlag.request))
+    const fixture = new Fixture()
+    const [one, two] = [fixture.tracker(), fixture.tracker()]
+    fixture.requester.send(tryShutdown(ShutdownFlag.request))
     one.send(reply(false))
     one.send(reply(true))
-    assert.equal(scene.requester.answers.length, 0)
+    assert.equal(fixture.requester.answers.length, 0)
     two.send(reply(true))
-    assert.deepEqual(scene.requester.result(), [TRY, CsError.OK])
+    assert.deepEqual(fixture.requester.result(), [TRY, CsError.OK])
   })
 
   it('may come from a program that was not asked', () => {
-    const scene = new Scene()
-    scene.tracker()
-    scene.requester.send(tryShutdown(ShutdownFlag.request))
-    scene.node.connect().send(reply(false))
-    assert.deepEqual(scene.requester.result(), [TRY, CsError.BUSY])
+    const fixture = new Fixture()
+    fixture.tracker()
+    fixture.requester.send(tryShutdown(ShutdownFlag.request))
+    fixture.node.connect().send(reply(false))
+    assert.deepEqual(fixture.requester.result(), [TRY, CsError.BUSY])
   })
 
   it('is a yes when the program stops tracking or goes', () => {
-    const scene = new Scene()
-    const [one, two] = [scene.tracker(), scene.tracker()]
-    scene.requester.send(tryShutdown(ShutdownFlag.request))
+    const fixture = new Fixture()
+    const [one, two] = [fixture.tracker(), fixture.tracker()]
+    fixture.requester.send(tryShutdown(ShutdownFlag.request))
     one.send(reply(false))
     one.send(TRACK_STOP)
     one.result()
     assert.deepEqual(one.result(), [STOPPED, CsError.OK])
-    assert.equal(scene.requester.answers.length, 0)
+    assert.equal(fixture.requester.answers.length, 0)
     two.disconnect()
-    assert.deepEqual(scene.requester.result(), [TRY, CsError.OK])
+    assert.deepEqual(fixture.requester.result(), [TRY, CsError.OK])
   })
 
   it('is awaited of a program that begins to track meanwhile', () => {
-    const scene = new Scene()
-    const one = scene.tracker()
-    scene.requester.send(tryShutdown(ShutdownFlag.request))
-    const late = scene.tracker()
+    const fixture = new Fixture()
+    const one = fixture.tracker()
+    fixture.requester.send(tryShutdown(ShutdownFlag.request))
+    const late = fixture.tracker()
     assert.equal(late.events.length, 1)
     late.send(TRACK_START)
     assert.equal(late.events.length, 1)
     one.send(reply(true))
-    assert.equal(scene.requester.answers.length, 0)
+    assert.equal(fixture.requester.answers.length, 0)
     late.send(reply(true))
-    assert.deepEqual(scene.requester.result(), [TRY, CsError.OK])
+    assert.deepEqual(fixture.requester.result(), [TRY, CsError.OK])
   })
 })
 
 describe('votes that do not come', () => {
   const START = 1000
 
-  function waiting(flags: number): Scene {
-    const scene = new Scene()
-    scene.tracker().send(TRACK_START)
-    assert.equal(scene.node.cfg.nextDeadline(), Number.POSITIVE_INFINITY)
-    scene.requester.send(tryShutdown(flags))
+  function waiting(flags: number): Fixture {
+    const fixture = new Fixture()
+    fixture.tracker().send(TRACK_START)
+    assert.equal(fixture.node.cfg.nextDeadline(), Number.POSITIVE_INFINITY)
+    fixture.requester.send(tryShutdown(flags))
     // The service needs one call of `expire` to learn the time before it can compute a deadline.
-    assert.ok(scene.node.cfg.nextDeadline() <= START)
-    scene.node.cfg.expire(START)
-    return scene
+    assert.ok(fixture.node.cfg.nextDeadline() <= START)
+    fixture.node.cfg.expire(START)
+    return fixture
   }
 
   it('count as no after five seconds', () => {
@@ -230,19 +230,19 @@ describe('votes that do not come', () => {
   })
 
   it('do not keep a shutdown that is regardless', () => {
-    const scene = waiting(ShutdownFlag.regardless)
-    scene.node.cfg.expire(START + SHUTDOWN_TIMEOUT_MS)
-    assert.deepEqual(scene.requester.result(), [TRY, CsError.OK])
-    assert.ok(scene.ends)
+    const fixture = waiting(ShutdownFlag.regardless)
+    fixture.node.cfg.expire(START + SHUTDOWN_TIMEOUT_MS)
+    assert.deepEqual(fixture.requester.result(), [TRY, CsError.OK])
+    assert.ok(fixture.ends)
   })
 
   it('are awaited as long as cfg.shutdown_timeout says', () => {
-    const scene = new Scene()
-    scene.tracker()
-    scene.node.map.set('cfg.shutdown_timeout', { type: 'u32', value: 700 })
-    scene.requester.send(tryShutdown(ShutdownFlag.request))
-    scene.node.cfg.expire(START)
-    assert.equal(scene.node.cfg.nextDeadline(), START + 700)
+    const fixture = new Fixture()
+    fixture.tracker()
+    fixture.node.map.set('cfg.shutdown_timeout', { type: 'u32', value: 700 })
+    fixture.requester.send(tryShutdown(ShutdownFlag.request))
+    fixture.node.cfg.expire(START)
+    assert.equal(fixture.node.cfg.nextDeadline(), START + 700)
   })
 
   it('are not awaited any more when the requester has gone', () => {

@@ -7,7 +7,7 @@ import type { Grounds } from '../../../../../src/engine/totem/membership/gather-
 /** The ring is {1, 2}, formed without 3. */
 const MEMBERS = [1, 2]
 const ROUND_MS = 10
-const PATIENT_UNTIL = READMIT_ROUNDS * ROUND_MS
+const READMIT_AT = READMIT_ROUNDS * ROUND_MS
 
 function without3(grounds: Grounds): Absent {
   const absent = new Absent()
@@ -54,9 +54,9 @@ describe('a processor that the ring was formed without', () => {
       { kind: 'told', by: 2 },
       { kind: 'refuses', whom: [1] },
     ] as Grounds[]) {
-      assert.ok(!without3(grounds).admits(3, MEMBERS, PATIENT_UNTIL - 1))
-      assert.ok(without3(grounds).admits(3, MEMBERS, PATIENT_UNTIL))
-      assert.ok(without3(grounds).admitsJoin(joinOf3([]), MEMBERS, PATIENT_UNTIL))
+      assert.ok(!without3(grounds).admits(3, MEMBERS, READMIT_AT - 1))
+      assert.ok(without3(grounds).admits(3, MEMBERS, READMIT_AT))
+      assert.ok(without3(grounds).admitsJoin(joinOf3([]), MEMBERS, READMIT_AT))
     }
   })
 

@@ -162,17 +162,17 @@ describe('an outsider that lists this node as failed', () => {
 })
 
 describe('two nodes whose sets do not fit into one message', () => {
-  const strangers = (first: number, count: number) => Array.from({ length: count }, (_, index) => first + index)
+  const nonMembers = (first: number, count: number) => Array.from({ length: count }, (_, index) => first + index)
 
   function naming(count: number): GatherSets {
     const sets = gathering()
-    for (const stranger of strangers(1000, count)) sets.proc.add(stranger)
+    for (const nonMember of nonMembers(1000, count)) sets.proc.add(nonMember)
     return sets
   }
 
   it('agree in the end: the one that names more starts again from its own ring', () => {
     const sets = naming(300)
-    const fewer = join(3, [1, 2, 3, ...strangers(2000, 200)], [])
+    const fewer = join(3, [1, 2, 3, ...nonMembers(2000, 200)], [])
     assert.ok(!sets.hasRoomFor(fewer))
     assert.ok(sets.startAgainFor(fewer, OLD_MEMBERS))
     assert.deepEqual([...sets.proc], OLD_MEMBERS)
@@ -181,8 +181,8 @@ describe('two nodes whose sets do not fit into one message', () => {
   })
 
   it('do not both start again', () => {
-    const mine = [1, 2, 3, ...strangers(1000, 300)]
-    const theirs = [1, 2, 3, ...strangers(2000, 300)]
+    const mine = [1, 2, 3, ...nonMembers(1000, 300)]
+    const theirs = [1, 2, 3, ...nonMembers(2000, 300)]
     const sets = naming(300)
     assert.ok(!sets.startAgainFor(join(3, theirs, []), OLD_MEMBERS))
     const other = new GatherSets(3, (a, b) => a - b)
@@ -192,16 +192,16 @@ describe('two nodes whose sets do not fit into one message', () => {
 
   it('start again once in a round', () => {
     const sets = naming(300)
-    const fewer = join(3, [1, 2, 3, ...strangers(2000, 200)], [])
+    const fewer = join(3, [1, 2, 3, ...nonMembers(2000, 200)], [])
     assert.ok(sets.startAgainFor(fewer, OLD_MEMBERS))
-    for (const stranger of strangers(3000, 380)) sets.proc.add(stranger)
+    for (const nonMember of nonMembers(3000, 380)) sets.proc.add(nonMember)
     assert.ok(!sets.startAgainFor(fewer, OLD_MEMBERS))
     sets.failSilent()
     assert.ok(sets.startAgainFor(fewer, OLD_MEMBERS))
   })
 
   it('stay apart if there is no room even then', () => {
-    const full = strangers(1000, PROCESSOR_COUNT_MAX - 1)
+    const full = nonMembers(1000, PROCESSOR_COUNT_MAX - 1)
     const sets = naming(PROCESSOR_COUNT_MAX)
     assert.ok(!sets.startAgainFor(join(3, full, []), OLD_MEMBERS))
   })

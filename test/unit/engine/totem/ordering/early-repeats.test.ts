@@ -21,7 +21,7 @@ interface Setting extends Partial<TotemParameters> {
 }
 
 /** An idle ring. */
-class Scene {
+class Fixture {
   readonly network: RingNetwork
   readonly traffic: Traffic
   loses: (from: number, to: number, type: number, length: number) => boolean = () => false
@@ -87,55 +87,55 @@ describe('a node that loses 30 % of its packets', () => {
   for (const nodes of [3, 5]) {
     it(`hardly stalls a writer, in any position among ${nodes}`, () => {
       for (let victim = 1; victim <= nodes; victim++) {
-        const scene = new Scene({ nodes })
+        const fixture = new Fixture({ nodes })
         const writer = victim === 2 ? 1 : 2
-        scene.makeLossy(victim, 0.3)
+        fixture.makeLossy(victim, 0.3)
         const times = Array.from({ length: 60 }, (_, i) => {
-          if (i % 10 === 9) scene.network.run(1000)
-          return scene.write(writer)
+          if (i % 10 === 9) fixture.network.run(1000)
+          return fixture.write(writer)
         })
         assertBelow(times.filter(ms => ms > 100).length, 3)
         assertBelow(Math.max(...times), 300)
         const hops = [`${victim - 1 || nodes}>${victim}`, `${victim}>${(victim % nodes) + 1}`]
-        assert.deepEqual(new Set(scene.losses(writer)), new Set(hops))
-        assert.equal(scene.traffic.joins.length, 0)
+        assert.deepEqual(new Set(fixture.losses(writer)), new Set(hops))
+        assert.equal(fixture.traffic.joins.length, 0)
       }
     })
   }
 
   it('receives large frames in parts', () => {
-    const scene = new Scene({ netMtu: 65_000 })
+    const fixture = new Fixture({ netMtu: 65_000 })
     const text = Array.from({ length: 12_000 }, (_, i) => i).join()
-    scene.makeLossy(3, 0.3)
-    assertBelow(scene.write(1, text), 300)
-    assert.equal(scene.node(3).story.at(-1), `1:${text}`)
+    fixture.makeLossy(3, 0.3)
+    assertBelow(fixture.write(1, text), 300)
+    assert.equal(fixture.node(3).story.at(-1), `1:${text}`)
   })
 
   it('gets whole frames if a member cannot read parts', () => {
-    const scene = new Scene({ netMtu: 65_000, plain: [1] })
-    scene.makeLossy(3, 0.3)
-    for (let i = 0; i < 5; i++) scene.write(2, 'x'.repeat(5000))
-    assert.ok(scene.node(2).ring.stats.mcast_retx > 0)
-    assert.ok(scene.traffic.mcasts.every(({ bytes }) => bytes.length > 5000))
+    const fixture = new Fixture({ netMtu: 65_000, plain: [1] })
+    fixture.makeLossy(3, 0.3)
+    for (let i = 0; i < 5; i++) fixture.write(2, 'x'.repeat(5000))
+    assert.ok(fixture.node(2).ring.stats.mcast_retx > 0)
+    assert.ok(fixture.traffic.mcasts.every(({ bytes }) => bytes.length > 5000))
   })
 })
 
 describe('a lost token', () => {
   it('is reported once by every member', () => {
-    const scene = new Scene()
-    scene.lose(orfToken, 3)
-    assertBelow(scene.write(1), 25)
-    scene.network.run(100)
-    for (const id of [1, 2, 3]) assert.deepEqual(scene.losses(id), ['2>3'])
+    const fixture = new Fixture()
+    fixture.lose(orfToken, 3)
+    assertBelow(fixture.write(1), 25)
+    fixture.network.run(100)
+    for (const id of [1, 2, 3]) assert.deepEqual(fixture.losses(id), ['2>3'])
   })
 
   it('of an idle ring is repeated when any member writes', () => {
     for (const target of [1, 2, 3]) {
       for (const writer of [1, 2, 3]) {
-        const scene = new Scene()
-        scene.lose(orfToken, target)
-        scene.msUntil(() => scene.traffic.tokens.some(({ to }) => to === target), 5)
-        assertBelow(scene.write(writer), 25)
+        const fixture = new Fixture()
+        fixture.lose(orfToken, target)
+        fixture.msUntil(() => fixture.traffic.tokens.some(({ to }) => to === target), 5)
+        assertBelow(fixture.write(writer), 25)
       }
     }
   })
@@ -148,58 +148,58 @@ describe('a lost token', () => {
         [3, 1],
         [3, 3],
       ] as const) {
-        const scene = new Scene({ seqnoUnchangedConst: 5 })
-        scene.lose(orfToken, target, 1, skip)
-        scene.write(2)
-        scene.network.run(200)
-        assertBelow(scene.write(writer), 25)
+        const fixture = new Fixture({ seqnoUnchangedConst: 5 })
+        fixture.lose(orfToken, target, 1, skip)
+        fixture.write(2)
+        fixture.network.run(200)
+        assertBelow(fixture.write(writer), 25)
       }
     }
   })
 
   it('does not break an idle ring that is known to be lossy', () => {
-    const scene = new Scene()
+    const fixture = new Fixture()
     for (const count of [1, 6]) {
-      scene.lose(orfToken, 3, count)
-      scene.network.run(5000)
+      fixture.lose(orfToken, 3, count)
+      fixture.network.run(5000)
     }
-    assert.deepEqual([scene.losses(1).length, scene.traffic.joins.length], [2, 0])
+    assert.deepEqual([fixture.losses(1).length, fixture.traffic.joins.length], [2, 0])
   })
 
   it('costs a few rotations between distant sites', () => {
-    const scene = new Scene({ hopMs: 20 })
-    const healthyMs = scene.write(1)
-    assert.ok(scene.traffic.tokens.every(({ message }) => message.repeatedBy === 0))
-    scene.lose(orfToken, 3)
-    assertBelow(scene.write(1), healthyMs + 4 * 60 + 2)
+    const fixture = new Fixture({ hopMs: 20 })
+    const healthyMs = fixture.write(1)
+    assert.ok(fixture.traffic.tokens.every(({ message }) => message.repeatedBy === 0))
+    fixture.lose(orfToken, 3)
+    assertBelow(fixture.write(1), healthyMs + 4 * 60 + 2)
   })
 
   it('waits no longer than token_retransmit', () => {
-    const scene = new Scene({ tokenRetransmitMs: 8, holdMs: 5 })
-    scene.lose(orfToken, 3)
-    assertBelow(scene.write(1), 12)
+    const fixture = new Fixture({ tokenRetransmitMs: 8, holdMs: 5 })
+    fixture.lose(orfToken, 3)
+    assertBelow(fixture.write(1), 12)
   })
 })
 
 describe('a lost control packet', () => {
   it('is repeated if it is a hold cancel', () => {
-    const scene = new Scene()
-    scene.msUntil(() => scene.traffic.tokens.length === 3)
-    scene.network.run(5)
-    scene.lose(tokenHoldCancel, 1)
-    const losesFirst = scene.loses
-    scene.loses = (...packet) => losesFirst(...packet) || (packet[1] === 3 && packet[2] === tokenHoldCancel)
-    assertBelow(scene.write(2), 25)
+    const fixture = new Fixture()
+    fixture.msUntil(() => fixture.traffic.tokens.length === 3)
+    fixture.network.run(5)
+    fixture.lose(tokenHoldCancel, 1)
+    const losesFirst = fixture.loses
+    fixture.loses = (...packet) => losesFirst(...packet) || (packet[1] === 3 && packet[2] === tokenHoldCancel)
+    assertBelow(fixture.write(2), 25)
   })
 
   it('is repeated if it is a commit token, on any hop', () => {
     for (let hop = 0; hop < 6; hop++) {
-      const scene = new Scene()
-      const { ring } = scene.node(1)
-      scene.lose(commitToken, (hop % 3) + 1, 2, hop < 3 ? 0 : 1)
-      ring.forceGather(scene.network.now)
+      const fixture = new Fixture()
+      const { ring } = fixture.node(1)
+      fixture.lose(commitToken, (hop % 3) + 1, 2, hop < 3 ? 0 : 1)
+      ring.forceGather(fixture.network.now)
       assertBelow(
-        scene.msUntil(() => ring.state === 'operational'),
+        fixture.msUntil(() => ring.state === 'operational'),
         150,
       )
     }
@@ -208,30 +208,30 @@ describe('a lost control packet', () => {
 
 describe('a missing message', () => {
   it('is requested after the timeout, before miss_count_const', () => {
-    const scene = new Scene({ missCountConst: 200 })
-    scene.lose(mcast, 3)
-    assertBelow(scene.write(1), 30)
+    const fixture = new Fixture({ missCountConst: 200 })
+    fixture.lose(mcast, 3)
+    assertBelow(fixture.write(1), 30)
   })
 
   it('keeps the token moving', () => {
-    const scene = new Scene()
-    scene.lose(mcast, 3, 60)
-    assertBelow(scene.write(1), 100)
+    const fixture = new Fixture()
+    fixture.lose(mcast, 3, 60)
+    assertBelow(fixture.write(1), 100)
   })
 
   it('removes its node no sooner than with the configured timers', () => {
     const [early, configured] = [true, false].map(repeatsEarly => {
-      const scene = new Scene({ repeatsEarly, failRecvConst: 100, seqnoUnchangedConst: 500 })
-      const { stats } = scene.node(2).ring
+      const fixture = new Fixture({ repeatsEarly, failRecvConst: 100, seqnoUnchangedConst: 500 })
+      const { stats } = fixture.node(2).ring
       const start = stats.orf_token_tx
       let lostAt = start
-      scene.loses = (_, to, type) => {
+      fixture.loses = (_, to, type) => {
         if (to !== 3 || type !== orfToken || stats.orf_token_tx < lostAt + 5) return to === 3 && type === mcast
         lostAt = stats.orf_token_tx
         return true
       }
-      scene.node(1).send('x')
-      return scene.msUntil(() => scene.traffic.joins.length > 0, 50)
+      fixture.node(1).send('x')
+      return fixture.msUntil(() => fixture.traffic.joins.length > 0, 50)
     })
     assert.ok(early! >= configured! && configured! > 10 * tokenRetransmitMs, `${early} and ${configured}`)
   })
@@ -240,7 +240,7 @@ describe('a missing message', () => {
 describe('repeats', () => {
   it('add no packet and no wake-up to an idle ring', () => {
     const [early, configured] = [true, false].map(repeatsEarly => {
-      const { network, traffic } = new Scene({ repeatsEarly })
+      const { network, traffic } = new Fixture({ repeatsEarly })
       let wakeUps = 0
       for (; network.now < 10_000; wakeUps++) {
         network.run(Math.min(...[...network.members.values()].map(({ ring }) => ring.nextDeadline())) - network.now + 1)
@@ -251,38 +251,38 @@ describe('repeats', () => {
   })
 
   it('are bounded while a member is frozen, even if all others want to write', () => {
-    const scene = new Scene({ nodes: 8, hopMs: 0.1 })
-    scene.lose(orfToken, 3)
-    scene.write(1)
-    scene.network.run(100)
-    scene.network.kill(4)
-    scene.traffic.clear()
-    for (const member of scene.network.members.values()) member.send('x')
-    scene.network.run(2800)
-    assertBelow(scene.traffic.tokens.length, 7 * 35)
-    assertBelow(scene.traffic.holdCancels.filter(({ to }) => to === 2).length, 70)
+    const fixture = new Fixture({ nodes: 8, hopMs: 0.1 })
+    fixture.lose(orfToken, 3)
+    fixture.write(1)
+    fixture.network.run(100)
+    fixture.network.kill(4)
+    fixture.traffic.clear()
+    for (const member of fixture.network.members.values()) member.send('x')
+    fixture.network.run(2800)
+    assertBelow(fixture.traffic.tokens.length, 7 * 35)
+    assertBelow(fixture.traffic.holdCancels.filter(({ to }) => to === 2).length, 70)
   })
 
   it('do not make a member consider a busy ring idle', () => {
-    const scene = new Scene({ seqnoUnchangedConst: 4 })
-    scene.write(1)
-    scene.lose(orfToken, 1, 4)
-    scene.msUntil(() => scene.losses(1).length > 0, 0.1)
-    scene.lose(orfToken, 3)
+    const fixture = new Fixture({ seqnoUnchangedConst: 4 })
+    fixture.write(1)
+    fixture.lose(orfToken, 1, 4)
+    fixture.msUntil(() => fixture.losses(1).length > 0, 0.1)
+    fixture.lose(orfToken, 3)
     assertBelow(
-      scene.msUntil(() => scene.losses(1).length > 1),
+      fixture.msUntil(() => fixture.losses(1).length > 1),
       10,
     )
   })
 
   it('do not make a C representative hold the token before a C member expects it', () => {
-    const scene = new Scene({ plain: [1, 2] })
-    scene.write(1)
-    scene.network.transitMs = (_, to) => (to === 2 ? 200 : 0.3)
-    scene.network.run(1)
-    scene.network.transitMs = () => 0.3
-    scene.network.run(200 + holdMs / 2)
-    assertBelow(scene.write(2), 5)
+    const fixture = new Fixture({ plain: [1, 2] })
+    fixture.write(1)
+    fixture.network.transitMs = (_, to) => (to === 2 ? 200 : 0.3)
+    fixture.network.run(1)
+    fixture.network.transitMs = () => 0.3
+    fixture.network.run(200 + holdMs / 2)
+    assertBelow(fixture.write(2), 5)
   })
 })
 

@@ -53,10 +53,10 @@ describe('the cleanups of a guard', { timeout: 60_000 }, () => {
   })
 
   it('let a monitor judge a failed stop command', async () => {
-    const judged = (state: Cleanup['state'], code: number) =>
+    const checked = (state: Cleanup['state'], code: number) =>
       run(stopWith('echo busy; exit 1', { state, monitor: { ...shell(`exit ${code}`), stoppedCodes: [7] } }))
-    assert.deepEqual([await judged('running', 7), await judged('unknown', 1)], [undefined, undefined])
-    for (const failure of [await judged('unknown', 0), await judged('running', 1)]) {
+    assert.deepEqual([await checked('running', 7), await checked('unknown', 1)], [undefined, undefined])
+    for (const failure of [await checked('unknown', 0), await checked('running', 1)]) {
       assert.match(failure!, /exit code 1; last output: busy$/)
     }
   })

@@ -16,7 +16,7 @@ import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 const COMPONENT = 'safComp=c,safSu=u,safSg=g,safApp=a'
 
 /** Three nodes, of which the first runs the component. `monitor` is its periodic monitor. */
-function scene(t: TestContext, { monitor, ...scripts }: Readonly<Record<string, string>>) {
+function fixture(t: TestContext, { monitor, ...scripts }: Readonly<Record<string, string>>) {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-scripts-'))
   process.env.COROSYNC_AMF_RUN_DIR = join(folder, 'run')
   // No lease may expire because the machine is slow.
@@ -66,7 +66,7 @@ describe('a component with scripts', { timeout: 30_000 }, () => {
   const ADDRESS = { instantiate: 'touch address', terminate: 'echo >> stops; test ! -e stuck && rm address' }
 
   it('is stopped by its stop command when its node is partitioned', async t => {
-    const { cpg, is, until, has, lines, folder } = scene(t, ADDRESS)
+    const { cpg, is, until, has, lines, folder } = fixture(t, ADDRESS)
     await is('instantiated')
     cpg.reconfigure([[1], [2, 3]])
     await until(() => readdirSync(join(folder, 'run')).length === 0)
@@ -75,7 +75,7 @@ describe('a component with scripts', { timeout: 30_000 }, () => {
   })
 
   it('is logged once if that fails, and starts again after a later attempt', async t => {
-    const { cpg, is, until, has, lines, folder, log } = scene(t, {
+    const { cpg, is, until, has, lines, folder, log } = fixture(t, {
       ...ADDRESS,
       instantiate: 'touch address; echo >> starts',
     })
@@ -94,7 +94,7 @@ describe('a component with scripts', { timeout: 30_000 }, () => {
   })
 
   it('blocks its work after a failed stop, until it is repaired', async t => {
-    const { is, until, order, folder, lines } = scene(t, ADDRESS)
+    const { is, until, order, folder, lines } = fixture(t, ADDRESS)
     await is('instantiated')
     writeFileSync(join(folder, 'stuck'), '')
     await order('lock')
@@ -108,7 +108,7 @@ describe('a component with scripts', { timeout: 30_000 }, () => {
   })
 
   it('is cleaned up before the first start if an earlier agent has left it', async t => {
-    const { folder, is, lines } = scene(t, { instantiate: 'test ! -e address || echo >> twice', terminate: 'true' })
+    const { folder, is, lines } = fixture(t, { instantiate: 'test ! -e address || echo >> twice', terminate: 'true' })
     const command = { path: '/bin/rm', arguments: [join(folder, 'address')], environment: {}, timeoutMs: 30_000 }
     const cleanup = { component: COMPONENT, unit: 'u', command, isStopCommand: true, state: 'running' }
     const records = new URL('../../../../../src/library/availability/agent/run-records.js', import.meta.url)
@@ -122,7 +122,7 @@ describe('a component with scripts', { timeout: 30_000 }, () => {
   it('is stopped before the first start if its monitor finds it running, and only then', async t => {
     for (const isThere of [true, false]) {
       const scripts = { ...ADDRESS, instantiate: 'test ! -e address && touch address', monitor: 'test -e address' }
-      const { folder, is, lines, log } = scene(t, scripts)
+      const { folder, is, lines, log } = fixture(t, scripts)
       if (isThere) writeFileSync(join(folder, 'address'), '')
       await is('instantiated')
       assert.equal(lines('stops'), Number(isThere))
@@ -133,7 +133,7 @@ describe('a component with scripts', { timeout: 30_000 }, () => {
 
   it('has started when its monitor succeeds, and is restarted when that fails', async t => {
     const monitor = 'echo >> polls; test -e address || { echo no address > /dev/stderr; exit 3; }'
-    const { folder, until, is, lines, log } = scene(t, { ...ADDRESS, instantiate: 'echo >> starts', monitor })
+    const { folder, until, is, lines, log } = fixture(t, { ...ADDRESS, instantiate: 'echo >> starts', monitor })
     await until(() => lines('polls') >= 4)
     assert.deepEqual([lines('starts'), log.filter(line => /is active|failed/.test(line))], [1, []])
     writeFileSync(join(folder, 'address'), '')
@@ -147,7 +147,7 @@ describe('a component with scripts', { timeout: 30_000 }, () => {
 
   it('is restarted when its monitor reports a failure, although its stop command then fails', async t => {
     const startMonitor = 'until rm sick 2>/dev/null; do sleep 0.01; done; exit 1'
-    const { until, lines, is, folder } = scene(t, {
+    const { until, lines, is, folder } = fixture(t, {
       instantiate: 'echo >> starts',
       terminate: 'test -e end',
       startMonitor,

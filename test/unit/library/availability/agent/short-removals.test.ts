@@ -63,7 +63,7 @@ describe('an agent whose node is removed as slow', { timeout: 100_000 }, () => {
       key === EXPLAIN_SICK ? { type: 'str', value: JSON.stringify({ localNodeId: 1, sick: [], keptOut }) } : undefined,
     )
     cluster.emit('ring', { type: 'ring', ring: cluster.ring, members: [1] })
-    const reason = () => service.replica.driver?.algorithm.obstacle?.text
+    const reason = () => service.replica.driver?.algorithm.blockingReason?.text
     await until(() => reason()?.startsWith('this node is kept out until it has answered steadily for 4'))
     keptOut.pop()
     await until(() => reason()?.endsWith('start or reconnect nodes 2 3'))

@@ -63,7 +63,7 @@ describe('a node with a fence agent', () => {
     side.lose(2)
     assert.equal(claim(side, 1), undefined)
     side.submit(1, { do: 'leave' })
-    assert.equal(needsFence(AmfManager.sceneOf(side.manager)!, N1), false)
+    assert.equal(needsFence(AmfManager.contextOf(side.manager)!, N1), false)
   })
 
   it('is fenced after a failed cleanup', () => {
@@ -168,7 +168,7 @@ describe('two nodes that can both be quorate', () => {
     assert.deepEqual(side.obey(), TAKEOVER)
     side.lose(2)
     side.join(2, { bootId: 'second' })
-    assert.deepEqual([side.obey(), needsFence(AmfManager.sceneOf(side.manager)!, N1)], [[], true])
+    assert.deepEqual([side.obey(), needsFence(AmfManager.contextOf(side.manager)!, N1)], [[], true])
   })
 
   it('take over when a new model accepts split brain', () => {
@@ -181,8 +181,8 @@ describe('two nodes that can both be quorate', () => {
     const [first, second] = partition(`${FENCED}fence_delay = 700`)
     assert.deepEqual(
       [
-        fenceDelayMs(AmfManager.sceneOf(first.manager)!, N1, N2),
-        fenceDelayMs(AmfManager.sceneOf(second.manager)!, N2, N1),
+        fenceDelayMs(AmfManager.contextOf(first.manager)!, N1, N2),
+        fenceDelayMs(AmfManager.contextOf(second.manager)!, N2, N1),
       ],
       [0, 700],
     )

@@ -14,14 +14,14 @@ import {
 } from '../../../../../src/library/coordination/state/connections.js'
 import { backUp, restore } from '../../../../support/coordination/history/backups.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
-import { Scene } from '../../../../support/coordination/history/scene.js'
+import { Fixture } from '../../../../support/coordination/history/fixture.js'
 import { IGNORED } from '../../../../support/coordination/served-machine.js'
 
 const HOUR_MS = 3_600_000
 const DOWN_MS = 60_000
 const SLACK_MS = 500
 
-class DeadlineScene extends Scene {
+class DeadlineFixture extends Fixture {
   #deadline = 0
 
   constructor(nodes = [1, 2, 3], isDurable = true) {
@@ -65,67 +65,67 @@ for (const errorMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
       ],
     ] as const) {
       it(`is exact if the last writer is always wrong, and ${back} of ${nodes} return`, () => {
-        const scene = new DeadlineScene([...nodes])
-        const [a, b] = scene.hosts
+        const fixture = new DeadlineFixture([...nodes])
+        const [a, b] = fixture.hosts
         a.clockStartMs += errorMs
-        return scene.play(async () => {
-          await scene.set(a)
-          await scene.set(a)
-          await scene.outage()
-          await scene.start(back.map(nodeId => scene.hosts[nodeId - 1]!))
-          await scene.assertDeadline(b)
+        return fixture.play(async () => {
+          await fixture.set(a)
+          await fixture.set(a)
+          await fixture.outage()
+          await fixture.start(back.map(nodeId => fixture.hosts[nodeId - 1]!))
+          await fixture.assertDeadline(b)
         })
       })
     }
 
     it('is exact if one clock of three jumps at boot, and the third node is a second late', () => {
-      const scene = new DeadlineScene()
-      const [a, b, c] = scene.hosts
-      return scene.play(async () => {
-        await scene.set(b)
-        await scene.outage(a, errorMs)
-        await Promise.all([scene.start([a, b]), scene.sleep(1000).then(() => scene.start([c]))])
-        await scene.assertDeadline(a)
+      const fixture = new DeadlineFixture()
+      const [a, b, c] = fixture.hosts
+      return fixture.play(async () => {
+        await fixture.set(b)
+        await fixture.outage(a, errorMs)
+        await Promise.all([fixture.start([a, b]), fixture.sleep(1000).then(() => fixture.start([c]))])
+        await fixture.assertDeadline(a)
       })
     })
 
     it('is never too long if one clock of two jumps at boot', () => {
-      const scene = new DeadlineScene([1, 2])
-      const [a, b] = scene.hosts
-      return scene.play(async () => {
-        await scene.set(b)
-        await scene.outage(a, errorMs)
-        await scene.start()
-        await scene.assertDeadline(a, errorMs > 0 ? SLACK_MS : 2 * DOWN_MS)
+      const fixture = new DeadlineFixture([1, 2])
+      const [a, b] = fixture.hosts
+      return fixture.play(async () => {
+        await fixture.set(b)
+        await fixture.outage(a, errorMs)
+        await fixture.start()
+        await fixture.assertDeadline(a, errorMs > 0 ? SLACK_MS : 2 * DOWN_MS)
       })
     })
 
     it('is exact for a single voter whose clock jumps while it runs', () => {
-      const scene = new DeadlineScene([1])
-      const [a] = scene.hosts
-      return scene.play(async () => {
-        await scene.set(a)
-        for (const act of [() => scene.set(a), () => scene.sleep(2000)]) {
+      const fixture = new DeadlineFixture([1])
+      const [a] = fixture.hosts
+      return fixture.play(async () => {
+        await fixture.set(a)
+        for (const act of [() => fixture.set(a), () => fixture.sleep(2000)]) {
           a.clockStartMs += errorMs
           await act()
-          await scene.outage()
-          await scene.start()
-          await scene.assertDeadline(a)
+          await fixture.outage()
+          await fixture.start()
+          await fixture.assertDeadline(a)
         }
       })
     })
 
     it('is exact since a backup that the wrong node has taken and restored', () => {
-      const scene = new DeadlineScene()
-      const [a, b] = scene.hosts
+      const fixture = new DeadlineFixture()
+      const [a, b] = fixture.hosts
       a.clockStartMs += errorMs
-      return scene.play(async () => {
-        await scene.set(b)
-        await scene.set(a)
-        const backup = await backUp(scene, a)
-        await scene.outage()
-        await restore(scene, a, backup)
-        await scene.assertDeadline(b)
+      return fixture.play(async () => {
+        await fixture.set(b)
+        await fixture.set(a)
+        const backup = await backUp(fixture, a)
+        await fixture.outage()
+        await restore(fixture, a, backup)
+        await fixture.assertDeadline(b)
       })
     })
   })
@@ -133,54 +133,54 @@ for (const errorMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
 
 describe('a downtime', () => {
   it('counts if it follows the first write at once', () => {
-    const scene = new DeadlineScene()
-    const [a] = scene.hosts
-    return scene.play(async () => {
-      await scene.set(a, 0)
-      await scene.outage()
-      await scene.start()
-      await scene.assertDeadline(a)
+    const fixture = new DeadlineFixture()
+    const [a] = fixture.hosts
+    return fixture.play(async () => {
+      await fixture.set(a, 0)
+      await fixture.outage()
+      await fixture.start()
+      await fixture.assertDeadline(a)
     })
   })
 
   it('that was not counted is not added later', () => {
-    const scene = new DeadlineScene()
-    const [a, b, c] = scene.hosts
-    return scene.play(async () => {
-      await scene.set(b)
-      await scene.outage(a, -HOUR_MS)
-      await scene.start([a, b])
-      await scene.set(b)
-      await scene.outage(a, HOUR_MS)
-      await scene.start([a, c])
-      await scene.assertDeadline(c)
+    const fixture = new DeadlineFixture()
+    const [a, b, c] = fixture.hosts
+    return fixture.play(async () => {
+      await fixture.set(b)
+      await fixture.outage(a, -HOUR_MS)
+      await fixture.start([a, b])
+      await fixture.set(b)
+      await fixture.outage(a, HOUR_MS)
+      await fixture.start([a, c])
+      await fixture.assertDeadline(c)
     })
   })
 
   it('is not added by a node that kept running', () => {
-    const scene = new DeadlineScene()
-    const [a, b, c] = scene.hosts
-    const { deployment } = scene.stage
-    return scene.play(async () => {
-      await scene.set(b)
-      await scene.sleep(DOWN_MS)
+    const fixture = new DeadlineFixture()
+    const [a, b, c] = fixture.hosts
+    const { deployment } = fixture.stage
+    return fixture.play(async () => {
+      await fixture.set(b)
+      await fixture.sleep(DOWN_MS)
       deployment.ring.setFrozen(c.daemon!, true)
       for (const host of [a, b]) deployment.cutPower(host)
       a.clockStartMs -= HOUR_MS
-      await scene.start([a, b])
-      await scene.set(b)
-      const writing = scene.on(c, cluster =>
+      await fixture.start([a, b])
+      await fixture.set(b)
+      const writing = fixture.on(c, cluster =>
         cluster
           .map('m')
           .set('other', 1)
           .catch(() => {}),
       )
-      await scene.sleep(10)
+      await fixture.sleep(10)
       deployment.ring.setFrozen(c.daemon!, false)
       await writing
-      await scene.sleep(10_000)
-      await scene.assertDeadline(c)
-      await scene.assertDeadline(b)
+      await fixture.sleep(10_000)
+      await fixture.assertDeadline(c)
+      await fixture.assertDeadline(b)
     })
   })
 })
@@ -191,54 +191,54 @@ describe('a new replica whose peers do not reply', () => {
     t.after(() => delete process.env[HOLD_VARIABLE])
     // One of these falls between the start of the time and the first reply of its sender.
     for (let startedMs = 0.5; startedMs < 6; startedMs += 0.5) {
-      const scene = new DeadlineScene([1, 2, 3], false)
-      const [a, b, c] = scene.hosts
-      await scene.play(async () => {
-        const blocking = scene.block(b, 900)
-        scene.on(a, cluster => cluster.map('m').set('first', 1))
-        await scene.sleep(startedMs)
-        scene.block(a, 20_000)
+      const fixture = new DeadlineFixture([1, 2, 3], false)
+      const [a, b, c] = fixture.hosts
+      await fixture.play(async () => {
+        const blocking = fixture.block(b, 900)
+        fixture.on(a, cluster => cluster.map('m').set('first', 1))
+        await fixture.sleep(startedMs)
+        fixture.block(a, 20_000)
         await blocking
-        await Promise.all([scene.set(b), scene.sleep(1000).then(() => scene.block(c, 3000))])
-        await scene.sleep(5000)
-        await scene.assertDeadline(c)
+        await Promise.all([fixture.set(b), fixture.sleep(1000).then(() => fixture.block(c, 3000))])
+        await fixture.sleep(5000)
+        await fixture.assertDeadline(c)
       })
     }
   })
 
   it('keeps a deadline when the only replica with a running clock returns', async () => {
     for (let startedMs = 0.5; startedMs < 6; startedMs += 0.5) {
-      const scene = new DeadlineScene([1, 2, 3], false)
-      const [a, b, c] = scene.hosts
-      await scene.play(async () => {
-        const late = [scene.block(b, 5000), scene.block(c, 5000)]
-        scene.on(a, cluster => cluster.map('m').set('first', 1)).catch(() => {})
-        await scene.sleep(startedMs)
-        const away = scene.block(a, 20_000)
+      const fixture = new DeadlineFixture([1, 2, 3], false)
+      const [a, b, c] = fixture.hosts
+      await fixture.play(async () => {
+        const late = [fixture.block(b, 5000), fixture.block(c, 5000)]
+        fixture.on(a, cluster => cluster.map('m').set('first', 1)).catch(() => {})
+        await fixture.sleep(startedMs)
+        const away = fixture.block(a, 20_000)
         await Promise.all(late)
-        await scene.set(b)
+        await fixture.set(b)
         await away
-        await scene.sleep(5000)
-        await scene.assertDeadline(c)
+        await fixture.sleep(5000)
+        await fixture.assertDeadline(c)
       })
     }
   })
 
   it('refuses calls until a second clock is known', () => {
-    const scene = new DeadlineScene([1, 2, 3], false)
-    const [a, b, c] = scene.hosts
-    const { deployment } = scene.stage
-    return scene.play(async () => {
-      await scene.set(a)
-      await scene.sleep(DOWN_MS)
+    const fixture = new DeadlineFixture([1, 2, 3], false)
+    const [a, b, c] = fixture.hosts
+    const { deployment } = fixture.stage
+    return fixture.play(async () => {
+      await fixture.set(a)
+      await fixture.sleep(DOWN_MS)
       deployment.killKeeper(c)
       c.clockStartMs += 2 * HOUR_MS
       await deployment.start(c)
-      while (!loadedReplicas(c.keeper!.cluster).get('maps')?.isActive) await scene.sleep(1)
-      const blocks = [scene.block(a, 20_000), scene.block(b, 20_000)]
-      await scene.on(c, cluster => assert.rejects(cluster.map('m').set('other', 1), /have not reported their clocks/))
+      while (!loadedReplicas(c.keeper!.cluster).get('maps')?.isActive) await fixture.sleep(1)
+      const blocks = [fixture.block(a, 20_000), fixture.block(b, 20_000)]
+      await fixture.on(c, cluster => assert.rejects(cluster.map('m').set('other', 1), /have not reported their clocks/))
       await Promise.all(blocks)
-      await scene.assertDeadline(c)
+      await fixture.assertDeadline(c)
     })
   })
 })

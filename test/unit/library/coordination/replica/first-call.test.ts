@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { Scene } from '../../../../support/coordination/history/scene.js'
+import { Fixture } from '../../../../support/coordination/history/fixture.js'
 import { SimulatedFiles } from '../../../../support/replication/simulated-files.js'
 
 const DISK_STEP_MS = 200
@@ -20,19 +20,19 @@ describe('the first call of a new cluster', () => {
         return mount.call(this, false)
       })
       for (let steps = 0, isSettled = false; !isSettled; steps++) {
-        const scene = new Scene('maps', { kind, nodes: [nodeId], isDurable: true })
-        const { deployment, prng, scheduler } = scene.stage
-        const [host] = scene.hosts
+        const fixture = new Fixture('maps', { kind, nodes: [nodeId], isDurable: true })
+        const { deployment, prng, scheduler } = fixture.stage
+        const [host] = fixture.hosts
         const work = (): void => {
           host.disks.get('maps')?.work(prng, 1)
           scheduler.after(DISK_STEP_MS, host.keeper!.process, work)
         }
-        await scene.stage.run(async () => {
+        await fixture.stage.run(async () => {
           await deployment.start(host)
           await deployment.runIn(host.keeper!.process, work)
-          await scene.sleep((steps + 0.5) * DISK_STEP_MS)
+          await fixture.sleep((steps + 0.5) * DISK_STEP_MS)
           isSettled = deployment.isSettled
-          assert.equal(await scene.on(host, cluster => cluster.map<number>('m').increment('n')), 1)
+          assert.equal(await fixture.on(host, cluster => cluster.map<number>('m').increment('n')), 1)
         })
       }
     })

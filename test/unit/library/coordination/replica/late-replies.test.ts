@@ -4,21 +4,21 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { TimeKeeper } from '../../../../../src/library/coordination/replica/time-keeper.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
-import { Scene } from '../../../../support/coordination/history/scene.js'
+import { Fixture } from '../../../../support/coordination/history/fixture.js'
 
 const TTL_MS = 5000
 
 describe('a grant that waits for a blocked client', () => {
   it('has its whole time to live when it arrives', () => {
-    const scene = new Scene('locks')
-    const [a, b] = scene.hosts
-    return scene.play(async () => {
-      const { lock } = await scene.lock(a)
-      const waiting = scene.lock(b, { ttlMs: TTL_MS })
-      await scene.sleep(100)
-      await Promise.all([scene.block(b, 3000), scene.on(a, () => lock.release())])
+    const fixture = new Fixture('locks')
+    const [a, b] = fixture.hosts
+    return fixture.play(async () => {
+      const { lock } = await fixture.lock(a)
+      const waiting = fixture.lock(b, { ttlMs: TTL_MS })
+      await fixture.sleep(100)
+      await Promise.all([fixture.block(b, 3000), fixture.on(a, () => lock.release())])
       const { grantedAt, lostAt } = await waiting
-      await scene.sleep(2 * TTL_MS)
+      await fixture.sleep(2 * TTL_MS)
       assert.equal(lostAt() - grantedAt, TTL_MS)
     })
   })
@@ -26,16 +26,16 @@ describe('a grant that waits for a blocked client', () => {
 
 describe('a holder whose renewal is committed late', () => {
   it('aborts before the next grant', () => {
-    const scene = new Scene('locks')
-    const [a, b] = scene.hosts
-    const { ring } = scene.stage.deployment
-    return scene.play(async () => {
-      const { lock, lostAt } = await scene.lock(a, { ttlMs: TTL_MS })
-      const waiting = scene.lock(b)
-      await scene.sleep(100)
+    const fixture = new Fixture('locks')
+    const [a, b] = fixture.hosts
+    const { ring } = fixture.stage.deployment
+    return fixture.play(async () => {
+      const { lock, lostAt } = await fixture.lock(a, { ttlMs: TTL_MS })
+      const waiting = fixture.lock(b)
+      await fixture.sleep(100)
       ring.setFrozen(a.daemon!, true)
-      const renewing = scene.on(a, () => lock.renew())
-      await scene.sleep(2500)
+      const renewing = fixture.on(a, () => lock.renew())
+      await fixture.sleep(2500)
       ring.setFrozen(a.daemon!, false)
       await renewing
       const { grantedAt } = await waiting
@@ -48,18 +48,18 @@ describe('a holder whose renewal is committed late', () => {
 
 describe('a heartbeat that is committed late', () => {
   it('ends a lease after it was sent', () => {
-    const scene = new Scene('locks')
-    const [a] = scene.hosts
-    const { deployment, setup } = scene.stage
-    return scene.play(async () => {
-      const { lostAt, grantedAt } = await scene.lock(a)
+    const fixture = new Fixture('locks')
+    const [a] = fixture.hosts
+    const { deployment, setup } = fixture.stage
+    return fixture.play(async () => {
+      const { lostAt, grantedAt } = await fixture.lock(a)
       // The first heartbeat follows the grant by a second. The daemon runs just long enough to commit it.
       deployment.ring.setFrozen(a.daemon!, true)
-      await scene.sleep(2900)
+      await fixture.sleep(2900)
       deployment.ring.setFrozen(a.daemon!, false)
-      await scene.sleep(50)
+      await fixture.sleep(50)
       deployment.ring.setFrozen(a.daemon!, true)
-      await scene.sleep(2 * setup.leaseMs)
+      await fixture.sleep(2 * setup.leaseMs)
       assert.equal(Math.round((lostAt() - grantedAt - setup.leaseMs) / 1000), 1)
     })
   })
@@ -67,38 +67,38 @@ describe('a heartbeat that is committed late', () => {
 
 describe('a replica whose events have overflowed', () => {
   it('does not vote for a state that lacks them', () => {
-    const scene = new Scene('maps')
-    const [a, b, c] = scene.hosts
-    const { deployment } = scene.stage
-    return scene.play(async () => {
-      await scene.on(a, cluster => cluster.map('m').set('key', 'old'))
+    const fixture = new Fixture('maps')
+    const [a, b, c] = fixture.hosts
+    const { deployment } = fixture.stage
+    return fixture.play(async () => {
+      await fixture.on(a, cluster => cluster.map('m').set('key', 'old'))
       deployment.ring.partition([[c.nodeId]])
-      await scene.sleep(10_000)
-      const blocking = scene.block(b, 1000)
-      await scene.on(a, cluster => cluster.map('m').set('key', 'new'))
+      await fixture.sleep(10_000)
+      const blocking = fixture.block(b, 1000)
+      await fixture.on(a, cluster => cluster.map('m').set('key', 'new'))
       b.daemon!.overflow(b.client!.process)
       deployment.cutPower(a)
       deployment.ring.partition([])
       await blocking
-      await scene.sleep(10_000)
-      await scene.on(c, cluster => assert.rejects(cluster.map('m').get('key'), { name: 'NoQuorumError' }))
+      await fixture.sleep(10_000)
+      await fixture.on(c, cluster => assert.rejects(cluster.map('m').get('key'), { name: 'NoQuorumError' }))
     })
   })
 })
 
 describe('a holder whose replica is already blocked', () => {
   it('aborts as soon as its node is partitioned', () => {
-    const scene = new Scene('locks')
-    const [a, b, c] = scene.hosts
-    const { deployment, setup } = scene.stage
-    return scene.play(async () => {
-      const { lock } = await scene.lock(a)
+    const fixture = new Fixture('locks')
+    const [a, b, c] = fixture.hosts
+    const { deployment, setup } = fixture.stage
+    return fixture.play(async () => {
+      const { lock } = await fixture.lock(a)
       deployment.killKeeper(b)
       deployment.killKeeper(c)
-      await scene.sleep(1000)
+      await fixture.sleep(1000)
       assert.equal(lock.signal.aborted, false)
       deployment.ring.partition([[a.nodeId]])
-      await scene.sleep(setup.tokenMs + 2 * setup.consensusMs + 100)
+      await fixture.sleep(setup.tokenMs + 2 * setup.consensusMs + 100)
       assert.match(lock.signal.reason?.message, /majority$/)
     })
   })
@@ -106,19 +106,19 @@ describe('a holder whose replica is already blocked', () => {
 
 describe('a reading that waits for a blocked replica', () => {
   it('is not taken for the time now', () => {
-    const scene = new Scene('maps')
-    const [a, , c] = scene.hosts
-    const { deployment } = scene.stage
-    return scene.play(async () => {
-      await scene.on(a, cluster => cluster.map('m').set('first', 1))
+    const fixture = new Fixture('maps')
+    const [a, , c] = fixture.hosts
+    const { deployment } = fixture.stage
+    return fixture.play(async () => {
+      await fixture.on(a, cluster => cluster.map('m').set('first', 1))
       // One of these falls between the question of the new replica and the reply.
       for (let startedMs = 1; startedMs < 30; startedMs++) {
         deployment.killKeeper(c)
         await deployment.start(c)
-        await scene.sleep(startedMs)
-        await scene.block(c, 3000)
-        await scene.on(c, cluster => cluster.map('m').set('key', 1, { ttlMs: TTL_MS }))
-        const entry = await scene.on(a, cluster => cluster.map('m').getEntry('key'))
+        await fixture.sleep(startedMs)
+        await fixture.block(c, 3000)
+        await fixture.on(c, cluster => cluster.map('m').set('key', 1, { ttlMs: TTL_MS }))
+        const entry = await fixture.on(a, cluster => cluster.map('m').getEntry('key'))
         assert.ok(entry!.ttlMs! > TTL_MS - 500, `${entry!.ttlMs} ms are left after a block at ${startedMs} ms`)
       }
     })
@@ -127,7 +127,7 @@ describe('a reading that waits for a blocked replica', () => {
 
 describe('a stamp that starts the service time late', () => {
   /** Blocks the clients as soon as one has made a stamp, and resolves with its host. */
-  async function blockAtStamp(t: TestContext, { hosts, stage }: Scene): Promise<Host> {
+  async function blockAtStamp(t: TestContext, { hosts, stage }: Fixture): Promise<Host> {
     let sender: Host | undefined
     const { stamp } = TimeKeeper.prototype
     t.mock.method(TimeKeeper.prototype, 'stamp', function (this: TimeKeeper, ...args: Parameters<typeof stamp>) {
@@ -139,40 +139,40 @@ describe('a stamp that starts the service time late', () => {
     return sender!
   }
 
-  async function assertWholeLife(scene: Scene, host: Host): Promise<void> {
-    const calledAt = scene.stage.now
-    await scene.on(host, cluster => cluster.map('m').set('key', 1, { ttlMs: TTL_MS }))
-    await scene.sleep(2000)
-    const entry = await scene.on(host, cluster => cluster.map('m').getEntry('key'))
-    const lifeMs = (entry?.ttlMs ?? 0) + scene.stage.now - calledAt
+  async function assertWholeLife(fixture: Fixture, host: Host): Promise<void> {
+    const calledAt = fixture.stage.now
+    await fixture.on(host, cluster => cluster.map('m').set('key', 1, { ttlMs: TTL_MS }))
+    await fixture.sleep(2000)
+    const entry = await fixture.on(host, cluster => cluster.map('m').getEntry('key'))
+    const lifeMs = (entry?.ttlMs ?? 0) + fixture.stage.now - calledAt
     assert.ok(lifeMs > TTL_MS - 500, `it lives for ${lifeMs} ms`)
   }
 
   it('does not shorten the first deadlines', async t => {
-    const scene = new Scene('maps', { isAgreedOnly: true })
-    await scene.play(async () => {
-      const [a] = scene.hosts
-      const stamping = blockAtStamp(t, scene)
-      const first = scene.on(a, cluster => cluster.map('m').set('first', 1))
+    const fixture = new Fixture('maps', { isAgreedOnly: true })
+    await fixture.play(async () => {
+      const [a] = fixture.hosts
+      const stamping = blockAtStamp(t, fixture)
+      const first = fixture.on(a, cluster => cluster.map('m').set('first', 1))
       await stamping
-      const blocks = scene.hosts.map(host => scene.block(host, host === a ? 1 : 1000))
-      await scene.sleep(900)
-      await Promise.all([...blocks, first, assertWholeLife(scene, a)])
+      const blocks = fixture.hosts.map(host => fixture.block(host, host === a ? 1 : 1000))
+      await fixture.sleep(900)
+      await Promise.all([...blocks, first, assertWholeLife(fixture, a)])
     })
   })
 
   it('gives the same time to replicas that have read their disks at different times', async t => {
-    const scene = new Scene('maps', { kind: 'embedded', isDurable: true, hasWrongClocks: false })
-    const { stage, hosts } = scene
-    await scene.play(async () => {
-      await scene.on(hosts[0], cluster => cluster.map('m').set('first', 1))
+    const fixture = new Fixture('maps', { kind: 'embedded', isDurable: true, hasWrongClocks: false })
+    const { stage, hosts } = fixture
+    await fixture.play(async () => {
+      await fixture.on(hosts[0], cluster => cluster.map('m').set('first', 1))
       for (const host of hosts) stage.deployment.cutPower(host)
-      const stamping = blockAtStamp(t, scene)
+      const stamping = blockAtStamp(t, fixture)
       for (const host of hosts) await stage.deployment.start(host)
       const sender = await stamping
-      const blocks = hosts.map(host => scene.block(host, host === sender ? 8000 : 1500))
-      await scene.sleep(7000)
-      await Promise.all([...blocks, assertWholeLife(scene, hosts.find(host => host !== sender)!)])
+      const blocks = hosts.map(host => fixture.block(host, host === sender ? 8000 : 1500))
+      await fixture.sleep(7000)
+      await Promise.all([...blocks, assertWholeLife(fixture, hosts.find(host => host !== sender)!)])
     })
   })
 })

@@ -12,13 +12,13 @@ import { ELECTION_DELAY_MS } from '../../../../../src/library/replication/groups
 import { lckStateOf } from '../../../../../src/library/saforum/lck/replica.js'
 import { holdServicesOnVoter } from '../../../../../src/library/services/services.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
-import { Scene } from '../../../../support/coordination/history/scene.js'
+import { Fixture } from '../../../../support/coordination/history/fixture.js'
 import type { Setup } from '../../../../support/coordination/history/setup.js'
 
 const LEASE_MS = 7200
 const SHORT_MS = 4000
 
-class Removals extends Scene {
+class Removals extends Fixture {
   constructor(service: Setup['services'][number], kind: Setup['kind'] = 'daemon') {
     super(service, { removesSlowNodes: true, tokenMs: 1000, kind, isDurable: kind === 'embedded' })
   }
@@ -38,53 +38,53 @@ class Removals extends Scene {
 for (const kind of ['embedded', 'daemon', 'server'] as const) {
   describe(`a removed node (${kind})`, () => {
     it('keeps a lock until its lease ends', () => {
-      const scene = new Removals('locks', kind)
-      return scene.play(async () => {
-        const { lock, lostAt } = await scene.lock(scene.hosts[0])
-        const next = scene.lock(scene.hosts[1])
-        await scene.remove(SHORT_MS)
-        await scene.readmit()
+      const fixture = new Removals('locks', kind)
+      return fixture.play(async () => {
+        const { lock, lostAt } = await fixture.lock(fixture.hosts[0])
+        const next = fixture.lock(fixture.hosts[1])
+        await fixture.remove(SHORT_MS)
+        await fixture.readmit()
         assert.equal(lock.signal.aborted, false)
-        const end = scene.stage.now + LEASE_MS
-        await scene.remove(0)
+        const end = fixture.stage.now + LEASE_MS
+        await fixture.remove(0)
         const { grantedAt } = await next
         assert.ok(lostAt() <= end && lostAt() < grantedAt && grantedAt <= end + 1100, `${[lostAt(), end, grantedAt]}`)
       })
     })
 
     it('delays the writes of the others by no timer', () => {
-      const scene = new Removals('maps', kind)
-      const [, b] = scene.hosts
-      const write = () => scene.on(b, cluster => cluster.map('m').increment('n'))
-      return scene.play(async () => {
+      const fixture = new Removals('maps', kind)
+      const [, b] = fixture.hosts
+      const write = () => fixture.on(b, cluster => cluster.map('m').increment('n'))
+      return fixture.play(async () => {
         await write()
         for (const size of [2, 3]) {
-          await (size === 2 ? scene.remove(0) : scene.readmit(0))
+          await (size === 2 ? fixture.remove(0) : fixture.readmit(0))
           while (b.ringNodes.length !== size) await write()
           await write()
-          const ms = scene.stage.now - b.ringResizedAt
+          const ms = fixture.stage.now - b.ringResizedAt
           assert.ok(ms < 80, `${ms} ms after the ring of ${size}`)
         }
       })
     })
 
     it('keeps an ephemeral entry for a lease, while its calls and watches wait', () => {
-      const scene = new Removals('maps', kind)
-      const [a, b] = scene.hosts
-      return scene.play(async () => {
+      const fixture = new Removals('maps', kind)
+      const [a, b] = fixture.hosts
+      return fixture.play(async () => {
         const seen: unknown[] = []
-        await scene.on(a, cluster => cluster.map('m').set('here', 1, { ephemeral: true }))
-        scene.on(a, async cluster => {
+        await fixture.on(a, cluster => cluster.map('m').set('here', 1, { ephemeral: true }))
+        fixture.on(a, async cluster => {
           for await (const { value } of await cluster.map('m').watch()) seen.push(value)
         })
-        await scene.sleep(2 * LEASE_MS)
-        await scene.remove(SHORT_MS)
-        const adding = scene.on(a, cluster => cluster.map('m').increment('n', 10))
-        for (const value of [1, 2]) await scene.on(b, cluster => cluster.map('m').set('n', value))
-        await scene.readmit()
+        await fixture.sleep(2 * LEASE_MS)
+        await fixture.remove(SHORT_MS)
+        const adding = fixture.on(a, cluster => cluster.map('m').increment('n', 10))
+        for (const value of [1, 2]) await fixture.on(b, cluster => cluster.map('m').set('n', value))
+        await fixture.readmit()
         assert.deepEqual([await adding, seen], [12, [1, 2, 12]])
-        await scene.remove(LEASE_MS + SHORT_MS)
-        assert.equal(await scene.on(b, cluster => cluster.map('m').has('here')), false)
+        await fixture.remove(LEASE_MS + SHORT_MS)
+        assert.equal(await fixture.on(b, cluster => cluster.map('m').has('here')), false)
       })
     })
   })
@@ -92,22 +92,22 @@ for (const kind of ['embedded', 'daemon', 'server'] as const) {
 
 describe('an unused service after a removal', () => {
   it('holds its election after the others, or at its first call', t => {
-    const scene = new Removals('maps', 'embedded')
-    const [, b] = scene.hosts
-    return scene.play(async () => {
-      await Promise.all(scene.hosts.map(host => scene.on(host, holdServicesOnVoter)))
-      await scene.sleep(SHORT_MS)
-      const replicas = await scene.on(b, async cluster => loadedReplicas(cluster))
+    const fixture = new Removals('maps', 'embedded')
+    const [, b] = fixture.hosts
+    return fixture.play(async () => {
+      await Promise.all(fixture.hosts.map(host => fixture.on(host, holdServicesOnVoter)))
+      await fixture.sleep(SHORT_MS)
+      const replicas = await fixture.on(b, async cluster => loadedReplicas(cluster))
       const spies = ['queues', 'events'].map(name =>
         t.mock.method(replicas.get(name)!.driver!.algorithm, 'messageDelivered'),
       )
       const haveMessages = () => spies.map(spy => spy.mock.callCount() > 0)
-      await scene.remove(0)
-      await scene.on(b, cluster => cluster.map('m').set('k', 1))
+      await fixture.remove(0)
+      await fixture.on(b, cluster => cluster.map('m').set('k', 1))
       assert.deepEqual(haveMessages(), [false, false])
-      await scene.on(b, cluster => cluster.queue('q').put(1))
+      await fixture.on(b, cluster => cluster.queue('q').put(1))
       assert.deepEqual(haveMessages(), [true, false])
-      await scene.sleep(2 * ELECTION_DELAY_MS)
+      await fixture.sleep(2 * ELECTION_DELAY_MS)
       assert.deepEqual(haveMessages(), [true, true])
     })
   })
@@ -115,26 +115,26 @@ describe('an unused service after a removal', () => {
 
 describe('a removed node', () => {
   it('keeps its place among the waiters', () => {
-    const scene = new Removals('locks')
-    const [a, b, c] = scene.hosts
-    return scene.play(async () => {
-      const { lock } = await scene.lock(b)
-      const first = scene.lock(a).then(() => 'first')
-      await scene.sleep(2 * LEASE_MS)
-      const second = scene.lock(c).then(() => 'second')
-      await scene.remove(2500)
-      await scene.on(b, () => lock.release())
-      await scene.readmit()
+    const fixture = new Removals('locks')
+    const [a, b, c] = fixture.hosts
+    return fixture.play(async () => {
+      const { lock } = await fixture.lock(b)
+      const first = fixture.lock(a).then(() => 'first')
+      await fixture.sleep(2 * LEASE_MS)
+      const second = fixture.lock(c).then(() => 'second')
+      await fixture.remove(2500)
+      await fixture.on(b, () => lock.release())
+      await fixture.readmit()
       assert.equal(await Promise.race([first, second]), 'first')
     })
   })
 
   it('keeps a job and a lock of the SA Forum', () => {
-    const scene = new Removals('queues')
-    const [a] = scene.hosts
-    return scene.play(async () => {
-      await Promise.all(scene.hosts.map(host => scene.on(host, cluster => lckStateOf(cluster).replica.sync())))
-      const owned = await scene.on(a, async cluster => {
+    const fixture = new Removals('queues')
+    const [a] = fixture.hosts
+    return fixture.play(async () => {
+      await Promise.all(fixture.hosts.map(host => fixture.on(host, cluster => lckStateOf(cluster).replica.sync())))
+      const owned = await fixture.on(a, async cluster => {
         const state = lckStateOf(cluster)
         const opened = await state.open(state.connect(undefined), 'r', true, undefined)
         const lock = state.want(opened, { isExclusive: true, isOrphanable: false, isQueued: true, signal: 0n })
@@ -142,65 +142,65 @@ describe('a removed node', () => {
         await cluster.queue('q').put(1)
         return [lock.claim!, await cluster.queue('q').take()]
       })
-      await scene.remove(SHORT_MS)
-      await scene.readmit()
+      await fixture.remove(SHORT_MS)
+      await fixture.readmit()
       for (const { signal } of owned) assert.equal(signal.reason, undefined)
     })
   })
 
   it('gives up at once if its lease has ended in a pause', () => {
-    const scene = new Removals('locks')
-    return scene.play(async () => {
-      const { lock } = await scene.lock(scene.hosts[0])
-      await Promise.all([scene.remove(2 * LEASE_MS + 50), scene.block(scene.hosts[0], 2 * LEASE_MS)])
+    const fixture = new Removals('locks')
+    return fixture.play(async () => {
+      const { lock } = await fixture.lock(fixture.hosts[0])
+      await Promise.all([fixture.remove(2 * LEASE_MS + 50), fixture.block(fixture.hosts[0], 2 * LEASE_MS)])
       assert.ok(lock.signal.aborted)
     })
   })
 
   it('renews no lease that has ended before it has caught up', () => {
-    const scene = new Removals('locks')
-    const [a, b, c] = scene.hosts
-    return scene.play(async () => {
-      const { lock } = await scene.lock(a)
-      scene.block(a, 2 * LEASE_MS + 1000)
-      await scene.remove(2 * LEASE_MS)
-      for (const host of [b, c]) scene.block(host, LEASE_MS)
-      await scene.readmit(1500)
+    const fixture = new Removals('locks')
+    const [a, b, c] = fixture.hosts
+    return fixture.play(async () => {
+      const { lock } = await fixture.lock(a)
+      fixture.block(a, 2 * LEASE_MS + 1000)
+      await fixture.remove(2 * LEASE_MS)
+      for (const host of [b, c]) fixture.block(host, LEASE_MS)
+      await fixture.readmit(1500)
       assert.ok(lock.signal.aborted)
     })
   })
 
   it('renews its lease beside busy replicas', () => {
-    const scene = new Removals('locks')
-    const [a, b, c] = scene.hosts
-    return scene.play(async () => {
-      const { lock } = await scene.lock(a)
-      await scene.sleep(2000)
-      await scene.remove(SHORT_MS)
-      for (const host of [b, c]) scene.block(host, LEASE_MS)
-      await scene.readmit()
+    const fixture = new Removals('locks')
+    const [a, b, c] = fixture.hosts
+    return fixture.play(async () => {
+      const { lock } = await fixture.lock(a)
+      await fixture.sleep(2000)
+      await fixture.remove(SHORT_MS)
+      for (const host of [b, c]) fixture.block(host, LEASE_MS)
+      await fixture.readmit()
       assert.equal(lock.signal.reason, undefined)
     })
   })
 
   for (const quorum of ['majority', 'follow'] as const) {
     it(`is fenced only when the lease of its agent has ended (${quorum})`, () => {
-      const scene = new Removals('maps')
-      const [a, b] = scene.hosts
+      const fixture = new Removals('maps')
+      const [a, b] = fixture.hosts
       const model = readModel('service = s {\nnodes = n1\ncomponent = a {\nrun = /a\n}\n}\nnode = n1 {\nfence = /f\n}')
       const facts = { quorum, leaseMs: 20_000, endsWithinMs: 60_000 }
-      return scene.play(async () => {
-        await Promise.all(scene.hosts.map(host => scene.on(host, cluster => amfServiceOf(cluster).load(model))))
-        await scene.on(a, cluster => amfServiceOf(cluster).submit({ do: 'join', node: 'n1', ...facts }))
-        const manager = await scene.on(b, cluster => amfServiceOf(cluster).sync())
-        const isFenced = () => needsFence(AmfManager.sceneOf(manager)!, 'safAmfNode=n1')
+      return fixture.play(async () => {
+        await Promise.all(fixture.hosts.map(host => fixture.on(host, cluster => amfServiceOf(cluster).load(model))))
+        await fixture.on(a, cluster => amfServiceOf(cluster).submit({ do: 'join', node: 'n1', ...facts }))
+        const manager = await fixture.on(b, cluster => amfServiceOf(cluster).sync())
+        const isFenced = () => needsFence(AmfManager.contextOf(manager)!, 'safAmfNode=n1')
         const timer = () => manager.state!.timers.get('lost safAmfNode=n1')!.number
         const atHeartbeat = timer()
-        await scene.remove(facts.leaseMs - 100)
+        await fixture.remove(facts.leaseMs - 100)
         assert.equal(isFenced(), false)
         const atRemoval = timer()
         assert.equal(atRemoval !== atHeartbeat, quorum === 'follow')
-        await scene.sleep(SHORT_MS)
+        await fixture.sleep(SHORT_MS)
         assert.deepEqual([isFenced(), timer()], [true, atRemoval])
       })
     })
@@ -217,15 +217,15 @@ describe('a majority of the voters that follows the quorum', () => {
         return () => {}
       },
     }))
-    const scene = new Removals('locks')
+    const fixture = new Removals('locks')
     const nodes = [1, 2, 3].map(value => [`nodelist.node.${value}.nodeid`, { type: 'u32', value }] as const)
-    for (const { listed } of scene.hosts)
+    for (const { listed } of fixture.hosts)
       listed.set([...nodes, ['quorum.shared_state', { type: 'str', value: 'follow' }]])
-    return scene.play(async () => {
-      const { lostAt } = await scene.lock(scene.hosts[1])
-      const next = scene.lock(scene.hosts[0])
-      await scene.sleep(2000)
-      await scene.remove(0)
+    return fixture.play(async () => {
+      const { lostAt } = await fixture.lock(fixture.hosts[1])
+      const next = fixture.lock(fixture.hosts[0])
+      await fixture.sleep(2000)
+      await fixture.remove(0)
       const { grantedAt } = await next
       assert.ok(lostAt() < grantedAt)
     })

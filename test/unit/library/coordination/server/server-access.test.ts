@@ -15,7 +15,7 @@ import { forceQuorumOnServer } from '../../../../../src/library/coordination/ser
 import { serviceReplica } from '../../../../../src/library/services/services.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
 
-const STRANGER = { pid: 1, uid: 3_000_000_001, gid: 3_000_000_002 }
+const OUTSIDER = { pid: 1, uid: 3_000_000_001, gid: 3_000_000_002 }
 const DENIED = { code: 'CS_ERR_ACCESS', message: /manager: user 3000000001 with group 3000000002 is not root.* uidgid/ }
 
 /** A server whose services all fail with "reached NAME". */
@@ -26,7 +26,7 @@ async function guardedServer(t: TestContext, options: Partial<AdministratorCheck
   const lines: string[] = []
   const log = (line: string) => lines.push(line)
   const cmap = { get: async (key: string) => keys.get(key) }
-  const access = new AdministratorCheck({ cmap, log, credentialsOf: () => STRANGER, ...options })
+  const access = new AdministratorCheck({ cmap, log, credentialsOf: () => OUTSIDER, ...options })
   const server = new CoordinationServer({
     path,
     mode: 0o600,
@@ -58,7 +58,7 @@ describe('the availability manager on the coordination server', { timeout: 60_00
 
   it('follows uidgid, from the file and from the running map', async t => {
     const { keys, open } = await guardedServer(t)
-    const { uid, gid } = STRANGER
+    const { uid, gid } = OUTSIDER
     for (const name of [`uid.${uid}`, `gid.${gid}`, `config.uid.${uid}`, `config.gid.${gid}`]) {
       keys.set(`uidgid.${name}`, { type: 'u8', value: 1 })
       await assert.rejects(open('amf'), /reached amf/)
@@ -69,7 +69,7 @@ describe('the availability manager on the coordination server', { timeout: 60_00
 
   it("admits user 0, group 0 and the server's own user", async t => {
     for (const ids of [{ uid: 0 }, { gid: 0 }, { uid: process.geteuid!() }]) {
-      const { open } = await guardedServer(t, { credentialsOf: () => ({ ...STRANGER, ...ids }) })
+      const { open } = await guardedServer(t, { credentialsOf: () => ({ ...OUTSIDER, ...ids }) })
       await assert.rejects(open('amf'), /reached amf/)
     }
   })

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
 import { locksOf } from '../../../../../src/library/coordination/locks/replica.js'
 import { NoQuorumError } from '../../../../../src/library/core/errors.js'
-import { Scene } from '../../../../support/coordination/history/scene.js'
+import { Fixture } from '../../../../support/coordination/history/fixture.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
 import { fakeCluster, quiesce, settled } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
@@ -24,11 +24,11 @@ describe('locks of which a node is missing', () => {
   })
 
   it('say what can be done', async () => {
-    const scene = new Scene('locks')
-    const [host] = scene.hosts
-    await scene.stage.run(async () => {
-      await scene.stage.deployment.start(host)
-      const refusal = await scene.on(host, cluster => cluster.lock('x').catch((error: unknown) => error))
+    const fixture = new Fixture('locks')
+    const [host] = fixture.hosts
+    await fixture.stage.run(async () => {
+      await fixture.stage.deployment.start(host)
+      const refusal = await fixture.on(host, cluster => cluster.lock('x').catch((error: unknown) => error))
       assert.ok(refusal instanceof NoQuorumError)
       assert.match(refusal.reason, /may have one: start or reconnect nodes 2 3, or take them out of the nodelist$/)
     })

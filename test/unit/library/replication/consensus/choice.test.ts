@@ -33,7 +33,7 @@ function status(nodeId: number, row: Row): ReplicaStatus {
       sawBeginning: row.sawBeginning ?? false,
       sure: row.sure ?? false,
       asks: false,
-      orders: false,
+      forcesRecovery: false,
       inTerm: false,
       answered: 0,
       stateId,
@@ -50,8 +50,8 @@ function status(nodeId: number, row: Row): ReplicaStatus {
       isDamaged: false,
       isInSync: false,
       isDurable: false,
-      homes: [],
-      home: NO_REPLICA,
+      directoryIds: [],
+      directoryId: NO_REPLICA,
       promised: NO_TERM,
     },
   }
@@ -60,7 +60,13 @@ function status(nodeId: number, row: Row): ReplicaStatus {
 /** The outcome as text: the node with the best log and its holders, or what is missing. */
 function choose(
   rows: Readonly<Record<number, Row>>,
-  { silent = [] as number[], without = [] as number[], isOverdue = false, isOrdered = false, voters = [1, 2, 3] } = {},
+  {
+    silent = [] as number[],
+    without = [] as number[],
+    isOverdue = false,
+    isRecoveryForced = false,
+    voters = [1, 2, 3],
+  } = {},
 ): string {
   const statuses = Object.entries(rows).map(([node, row]) => status(Number(node), row))
   const nodes = [...Object.keys(rows).map(Number), ...silent]
@@ -71,11 +77,11 @@ function choose(
     configured: [1, 2, 3],
     voters,
     isOverdue,
-    isOrdered,
+    isRecoveryForced,
     term: NO_TERM,
   })
   if (choice.kind === 'new') return 'a new state'
-  if (choice.kind === 'none') return `waits for ${choice.obstacle.kind} ${choice.obstacle.nodes.join(' ')}`
+  if (choice.kind === 'none') return `waits for ${choice.blockingReason.kind} ${choice.blockingReason.nodes.join(' ')}`
   return `log of ${choice.best.replica.nodeId}, held by ${choice.holders.map(({ nodeId }) => nodeId).join(' ')}`
 }
 
@@ -95,10 +101,13 @@ describe('the choice of a log', () => {
   })
 
   it('waits a while for a slow member before locks continue from the disks', () => {
-    const homes = [1, 2, 3].map(nodeId => ({ nodeId, pid: 1, incarnation: nodeId }))
+    const directoryIds = [1, 2, 3].map(nodeId => ({ nodeId, pid: 1, incarnation: nodeId }))
     const statuses = [1, 3].map(node => {
       const { replica, report } = status(node, { log: [4, 9] })
-      return { replica, report: { ...report, isDurable: true, hasRestarted: true, homes, home: homes[node - 1]! } }
+      return {
+        replica,
+        report: { ...report, isDurable: true, hasRestarted: true, directoryIds, directoryId: directoryIds[node - 1]! },
+      }
     })
     const nodes = [1, 2, 3]
     const chooseWith = (waitsForVoters: boolean) =>
@@ -106,9 +115,9 @@ describe('the choice of a log', () => {
         members: nodes.map(nodeId => ({ nodeId, pid: 1 })),
         statuses: new Map(statuses.map(each => [addressKey(each.replica), each])),
         ...{ nodes, configured: nodes, voters: nodes, term: NO_TERM },
-        ...{ isOverdue: true, isOrdered: false, commitsInMemory: true, waitsForVoters },
+        ...{ isOverdue: true, isRecoveryForced: false, commitsInMemory: true, waitsForVoters },
       })
-    assert.deepEqual(chooseWith(true), { kind: 'none', obstacle: { kind: 'answers', nodes: [2], silent: [2] } })
+    assert.deepEqual(chooseWith(true), { kind: 'none', blockingReason: { kind: 'answers', nodes: [2], silent: [2] } })
     assert.equal(chooseWith(false).kind, 'log')
   })
 
@@ -175,12 +184,12 @@ describe('the choice of a log', () => {
   it('is nobody’s when two states began independently', () => {
     const rows = { 1: { log: [4, 9] }, 2: { log: [4, 9], stateId: [1, 1] }, 3: {} } as const
     assert.equal(choose(rows), 'waits for states 2')
-    assert.equal(choose(rows, { isOrdered: true }), 'log of 1, held by 1')
+    assert.equal(choose(rows, { isRecoveryForced: true }), 'log of 1, held by 1')
   })
 
   it('is what there is, by order', () => {
-    assert.equal(choose({ 2: { log: [4, 9] }, 3: {} }, { isOrdered: true }), 'log of 2, held by 2')
-    assert.equal(choose({ 2: {} }, { isOrdered: true }), 'a new state')
+    assert.equal(choose({ 2: { log: [4, 9] }, 3: {} }, { isRecoveryForced: true }), 'log of 2, held by 2')
+    assert.equal(choose({ 2: {} }, { isRecoveryForced: true }), 'a new state')
   })
 })
 

@@ -24,10 +24,10 @@ describe('a replica that answers when committed', () => {
 
   it('says which voters are missing while a term is open', () => {
     const stage = new ReplicaStage(3)
-    assert.equal(stage.program(1).core.obstacle, undefined)
+    assert.equal(stage.program(1).core.blockingReason, undefined)
     stage.kill(2).kill(3).settle()
-    const { follows, obstacle } = stage.program(1).core
-    assert.deepEqual([follows, obstacle], [true, { kind: 'voters', nodes: [2, 3] }])
+    const { follows, blockingReason } = stage.program(1).core
+    assert.deepEqual([follows, blockingReason], [true, { kind: 'voters', nodes: [2, 3] }])
   })
 
   it('does not give a state that is too large, and commits without the replica that waits for it', () => {

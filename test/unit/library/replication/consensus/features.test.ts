@@ -15,7 +15,7 @@ const ENTRIES = [command(1), upgrade(4), command(2), upgrade(5), command(3)]
 /** Returns the level at which each entry is replayed, if the first `inImage` are the image's uncommitted tail. */
 function replayedLevels(inImage: number, firstLevel = 1) {
   const log = new ReplicaLog()
-  log.begin({ stateId: [7, 7], voters: [1], homes: [self], level: firstLevel })
+  log.begin({ stateId: [7, 7], voters: [1], directoryIds: [self], level: firstLevel })
   for (const entry of ENTRIES.slice(0, inImage)) log.append(entry)
   const fields = new FieldWriter()
   log.write(fields)
@@ -29,7 +29,7 @@ function replayedLevels(inImage: number, firstLevel = 1) {
     },
     committed: () => levels.push(level),
   }
-  const options = { self, home: self, configured: [1], voters: [1], service: { level: 5 } }
+  const options = { self, directoryId: self, configured: [1], voters: [1], service: { level: 5 } }
   new ConsensusCore({ ...options, output: output as ConsensusOutput }).resume({
     promised: NO_TERM,
     image: { history: fields.finish(), state: new Uint8Array() },

@@ -4,7 +4,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { ConfirmedDelivery } from '../../../../../src/library/replication/consensus/confirmed/delivery.js'
 import { ConsensusCore } from '../../../../../src/library/replication/consensus/core.js'
 import { Prng } from '../../../../../src/sim/prng.js'
-import { CommitJudge } from '../../../../../src/sim/replicas/judge.js'
+import { CommitChecker } from '../../../../../src/sim/replicas/checker.js'
 import { runReplicaHistory } from '../../../../../src/sim/replicas/run.js'
 
 const HISTORIES = 12
@@ -50,7 +50,7 @@ for (const { words, receiver, deliveries } of KINDS) {
       // Replicas may commit different entries, because a lying member cannot be detected. Disable those checks so that
       // the run continues.
       for (const method of ['committed', 'restored', 'refused', 'claimed', 'synced'] as const) {
-        replace(t, CommitJudge.prototype, method, () => {})
+        replace(t, CommitChecker.prototype, method, () => {})
       }
       for (let seed = 1; seed <= HISTORIES; seed++) runReplicaHistory(seed, undefined, deliveries)
       assert.ok(count > 100 * HISTORIES, `${count} forged messages`)

@@ -19,7 +19,7 @@ function entry(kind: LogEntry['kind'], number: number, voters: readonly number[]
 
 function newLog(): ReplicaLog {
   const log = new ReplicaLog()
-  log.begin({ stateId: [1, 2], voters: [1, 2, 3], homes: [] })
+  log.begin({ stateId: [1, 2], voters: [1, 2, 3], directoryIds: [] })
   log.append(entry(EntryKind.OPEN, 0))
   return log
 }
@@ -101,7 +101,7 @@ describe('a log', () => {
       [1, 0],
     )
     assert.equal(log.append(members([one], 2)), false, 'its sender has not seen the last one')
-    const changes = log.commit().map(({ index, attendance }) => [index, attendance?.left, attendance?.joined])
+    const changes = log.commit().map(({ index, loggedMembers }) => [index, loggedMembers?.left, loggedMembers?.joined])
     assert.deepEqual(changes, [
       [1, [], []],
       [2, [], [one, two]],

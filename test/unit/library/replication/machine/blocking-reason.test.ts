@@ -1,7 +1,7 @@
 // The reason why replicas commit nothing names the cause, and offers a forced recovery only as the last resort.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { toObstacle } from '../../../../../src/library/replication/machine/blocking-reason.js'
+import { toBlockingReason } from '../../../../../src/library/replication/machine/blocking-reason.js'
 
 const ALL = { ring: [1, 2, 3], replicas: [1, 2, 3], excluded: [] }
 const KINDS = ['voters', 'memory', 'nodes', 'witness', 'damaged', 'disk'] as const
@@ -10,12 +10,12 @@ describe('the reason for blocking', () => {
   it('is a busy process, not what its missing answer might have said', () => {
     const text = 'the process on node 1 does not answer: check whether it is busy, blocked or stopped'
     const busy = { kind: 'answers', nodes: [1], text }
-    assert.deepEqual(toObstacle({ kind: 'memory', nodes: [1, 3], silent: [1] }, ALL), busy)
-    for (const kind of KINDS) assert.deepEqual(toObstacle({ kind, nodes: [1] }, { ...ALL, excluded: [1] }), busy)
+    assert.deepEqual(toBlockingReason({ kind: 'memory', nodes: [1, 3], silent: [1] }, ALL), busy)
+    for (const kind of KINDS) assert.deepEqual(toBlockingReason({ kind, nodes: [1] }, { ...ALL, excluded: [1] }), busy)
   })
 
   it('tells a stopped node, a stopped process and a restarted replica apart', () => {
-    const { text } = toObstacle(
+    const { text } = toBlockingReason(
       { kind: 'memory', nodes: [1, 2, 3] },
       { ring: [2, 3, 4], replicas: [3, 4], excluded: [] },
     )
@@ -29,13 +29,13 @@ describe('the reason for blocking', () => {
   it('offers a forced recovery only if all replicas are present', () => {
     for (const kind of KINDS) {
       for (const isOutOfSync of [false, true]) {
-        const { text } = toObstacle({ kind, nodes: [1] }, { ring: [2], replicas: [2], excluded: [], isOutOfSync })
+        const { text } = toBlockingReason({ kind, nodes: [1] }, { ring: [2], replicas: [2], excluded: [], isOutOfSync })
         assert.match(text, /start or reconnect node 1$/)
         assert.doesNotMatch(text, /forceRecovery/)
       }
     }
     for (const kind of ['memory', 'witness', 'replaced'] as const) {
-      assert.match(toObstacle({ kind, nodes: [1, 3] }, ALL).text, /call forceRecovery\(\)$/)
+      assert.match(toBlockingReason({ kind, nodes: [1, 3] }, ALL).text, /call forceRecovery\(\)$/)
     }
   })
 })

@@ -70,7 +70,7 @@ describe('voters that follow the configuration', () => {
     const site = new ConfiguredSite({ 1: undefined, 2: undefined, 3: undefined, 4: undefined, 5: undefined })
     const begins = async (message: RegExp) => {
       const replica = site.replicas.get(1)!
-      while (!message.test(replica.obstacle?.text ?? '')) await site.does(pause(5))
+      while (!message.test(replica.blockingReason?.text ?? '')) await site.does(pause(5))
     }
     await site.run(1, 2)
     await begins(/nodes 3 4 5 may have one: start or reconnect nodes 3 4 5, or take them out of the nodelist$/)

@@ -186,7 +186,7 @@ describe('a replica whose disks are slow after a membership change', () => {
     assert.equal(core.status.isReady, true)
     ring.reform()
     ring.passTime(ring.cores, 5)
-    assert.deepEqual([core.state, core.obstacle?.kind], ['active', 'disk'])
+    assert.deepEqual([core.state, core.blockingReason?.kind], ['active', 'disk'])
     ring.passTime(ring.cores, 6)
     assert.equal(core.state, 'readonly')
     write()
@@ -204,7 +204,7 @@ describe('a replica whose others stand still', () => {
     ring.passTime([core], 1)
     assert.equal(core.state, 'active')
     ring.passTime([core], 5)
-    assert.deepEqual([core.state, core.obstacle?.kind], ['readonly', 'answers'])
+    assert.deepEqual([core.state, core.blockingReason?.kind], ['readonly', 'answers'])
 
     const errors: unknown[] = []
     core.submit(

@@ -207,7 +207,7 @@ describe('a member of the group that is no replica', () => {
     const world = new World().start([1, 2, 3])
     const [b, c] = [world.join(2), world.join(3)]
     world.settle()
-    const stranger = joinSilently(world, 1, 5)
+    const nonMember = joinSilently(world, 1, 5)
     const waiting = b.submit('during')
     world.settle()
     assert.equal(waiting.state, 'pending')
@@ -218,7 +218,7 @@ describe('a member of the group that is no replica', () => {
     a.submit('with a third')
     world.settle()
     assertEqual([a, b, c], ['during', 'with a third'])
-    stranger.close()
+    nonMember.close()
     world.settle()
     c.submit('after')
     world.settle()
@@ -228,7 +228,7 @@ describe('a member of the group that is no replica', () => {
   for (const nodeId of [1, 3])
     it(`is left out by the first replicas, too, when it was there before them on node ${nodeId}`, () => {
       const world = new World().start([1, 2, 3])
-      const stranger = joinSilently(world, nodeId, 5)
+      const nonMember = joinSilently(world, nodeId, 5)
       const b = world.join(2)
       const waiting = b.submit('first')
       world.settle()
@@ -240,7 +240,7 @@ describe('a member of the group that is no replica', () => {
       c.submit('second')
       world.settle()
       assertEqual([b, c], ['first', 'second'])
-      stranger.close()
+      nonMember.close()
       world.settle()
       assertEqual([b, c], ['first', 'second'])
     })
@@ -631,11 +631,11 @@ const ROUGH: [number, string][] = [
 ]
 
 /** Adds group members that are not replicas, and replica timeouts. */
-const STRANGE: [number, string][] = [...ROUGH, [2, 'stranger'], [4, 'late']]
+const STRANGE: [number, string][] = [...ROUGH, [2, 'non-member'], [4, 'late']]
 
 class History extends World {
   readonly clean: boolean
-  readonly #strangers: CpgConnection[] = []
+  readonly #ignoredMembers: CpgConnection[] = []
   #submitted = 0
   constructor(quorum: number, chunkBytes: number, clean: boolean) {
     super(quorum, chunkBytes)
@@ -661,7 +661,7 @@ class History extends World {
       case 'join':
         if (node !== undefined && this.open.length < 7) this.join(node.id)
         break
-      case 'stranger':
+      case 'non-member':
         if (node !== undefined) this.joinSilently(node)
         break
       case 'late':
@@ -695,8 +695,8 @@ class History extends World {
   }
 
   joinSilently(node: FakeNode): void {
-    const stranger = node.connect(SILENT)
-    stranger.join(GROUP_NAME, 1000 + this.#strangers.push(stranger), 0)
+    const nonMember = node.connect(SILENT)
+    nonMember.join(GROUP_NAME, 1000 + this.#ignoredMembers.push(nonMember), 0)
   }
 
   #steps(x: number, y: number): void {
@@ -760,8 +760,8 @@ class History extends World {
     for (const replica of this.open) replica.core.repliesTimedOut(this.everyReplica)
     this.settle()
     this.check()
-    if (this.#strangers.length > 0) {
-      for (const stranger of this.#strangers) stranger.close()
+    if (this.#ignoredMembers.length > 0) {
+      for (const nonMember of this.#ignoredMembers) nonMember.close()
       this.settle()
       this.check()
     }
@@ -779,18 +779,18 @@ class History extends World {
   }
 }
 
-/** `strangers` lists nodes with a member that is not a replica, and joined before all replicas. */
+/** `ignoredMembers` lists nodes with a member that is not a replica, and joined before all replicas. */
 function run(
   quorum: number,
   clean: boolean,
   list: readonly Action[],
   chunkBytes: number,
-  strangers: readonly number[] = [],
+  ignoredMembers: readonly number[] = [],
 ): History {
   const history = new History(quorum, chunkBytes, clean)
   history.start(NODES)
-  for (const id of strangers) history.joinSilently(history.cpg.nodes.get(id)!)
-  if (strangers.length > 0) history.settle()
+  for (const id of ignoredMembers) history.joinSilently(history.cpg.nodes.get(id)!)
+  if (ignoredMembers.length > 0) history.settle()
   for (const id of NODES) history.join(id)
   for (const action of list) history.act(action)
   history.finish()
@@ -850,8 +850,8 @@ describe('random histories of replicas', () => {
         chunks,
         fc.constantFrom(0, 3),
         fc.subarray(NODES, { maxLength: 2 }),
-        (list, chunkBytes, quorum, strangers) => {
-          run(quorum, false, list, chunkBytes, strangers)
+        (list, chunkBytes, quorum, ignoredMembers) => {
+          run(quorum, false, list, chunkBytes, ignoredMembers)
         },
       ),
       { numRuns: RUNS },

@@ -186,7 +186,7 @@ describe('a damaged directory', () => {
       for await (const files of crashes(new SimulatedFiles(damaged), each => open(each, options))) {
         const { found, writer } = await open(files, options)
         assert.deepEqual(
-          [found.saved.isDamaged, found.saved.image, writer.directory.home],
+          [found.saved.isDamaged, found.saved.image, writer.directory.directoryId],
           [true, undefined, options.self],
         )
         for (const [kept, bytes] of damaged) assert.deepEqual(files.contents.get(`damaged-${kept}`), bytes)
@@ -324,10 +324,13 @@ describe('a directory of version 1', () => {
       const first = await resume(files)
       assert.equal(first.commands.join('').replace(/[^a-d]/g, ''), commands)
       assert.deepEqual([first.found.saved.unreadable, first.found.saved.promised.seq > 0], [undefined, true])
-      assert.notDeepEqual(first.writer.directory.home, SELF)
+      assert.notDeepEqual(first.writer.directory.directoryId, SELF)
       for await (const left of crashes(new SimulatedFiles(sample(name)), open)) {
         const { found, writer } = await open(left)
-        assert.deepEqual([found.saved, writer.directory.home], [first.found.saved, first.writer.directory.home])
+        assert.deepEqual(
+          [found.saved, writer.directory.directoryId],
+          [first.found.saved, first.writer.directory.directoryId],
+        )
       }
       first.writer.append('e')
       await settle()

@@ -262,7 +262,7 @@ describe('the files of a replica', () => {
     await assert.rejects(open(new DirectoryFiles(path)), /used by another replica/)
     await writer.directory.close()
     const { found, writer: next } = await open(new DirectoryFiles(path), other)
-    assert.deepEqual([found.length, found.saved.promised, next.directory.home], [2, later, SELF])
+    assert.deepEqual([found.length, found.saved.promised, next.directory.directoryId], [2, later, SELF])
     await next.directory.close()
   })
 
@@ -327,7 +327,7 @@ describe('the files of a replica', () => {
     const { writer, commands, found } = await open(files)
     assert.deepEqual([commands, found.saved.promised], [['a', 'b'], TERM])
     assert.deepEqual(found.saved.image?.state, new Uint8Array(STATE_BYTES))
-    assert.deepEqual([writer.directory.home, writer.read(found).voters], [SELF, [1]])
+    assert.deepEqual([writer.directory.directoryId, writer.read(found).voters], [SELF, [1]])
   })
 })
 

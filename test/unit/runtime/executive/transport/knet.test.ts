@@ -37,7 +37,7 @@ function knetConfig(
   }
 }
 
-class Scene {
+class Fixture {
   readonly nodes: FakeNode[] = []
   readonly loops: RingLoop[] = []
   readonly logs = [1, 2, 3].map(() => keptLog())
@@ -91,14 +91,14 @@ class Scene {
 }
 
 /** Nodes on as many links as there are ports: 127.0.LINK.NODE. */
-async function scene(nodes: number, links: number, more: Partial<KnetTransportConfig> = {}): Promise<Scene> {
+async function fixture(nodes: number, links: number, more: Partial<KnetTransportConfig> = {}): Promise<Fixture> {
   const ports: number[] = []
   while (ports.length < links) ports.push(await freeUdpPort())
   const members = Array.from({ length: nodes }, (_, i) => ({
     nodeId: i + 1,
     addresses: ports.map((_port, link) => `127.0.${link}.${i + 1}`),
   }))
-  return new Scene(members.map(({ nodeId }) => ({ ...knetConfig(nodeId, members, ports), ...more })))
+  return new Fixture(members.map(({ nodeId }) => ({ ...knetConfig(nodeId, members, ports), ...more })))
 }
 
 /** A Totem message as knet sees it: the target node id is at offset 9. */
@@ -117,7 +117,7 @@ for (const [name, crypto] of [
 ] as const) {
   describe(`packets ${name}`, () => {
     it('reach every peer whole and in order, and a token comes behind what was sent before', async () => {
-      const all = await scene(3, 1, crypto === undefined ? {} : { crypto })
+      const all = await fixture(3, 1, crypto === undefined ? {} : { crypto })
       const { nodes, loops } = all
       all.turnUntil('links', () => [0, 1, 2].every(i => all.connected(i) === '+ + +'))
       const sizes = [1400, 1400, 1400, 64, 9000, 65_000, 40]
@@ -150,7 +150,7 @@ for (const [name, crypto] of [
 
 describe('equal datagrams', () => {
   it('and a token behind them leave in one system call for each peer', async () => {
-    const all = await scene(3, 1)
+    const all = await fixture(3, 1)
     all.turnUntil('links', () => all.connected(0) === '+ + +')
     const { stats } = all.transport(0)
     for (const loop of all.loops) loop.transport.flush()
@@ -163,7 +163,7 @@ describe('equal datagrams', () => {
 
 describe('a flood', () => {
   it('begins to arrive while its node still puts the rest together', async () => {
-    const all = await scene(2, 1, { crypto: CRYPTO })
+    const all = await fixture(2, 1, { crypto: CRYPTO })
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
     let received = 0
     all.nodes[1]!.onReceive = () => received++
@@ -176,7 +176,7 @@ describe('a flood', () => {
 
 describe('two links', () => {
   it('carry on when one is cut', async () => {
-    const all = await scene(2, 2)
+    const all = await fixture(2, 2)
     all.turnUntil('links', () => all.connected(0) === '+ ++' && all.connected(1) === '++ +')
     let received = 0
     all.nodes[1]!.onReceive = () => received++
@@ -202,7 +202,7 @@ describe('a node', () => {
       { nodeId: 1, addresses: ['192.0.2.1'] },
       { nodeId: 2, addresses: ['192.0.2.2'] },
     ]
-    const all = new Scene([knetConfig(1, members, [port])])
+    const all = new Fixture([knetConfig(1, members, [port])])
     all.loops[0]!.turn(0)
     assert.equal(all.nodes[0]!.startedWith, 0)
     const about = all.logs[0]!.lines.filter(line => line.includes('link'))
@@ -216,7 +216,7 @@ describe('a node', () => {
     other.setInt(SocketOption.SOL_SOCKET, SocketOption.SO_REUSEADDR, 0)
     other.bind(Uint8Array.of(127, 0, 0, 1), port)
     const members = [1, 2].map(nodeId => ({ nodeId, addresses: [`127.0.0.${nodeId}`] }))
-    const all = new Scene([knetConfig(1, members, [port]), knetConfig(2, members, [port])])
+    const all = new Fixture([knetConfig(1, members, [port]), knetConfig(2, members, [port])])
     const about = () => all.logs[0]!.lines.filter(line => line.includes('knet_link_set_config failed'))
     const until = performance.now() + 1200
     all.turnUntil('a second try', () => performance.now() > until)
@@ -229,7 +229,7 @@ describe('a node', () => {
   it('counts pings that could not be sent as pings', async () => {
     const port = await freeUdpPort()
     const members = ['127.0.0.1', '255.255.255.255'].map((address, i) => ({ nodeId: i + 1, addresses: [address] }))
-    const all = new Scene([knetConfig(1, members, [port])])
+    const all = new Fixture([knetConfig(1, members, [port])])
     const errors = () => {
       const stats = all.transport(0).endpoint.hosts()[1]?.links[0]?.stats
       return [stats?.tx_ping_errors ?? 0, stats?.tx_data_errors]
@@ -239,7 +239,7 @@ describe('a node', () => {
   })
 
   it('sends its pings before it waits for answers', async t => {
-    const { transport } = (await scene(2, 1)).loops[0]!
+    const { transport } = (await fixture(2, 1)).loops[0]!
     const steps: string[] = []
     for (const step of ['expire', 'flush', 'nextDeadline'] as const) {
       const original = transport[step].bind(transport) as (now: number) => number
@@ -254,7 +254,7 @@ describe('a node', () => {
   })
 
   it('drops what waits after a pause, and its links stay', async () => {
-    const all = await scene(2, 1)
+    const all = await fixture(2, 1)
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
     let received = 0
     all.nodes[1]!.onReceive = () => {
@@ -273,7 +273,7 @@ describe('a node', () => {
 
   it('is heard at once when it restarted so quickly that nobody missed it', async () => {
     const links = [{ ...LINK, pingTimeoutMs: 60_000 }]
-    const all = await scene(2, 1, {
+    const all = await fixture(2, 1, {
       settings: { links, pmtudIntervalMs: 30_000, manualMtu: 1500, blockUnlistedIps: true },
     })
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
@@ -289,7 +289,7 @@ describe('a node', () => {
   })
 
   it('is told by the kernel that a peer is gone', async () => {
-    const all = await scene(2, 1, {
+    const all = await fixture(2, 1, {
       settings: {
         links: [{ ...LINK, pingTimeoutMs: 60_000 }],
         pmtudIntervalMs: 30_000,
@@ -306,7 +306,7 @@ describe('a node', () => {
 
 describe('input that is held', () => {
   it('comes when it is released, under keys that were loaded meanwhile', async () => {
-    const all = await scene(2, 1, { crypto: CRYPTO })
+    const all = await fixture(2, 1, { crypto: CRYPTO })
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
     const [first, second] = [all.transport(0), all.transport(1)]
     let received = 0
@@ -326,7 +326,7 @@ describe('input that is held', () => {
   })
 
   it('is not held for longer than a moment', async () => {
-    const all = await scene(2, 1)
+    const all = await fixture(2, 1)
     all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
     let received = 0
     all.nodes[1]!.onReceive = () => received++
@@ -342,7 +342,7 @@ describe('keys that change', () => {
     ['none', undefined],
   ] as const) {
     it(`to ${name} are used by a node that learns of them after its peer has forgotten the old ones`, async () => {
-      const all = await scene(2, 1, { crypto: CRYPTO })
+      const all = await fixture(2, 1, { crypto: CRYPTO })
       all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
       const [first, second] = [all.transport(0), all.transport(1)]
       first.loadSecurity(crypto)
@@ -368,7 +368,7 @@ describe('keys that change', () => {
     ['from a hash alone to none', { ...CRYPTO, cipher: 'none' }, undefined],
   ] as const) {
     it(`lose no packet in their phases: ${name}`, async () => {
-      const all = await scene(2, 1, { crypto: from })
+      const all = await fixture(2, 1, { crypto: from })
       all.turnUntil('links', () => all.connected(0) === '+ +' && all.connected(1) === '+ +')
       let received = 0
       for (const node of all.nodes) node.onReceive = () => received++

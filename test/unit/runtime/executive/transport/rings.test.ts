@@ -10,7 +10,7 @@ import { freeUdpPort } from '../../../../support/processes/free-port.js'
 import { MadeUpNode, type MadeUpOptions, ringAddress } from '../../../../support/runtime/made-up-rings.js'
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'
-const PATIENCE_MS = 10_000
+const TIMEOUT_MS = 10_000
 
 const nodes: MadeUpNode[] = []
 afterEach(() => {
@@ -31,7 +31,7 @@ async function pair(options: Omit<MadeUpOptions, 'port'>, other: Partial<MadeUpO
 }
 
 function turnUntil(what: string, reached: () => boolean): void {
-  const limit = performance.now() + PATIENCE_MS
+  const limit = performance.now() + TIMEOUT_MS
   while (!reached()) {
     assert.ok(performance.now() < limit, `gave up waiting for ${what}`)
     for (const { loop } of nodes) loop.turn(1)
@@ -129,7 +129,7 @@ describe('rings of older generations', { skip }, () => {
 })
 
 describe('datagrams that are not of this ring', { skip }, () => {
-  async function strangers(options: Omit<MadeUpOptions, 'port'>, datagrams: readonly Uint8Array[]) {
+  async function unknownSenders(options: Omit<MadeUpOptions, 'port'>, datagrams: readonly Uint8Array[]) {
     const { a, port } = await pair(options)
     const socket = createSocket('udp4')
     // Send from a listed address, or the datagram would be dropped earlier.
@@ -147,7 +147,7 @@ describe('datagrams that are not of this ring', { skip }, () => {
   const of3 = Uint8Array.from([0x70, 0xc0, 3, 1, ...new Array<number>(40).fill(0)])
 
   it('are named once a minute, and counted', async () => {
-    const a = await strangers({ rings: 1, mode: 'none', wire: '1.4' }, [of3, of3, of3])
+    const a = await unknownSenders({ rings: 1, mode: 'none', wire: '1.4' }, [of3, of3, of3])
     assert.deepEqual(
       a.lines.filter(line => line.includes('of generation')),
       ['warning [TOTEM] message from 127.0.0.2 is of generation 3, this ring speaks 1.4; ignoring'],

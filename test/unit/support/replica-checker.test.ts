@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { KeyValueCommand } from '../../../src/sim/workload/machines.js'
-import { judgeRecords } from '../../support/replication/replica-process-judge.js'
+import { checkRecords } from '../../support/replication/replica-process-checker.js'
 import { digestOf } from '../../support/replication/replica-process-machine.js'
 import type { ReplicaRecord } from '../../support/replication/replica-process-records.js'
 
@@ -53,18 +53,18 @@ const SECOND: readonly ReplicaRecord[] = [
 ]
 
 function violations(first: readonly ReplicaRecord[], second: readonly ReplicaRecord[] = SECOND): readonly string[] {
-  return judgeRecords([first, second]).violations
+  return checkRecords([first, second]).violations
 }
 
 function replaced(records: readonly ReplicaRecord[], index: number, ...by: ReplicaRecord[]): ReplicaRecord[] {
   return records.toSpliced(index, 1, ...by)
 }
 
-describe('the judge of programs under faults', () => {
+describe('the checker of programs under faults', () => {
   it('accepts a correct run', () => {
-    const judgement = judgeRecords([FIRST, SECOND])
-    assert.deepEqual(judgement.violations, [])
-    const { replicas, entries, answers, reads, objects, undecided } = judgement
+    const checkResult = checkRecords([FIRST, SECOND])
+    assert.deepEqual(checkResult.violations, [])
+    const { replicas, entries, answers, reads, objects, undecided } = checkResult
     assert.deepEqual(
       { replicas, entries, answers, reads, objects, undecided },
       { replicas: 2, entries: 3, answers: 2, reads: 2, objects: 1, undecided: 0 },

@@ -38,7 +38,7 @@ export const RECOVERED = 'recovered'
  */
 export type Excuse = 'memory' | 'locks' | 'merge' | 'forced'
 
-export interface JudgedProcess {
+export interface CheckedProcess {
   readonly name: string
   /** True for the old release, which supports only feature level 1 and does not report data loss. */
   readonly isOld: boolean
@@ -49,7 +49,7 @@ export interface JudgedProcess {
   losses: number
 }
 
-export class OperatorJudge {
+export class OperatorChecker {
   readonly sights = new Set<OperatorSight>()
   readonly tree = new StateTree()
   answers = 0
@@ -83,7 +83,7 @@ export class OperatorJudge {
   }
 
   /** Returns the state after a write. */
-  applied({ name, state }: JudgedProcess, write: string): StateNode {
+  applied({ name, state }: CheckedProcess, write: string): StateNode {
     const { size } = this.tree
     const next = this.tree.after(state, write)
     // The state is already known if the replica is catching up or replaying its log.
@@ -109,11 +109,11 @@ export class OperatorJudge {
   }
 
   /** Checks a read after `sync`. */
-  read({ name, state }: JudgedProcess, mark: readonly StateNode[]): void {
+  read({ name, state }: CheckedProcess, mark: readonly StateNode[]): void {
     if (this.#excuses.size === 0) this.#requireWrites(state, mark, `${name} reads`)
   }
 
-  lossReported(process: JudgedProcess, message: string): void {
+  lossReported(process: CheckedProcess, message: string): void {
     this.#tell(`  ${process.name} reports: ${message}`)
     if (this.#excuses.size === 0) this.violated(`${process.name} reports a loss without cause: ${message}`)
     this.sights.add('loss reported')
@@ -131,7 +131,7 @@ export class OperatorJudge {
    * Checks the state on which all replicas have converged. `isOnDisks` means that it was durable and no directory was
    * lost.
    */
-  agreed(state: StateNode, processes: readonly JudgedProcess[], isOnDisks: boolean): void {
+  agreed(state: StateNode, processes: readonly CheckedProcess[], isOnDisks: boolean): void {
     const excuses = this.#excuses
     if (excuses.size === 0) this.#requireWrites(state, this.#acknowledged, 'the replicas agree')
     if (!excuses.has('merge') && !excuses.has('forced'))

@@ -17,13 +17,13 @@ import {
 const DEPARTED_MAX = 4096
 const DEPARTURES_LEAST_BYTES = 16
 
-export interface AttendanceChange {
+export interface LoggedMembersChange {
   readonly members: readonly ReplicaId[]
   readonly left: readonly ReplicaId[]
   readonly joined: readonly ReplicaId[]
 }
 
-export class Attendance {
+export class LoggedMembers {
   /** The members at the end of the log, and at the commit index. */
   #members: readonly ReplicaId[] = []
   #committed: readonly ReplicaId[] = []
@@ -47,7 +47,7 @@ export class Attendance {
   }
 
   /** Records that a member list is committed, and returns the change. */
-  commit(members: readonly ReplicaId[]): AttendanceChange {
+  commit(members: readonly ReplicaId[]): LoggedMembersChange {
     const change = changeOf(this.#committed, members)
     this.#committed = members
     return change
@@ -72,17 +72,17 @@ export class Attendance {
     })
   }
 
-  static read(fields: FieldReader): Attendance {
-    const attendance = new Attendance()
+  static read(fields: FieldReader): LoggedMembers {
+    const loggedMembers = new LoggedMembers()
     const readList = () => fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
-    attendance.#members = readList()
-    attendance.#committed = readList()
-    attendance.#departures = new Map(fields.list(DEPARTURES_LEAST_BYTES, () => [fields.u53(), fields.u53()]))
-    return attendance
+    loggedMembers.#members = readList()
+    loggedMembers.#committed = readList()
+    loggedMembers.#departures = new Map(fields.list(DEPARTURES_LEAST_BYTES, () => [fields.u53(), fields.u53()]))
+    return loggedMembers
   }
 }
 
-function changeOf(before: readonly ReplicaId[], members: readonly ReplicaId[]): AttendanceChange {
+function changeOf(before: readonly ReplicaId[], members: readonly ReplicaId[]): LoggedMembersChange {
   const without = (list: readonly ReplicaId[], other: readonly ReplicaId[]) =>
     list.filter(replica => !other.some(each => sameReplica(each, replica))).sort(compareAddresses)
   return { members, left: without(before, members), joined: without(members, before) }

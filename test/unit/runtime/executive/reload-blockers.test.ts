@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { ConfigMap } from '../../../../src/engine/config/map.js'
-import { knetObstacle } from '../../../../src/runtime/executive/reload-obstacles.js'
+import { knetBlocker } from '../../../../src/runtime/executive/reload-blockers.js'
 import { configured } from '../../../support/engine/config-host.js'
 
 function mapWith(totem: string, node = ''): ConfigMap {
@@ -10,10 +10,10 @@ function mapWith(totem: string, node = ''): ConfigMap {
   return configured(`totem {\nversion: 2\n${totem}\n}\n${nodes}`).map
 }
 
-function obstacle(before: ConfigMap, after: ConfigMap): string | undefined {
+function blocker(before: ConfigMap, after: ConfigMap): string | undefined {
   const file = after.keys().map(key => ({ key, value: after.get(key)! }))
   const facts = { transport: 'knet', family: 4, netMtu: 65536, defaults: '3', legacy: false } as const
-  return knetObstacle(before, { kind: 'valid', file, derived: [], nodes: [] }, facts)
+  return knetBlocker(before, { kind: 'valid', file, derived: [], nodes: [] }, facts)
 }
 
 const link = (number: number, lines: string) => `interface {\nlinknumber: ${number}\n${lines}\n}`
@@ -27,8 +27,8 @@ describe('a value that knet rejects', () => {
     [`token: 300\n${link(0, 'knet_pong_count: 200')}`, /too short for 200 pings on link 0$/],
   ] as const) {
     it(`refuses a reload that introduces it, but none that keeps it: ${reason.source}`, () => {
-      assert.match(obstacle(mapWith(''), mapWith(totem)) ?? '', reason)
-      assert.equal(obstacle(mapWith(totem), mapWith(`${totem}\njoin: 60`)), undefined)
+      assert.match(blocker(mapWith(''), mapWith(totem)) ?? '', reason)
+      assert.equal(blocker(mapWith(totem), mapWith(`${totem}\njoin: 60`)), undefined)
     })
   }
 })
@@ -37,19 +37,19 @@ describe('a reload on knet', () => {
   it('is refused if it adds a link over sctp', () => {
     const second = 'ring1_addr: 127.0.0.2'
     const sctp = mapWith(link(1, 'knet_transport: sctp'), second)
-    assert.match(obstacle(mapWith(''), sctp) ?? '', /link 1 has knet_transport: sctp, which is not supported/)
-    assert.equal(obstacle(sctp, sctp), undefined)
-    assert.equal(obstacle(mapWith(''), mapWith('', second)), undefined)
+    assert.match(blocker(mapWith(''), sctp) ?? '', /link 1 has knet_transport: sctp, which is not supported/)
+    assert.equal(blocker(sctp, sctp), undefined)
+    assert.equal(blocker(mapWith(''), mapWith('', second)), undefined)
   })
 
   it('is refused if this host does not have its compression model', () => {
     const unknown = mapWith('')
     unknown.set('totem.knet_compression_model', { type: 'str', value: 'brotli' })
-    assert.match(obstacle(mapWith(''), unknown) ?? '', /unknown compression model 'brotli'/)
+    assert.match(blocker(mapWith(''), unknown) ?? '', /unknown compression model 'brotli'/)
   })
 
   it('is accepted with values that knet takes, even unwise ones', () => {
     const unwise = mapWith(link(0, 'knet_ping_interval: 900\nknet_ping_timeout: 800'))
-    assert.equal(obstacle(mapWith(''), unwise), undefined)
+    assert.equal(blocker(mapWith(''), unwise), undefined)
   })
 })

@@ -10,7 +10,7 @@ import { type ObjectCommand, stepOf } from '../../../src/sim/checker/objects.js'
 import { digestOf } from './replica-process-machine.js'
 import type { RegisterRead, ReplicaRecord } from './replica-process-records.js'
 
-export interface Judgement {
+export interface CheckResult {
   readonly violations: readonly string[]
   readonly replicas: number
   readonly entries: number
@@ -29,11 +29,11 @@ type Answer = Extract<ReplicaRecord, { is: 'answer' }>
 /** Limits the report, because a failed run produces very many violations. */
 const MAX_VIOLATIONS = 20
 
-export function judgeRecords(programs: readonly (readonly ReplicaRecord[])[]): Judgement {
-  return new Judge(programs).judge()
+export function checkRecords(programs: readonly (readonly ReplicaRecord[])[]): CheckResult {
+  return new Checker(programs).verify()
 }
 
-class Judge {
+class Checker {
   readonly #violations: string[] = []
   readonly #programs: readonly (readonly ReplicaRecord[])[]
   readonly #all: readonly ReplicaRecord[]
@@ -50,7 +50,7 @@ class Judge {
     this.#all = programs.flat()
   }
 
-  judge(): Judgement {
+  verify(): CheckResult {
     for (const record of this.#all) {
       if (record.is === 'call') this.#calls.set(record.command.name, record)
       else if (record.is === 'answer') this.#answers.set(record.name, record)

@@ -9,7 +9,7 @@ import { Stage } from './stage.js'
 const FOCUS: Focus = { nodes: [1, 2, 3], tokenMs: 3000, isAgreedOnly: false, isDurable: false, reusesPids: false }
 
 /** By default, three clients of daemons. */
-export class Scene {
+export class Fixture {
   readonly stage: Stage
   readonly hosts: readonly [Host, Host, Host]
 

@@ -30,7 +30,7 @@ export interface StateContent {
   readonly index: number
 }
 
-export interface JudgedReplica {
+export interface CheckedReplica {
   readonly name: string
   /** The state id of the replica's log. */
   readonly stateId: string
@@ -41,7 +41,7 @@ export interface JudgedReplica {
 
 export class CommitViolation extends Error {}
 
-export class CommitJudge {
+export class CommitChecker {
   readonly sights = new Set<ReplicaSight>()
   answers = 0
   #stateId = ''
@@ -52,11 +52,11 @@ export class CommitJudge {
   readonly #refused = new Set<string>()
   /** Commands rejected by the current history. The rejection may be lost if an older history is resumed. */
   readonly #outdated = new Set<string>()
-  #isOrdered = false
-  readonly #alive: () => Iterable<JudgedReplica>
+  #isRecoveryForced = false
+  readonly #alive: () => Iterable<CheckedReplica>
   readonly #tell: (line: string) => void
 
-  constructor(alive: () => Iterable<JudgedReplica>, tell: (line: string) => void = () => {}) {
+  constructor(alive: () => Iterable<CheckedReplica>, tell: (line: string) => void = () => {}) {
     this.#alive = alive
     this.#tell = tell
   }
@@ -71,7 +71,7 @@ export class CommitJudge {
   }
 
   /** Checks that a replica that completed a sync has everything up to `mark`. */
-  synced({ name, content }: JudgedReplica, mark: StateContent): void {
+  synced({ name, content }: CheckedReplica, mark: StateContent): void {
     this.sights.add('synchronised')
     if (content.stateId === mark.stateId && content.index < mark.index) {
       throw new CommitViolation(`${name} is synchronised at ${content.index}, and ${mark.index} was committed before`)
@@ -83,7 +83,7 @@ export class CommitJudge {
     return this.#history.slice(0, index)
   }
 
-  committed(replica: JudgedReplica, index: number, words: string, isOwn: boolean): void {
+  committed(replica: CheckedReplica, index: number, words: string, isOwn: boolean): void {
     const { name, stateId } = replica
     if (stateId !== this.#stateId) this.#begin(replica, index)
     if (isOwn) {
@@ -104,7 +104,7 @@ export class CommitJudge {
   }
 
   /** Checks a committed entry that a replica read from its disk. */
-  resumed({ name, stateId }: JudgedReplica, index: number, words: string): void {
+  resumed({ name, stateId }: CheckedReplica, index: number, words: string): void {
     this.sights.add('continued from disks')
     if (stateId === this.#stateId && this.#history[index - 1] !== words) {
       throw new CommitViolation(`${name} finds '${words}' at ${index}, others '${this.#history[index - 1]}'`)
@@ -115,7 +115,7 @@ export class CommitJudge {
    * Checks a state transfer. `given` is the position recorded in the snapshot, and `index` is the one that the transfer
    * claims.
    */
-  restored({ name, content }: JudgedReplica, given: StateContent, index: number): void {
+  restored({ name, content }: CheckedReplica, given: StateContent, index: number): void {
     this.sights.add('state given')
     this.#tell(`  ${name} gets the state after ${index}`)
     if (given.index !== index) {
@@ -127,7 +127,7 @@ export class CommitJudge {
   }
 
   /** Checks a replica's report that a command was not and never will be applied. */
-  refused({ name }: JudgedReplica, words: string, why: 'declared gone' | 'given up'): void {
+  refused({ name }: CheckedReplica, words: string, why: 'declared gone' | 'given up'): void {
     this.sights.add(why)
     this.#tell(`  ${name} gives up ${words}`)
     if (this.#seen.has(words)) throw new CommitViolation(`${name} gives up '${words}', which is committed`)
@@ -136,23 +136,23 @@ export class CommitJudge {
   }
 
   /** Checks a replica's report that a command was committed but its result is unknown. */
-  claimed({ name }: JudgedReplica, words: string): void {
+  claimed({ name }: CheckedReplica, words: string): void {
     this.sights.add('result lost')
     if (!this.#seen.has(words)) throw new CommitViolation(`${name} reports '${words}' as committed, but it is not`)
   }
 
   /** Records a forced recovery, after which the next state may start from any position. */
-  ordered(): void {
-    this.#isOrdered = true
+  recoveryForced(): void {
+    this.#isRecoveryForced = true
   }
 
   /**
    * Starts a history with a new state id. It may continue an earlier history after a forced recovery, or if no later
    * part of that history survives.
    */
-  #begin({ name, stateId, content }: JudgedReplica, index: number): void {
-    if (this.#isOrdered) {
-      this.#isOrdered = false
+  #begin({ name, stateId, content }: CheckedReplica, index: number): void {
+    if (this.#isRecoveryForced) {
+      this.#isRecoveryForced = false
       this.sights.add('continued by order')
       this.#tell(`  ${name} continues after a forced recovery`)
     } else {

@@ -22,7 +22,7 @@ export function fail(text: string): never {
   throw new FuzzFailed(text)
 }
 
-export class JudgedRing {
+export class CheckedRing {
   readonly ring: FuzzRing
   /** The full set of checkers for the current epoch. */
   epoch = new Epoch()

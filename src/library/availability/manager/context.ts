@@ -20,7 +20,7 @@ type Owned = Partial<Pick<PartState, 'unit' | 'component' | 'instance'>>
 
 const NONE: readonly PartState[] = []
 
-export class Scene {
+export class ManagerContext {
   readonly catalog: Catalog
   readonly state: AmfState
   /** The groups that are being stopped, because the next model removes or changes them. */

@@ -1,36 +1,36 @@
 // Finds the reason why a service unit is blocked: its node, a lock, a failure, or a component that does not start. In:
-// the scene. Out: the cause as text, and the suggested action.
+// the context. Out: the cause as text, and the suggested action.
 
 import type { CatalogComponent, CatalogUnit } from './catalog.js'
+import type { ManagerContext } from './context.js'
 import { configuredDelayMs, isLost, lostTimer, mayBeSplit, needsConfirmation, needsFence } from './fencing.js'
 import { Lifecycle } from './lifecycle.js'
 import type { AmfNames } from './names.js'
 import { readinessOf, unitsWith } from './overview.js'
-import type { Scene } from './scene.js'
 import type { AdminState } from './state.js'
 import { counted, seconds } from './words.js'
 
-export interface UnitObstacle {
+export interface UnitBlocker {
   /** A clause that begins with its subject: `unit a is locked`. */
   readonly cause: string
   /** The suggested action, as a sentence. Undefined if the condition clears by itself. */
   readonly step?: string | undefined
 }
 
-export class Obstacles {
-  readonly #scene: Scene
+export class Blockers {
+  readonly #context: ManagerContext
   readonly #names: AmfNames
   readonly #timeText: (ms: number) => string
 
-  constructor(scene: Scene, names: AmfNames, timeText: (ms: number) => string) {
-    this.#scene = scene
+  constructor(context: ManagerContext, names: AmfNames, timeText: (ms: number) => string) {
+    this.#context = context
     this.#names = names
     this.#timeText = timeText
   }
 
   /** Returns ` (since ...)`, or an empty string if the time is unknown. */
   since(key: string): string {
-    const since = this.#scene.state.facts.get(key)?.since
+    const since = this.#context.state.facts.get(key)?.since
     return since === undefined ? '' : ` (since ${this.#timeText(since)})`
   }
 
@@ -46,7 +46,7 @@ export class Obstacles {
   }
 
   /** The first reason why the unit is blocked, or undefined if it can take work. */
-  ofUnit(unit: CatalogUnit): UnitObstacle | undefined {
+  ofUnit(unit: CatalogUnit): UnitBlocker | undefined {
     return (
       this.ofNode(unit.nodeDn) ??
       this.#ofModel(unit) ??
@@ -57,14 +57,14 @@ export class Obstacles {
   }
 
   /** The reason why a node is blocked: its agent is missing or shutting down, or it was disabled after failures. */
-  ofNode(nodeDn: string): UnitObstacle | undefined {
-    const { owner, isEnabled, isRepairing, isLeaving } = this.#scene.state.nodes.get(nodeDn)!
+  ofNode(nodeDn: string): UnitBlocker | undefined {
+    const { owner, isEnabled, isRepairing, isLeaving } = this.#context.state.nodes.get(nodeDn)!
     const node = this.words(nodeDn)
     if (owner === undefined) {
-      if (isLost(this.#scene, nodeDn) && this.#awaitsConfirmation(nodeDn)) return this.#ofUnconfirmed(nodeDn)
-      const timer = this.#scene.state.timers.get(lostTimer(nodeDn))
+      if (isLost(this.#context, nodeDn) && this.#awaitsConfirmation(nodeDn)) return this.#ofUnconfirmed(nodeDn)
+      const timer = this.#context.state.timers.get(lostTimer(nodeDn))
       const step = `Start corosync on ${node}, or the process that acts as its agent.`
-      const last = this.#scene.state.events.findLast(
+      const last = this.#context.state.events.findLast(
         ({ name, what }) => name === nodeDn && (what === 'fenced' || what === 'joined'),
       )
       const fenced = last?.what === 'fenced' ? `. It was fenced ${last.reason}` : ''
@@ -73,7 +73,7 @@ export class Obstacles {
       return { cause: `${node} is lost${this.since(nodeDn)}, and its components stop ${within}`, step }
     }
     if (isLeaving) {
-      const failure = this.#scene
+      const failure = this.#context
         .unitsOn(nodeDn)
         .map(unit => this.#ofFailure(unit))
         .find(Boolean)
@@ -87,36 +87,36 @@ export class Obstacles {
   }
 
   #awaitsConfirmation(nodeDn: string): boolean {
-    return this.#scene.state.nodes.get(nodeDn)!.isUnconfirmed === true || needsConfirmation(this.#scene, nodeDn)
+    return this.#context.state.nodes.get(nodeDn)!.isUnconfirmed === true || needsConfirmation(this.#context, nodeDn)
   }
 
-  #ofUnconfirmed(nodeDn: string): UnitObstacle {
-    const isUnseen = this.#scene.state.nodes.get(nodeDn)!.lastNodeId === undefined
+  #ofUnconfirmed(nodeDn: string): UnitBlocker {
+    const isUnseen = this.#context.state.nodes.get(nodeDn)!.lastNodeId === undefined
     const lost = `${this.words(nodeDn)} ${isUnseen ? 'has not joined yet' : `is lost${this.since(nodeDn)}`}`
-    const risk = mayBeSplit(this.#scene) ? 'be active on the other side of a partition' : 'still run its components'
+    const risk = mayBeSplit(this.#context) ? 'be active on the other side of a partition' : 'still run its components'
     const confirm = `If you are sure that it is powered off or runs nothing: ${this.command('confirm-down', nodeDn)}`
     return { cause: `${lost}, and may ${risk}${this.#fencingOf(nodeDn)}`, step: confirm }
   }
 
   /** The node's fencing status, as a sentence to append, without the final period. */
   #fencingOf(nodeDn: string): string {
-    const { fencer, fenceFailure } = this.#scene.state.nodes.get(nodeDn)!
+    const { fencer, fenceFailure } = this.#context.state.nodes.get(nodeDn)!
     if (fenceFailure !== undefined) {
       return `. Fencing has failed ${counted(fenceFailure.count, 'time')}, and is retried: ${fenceFailure.reason}`
     }
     if (fencer !== undefined) return `. Node id ${fencer.nodeId} is fencing it`
-    if (this.#scene.catalog.nodes.get(nodeDn)!.fence === undefined) return '. It has no fence agent'
-    const delay = mayBeSplit(this.#scene)
-      ? `, by a standby after ${seconds(configuredDelayMs(this.#scene.state.model))}`
+    if (this.#context.catalog.nodes.get(nodeDn)!.fence === undefined) return '. It has no fence agent'
+    const delay = mayBeSplit(this.#context)
+      ? `, by a standby after ${seconds(configuredDelayMs(this.#context.state.model))}`
       : ''
-    return needsFence(this.#scene, nodeDn) ? `. It will be fenced${delay}` : ''
+    return needsFence(this.#context, nodeDn) ? `. It will be fenced${delay}` : ''
   }
 
   /** The strictest administrative lock on any entity in `around`, which lists the outermost first. */
-  ofLocks(around: readonly string[]): UnitObstacle | undefined {
-    const strictest = this.#scene.adminOf(...around)
-    const dn = around.find(each => this.#scene.adminOf(each) === strictest)!
-    const words: Readonly<Record<AdminState, UnitObstacle | undefined>> = {
+  ofLocks(around: readonly string[]): UnitBlocker | undefined {
+    const strictest = this.#context.adminOf(...around)
+    const dn = around.find(each => this.#context.adminOf(each) === strictest)!
+    const words: Readonly<Record<AdminState, UnitBlocker | undefined>> = {
       unlocked: undefined,
       shutting_down: {
         cause: `${this.words(dn)} is shutting down${this.since(`admin ${dn}`)}: it is finishing its current work`,
@@ -134,29 +134,31 @@ export class Obstacles {
     return words[strictest]
   }
 
-  #ofModel({ groupDn }: CatalogUnit): UnitObstacle | undefined {
-    if (!this.#scene.ending.has(groupDn)) return undefined
+  #ofModel({ groupDn }: CatalogUnit): UnitBlocker | undefined {
+    if (!this.#context.ending.has(groupDn)) return undefined
     return { cause: `${this.words(groupDn)} is stopping, because the new model changes or removes it` }
   }
 
-  #ofFailure(unit: CatalogUnit): UnitObstacle | undefined {
-    const { isEnabled, isRepairing } = this.#scene.unit(unit)
+  #ofFailure(unit: CatalogUnit): UnitBlocker | undefined {
+    const { isEnabled, isRepairing } = this.#context.unit(unit)
     const having = (presence: string) =>
-      unit.components.find(component => this.#scene.component(component).presence === presence)
+      unit.components.find(component => this.#context.component(component).presence === presence)
     const stuck = having('termination_failed')
     const repair = this.command('repair', unit.dn)
     if (stuck !== undefined) {
-      const { instances } = this.#scene.catalog.groups.get(unit.groupDn)!
-      const elsewhere = instances.flatMap(({ dn }) => unitsWith(this.#scene, dn, 'active')).find(each => each !== unit)
-      const isTwice = this.#scene.component(stuck).isStray && elsewhere !== undefined
+      const { instances } = this.#context.catalog.groups.get(unit.groupDn)!
+      const elsewhere = instances
+        .flatMap(({ dn }) => unitsWith(this.#context, dn, 'active'))
+        .find(each => each !== unit)
+      const isTwice = this.#context.component(stuck).isStray && elsewhere !== undefined
       const twice = isTwice ? `, beside the active unit on ${this.words(elsewhere.nodeDn)}` : ''
-      const fencing = needsFence(this.#scene, unit.nodeDn) ? this.#fencingOf(unit.nodeDn) : ''
+      const fencing = needsFence(this.#context, unit.nodeDn) ? this.#fencingOf(unit.nodeDn) : ''
       return {
         cause: `${this.words(stuck.dn)} could not be cleaned up${this.#errorOf(stuck)} and may still run${twice}${fencing}`,
         step: `The cleanup is retried, and no unit takes over until it succeeds. Or stop it on ${this.words(unit.nodeDn)}, then: ${repair}`,
       }
     }
-    const { retryAfterMs } = this.#scene.catalog.groups.get(unit.groupDn)!.group
+    const { retryAfterMs } = this.#context.catalog.groups.get(unit.groupDn)!.group
     const retry =
       retryAfterMs === undefined
         ? 'Once the cause is fixed'
@@ -178,17 +180,17 @@ export class Obstacles {
 
   /** The last reported error of any of the components, in parentheses. */
   #errorOf(...components: readonly CatalogComponent[]): string {
-    const event = this.#scene.state.events.findLast(({ name, reason, what }) => {
+    const event = this.#context.state.events.findLast(({ name, reason, what }) => {
       const isOne = components.some(({ dn }) => dn === name)
       return isOne && reason !== undefined && (what === 'failed' || what === 'refused')
     })
     return event === undefined ? '' : ` (${event.reason})`
   }
 
-  #ofStart(unit: CatalogUnit): UnitObstacle | undefined {
-    if (readinessOf(this.#scene, unit) === 'in_service') return undefined
-    const { group } = this.#scene.catalog.groups.get(unit.groupDn)!
-    const wanted = new Lifecycle(this.#scene, () => {}).wantedUnits(unit.groupDn)
+  #ofStart(unit: CatalogUnit): UnitBlocker | undefined {
+    if (readinessOf(this.#context, unit) === 'in_service') return undefined
+    const { group } = this.#context.catalog.groups.get(unit.groupDn)!
+    const wanted = new Lifecycle(this.#context, () => {}).wantedUnits(unit.groupDn)
     if (!wanted.has(unit)) {
       const most = counted(group.inServiceUnits, 'unit')
       return { cause: `${this.words(unit.groupDn)} runs ${most} at a time, and that limit is reached` }
@@ -198,15 +200,15 @@ export class Obstacles {
   }
 
   /** The reason why a component is not ready while it is starting or stopping. */
-  ofComponent(component: CatalogComponent): UnitObstacle | undefined {
-    const { presence, order, attempts, isDelayed } = this.#scene.component(component)
+  ofComponent(component: CatalogComponent): UnitBlocker | undefined {
+    const { presence, order, attempts, isDelayed } = this.#context.component(component)
     if (!component.isPreinstantiable && order === undefined && !isDelayed) return undefined
     const words = this.words(component.dn)
     if (isDelayed) {
       const { delayMs } = component.component.attempts
       return { cause: `${words} waits ${seconds(delayMs)} before its next attempt to start${this.#errorOf(component)}` }
     }
-    if (order === undefined && presence !== 'instantiated' && !this.#scene.hasProxy(component)) {
+    if (order === undefined && presence !== 'instantiated' && !this.#context.hasProxy(component)) {
       const { proxyInstance } = component.component
       return { cause: `${words} waits for its proxy: a component of the same node that is active for ${proxyInstance}` }
     }

@@ -4,7 +4,7 @@
 
 import { countVoters, majorityOf } from './voters.js'
 
-export class Companions {
+export class ContinuousPeers {
   /** Undefined if this replica follows no log, or does not know since when the other nodes have followed it. */
   #nodes: Set<number> | undefined
 

@@ -4,7 +4,7 @@
 
 import { describeList } from '../../../library/membership/gossip.js'
 import { compareLists, findNode, type NodeList } from '../../../library/membership/node-list.js'
-import type { OperatorJudge } from '../operator/judge.js'
+import type { OperatorChecker } from '../operator/checker.js'
 import type { StateNode } from '../operator/state-tree.js'
 
 /** The events that a history can cover. */
@@ -33,11 +33,11 @@ export interface ListEntry {
   readonly previous: ListEntry | undefined
 }
 
-export class MembershipJudge {
+export class MembershipChecker {
   readonly sights = new Set<MembershipSight>()
   /** The newest committed list. */
   latest: NodeList
-  readonly #judge: OperatorJudge
+  readonly #checker: OperatorChecker
   readonly #tell: (line: string) => void
   /** By the text of their writes. */
   readonly #proposals = new Map<string, ListEntry>()
@@ -46,11 +46,11 @@ export class MembershipJudge {
   /** The turn since which each node has been listed without a break. */
   readonly #listedSince = new Map<number, number>()
 
-  constructor(first: NodeList, judge: OperatorJudge, tell: (line: string) => void) {
+  constructor(first: NodeList, checker: OperatorChecker, tell: (line: string) => void) {
     this.latest = first
-    this.#judge = judge
+    this.#checker = checker
     this.#tell = tell
-    this.#entries.set(judge.tree.root, undefined)
+    this.#entries.set(checker.tree.root, undefined)
     for (const { nodeId } of first.nodes) this.#listedSince.set(nodeId, Number.NEGATIVE_INFINITY)
   }
 
@@ -80,9 +80,9 @@ export class MembershipJudge {
   #committed({ list, previous }: ListEntry, turn: number): void {
     const version = versionOf(list)
     this.#tell(`version ${version} is committed: ${describeList(list)}`)
-    if (this.#versions.has(version)) this.#judge.violated(`two lists have the version ${version}`)
+    if (this.#versions.has(version)) this.#checker.violated(`two lists have the version ${version}`)
     const dropped = previous?.list.nodes.find(node => !node.isLeaving && findNode(list, node.nodeId) === undefined)
-    if (dropped !== undefined) this.#judge.violated(`node ${dropped.nodeId} is dropped, although it is not leaving`)
+    if (dropped !== undefined) this.#checker.violated(`node ${dropped.nodeId} is dropped, although it is not leaving`)
     this.#versions.set(version, list)
     if (compareLists(list.id, this.latest.id) <= 0) return
     for (const { nodeId } of list.nodes) if (!this.isListed(nodeId)) this.#listedSince.set(nodeId, turn)
@@ -93,13 +93,14 @@ export class MembershipJudge {
   stored(nodeId: number, list: NodeList): void {
     const committed = this.#versions.get(versionOf(list))
     if (list.id.version === 0 || (committed !== undefined && describeList(committed) === describeList(list))) return
-    this.#judge.violated(`node ${nodeId} stores a version ${versionOf(list)} that was not committed`)
+    this.#checker.violated(`node ${nodeId} stores a version ${versionOf(list)} that was not committed`)
   }
 
   /** A node has stopped as a non-member. What it has heard was sent after the turn `since`. */
   excluded(nodeId: number, since: number): void {
     if (!this.isListed(nodeId)) this.sights.add('removed node refused')
-    else if (this.#listedSince.get(nodeId)! < since) this.#judge.violated(`node ${nodeId} stops, although it is listed`)
+    else if (this.#listedSince.get(nodeId)! < since)
+      this.#checker.violated(`node ${nodeId} stops, although it is listed`)
   }
 }
 

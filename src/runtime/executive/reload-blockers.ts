@@ -18,7 +18,7 @@ import { UnavailableAlgorithmError } from '../crypto/primitives.js'
 const REJECTED_VALUE = /^knet_\w+ failed: [^.]*\. (.*?)(?:, which is used instead)?\.(?: |$)/
 
 /** Returns the reason why this host cannot encrypt packets with these keys, or undefined if it can. */
-export function cryptoObstacle(keys: PacketKeys): string | undefined {
+export function cryptoBlocker(keys: PacketKeys): string | undefined {
   try {
     createPacketSecurity(keys)
     return undefined
@@ -29,7 +29,7 @@ export function cryptoObstacle(keys: PacketKeys): string | undefined {
 }
 
 /** Returns the reason why knet cannot use the new links, link timers, MTU or compression, or undefined if it can. */
-export function knetObstacle(map: ReadableMap, next: ValidConfiguration, facts: TuningFacts): string | undefined {
+export function knetBlocker(map: ReadableMap, next: ValidConfiguration, facts: TuningFacts): string | undefined {
   const nextMap = mapOf(next)
   const after = knetOf(nextMap, facts)
   if (after === undefined) return undefined
