@@ -6,7 +6,7 @@ import type { ClusterNode } from '../../src/engine/node/node.js'
 import type { Fault } from '../../src/sim/faults.js'
 import { defaultTimers } from '../../src/sim/scenario.js'
 import type { Simulation } from '../../src/sim/simulation.js'
-import { assertBetween, at, LONG, pause, powerOff, repeat, timesOf, watch } from '../support/sim/sick-cluster.js'
+import { assertBetween, at, cut, LONG, pause, powerOff, repeat, timesOf, watch } from '../support/sim/sick-cluster.js'
 import { eventsOf } from '../support/sim/watched-cluster.js'
 
 const TOKEN_MS = defaultTimers(3).tokenTimeoutMs
@@ -93,6 +93,13 @@ describe('a failed node', () => {
     const setting = { nodes: 3, totem: { removesSlowNodes: true }, actions: [[13_000, reload]] } as const
     const seen = watch(setting, repeat(pause(2, 500), 4, 4000), 17_000)
     assertBetween(timesOf(seen, 'joined', 3)[3], 13_000, 13_500)
+  })
+
+  it('gives up its quorum on time if it loses its peers one after the other', () => {
+    const seen = watch({ nodes: 3 }, [cut(0, 1), cut(1, 0), at(6500, cut(2, 1)), at(6500, cut(1, 2))], 13_000)
+    assert.equal(eventsOf(seen, 'yields')[0]?.nodeId, 2)
+    const removedMs = timesOf(seen, 'left', 2)[0]!
+    assertBetween(timesOf(seen, 'left', 1, 2)[0], removedMs - 1000, removedMs + 300)
   })
 
   it('is not kept out of a ring with a C daemon', () => {

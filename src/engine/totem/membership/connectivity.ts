@@ -195,11 +195,20 @@ export class Connectivity {
 
   /**
    * True while this node has yielded but some others have not yet listed it as failed. It must not form its own ring
-   * until then, because their joins would pull it back in.
+   * until then, because their joins would pull it back in. A node with quorum waits only while those joins arrive: the
+   * others may already have a quorate ring without it.
    */
   get isYielding(): boolean {
-    const isWaiting = this.#environment.timers.now - this.#yieldedAt < this.#commitMs
-    return isWaiting && this.#yieldsTo.some(processor => this.#joins.get(processor)?.refusesMe === false)
+    const { timers, quorumRules } = this.#environment
+    const { now, parameters } = timers
+    if (now - this.#yieldedAt >= this.#commitMs) return false
+    // rule: yielding-node-gives-up-quorum
+    const hasQuorum = quorumRules()?.isQuorate() === true
+    return this.#yieldsTo.some(processor => {
+      const join = this.#joins.get(processor)
+      if (join === undefined || join.refusesMe) return false
+      return !hasQuorum || now - Math.max(join.at, this.#yieldedAt) < JOINS_BEFORE_NOTES * parameters.joinMs
+    })
   }
 
   /**
