@@ -85,7 +85,9 @@ describe('a node that stalls the ring', () => {
   })
 
   it('is not blamed if all paths drop large packets', () => {
-    assert.equal(watch(ROTATING, [smallMtu(0, 1), smallMtu(0, 2), smallMtu(1, 2)], 1500).changes, 0)
+    for (const lastAtMs of [0, 120]) {
+      assert.equal(watch(ROTATING, [at(lastAtMs, smallMtu(0, 1)), smallMtu(0, 2), smallMtu(1, 2)], 900).changes, 0)
+    }
   })
 
   it('is removed when its short pauses add up', () => {

@@ -23,6 +23,9 @@ interface JoinSets {
   readonly failed: Iterable<Processor>
 }
 
+/** The longest probe: a report that is padded to a jumbo frame. */
+export const PROBE_BYTES_MAX = 9000
+
 export class ControlMessages {
   readonly #wire: WireGeneration
   readonly #lower: TotemLower
@@ -40,7 +43,7 @@ export class ControlMessages {
     this.#nodeId = nodeId
     this.#self = self
     const longestJoin = wire.joinLength(PROCESSOR_COUNT_MAX, PROCESSOR_COUNT_MAX) + notesLengthMax(PROCESSOR_COUNT_MAX)
-    this.#bytes = new Uint8Array(Math.max(wire.maxTokenLength, longestJoin))
+    this.#bytes = new Uint8Array(Math.max(wire.maxTokenLength, longestJoin, PROBE_BYTES_MAX))
   }
 
   /** Multicasts a join with the current sets. This node also receives its own join, which counts as its agreement. */

@@ -12,7 +12,7 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
     'is needed for the majority': [['a minority removes a node', set('slow-removal-keeps-majority', 'true')]],
     'stays out while the cut lasts': [['one member readmits', set('slow-node-passes-on-all', 'true')]],
     'stays out while it stutters': [['gaps do not count', set('probation-needs-steady-answers', '$1')]],
-    'all paths drop large packets': [['the sender is blamed', set('large-reports-prove-paths', 'lacking')]],
+    'all paths drop large packets': [['the sender is blamed', set('large-reports-prove-paths', 'alike')]],
     'loses most of its packets': [['lost reports do not count', skip('lost-reports-add-up')]],
     'reports that have waited': [['a resumed node decides at once', skip('paused-node-abstains')]],
     'delays all packets': [['delayed reports count', skip('isolated-node-abstains')]],
@@ -20,6 +20,7 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('../../sim/readmission', {
     'waits longer after each failure': [['the wait is constant', set('probation-grows', '1')]],
+    'gives up its quorum on time': [['it waits for lost joins', set('yielding-node-gives-up-quorum', 'false')]],
     'a link of libknet': [['quick pings shorten the wait', set('readmit-no-sooner-than-libknet', '0')]],
     'a reload turns': [['the wait outlasts the setting', set('setting-off-ends-wait', 'false')]],
     'a ring with a C daemon': [['some members keep a node out', skip('all-members-keep-out')]],

@@ -160,7 +160,7 @@ export class FailureDetector {
         break
       case Probe.gapReport:
         if (sameRingId(ring, membership.ring)) this.stalls.confirm()
-        this.#gaps.reportCame(sender, message)
+        this.#gaps.reportCame(sender, message, timers.now)
         break
       case Probe.question:
         if (sender === systemFrom) messages.sendProbe(membership.ring, sender, Probe.answer)

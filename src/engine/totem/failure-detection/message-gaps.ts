@@ -2,10 +2,11 @@
 // slow-nodes.ts sees no stall, but no later message becomes safe. In: the detector's probe timer, and reports on which
 // nodes have the missing message. Out: this node's reports, and the nodes to remove.
 //
-// Example: nodes 1, 2 and 3. If only 3 lacks the message, it cannot receive. If only 3 has it, 1 and 2 exchange reports
-// of the same size. If those arrive, 3 cannot send. Otherwise all paths are affected, and no node is removed.
+// Example: nodes 1, 2 and 3. Only 3 lacks the message, or only 3 has it. Nodes 1 and 2 exchange reports of the same
+// size, and remove 3 if those arrive. Otherwise all paths are affected, and no node is removed.
 
 import { Feature, type MergeDetect, Probe, type Processor, sameRingId } from '../../../base/wire/generation.js'
+import { PROBE_BYTES_MAX } from '../control-messages.js'
 import type { Membership } from '../membership/membership.js'
 import type { Ordering } from '../ordering/ordering.js'
 import { seqNext } from '../sequence.js'
@@ -16,8 +17,10 @@ const REPORT_VISITS = 3
 const VERDICT_VISITS = 24
 /** A verdict also waits for this node's third report, which is two probe intervals after the first. */
 const VERDICT_REPORTS = 3
-/** Reports are padded to the length of a jumbo frame at most. */
-const PADDED_BYTES_MAX = 9000
+/** Shorter than that wait, so that a node that gets the message late does not count for both sides. */
+const REPORT_VALID_MS = 150
+/** The length of a report without padding. */
+const REPORT_BYTES = 37
 /** A gap that no removal can close is reported this many times. */
 const REPORTS_MAX = 100
 
@@ -26,11 +29,12 @@ interface Gap {
   readonly seq: number
   readonly since: number
   reports: number
-  hasMessage: boolean
-  /** The length of the message, as reported by each peer; 0 if the peer lacks it. */
+  /** The length of the message; 0 if this node lacks it. */
+  readonly length: number
+  /** The same, as reported by each peer. */
   readonly lengths: Map<Processor, number>
-  /** The peers whose padded report has arrived. */
-  readonly padded: Set<Processor>
+  /** When each peer's last padded report arrived. */
+  readonly paddedAt: Map<Processor, number>
 }
 
 export interface GapVerdict {
@@ -51,12 +55,13 @@ export class MessageGaps {
     this.#ordering = ordering
   }
 
-  reportCame(sender: Processor, { ring, values = [] }: MergeDetect): void {
+  reportCame(sender: Processor, { ring, values = [] }: MergeDetect, now: number): void {
     const [seq, length = 0] = values
     const gap = this.#gap
     if (gap === undefined || seq !== gap.seq || !sameRingId(ring, this.#membership.ring)) return
+    if ((gap.lengths.get(sender) ?? length) !== length) gap.reports = 0
     gap.lengths.set(sender, length)
-    if (values.length > 2) gap.padded.add(sender)
+    if (values.length > 2) gap.paddedAt.set(sender, now)
   }
 
   /** Called once per probe interval. While there is a gap, it removes nodes or sends this node's report. */
@@ -64,28 +69,25 @@ export class MessageGaps {
     const gap = this.#currentGap(now)
     this.#gap = gap
     if (gap === undefined || ++gap.reports > REPORTS_MAX) return
-    const { history, log } = this.#ordering
+    const { history } = this.#ordering
     const { messages, ring } = this.#membership
-    const length = log.queue.get(gap.seq)?.len ?? 0
-    gap.hasMessage = length > 0
+    const { seq, length } = gap
     // An idle ring would retransmit only once per hold time.
     if (history.stuckVisits < VERDICT_VISITS) messages.sendHoldCancel(ring)
-    else if (gap.reports >= VERDICT_REPORTS && this.#outvoted(gap).length > 0) {
-      this.#membership.removeSlow(this.#outvoted(gap))
+    else if (gap.reports >= VERDICT_REPORTS && this.#outvoted(gap, now).length > 0) {
+      this.#membership.removeSlow(this.#outvoted(gap, now))
       return
     }
-    messages.multicastProbe(ring, Probe.gapReport, [gap.seq, length])
-    const paddedBytes = Math.min(PADDED_BYTES_MAX, Math.max(0, ...gap.lengths.values()))
-    if (length === 0 && paddedBytes > 0)
-      messages.multicastProbe(ring, Probe.gapReport, [gap.seq, 0, ...new Uint32Array(Math.ceil(paddedBytes / 4))])
+    messages.multicastProbe(ring, Probe.gapReport, [seq, length])
+    const messageBytes = Math.max(length, ...gap.lengths.values())
+    if (messageBytes > 0) messages.multicastProbe(ring, Probe.gapReport, [seq, length, ...padding(messageBytes)])
   }
 
-  /** Called when the ring is abandoned. Returns the nodes that this node holds responsible for a gap, if any. */
+  /** Called when the ring is abandoned. Returns the nodes on the other side of a lasting gap, if any. */
   close(): GapVerdict | undefined {
     const gap = this.#gap
     this.#gap = undefined
-    const nodes = gap === undefined ? [] : this.#outvoted(gap)
-    return gap !== undefined && nodes.length > 0 ? { nodes, since: gap.since } : undefined
+    return gap !== undefined && gap.reports > 1 ? { nodes: otherSide(gap), since: gap.since } : undefined
   }
 
   #currentGap(now: number): Gap | undefined {
@@ -96,20 +98,30 @@ export class MessageGaps {
     const seq = seqNext(history.previousAru)
     if (!log.queue.inRange(seq) || features.without(membership.candidates(), Feature.slowNodes).length > 0)
       return undefined
-    if (this.#gap?.seq === seq) return this.#gap
-    return { seq, since: now, reports: 0, hasMessage: false, lengths: new Map(), padded: new Set() }
+    const length = log.queue.get(seq)?.len ?? 0
+    if (this.#gap?.seq === seq && this.#gap.length === length) return this.#gap
+    return { seq, since: now, reports: 0, length, lengths: new Map(), paddedAt: new Map() }
   }
 
   /** Returns the nodes on the other side of the gap, if this node's side can continue without them. */
-  #outvoted({ lengths, padded, hasMessage }: Gap): Processor[] {
+  #outvoted(gap: Gap, now: number): Processor[] {
+    const { lengths, paddedAt } = gap
     const { majority, members } = this.#membership
-    const peers = [...lengths.keys()]
-    const holders = peers.filter(peer => lengths.get(peer) !== 0)
-    const lacking = peers.filter(peer => !holders.includes(peer))
+    const others = otherSide(gap)
+    const alike = [...lengths.keys()].filter(peer => !others.includes(peer))
     // rule: large-reports-prove-paths
-    const reachable = lacking.filter(peer => padded.has(peer))
-    const side = [this.#self, ...(hasMessage ? holders : reachable)]
-    if (!majority.isHeldBy(members) || majority.lackForRemoval(side) !== undefined) return []
-    return hasMessage ? lacking : holders
+    const reachable = alike.filter(peer => now - (paddedAt.get(peer) ?? Number.NEGATIVE_INFINITY) < REPORT_VALID_MS)
+    return majority.isHeldBy(members) && majority.lackOf([this.#self, ...reachable]) === undefined ? others : []
   }
+}
+
+/** Returns the peers that lack the message if this node has it, and those that have it otherwise. */
+function otherSide({ lengths, length }: Gap): Processor[] {
+  return [...lengths.keys()].filter(peer => (lengths.get(peer) === 0) !== (length === 0))
+}
+
+/** Values that bring a report to the length of a message, and that knet cannot compress. */
+function padding(messageBytes: number): number[] {
+  const length = Math.max(1, Math.floor((Math.min(messageBytes, PROBE_BYTES_MAX) - REPORT_BYTES) / 4))
+  return Array.from({ length }, (_, i) => Math.imul((i + 1) ** 2, 0x9e3779b1) >>> 0)
 }
