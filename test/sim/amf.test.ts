@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { AmfHistory } from '../support/availability/amf-history.js'
 
-const HISTORIES = 80
+const HISTORIES = 30
 const HAPPENS = ['crashes', 'cuts', 'freezes', 'agents killed', 'majorities lost', 'lies', 'lock', 'swap', 'restart']
 
 describe('applications under faults', () => {

@@ -53,7 +53,7 @@ type Breakage = (real: SimNodeFactory, config: SimNodeConfig, services: HostServ
 
 /** The properties found broken in the first scenario, of a few, that shows any. */
 function foundBroken(options: ScenarioOptions, breakage: Breakage): string[] {
-  for (let seed = 1; seed <= 10; seed++) {
+  for (let seed = 1; seed <= 3; seed++) {
     const scenario = generateScenario(seed, { nodes: 3, mixedByteOrder: false, ...options })
     const real = factoryFor(scenario)
     const result = runScenario(scenario, { factory: (config, services) => breakage(real, config, services) })

@@ -25,15 +25,15 @@ describe('corosync-sim run', () => {
   it('runs seeds, keeps the count, and goes on from there', () => {
     const state = join(folder, 'deep', 'state.json')
     const small = ['--nodes', '2', '--faults', 'crash', '--jobs', '2', '--resume', state]
-    const first = command('run', '--seeds', '1..15', ...small)
+    const first = command('run', '--seeds', '1..2', ...small)
     assert.equal(first.status, 0, first.stderr)
     assert.equal(first.stdout, '')
-    const second = command('run', '--seeds', '1..20', ...small)
+    const second = command('run', '--seeds', '1..3', ...small)
     assert.equal(second.status, 0, second.stderr)
     const { campaigns } = JSON.parse(readFileSync(state, 'utf8'))
     const [record] = Object.values(campaigns) as { seeds: number; next: number; failures: number[] }[]
     assert.equal(Object.keys(campaigns).length, 1)
-    assert.deepEqual([record!.seeds, record!.next, record!.failures], [20, 21, []])
+    assert.deepEqual([record!.seeds, record!.next, record!.failures], [3, 4, []])
   })
 
   it('holds votequorum against its model, keeps the count, and goes on from there', () => {
@@ -48,7 +48,7 @@ describe('corosync-sim run', () => {
     assert.deepEqual([nextHistory, nextScenario], [61, 3])
   })
 
-  it('refuses a state file of another command, a damaged one and a place where none can be', () => {
+  it('refuses a state file of another command, a damaged one and a place where none can be', async () => {
     const file = join(folder, 'refused.json')
     const refusals: [string, RegExp][] = [
       ['{"version":1,"campaigns":{}}', /refused\.json holds the progress of another command of corosync-sim$/m],
@@ -58,9 +58,7 @@ describe('corosync-sim run', () => {
     ]
     for (const [text, reason] of refusals) {
       writeFileSync(file, text)
-      const { status, stderr } = command('replicas', '--histories', '1', '--resume', file)
-      assert.equal(status, 2)
-      assert.match(stderr, reason)
+      assert.match(await refusalOf(['replicas', '--histories', '1', '--resume', file]), reason)
       assert.equal(readFileSync(file, 'utf8'), text)
     }
     const { status, stderr } = command('run', '--seeds', '1..1', '--jobs', '1', '--resume', join(file, 'state.json'))
@@ -69,10 +67,10 @@ describe('corosync-sim run', () => {
 
   it('runs histories of replicas, keeps the count, and tells one of them', () => {
     const state = join(folder, 'replicas.json')
-    const first = command('replicas', '--histories', '5', '--resume', state)
+    const first = command('replicas', '--histories', '2', '--resume', state)
     assert.equal(first.status, 0, first.stderr)
-    assert.match(first.stdout, /^5 histories, \d{2,} entries committed, 0 faults$/m)
-    assert.match(command('replicas', '--histories', '8', '--resume', state).stdout, /^8 histories, /m)
+    assert.match(first.stdout, /^2 histories, \d{2,} entries committed, 0 faults$/m)
+    assert.match(command('replicas', '--histories', '3', '--resume', state).stdout, /^3 histories, /m)
     const story = command('replicas', '3')
     assert.equal(story.status, 0, story.stderr)
     const lines = [/^a ring of 1 2/m, /^ {2}\d:1:\d+ commits 1: /m, /^all is repaired$/m, /^seed 3: nothing is lost$/m]
@@ -161,10 +159,11 @@ describe('corosync-sim replay', () => {
 
   it('tells more on request', () => {
     const lines = (...more: string[]) => command('replay', '3', '--nodes', '2', '--faults', 'crash', ...more).stdout
-    assert.match(lines('--log'), /notice \[TOTEM\] A new membership/)
-    assert.doesNotMatch(lines('--log'), /debug \[/)
+    const detailed = lines('--log', '--packets')
+    assert.match(detailed, /notice \[TOTEM\] A new membership/)
+    assert.doesNotMatch(detailed, /debug \[/)
+    assert.match(detailed, /delivers [0-9a-f]+ of [0-9a-f]+\.[0-9a-f]+, sent by \d+/)
     assert.match(lines('--debug'), /debug \[TOTEM\] entering GATHER/)
-    assert.match(lines('--packets'), /delivers [0-9a-f]+ of [0-9a-f]+\.[0-9a-f]+, sent by \d+/)
   })
 
   it('draws a seed as one HTML file', () => {

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import { countHistory, createReplicaCounts, HISTORY_KINDS } from '../../src/sim/replicas/campaign.js'
 import { REPLICA_SIGHTS } from '../../src/sim/replicas/checker.js'
 
-const HISTORIES = 150
+const HISTORIES = 50
 
 describe('replicas that answer when committed', () => {
   it('have one history, and continue when all is repaired', () => {

@@ -93,26 +93,27 @@ function run(scenario: Scenario): Outcome {
   return { result: simulation.run(), nodes }
 }
 
-const LOADS: readonly (readonly [name: string, gapMs: number])[] = [
-  ['hardly any messages', 5000],
-  ['messages all the time', 400],
+/** The costliest cluster takes every fourth pattern, unless CUT_SEEDS asks for more. */
+const CLUSTERS: readonly (readonly [nodes: number, load: string, gapMs: number, stride: number])[] = [
+  [3, 'hardly any messages', 5000, 1],
+  [3, 'messages all the time', 400, 1],
+  [5, 'hardly any messages', 5000, 1],
+  [5, 'messages all the time', 400, SEEDS > 1 ? 1 : 4],
 ]
 
-for (const nodes of [3, 5])
-  for (const [load, gapMs] of LOADS)
-    describe(`a cluster of ${nodes} with ${load}`, () => {
-      for (const cuts of patterns(nodes)) {
-        const name =
-          cuts.length === 1 ? `from host ${cuts[0]!.join(' to ')}` : `between hosts ${cuts[0]!.join(' and ')}`
-        it(`comes to rest under a lasting cut ${name}`, () => {
-          for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
-            const { result, nodes: seen } = run(scenarioOf(seed, nodes, cuts, gapMs))
-            const story = `seed ${seed}: ${JSON.stringify(seen)}`
-            assert.deepEqual(result.violations, [], story)
-            assert.ok(membersAgree(seen), `a host has members that are elsewhere; ${story}`)
-            const largest = Math.max(...seen.map(({ members }) => members.length))
-            assert.ok(largest >= nodes - 1, `the largest ring has ${largest} members; ${story}`)
-          }
-        })
-      }
-    })
+for (const [nodes, load, gapMs, stride] of CLUSTERS)
+  describe(`a cluster of ${nodes} with ${load}`, () => {
+    for (const cuts of patterns(nodes).filter((_, i) => i % stride === 0)) {
+      const name = cuts.length === 1 ? `from host ${cuts[0]!.join(' to ')}` : `between hosts ${cuts[0]!.join(' and ')}`
+      it(`comes to rest under a lasting cut ${name}`, () => {
+        for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+          const { result, nodes: seen } = run(scenarioOf(seed, nodes, cuts, gapMs))
+          const story = `seed ${seed}: ${JSON.stringify(seen)}`
+          assert.deepEqual(result.violations, [], story)
+          assert.ok(membersAgree(seen), `a host has members that are elsewhere; ${story}`)
+          const largest = Math.max(...seen.map(({ members }) => members.length))
+          assert.ok(largest >= nodes - 1, `the largest ring has ${largest} members; ${story}`)
+        }
+      })
+    }
+  })

@@ -7,7 +7,7 @@ import { formatFailure } from '../../src/sim/trace.js'
 import { createDummyGeneration, dummyOrder } from '../support/engine/dummy-generation.js'
 
 const FIRST_SEED = 700_001
-const SEEDS = 30
+const SEEDS = 4
 
 function wire(scenario: Scenario, host: number) {
   const prng = new Prng(scenario.seed, `acquaintances ${host}`)

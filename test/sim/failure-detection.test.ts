@@ -14,10 +14,11 @@ import { eventsOf, IDLE, type Seen, type Setting, watchCluster } from '../suppor
 
 const LONG = 1e6
 const WITH_KEY = { removesSilentHosts: true }
-const NETWORKS: readonly (readonly [string, Partial<Setting>])[] = [
-  ['udpu', {}],
-  ['knet', { links: 1 }],
-  ['two links of knet', { links: 2 }],
+/** Each network with the sizes of its rings. */
+const NETWORKS: readonly (readonly [string, Partial<Setting>, readonly number[]])[] = [
+  ['udpu', {}, [2, 3, 32]],
+  ['knet', { links: 1 }, [2, 3, 12]],
+  ['two links of knet', { links: 2 }, [3]],
 ]
 
 function watch(setting: Setting, faults: readonly (Fault | ScheduledFault)[], watchMs: number): Seen {
@@ -41,11 +42,11 @@ function assertUndisturbed(seen: Seen): void {
   assert.equal(seen.changes, 0)
 }
 
-for (const [name, network] of NETWORKS) {
+for (const [name, network, sizes] of NETWORKS) {
   describe(`a daemon that dies, over ${name}`, () => {
     const crash = (host: number): Fault => ({ kind: 'crash', host, forMs: LONG })
 
-    for (const nodes of network.links === 2 ? [3] : [2, 3, 8, 32]) {
+    for (const nodes of sizes) {
       it(`is gone from a ring of ${nodes} within 0.3 s`, () => {
         for (const host of nodes > 8 ? [0] : hosts(nodes)) {
           assertGone(watch({ nodes, seed: host + 1, ...network }, [crash(host)], 1000), nodes, [host], 300)
@@ -67,9 +68,10 @@ for (const [name, network] of NETWORKS) {
       assertGone(watch({ nodes: 7, ...network }, [2, 3, 4].map(crash), 3000), 7, [2, 3, 4], 600)
     })
 
-    it('is gone without a wait for the next repetition of the joins', () => {
-      for (const host of hosts(8)) {
+    it('is gone from a ring of 8 within 0.3 s, without a wait for the next repetition of the joins', () => {
+      for (const host of network.links === undefined ? hosts(8) : [0, 3, 7]) {
         const seen = watch({ nodes: 8, seed: host + 1, ...network }, [crash(host)], 1000)
+        assertGone(seen, 8, [host], 300)
         const agreementMs = seen.lastChangeMs - eventsOf(seen, 'failedByEvidence')[0]!.ms
         assert.ok(agreementMs < defaultTimers(8).joinMs / 2, `${agreementMs} ms after the verdict on host ${host}`)
       }
@@ -151,7 +153,7 @@ for (const [name, network] of NETWORKS) {
       assertUndisturbed(watch({ nodes: 3, ...network }, [cutOff(3, 1)], 2500))
     })
 
-    for (const nodes of network.links === 2 ? [3] : [2, 3, 32]) {
+    for (const nodes of sizes) {
       it(`is gone from a ring of ${nodes} within 1.5 s with the key`, () => {
         const off: Fault = { kind: 'poweroff', host: 0, forMs: LONG }
         const seen = watch({ nodes, totem: WITH_KEY, ...network }, [nodes === 3 ? cutOff(3, 0) : off], 2000)

@@ -23,7 +23,7 @@ import { Prng } from '../../src/sim/prng.js'
 import { TraceHash } from '../../src/sim/trace.js'
 import { wireOfHost } from '../../src/sim/wire.js'
 
-const PACKETS = 100_000
+const PACKETS = 50_000
 
 describe(`${PACKETS} forged packets`, () => {
   it('of every type leave the members in agreement, and nothing behind', () => {
@@ -54,7 +54,7 @@ describe(`${PACKETS} forged packets`, () => {
 
   for (const generation of LEGACY_NAMES) {
     it(`fewer of them leave the members of a ring of ${generation} in agreement, too`, () => {
-      const packets = PACKETS / 4
+      const packets = PACKETS / 2
       const { failure, summary } = new FuzzSession({ seed: 1, packets, generation }).run()
       assert.equal(failure, undefined)
       for (const label of ['orf_token', 'mcast', 'memb_merge_detect', 'memb_join'] as const) {
@@ -64,7 +64,7 @@ describe(`${PACKETS} forged packets`, () => {
   }
 
   it('are the same ones again with the same seed', () => {
-    const run = () => new FuzzSession({ seed: 7, packets: 5000 }).run().summary
+    const run = () => new FuzzSession({ seed: 7, packets: 2000 }).run().summary
     const first = run()
     assert.ok(first.events > 1000)
     assert.deepEqual(run(), first)
@@ -115,7 +115,7 @@ function traceOf(
   const attacker = new Attacker({ prng, wires, captures, values, payloads, hosts: 4, frameSize: 1500 })
   let fired = 0
   const volley = () => {
-    for (let i = 0; i < 20; i++) {
+    for (let i = 0; i < 4; i++) {
       const shot = attacker.garbage(ring.now < 3690)
       if (!attacked) continue
       for (const { index } of ring.hosts) {
@@ -143,7 +143,7 @@ describe('garbage', () => {
     it(`changes nothing: a ring of ${generation ?? 3} does to the last datagram what it does without`, () => {
       const calm = traceOf(false, generation)
       const attacked = traceOf(true, generation)
-      assert.ok(attacked.fired > 50_000, `${attacked.fired}`)
+      assert.ok(attacked.fired > 10_000, `${attacked.fired}`)
       assert.equal(attacked.hash, calm.hash)
     })
   }

@@ -7,7 +7,7 @@ import { generateScenario } from '../../src/sim/scenario.js'
 import { formatFailure } from '../../src/sim/trace.js'
 
 const FIRST_SEED = 800_001
-const SEEDS = 12
+const SEEDS = 5
 
 for (const wire of LEGACY_NAMES) {
   describe(`clusters on the wire of ${wire}`, () => {

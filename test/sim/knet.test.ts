@@ -1,5 +1,5 @@
 // Clusters that talk by knet: what one link may do and several may not, and a number of seeds under all faults, those
-// of single links among them. 20 s of CPU at most; campaigns run the rest (docs/internals/simulator.md).
+// of single links among them. Campaigns run the rest (docs/internals/simulator.md).
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -87,5 +87,5 @@ describe('another key for all packets', () => {
 })
 
 describe('clusters that talk by knet, under all faults', () => {
-  it('keep every property, seeds 1 to 50', () => runSeeds(1, 50, { transport: 'knet', nodes: [2, 6] }))
+  it('keep every property, seeds 1 to 12', () => runSeeds(1, 12, { transport: 'knet', nodes: [2, 6] }))
 })

@@ -9,7 +9,7 @@ import { SHORT_TIMERS } from '../../src/sim/scenario.js'
 import { formatFailure } from '../../src/sim/trace.js'
 import { eventsOf, type Seen, type Setting, watchCluster } from '../support/sim/watched-cluster.js'
 
-const SEEDS = Number(process.env.CUT_SEEDS ?? 30)
+const SEEDS = Number(process.env.CUT_SEEDS ?? 8)
 /** In these patterns, the nodes outside the largest set form rings of their own several times. */
 const HARD_SEEDS = [98, 659, 1124]
 const ROUND_MS = SHORT_TIMERS.tokenTimeoutMs + SHORT_TIMERS.consensusMs

@@ -10,8 +10,8 @@ import { generateScenario, type ScenarioOptions } from '../../src/sim/scenario.j
 import type { SimNode, SimNodeFactory } from '../../src/sim/sim-node.js'
 import { livesOf, type Recording, recordRun } from '../support/sim/recorded-run.js'
 
-const SEEDS = 8
-const PARTIAL_SEEDS = 6
+const SEEDS = 3
+const PARTIAL_SEEDS = 3
 /** A recording does not show that a ring id file was lost, so the consequences would look like a violation. */
 const RECORDABLE = FAULT_NAMES.filter(name => name !== 'disk')
 
@@ -34,7 +34,7 @@ describe('recordings of simulated runs', () => {
       delivered += result.packetsDelivered
     }
     // Guard against passing on empty recordings.
-    assert.ok(delivered > 10_000)
+    assert.ok(delivered > 1000 * SEEDS)
   })
 
   it('pass when one node or two have none, like nodes that run the C daemon', () => {

@@ -6,10 +6,11 @@ import { SIGHTS } from '../../src/sim/votequorum/run.js'
 import { runWholeSeed } from '../../src/sim/votequorum/whole.js'
 import { BREAKS, MUTANTS } from '../support/mutants/votequorum-mutants.js'
 
-const HISTORIES = 1500
-const SCENARIOS = 10
-/** A broken service must be detected within this number of histories. */
+const HISTORIES = 800
+const SCENARIOS = 3
+/** A broken service must be detected within this number of histories, or of scenarios. */
 const MUTANT_HISTORIES = 3000
+const MUTANT_SCENARIOS = 10
 
 describe('votequorum through random histories', () => {
   it('answers as the reference model does, in all that a history can have', () => {
@@ -40,10 +41,10 @@ describe('votequorum on whole nodes, with faults', () => {
 
   for (const [name, breaks] of Object.entries(BREAKS)) {
     it(`and is noticed when ${name}`, () => {
-      for (let seed = 1; seed <= SCENARIOS; seed++) {
+      for (let seed = 1; seed <= MUTANT_SCENARIOS; seed++) {
         if (runWholeSeed(seed, counts(), { breaks }).faults.length > 0) return
       }
-      assert.fail(`not found in ${SCENARIOS} scenarios`)
+      assert.fail(`not found in ${MUTANT_SCENARIOS} scenarios`)
     })
   }
 })

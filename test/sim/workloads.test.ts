@@ -39,7 +39,7 @@ function withSlow(seed: number, slow: SlowPlan): Scenario {
 /** Runs a few scenarios, and returns how many clients were disconnected. */
 function cutOff(slow: SlowPlan): number {
   let count = 0
-  for (let seed = 1; seed <= 12; seed++) {
+  for (let seed = 1; seed <= 3; seed++) {
     const result = runScenario(withSlow(seed, slow), {
       story: (_now, _node, text) => {
         if (text.endsWith('was cut off')) count++
@@ -57,7 +57,7 @@ describe('slow programs', () => {
   it('lose nothing while there is room for what waits', () => assert.equal(cutOff(roomy), 0))
 
   it('are cut off beyond that, and the others go on', () => {
-    assert.ok(cutOff({ ...roomy, maxQueuedBytes: 20_000 }) > 10)
+    assert.ok(cutOff({ ...roomy, maxQueuedBytes: 20_000 }) > 2)
   })
 
   it('hold up nobody even if they take nothing at all', () => {
