@@ -81,8 +81,8 @@ export class AmfStage {
       const { components, parts } = this.agents[0]!.manager.state!
       return [...components.values(), ...parts.values()].some(({ order }) => order !== undefined)
     }
-    do await turn(this.cpg)
-    while (isBusy())
+    await turn(this.cpg)
+    await runUntil(this.cpg, () => !isBusy())
   }
 
   /** Runs the ring until the promise settles. */

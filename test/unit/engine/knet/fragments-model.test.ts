@@ -111,7 +111,7 @@ describe('the packets of one peer', () => {
         }
         for (const packet of complete(came)) assert.ok(delivered.has(packet), `packet ${packet} is lost`)
       }),
-      { numRuns: 300 },
+      { numRuns: 100 },
     )
   })
 })

@@ -15,7 +15,7 @@ before(async () => {
   // A long token timeout, so that a busy machine does not break the ring. A clean leave is still immediate.
   const config = { nodes, port, token: 10_000 }
   clusters.push(...(await Promise.all(nodes.map(({ nodeId }) => startNode({ config: { nodeId, ...config } })))))
-  await eventually(() => !clusters.some(cluster => cluster.members.length < 3))
+  await eventually(() => clusters.every(cluster => cluster.members.length === 3))
   groups = await Promise.all(clusters.map(({ cpg }) => cpg.join('orders', { delivery: 'safe' })))
 })
 after(() => Promise.all(clusters.map(cluster => cluster.close())))

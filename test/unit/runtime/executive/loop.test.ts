@@ -14,6 +14,7 @@ import { ConfigMap } from '../../../../src/engine/config/map.js'
 import { tune } from '../../../../src/engine/config/tuning.js'
 import { RingLoop, type RingLoopOptions } from '../../../../src/runtime/executive/loop.js'
 import { TransportError } from '../../../../src/runtime/net/driver.js'
+import { WAIT_MS } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 import { FakeNode, keptLog, MemoryRingId, unicastTransport } from '../../../support/runtime/fake-node.js'
 
@@ -412,7 +413,7 @@ describe('a refused system call', () => {
       EventPoll.prototype.add = add
     }
     assert.equal(node.startedWith, undefined)
-    const until = performance.now() + 5000
+    const until = performance.now() + WAIT_MS
     while (node.startedWith === undefined && performance.now() < until) loop.turn(50)
     assert.notEqual(node.startedWith, undefined)
   })

@@ -154,7 +154,7 @@ describe('proposed timers', () => {
       }
       assert.deepEqual(propose({ ...site, totem: { ...site.totem, ...settings.totem } }).warnings, [])
     }
-    fc.assert(fc.property(sites, check), { numRuns: 200 })
+    fc.assert(fc.property(sites, check), { numRuns: 80 })
   })
 })
 

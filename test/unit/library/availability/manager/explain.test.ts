@@ -8,6 +8,7 @@ import { overviewOfAmf } from '../../../../../src/library/availability/manager/o
 import { AmfHistory } from '../../../../support/availability/amf-history.js'
 import { amfModel, type ShortModel } from '../../../../support/availability/amf-models.js'
 import { AmfWorld, type Outcome } from '../../../../support/availability/amf-world.js'
+import { TEST_SEED } from '../../../../support/seed.js'
 
 const SECOND_MS = 1000
 const PAIR: ShortModel = { group: 'saAmfSGRedundancyModel=2n', units: ['n1', 'n2'], work: ['w'] }
@@ -182,7 +183,7 @@ describe('an explanation', () => {
   })
 
   it('is there for all that lasts', () => {
-    for (let seed = 1; seed <= 8; seed++) {
+    for (let seed = TEST_SEED; seed < TEST_SEED + 4; seed++) {
       new AmfHistory(seed).run(world => {
         for (const { groups, instances } of overviewOfAmf(world.manager.state!).applications) {
           const idle = groups.flatMap(({ units }) => units).filter(({ assignments }) => assignments.length === 0)

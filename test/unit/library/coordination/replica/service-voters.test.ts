@@ -25,7 +25,7 @@ async function startPair(t: TestContext, quorum: Record<string, string | number>
   const start = (nodeId: number) => startNode({ config: { nodeId, nodes, port, quorum, token: 5000 }, engine: 'dgram' })
   const pair = await Promise.all([start(1), start(2)])
   t.after(() => Promise.all(pair.map(cluster => cluster.close())))
-  await eventually(() => !pair.some(cluster => cluster.members.length < 2))
+  await eventually(() => pair.every(cluster => cluster.members.length === 2))
   return pair
 }
 

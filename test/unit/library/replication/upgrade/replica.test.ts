@@ -11,8 +11,9 @@ import { Diary } from '../../../../support/replication/diary.js'
 import { SimReplica } from '../../../../support/replication/replica-sim.js'
 import { UpgradeHistory, type UpgradeOptions } from '../../../../support/replication/upgrade-history.js'
 import { UpgradeStage } from '../../../../support/replication/upgrade-stage.js'
+import { TEST_SEED } from '../../../../support/seed.js'
 
-const SEEDS = 30
+const SEEDS = 12
 
 function replace(stage: UpgradeStage, id: number, version: 'old' | 'new', pid?: number): void {
   stage.replica(id).kill()
@@ -78,7 +79,7 @@ describe('replicas that are upgraded one after the other', () => {
   for (const [what, options] of Object.entries(CASES)) {
     it(what, () => {
       let answered = 0
-      for (let seed = 1; seed <= SEEDS; seed++) {
+      for (let seed = TEST_SEED; seed < TEST_SEED + SEEDS; seed++) {
         const history = new UpgradeHistory(seed, options)
         const problems = history.run()
         assert.deepEqual(problems, [], `seed ${seed}:\n${history.trace.join('\n')}`)

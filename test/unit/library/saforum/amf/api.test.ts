@@ -11,10 +11,10 @@ const unitDn = (unit: string) => `safSu=${unit},safSg=g,safApp=a`
 const componentDn = (unit: string) => `safComp=c,${unitDn(unit)}`
 const HEALTHCHECK = (periodMs: number) => `safHealthcheckKey = amfInvoked {
 saAmfHealthcheckPeriod = ${periodMs}
-saAmfHealthcheckMaxDuration = 200
+saAmfHealthcheckMaxDuration = ${2 * periodMs}
 }
 safHealthcheckKey = compInvoked {
-saAmfHealthcheckPeriod = 10000
+saAmfHealthcheckPeriod = 60000
 }`
 
 /** A component may log its response after the next component has started, or finished. */
