@@ -7,7 +7,7 @@ import { ClusterError } from '../../../src/library/core/errors.js'
 import type { GroupEvent } from '../../../src/library/core/events.js'
 import type { Group } from '../../../src/library/core/group.js'
 import { InlineConnection } from '../../../src/library/embedded/inline-connection.js'
-import { pause } from '../processes/eventually.js'
+import { pause, WAIT_MS } from '../processes/eventually.js'
 import type { FakeCpg, FakeNode } from './fake-cpg.js'
 
 export interface FakeCluster {
@@ -82,6 +82,7 @@ const IDLE_PAUSE_MS = 2
 export async function runUntil(cpg: FakeCpg, isTrue: () => unknown): Promise<void> {
   for (let idle = 0; !isTrue(); idle++) {
     if (await turn(cpg)) idle = 0
+    else if (idle * IDLE_PAUSE_MS > WAIT_MS) throw new Error(`the ring is idle; gave up waiting for ${isTrue}`)
     else if (idle > BUSY_TURNS) await pause(IDLE_PAUSE_MS)
   }
 }

@@ -5,7 +5,6 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { SA_AIS_OK, SA_AMF_HA_ACTIVE, saAmfFinalize, saAmfHAStateGet, saAmfInitialize } from '../../../src/sa.js'
@@ -104,7 +103,7 @@ describe('a daemon with applications', { skip, timeout: 120_000 }, () => {
       assert.equal(rc, SA_AIS_OK)
       const isActive = async () =>
         (await saAmfHAStateGet(amfHandle, COMPONENT, 'safCsi=p,safSi=w,safApp=a')).haState === SA_AMF_HA_ACTIVE
-      await eventually(async () => await isActive())
+      await eventually(isActive)
       await saAmfFinalize(amfHandle)
       const [, agent] = /Started the agent of the availability manager\. pid=(\d+)/.exec(daemon.child.stderr) ?? []
       process.kill(Number(agent), 'SIGKILL')
@@ -131,10 +130,10 @@ describe('a daemon with applications', { skip, timeout: 120_000 }, () => {
     }
     try {
       let seen = await report()
-      while (seen?.applications?.[0].instances[0].active[0] !== 'u') {
-        await pause(50)
+      await eventually('an active unit on the page', async () => {
         seen = await report()
-      }
+        return seen?.applications?.[0].instances[0].active[0] === 'u'
+      })
       assert.equal(seen.isCurrent, true)
       assert.match(seen.explanations['safSu=u,safSg=g,safApp=a'][0], /^Unit u runs on node one and is active for/)
     } finally {
