@@ -6,8 +6,6 @@ import { WAITING_COMMANDS_MAX } from '../core/command-limit.js'
 import { callError, NoQuorumError, QueueFullError } from '../core/errors.js'
 import type { ReplicaDriver } from './driver.js'
 
-export { WAITING_COMMANDS_MAX }
-
 /** Leaves room for the headers of a command. */
 const COMMAND_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES - 1024
 

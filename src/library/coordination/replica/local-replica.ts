@@ -2,6 +2,7 @@
 // machine, commands. Out: results, and the callbacks of the driver.
 
 import { LEASED_SERVICES, SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
 import { FeatureKey } from '../../core/context.js'
 import { NoQuorumError, QueueFullError } from '../../core/errors.js'
 import type { Member } from '../../core/events.js'
@@ -14,7 +15,6 @@ import {
   submitCommand,
   submitWithCallbacks,
   syncReplica,
-  WAITING_COMMANDS_MAX,
 } from '../../replication/commands.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
 import { isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
