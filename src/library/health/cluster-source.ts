@@ -1,6 +1,7 @@
 // The facts about the node of a cluster handle, for `cluster.health`. In: the handle, and the monitor of an embedded
 // engine. Out: the ring and the replicas as they are now. Nothing is kept between calls, because the node list changes.
 
+import { EXPLAIN_FORMING } from '../../runtime/observe/keys.js'
 import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import { loadedReplicas } from '../coordination/service/service-replica.js'
@@ -54,14 +55,17 @@ export class ClusterHealthSource implements HealthSource {
     if (this.monitor !== undefined) return this.#withoutFutureVoters(standingOf(await this.monitor.snapshot()))
     const cluster = this.#cluster
     if (!cluster.isConnected) throw new ConnectionLostError('the daemon is not running')
-    const [configured, name, quorum] = await Promise.all([
+    const [configured, name, quorum, forming] = await Promise.all([
       ConfiguredNodes.of(cluster),
       cluster.cmap.get('totem.cluster_name'),
       this.#quorum(),
+      // The quorum service still replies until the members have agreed. A C daemon lacks this key.
+      cluster.replicaStats.get(EXPLAIN_FORMING).catch(() => undefined),
     ])
     const { nodeId, members } = cluster
     const { nodes, voters } = configured.lists ?? { nodes: members, voters: members }
-    return { nodeId, clusterName: name?.type === 'str' ? name.value : '', members, nodes, voters, ...quorum }
+    const isForming = quorum.isForming || (forming?.type === 'str' && forming.value !== 'null')
+    return { nodeId, clusterName: name?.type === 'str' ? name.value : '', members, nodes, voters, ...quorum, isForming }
   }
 
   async replicas(): Promise<readonly ReplicaReading[]> {
