@@ -39,10 +39,10 @@ export function explainMtu(report: MtuReport): Explanation | undefined {
   const { paths, key, stall, echoPasses } = report
   if (paths.length > 0) {
     const details = paths.map(({ nodeId, address, mtu }) => `path MTU to node ${nodeId} (${address}): ${mtu} bytes`)
-    const ids = [...new Set(paths.map(({ nodeId }) => nodeId))]
+    const mtu = Math.min(...paths.map(path => path.mtu))
+    const ids = [...new Set(paths.filter(path => path.mtu === mtu).map(({ nodeId }) => nodeId))]
     const more = ids.length > NODES_NAMED ? ` and ${ids.length - NODES_NAMED} more` : ''
     const who = `${ids.length === 1 ? 'node' : 'nodes'} ${ids.slice(0, NODES_NAMED).join(', ')}${more}`
-    const mtu = Math.min(...paths.map(path => path.mtu))
     const fault = `Small packets reach ${who}, but large ones do not: the path MTU is ${mtu} bytes.`
     return { summary: `${fault} ${remedy(report)}`, details }
   }
