@@ -295,8 +295,8 @@ for (const kinds of RINGS) {
         const primary = async (...wanted: number[]) => {
           const found: number[] = []
           for (const node of cluster.nodes) {
-            const { stdout } = await cluster.host(node).run('corosync-quorumtool', ['-s'], 3000)
-            assert.match(stdout, /^Quorum provider: +corosync_ykd$/m)
+            const { code, stdout, stderr } = await cluster.host(node).run('corosync-quorumtool', ['-s'], 60_000)
+            assert.match(stdout, /^Quorum provider: +corosync_ykd$/m, `${code} ${stderr}\n${cluster.log(node)}`)
             if (/^Quorate: +Yes$/m.test(stdout)) found.push(node)
           }
           assert.deepEqual(found, wanted)
