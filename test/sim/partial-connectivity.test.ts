@@ -14,7 +14,7 @@ const SEEDS = Number(process.env.CUT_SEEDS ?? 8)
 const HARD_SEEDS = [98, 659, 1124]
 const ROUND_MS = SHORT_TIMERS.tokenTimeoutMs + SHORT_TIMERS.consensusMs
 const WATCH_MS = 20 * ROUND_MS
-const TIMERS = { ...SHORT_TIMERS, removesDeadDaemons: true }
+const TIMERS = { ...SHORT_TIMERS, removesDeadDaemons: true, repeatsEarly: true, delaysReadmission: true }
 
 /** A direction between two node ids. */
 type Way = readonly [from: number, to: number]

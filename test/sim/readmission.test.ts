@@ -95,6 +95,14 @@ describe('a failed node', () => {
     assertBetween(timesOf(seen, 'joined', 3)[3], 13_000, 13_500)
   })
 
+  it('costs no more than a dead one if it is cut from one peer', () => {
+    for (const host of [0, 1, 2]) {
+      const seen = watch({ nodes: 3, links: 1 }, [cut(host, (host + 1) % 3)], 25_000)
+      assert.equal(seen.changes, 1)
+      assertBetween(seen.lastChangeMs, 7000, 8500)
+    }
+  })
+
   it('gives up its quorum on time if it loses its peers one after the other', () => {
     const seen = watch({ nodes: 3 }, [cut(0, 1), cut(1, 0), at(6500, cut(2, 1)), at(6500, cut(1, 2))], 13_000)
     assert.equal(eventsOf(seen, 'yields')[0]?.nodeId, 2)

@@ -146,6 +146,7 @@ export class Membership {
       accusations: this.#accusations,
       connectivity: this.#connectivity,
       outsiders: this.#outsiders,
+      ringSeq: this.#ringSeq,
       members: () => this.#members,
       wasKeptOutBy: processor => this.keptOut.wasBy(processor),
       keepsQuorumWith: processors => this.keepsQuorumWith(processors),
@@ -323,7 +324,7 @@ export class Membership {
     this.readmission.joinCame(join)
     if (this.ignores(join.systemFrom, join.procList.includes(this.#self))) return
     const isRemoved = join.notes?.evidence.get(this.#self) === 'slow' && join.ringSeq >= this.#oldRing.seq
-    if (isRemoved && this.withdraw(join.systemFrom, 'slowNode')) return
+    if (isRemoved && this.expects(join.systemFrom) && this.withdraw(join.systemFrom, 'slowNode')) return
     this.features.joinCame(join)
     if (this.#restarts.rejects(join)) return
     if (this.#sets.proc.has(join.systemFrom)) {
@@ -459,11 +460,13 @@ export class Membership {
 
   /**
    * Forms a ring of this node alone, because node `by` has removed it. It thus gives up its quorum at once, and
-   * sends no join that lists a healthy node as failed. Returns false if `by` is not in this node's ring.
+   * sends no join that lists a healthy node as failed. Returns false if it is already leaving the others.
    */
   withdraw(by: Processor, reason: 'slowNode' | 'removed'): boolean {
     const { event, wire } = this.#environment
-    if (!this.expects(by) || this.#failedToReceive) return false
+    // In GATHER, a join of `by` may have put it in the failed list, while this node still waits for another member.
+    const awaitsOthers = this.#state === 'gather' && this.candidates().length > 1
+    if (!(this.expects(by) || awaitsOthers) || this.#failedToReceive) return false
     if (reason === 'slowNode') event({ kind: 'removedAsSlow', by: wire.nodeIdOf(by) })
     this.readmission.withdrew()
     this.enterGather(reason, false)

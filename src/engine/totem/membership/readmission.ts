@@ -173,7 +173,8 @@ export class Readmission {
     } else if (isWaived || probation.hasPassed) {
       probation.isOver = true
       membership.messages.sendProbeWith(membership.ring, processor, Probe.probation, [0])
-      membership.otherRings.receiveMergeDetect(answer)
+      // With a target, the answer would count as a request to merge, even if the node is still cut from another member.
+      membership.otherRings.receiveMergeDetect({ ...answer, targetNodeId: 0 })
     }
   }
 

@@ -8,6 +8,7 @@ import type { Accusations } from './accusations.js'
 import { type Connectivity, JOINS_BEFORE_NOTES } from './connectivity.js'
 import type { GatherSets, JoinEffect } from './gather-sets.js'
 import type { Outsiders } from './outsiders.js'
+import type { RingSequence } from './ring-sequence.js'
 
 /** A node that has missed packets listens for this many join intervals before it declares others failed. */
 const ATTENTIVE_JOINS = 6
@@ -22,6 +23,7 @@ export interface VerdictParts {
   readonly accusations: Accusations
   readonly connectivity: Connectivity
   readonly outsiders: Outsiders
+  readonly ringSeq: RingSequence
   /** Returns the members of the last installed ring. */
   readonly members: () => readonly Processor[]
   /** Whether a node has kept this node out of its ring lately. */
@@ -130,11 +132,14 @@ export class Verdicts {
 
   /** Called before declaring others failed. Returns true if this node excludes itself instead. */
   #yieldsRing(): boolean {
-    const { sets, connectivity } = this.#parts
+    const { sets, connectivity, ringSeq } = this.#parts
     connectivity.blame(sets.proc)
     const unheard = connectivity.yields(sets.candidates(), this.#largestSet())
     if (unheard.length === 0) return false
     sets.yieldRing(unheard)
+    // The others may be in COMMIT for a ring with this node, where they ignore joins with a lower number.
+    // rule: yielding-node-ends-commit
+    ringSeq.declined(ringSeq.next)
     this.#environment.event({ kind: 'yields', nodeIds: this.#nodeIds(unheard) })
     return true
   }
