@@ -17,6 +17,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     'two states stay active in one term',
     'a server starts late after both sides have continued',
     skip('rival-opening-restarts-election'),
+    255,
   ],
   [
     'a marked host counts as empty',
@@ -186,7 +187,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   ],
 
   ['a directory of another cluster is overwritten', STRAY_NODE, skip('refuse-other-cluster')],
-  ['unrelated states are ranked by their terms', STRAY_NODE, skip('rank-unrelated-states')],
+  ['unrelated states are ranked by their terms', STRAY_NODE, skip('rank-unrelated-states'), 71],
   ['the lowest node wins over a larger cluster', STRAY_NODE, skip('larger-cluster-wins')],
   [
     'a minority blocks a smaller cluster that works',

@@ -88,7 +88,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'the state goes back to that of a holder that knows less',
-    firstSeed: 54,
+    firstSeed: 127,
     shown: 400,
     change: force('state-never-goes-back', false),
   },

@@ -295,6 +295,8 @@ export const QDEVICE: ToolSetup = {
         .replace(/^((?:Last poll call|Connected since):\t+)\S+/gm, '$1#')
         .replace(/^(\s+Client address:.*):\d+$/gm, '$1:#')
         .replace(/^(\s*Ring ID:\s+[0-9a-f]+\.)\w+$/gm, '$1#')
+        // The line appears with the first heartbeat, so it depends on how long the start took.
+        .replace(/^Echo reply received:.*\n/gm, '')
         // Recorded with a build that has no TLS; it is off here.
         .replace(/^(TLS:\t+)(?:Unsupported|Disabled|Supported)$/gm, '$1#')
         // Which of the two nodes was polled last is random.
