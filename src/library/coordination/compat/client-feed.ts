@@ -21,7 +21,7 @@ const UNREAD_BYTES_MAX = 64 << 20
  */
 const REMINDER_MS = 1000
 
-/** What a feed reads from the server's replica. */
+/** The parts of the server's replica that a feed reads. */
 interface FeedSource {
   readonly cluster: ClusterHandle
   readonly timers: Timers
