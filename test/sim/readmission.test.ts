@@ -103,6 +103,13 @@ describe('a failed node', () => {
     }
   })
 
+  it('leaves in the same round as the node at a second cut', () => {
+    for (let seed = 1; seed <= 6; seed++) {
+      const seen = watch({ nodes: 5, seed }, [cut(0, 1), cut(2, 3), cut(3, 2)], 12_000)
+      assert.equal(seen.rings.get(5)?.length, 3, `seed ${seed}`)
+    }
+  })
+
   it('gives up its quorum on time if it loses its peers one after the other', () => {
     const seen = watch({ nodes: 3 }, [cut(0, 1), cut(1, 0), at(6500, cut(2, 1)), at(6500, cut(1, 2))], 13_000)
     assert.equal(eventsOf(seen, 'yields')[0]?.nodeId, 2)

@@ -22,6 +22,7 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
     'waits longer after each failure': [['the wait is constant', set('probation-grows', '1')]],
     'gives up its quorum on time': [['it waits for lost joins', set('yielding-node-gives-up-quorum', 'false')]],
     'costs no more than a dead one': [['the others wait in COMMIT', skip('yielding-node-ends-commit')]],
+    'in the same round': [['the second node yields a round later', skip('yield-before-round-restarts')]],
     'a link of libknet': [['quick pings shorten the wait', set('readmit-no-sooner-than-libknet', '0')]],
     'a reload turns': [['the wait outlasts the setting', set('setting-off-ends-wait', 'false')]],
     'a ring with a C daemon': [['some members keep a node out', skip('all-members-keep-out')]],

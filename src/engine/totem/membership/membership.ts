@@ -386,6 +386,7 @@ export class Membership {
     if (!this.#sets.hasRoomFor(join) && !this.#sets.startAgainFor(join, this.#members)) return
     const effect = this.#verdicts.absorb(join)
     if (effect === 'merged') {
+      if (join.failedList.length > 0) this.#verdicts.roundRestarts()
       // If this join lists this node as failed, reply with the next periodic join rather than immediately. Example: 1
       // and 2 list each other as failed, and the other nodes side with whichever join arrives first. If the reply from
       // 2 overtook the join from 1 at node 3 but not at node 4, then 3 and 4 would take different sides. Neither half

@@ -113,6 +113,16 @@ export class Verdicts {
     this.#environment.event({ kind: 'silentProcessors', nodeIds: this.#nodeIds(this.#parts.sets.failSilent()) })
   }
 
+  /**
+   * Called before a join restarts the round. If that was about to end, this node yields now, or a second cut would
+   * cost a second round.
+   */
+  roundRestarts(): void {
+    const { timers } = this.#environment
+    // rule: yield-before-round-restarts
+    if (timers.remaining('consensus', timers.now) < timers.parameters.joinMs) this.#yieldsRing()
+  }
+
   /** Marks processors as failed on direct evidence. Members of the last ring accept this, including C daemons. */
   failDead(processors: readonly Processor[], evidence: Evidence): void {
     this.#parts.sets.failProved(processors)
