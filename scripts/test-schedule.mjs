@@ -2,8 +2,8 @@
 import { availableParallelism } from 'node:os'
 import { groupsOf } from './test-groups.mjs'
 
-/** Four more processes than cores, because many tests wait for a timeout of the protocol. */
-const CONCURRENCY = Math.min(availableParallelism() + 4, 8)
+/** Two more processes than cores, because many tests wait for a timeout of the protocol. */
+const CONCURRENCY = Math.min(availableParallelism() + 2, 8)
 /** Unit tests that take over ten seconds, mostly in real timeouts. */
 const LONG_TESTS =
   /^test\/unit\/(manual|stored-state|cli\/services|.*\/(start|restarts|stop-of-all|upgrade|service-voters))$/
