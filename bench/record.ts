@@ -29,10 +29,17 @@ export function machine(): string {
   return `${cpu.length} x ${cpu[0]?.model.trim() ?? 'unknown processor'}, Linux ${release()}, Node.js ${process.versions.node}`
 }
 
-/** Replaces the text between `<!-- bench:NAME -->` and `<!-- /bench:NAME -->` in the measurements page. */
+/**
+ * Replaces the text between `<!-- bench:NAME -->` and `<!-- /bench:NAME -->` in the measurements page, and regenerates
+ * the summaries there and in README.md.
+ */
 export function record(name: string, text: string): void {
-  const path = join(PAGES, MEASUREMENTS_PAGE)
-  replaceFile(path, withMeasured(readFileSync(path, 'utf8'), name, text))
+  const [path, readme] = [join(PAGES, MEASUREMENTS_PAGE), join(PAGES, 'README.md')]
+  const page = withMeasured(readFileSync(path, 'utf8'), name, text)
+  const headlines = answersTable(page, MEASUREMENTS_PAGE, 'headlines')
+  const welcome = withMeasured(readFileSync(readme, 'utf8'), ANSWERS_PLACE, headlines)
+  replaceFile(path, withMeasured(page, ANSWERS_PLACE, answersTable(page, '', 'all')))
+  replaceFile(readme, welcome)
 }
 
 export function recordedTable(name: string): MeasuredTable {
@@ -49,14 +56,9 @@ export function recordChart(file: string, title: string, svg: string): void {
 
 /**
  * Writes a table into docs/reference/measurements.md, below the command, the method (`how`, such as `medians of 7
- * rounds in turns`) and the machine. It also regenerates the summaries there and in README.md.
+ * rounds in turns`) and the machine.
  */
 export function recordTable(name: string, how: string, table: string, command: string = benchCommand()): void {
-  const [path, readme] = [join(PAGES, MEASUREMENTS_PAGE), join(PAGES, 'README.md')]
   const text = [`\`${command}\`: ${how}; ${machine()}.`, '', table].join('\n')
-  const page = withMeasured(readFileSync(path, 'utf8'), name, text)
-  const headlines = answersTable(page, MEASUREMENTS_PAGE, 'headlines')
-  const welcome = withMeasured(readFileSync(readme, 'utf8'), ANSWERS_PLACE, headlines)
-  replaceFile(path, withMeasured(page, ANSWERS_PLACE, answersTable(page, '', 'all')))
-  replaceFile(readme, welcome)
+  record(name, text)
 }
