@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { outvoted, PeerState } from '../../src/engine/totem/failure-detection/stall-reports.js'
+import { Majority } from '../../src/engine/totem/membership/majority.js'
 import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
 import { runSeed } from '../../src/sim/run.js'
 import {
@@ -82,6 +83,11 @@ describe('a node that stalls the ring', () => {
       assertRemoved(seen, 3, [host], 500)
       assert.ok(eventsOf(seen, 'slowNodeRemoved').some(({ dropsMessages }) => dropsMessages))
     }
+  })
+
+  it('stays a member despite dropped messages while locks have no leases', t => {
+    t.mock.method(Majority.prototype, 'lackForRemoval', () => 'leases')
+    assert.equal(watch(ROTATING, [smallMtu(0, 2), smallMtu(1, 2)], 700).changes, 0)
   })
 
   it('is not blamed if all paths drop large packets', () => {

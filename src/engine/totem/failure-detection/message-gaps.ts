@@ -111,7 +111,7 @@ export class MessageGaps {
     const alike = [...lengths.keys()].filter(peer => !others.includes(peer))
     // rule: large-reports-prove-paths
     const reachable = alike.filter(peer => now - (paddedAt.get(peer) ?? Number.NEGATIVE_INFINITY) < REPORT_VALID_MS)
-    return majority.isHeldBy(members) && majority.lackOf([this.#self, ...reachable]) === undefined ? others : []
+    return majority.isHeldBy(members) && majority.lackForRemoval([this.#self, ...reachable]) === undefined ? others : []
   }
 }
 
