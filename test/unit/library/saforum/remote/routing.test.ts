@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { CoordinationServer } from '../../../../../src/library/coordination/server/server.js'
 import { loadedReplicas } from '../../../../../src/library/coordination/service/service-replica.js'
-import { ROUTED_API } from '../../../../../src/library/saforum/remote/api.js'
+import { ROUTED_API } from '../../../../../src/library/saforum/remote/routing.js'
 import * as sa from '../../../../../src/sa.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
 
