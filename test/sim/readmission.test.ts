@@ -53,6 +53,33 @@ describe('a failed node', () => {
     }
   })
 
+  it('stalls the ring only once if each restart comes after the token timeout', () => {
+    for (const host of [1, 2]) {
+      const seen = watch({ nodes: 3, links: 1 }, repeat(powerOff(host, 4500), 3, 5500), 17_000)
+      assert.deepEqual(timesOf(seen, 'joined', host + 1), [])
+      assertBetween(timesOf(seen, 'left', host + 1)[0], 4500, 5500)
+    }
+  })
+
+  it('is back at once after one quick restart, and within seconds after a slow one', () => {
+    const backMs = (downMs: number) =>
+      timesOf(watch({ nodes: 3, links: 1 }, [powerOff(2, downMs)], 11_000), 'joined', 3)[0]
+    assertBetween(backMs(1000), 1000, 2000)
+    assertBetween(backMs(4500), 4500 + 0.75 * TOKEN_MS, 10_000)
+  })
+
+  it('costs no other member and no timeout if only some members remember its last failure', () => {
+    for (const downMs of [1000, 4500]) {
+      const faults = [powerOff(0, 500), at(2000, leave(1, 200)), at(4000, powerOff(0, downMs))]
+      const seen = watch({ nodes: 3, links: 1, seed: 1 }, faults, 5500 + downMs)
+      const changes = eventsOf(seen, 'membershipFormed').filter(({ ms, nodeId }) => ms > 4000 && nodeId !== 1)
+      assert.deepEqual(
+        changes.map(({ left }) => left),
+        [[1], [1]],
+      )
+    }
+  })
+
   it('is readmitted despite pauses that would not remove a member', () => {
     const seen = watch({ nodes: 3, links: 1 }, [...OFFENDER, ...repeat(pause(2, 2000), 2, 8000, 54_000)], 66_000)
     assertBetween(timesOf(seen, 'joined', 3).at(-1), 57_000, 62_000)

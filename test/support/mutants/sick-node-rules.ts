@@ -24,6 +24,14 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
     'costs no more than a dead one': [['the others wait in COMMIT', skip('yielding-node-ends-commit')]],
     'in the same round': [['the second node yields a round later', skip('yield-before-round-restarts')]],
     'a link of libknet': [['quick pings shorten the wait', set('readmit-no-sooner-than-libknet', '0')]],
+    'stalls the ring only once': [['the first restart is admitted', set('late-restart-waits', 'false')]],
+    'only some members remember': [
+      ['the others wait in COMMIT', skip('verdict-on-restart-ends-commit')],
+      [
+        'a member sides with the restarted node',
+        [...set('restarted-node-displaces-no-member', 'false'), ...set('late-restart-waits', 'false')],
+      ],
+    ],
     'a reload turns': [['the wait outlasts the setting', set('setting-off-ends-wait', 'false')]],
     'a ring with a C daemon': [['some members keep a node out', skip('all-members-keep-out')]],
     'does not wait if quorum needs it': [['a needed node waits', set('readmit-needed-node', 'true')]],

@@ -74,8 +74,10 @@ export class MessageGaps {
     const { seq, length } = gap
     // An idle ring would retransmit only once per hold time.
     if (history.stuckVisits < VERDICT_VISITS) messages.sendHoldCancel(ring)
-    else if (gap.reports >= VERDICT_REPORTS && this.#outvoted(gap, now).length > 0) {
-      this.#membership.removeSlow(this.#outvoted(gap, now))
+    const isDue = history.stuckVisits >= VERDICT_VISITS && gap.reports >= VERDICT_REPORTS
+    const outvoted = isDue ? this.#outvoted(gap, now) : []
+    if (outvoted.length > 0) {
+      this.#membership.removeSlow(outvoted)
       return
     }
     messages.multicastProbe(ring, Probe.gapReport, [seq, length])

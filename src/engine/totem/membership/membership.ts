@@ -456,6 +456,9 @@ export class Membership {
 
   removeRestarted(processor: Processor): void {
     this.#sets.failProved([processor])
+    // Other members may be in COMMIT for a ring with that node, where they ignore joins with a lower number.
+    // rule: verdict-on-restart-ends-commit
+    this.#ringSeq.declined(this.#ringSeq.next)
     this.#announceVerdict('daemonRestarted')
   }
 

@@ -1,6 +1,6 @@
 // Detects a member that has crashed and restarted before the timeouts removed it: its joins announce another death
 // notice. Such a node is never absent, so in a crash loop it would escape readmission.ts. In: joins. Out: the members
-// that have restarted, and a verdict on one that has failed before.
+// that have restarted, and a verdict on one that has failed before or has stalled the ring.
 
 import { Feature, type Join, type Processor } from '../../../base/wire/generation.js'
 import type { RingEnvironment } from '../environment.js'
@@ -24,6 +24,8 @@ export class Restarts {
   #latest = new Map<Processor, Run>()
   /** When each restarted member was first noticed. */
   readonly #noticedAt = new Map<Processor, number>()
+  /** When the first join of this membership change arrived in GATHER. */
+  #gatheringSince = Number.POSITIVE_INFINITY
 
   constructor(environment: RingEnvironment, membership: Membership) {
     this.#environment = environment
@@ -38,10 +40,11 @@ export class Restarts {
     this.#installed = this.#latest
     this.#latest = new Map()
     this.#noticedAt.clear()
+    this.#gatheringSince = Number.POSITIVE_INFINITY
   }
 
   /** Called for each join. Returns true if the join must be ignored. */
-  rejects({ systemFrom: sender, notes }: Join): boolean {
+  rejects({ systemFrom: sender, notes, failedList }: Join): boolean {
     const { timers, event, wire } = this.#environment
     const { now, parameters } = timers
     const membership = this.#membership
@@ -49,20 +52,37 @@ export class Restarts {
     const id = notes?.deathNotice?.hash.join()
     const before = this.#installed.get(sender)?.id
     if (this.#latest.size < SENDERS_MAX || this.#latest.has(sender)) this.#latest.set(sender, { id, at: now })
-    if (id === undefined || before === undefined || id === before || !members.includes(sender)) return false
     // An operational ring is interrupted by the join itself, unless that is a delayed one of an earlier run.
-    if (state !== 'gather') return false
+    if (state !== 'gather' || !members.includes(sender)) return false
+    this.#gatheringSince = Math.min(this.#gatheringSince, now)
+    if (id === undefined || before === undefined || id === before) return false
     if (!this.has(sender)) event({ kind: 'memberRestarted', nodeId: wire.nodeIdOf(sender) })
     const noticedAt = this.#noticedAt.get(sender) ?? now
     this.#noticedAt.set(sender, noticedAt)
     if (!membership.expects(sender) || !features.has(sender, Feature.probation)) return false
     const others = membership.candidates().filter(other => other !== sender)
-    if (readmission.failuresOf(sender) === 0 || !readmission.canDoWithout(others)) return false
+    // Members can remember different failures. If only 1 removes the restarted node 3, then 3 lists 1 as failed, and 2
+    // must not side with 3.
+    // rule: restarted-node-displaces-no-member
+    const accusesMember = failedList.some(other => others.includes(other))
+    const mustWait = readmission.failuresOf(sender) > 0 || accusesMember || this.#isLate(sender, noticedAt)
+    if (!mustWait || !readmission.canDoWithout(others)) return false
     // If another member is unresponsive or has restarted too, the ring may need this node.
     const since = now - RECENT_JOINS * parameters.joinMs
     if (others.some(other => this.has(other) || (this.#latest.get(other)?.at ?? since) <= since))
       return noticedAt > since
     membership.removeRestarted(sender)
     return true
+  }
+
+  /**
+   * Whether the ring had already broken, and a C daemon would not hear the node yet. Another crash would then stall
+   * this ring a second time, but not a ring of C daemons.
+   */
+  #isLate(restarted: Processor, noticedAt: number): boolean {
+    const { timers, wire, lower } = this.#environment
+    const hadBroken = noticedAt - this.#gatheringSince > RECENT_JOINS * timers.parameters.joinMs
+    // rule: late-restart-waits
+    return hadBroken && (lower.signs?.libknetUpAt?.(wire.nodeIdOf(restarted)) ?? 0) > timers.now
   }
 }
