@@ -41,13 +41,27 @@ export function isKeyName(key: string): boolean {
   return key.length >= KEY_LENGTH_MIN && key.length <= KEY_LENGTH_MAX && /^[A-Za-z0-9._\-/:]*$/.test(key)
 }
 
+/** For more new keys, one sort is cheaper than inserting each. */
+const INSERTS_MAX = 256
+
 /** Keys in byte order, for iteration. Keys are ASCII, so that the order of strings is the order of bytes. */
 export class SortedKeys {
-  readonly #sorted: string[] = []
+  #keys: string[] = []
+  /** Keys that were added since the last read. The links of a large cluster add 70 000 at once. */
+  #added: string[] = []
 
   /** Adds a key that does not exist yet. */
   add(key: string): void {
-    this.#sorted.splice(this.#lowerBound(key), 0, key)
+    this.#added.push(key)
+  }
+
+  get #sorted(): string[] {
+    const added = this.#added
+    if (added.length === 0) return this.#keys
+    this.#added = []
+    if (added.length > INSERTS_MAX) this.#keys = this.#keys.concat(added).sort()
+    else for (const key of added) this.#keys.splice(this.#lowerBound(key), 0, key)
+    return this.#keys
   }
 
   /** Removes a key that exists. */

@@ -3,14 +3,14 @@
 import type { Frame } from '../frame.js'
 
 export class SendQueue {
-  readonly #frames: (Frame | null)[]
+  /** Grows to `capacity` with use. */
+  readonly #frames: (Frame | null)[] = [null]
   readonly capacity: number
   #first = 0
   #length = 0
 
   constructor(capacity: number) {
     this.capacity = capacity
-    this.#frames = new Array<Frame | null>(capacity).fill(null)
   }
 
   get length(): number {
@@ -28,7 +28,7 @@ export class SendQueue {
 
   /** Returns the oldest frame without removing it, or null if the queue is empty. */
   peek(): Frame | null {
-    return this.#frames[this.#first] as Frame | null
+    return this.#length === 0 ? null : (this.#frames[this.#first] as Frame)
   }
 
   shift(): Frame | null {

@@ -1,6 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { ConfigMap, KEY_LENGTH_MAX, type MapValue, VALUE_LENGTH_MAX } from '../../../../src/engine/config/map.js'
+import {
+  ConfigMap,
+  KEY_LENGTH_MAX,
+  type MapValue,
+  SortedKeys,
+  VALUE_LENGTH_MAX,
+} from '../../../../src/engine/config/map.js'
 import { fc } from '../../../support/properties.js'
 
 const u32 = (value: number): MapValue => ({ type: 'u32', value })
@@ -119,5 +125,20 @@ describe('a value of the map', () => {
     assert.equal(map.set('key', { type: 'bin', value: bytes }), 'unchanged')
     bytes[0] = 9
     assert.deepEqual(map.get('key')?.value, Uint8Array.of(1, 2))
+  })
+})
+
+describe('sorted keys', () => {
+  it('are in order after few and after many additions', () => {
+    const keys = new SortedKeys()
+    const expected: string[] = []
+    for (const count of [1, 256, 257, 2]) {
+      for (let i = count; i > 0; i--) {
+        keys.add(`key.${i}.${count}`)
+        expected.push(`key.${i}.${count}`)
+      }
+      keys.remove(expected.pop()!)
+      assert.deepEqual(keys.list(''), expected.sort())
+    }
   })
 })
