@@ -1,4 +1,4 @@
-// Lets unit test files of one area share a process. Most of them would otherwise spend more time on loading and
+// Lets test files of one area share a process. Most of them would otherwise spend more time on loading and
 // compiling src/ than on their tests. A file that touches the state of its process keeps a process of its own.
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
@@ -6,13 +6,13 @@ import { pathToFileURL } from 'node:url'
 
 /** Code that needs its own process, in a test or in the support files that it imports. */
 const PROCESS_STATE = [
-  /'node:(child_process|worker_threads|module|v8|dgram)'/,
-  /\bprocess\b(?!\.(pid|platform)\b)(\.\w|, ')/,
-  /\bglobalThis[.,]|\bmock\.timers\b|\.prototype,|\bmock\.\w+\((Date|performance)\b|\/proc\/self/,
-  // The SA Forum API has one current cluster for each process.
-  /\bsaUseCluster\b/,
+  /'node:(child_process|module|v8)'/,
+  /\bprocess(, '|\.(on|once|chdir|exit|cpuUsage|memoryUsage)\b|\.env(,|\S* = ))/,
+  /\bglobalThis[.,]|\bmock\.timers\b|\bmock\.\w+\((Date|performance)\b|\/proc\/self/,
+  // The fuzzer measures the heap.
+  /\/fuzz\.js'/,
 ]
-/** Only reads its variable. */
+const AREA = /^test\/(sim|unit\/(library\/(replication|coordination|saforum|embedded|backup)|[^/]+))\//
 const SEED_MODULE = 'test/support/seed.js'
 
 /** The compiled test, and the files below test/ that it imports, directly or not: their texts by path. */
@@ -33,16 +33,14 @@ export function usesSeed(root, test) {
 }
 
 function needsOwnProcess(root, test) {
-  return [...modulesOf(root, test)].some(
-    ([file, text]) => !file.endsWith(SEED_MODULE) && PROCESS_STATE.some(pattern => pattern.test(text)),
-  )
+  return [...modulesOf(root, test).values()].some(text => PROCESS_STATE.some(pattern => pattern.test(text)))
 }
 
 /** Splits tests into lists that each run in one process. */
 export function groupsOf(root, tests) {
   const groups = new Map()
   for (const test of tests) {
-    const area = /^test\/unit\/(library\/(replication|coordination)|[^/]+)\//.exec(test)?.[0]
+    const area = AREA.exec(test)?.[0]
     const key = area === undefined || needsOwnProcess(root, test) ? test : area
     groups.set(key, [...(groups.get(key) ?? []), test])
   }

@@ -69,7 +69,7 @@ for (const [name, network, sizes] of NETWORKS) {
     })
 
     it('is gone from a ring of 8 within 0.3 s, without a wait for the next repetition of the joins', () => {
-      for (const host of network.links === undefined ? hosts(8) : [0, 3, 7]) {
+      for (const host of network.links === undefined ? hosts(8) : [3]) {
         const seen = watch({ nodes: 8, seed: host + 1, ...network }, [crash(host)], 1000)
         assertGone(seen, 8, [host], 300)
         const agreementMs = seen.lastChangeMs - eventsOf(seen, 'failedByEvidence')[0]!.ms

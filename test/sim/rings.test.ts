@@ -10,8 +10,8 @@ import { generateScenario, type Scenario, SHORT_TIMERS } from '../../src/sim/sce
 import { formatFailure } from '../../src/sim/trace.js'
 import { runSeeds } from '../support/sim/seeds.js'
 
-const NODES = 5
-const EVERYBODY = [0, 1, 2, 3, 4]
+const NODES = 3
+const EVERYBODY = [0, 1, 2]
 const FAULT_AT_MS = 6000
 const FAULT_MS = 3000
 

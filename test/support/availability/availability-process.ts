@@ -2,7 +2,7 @@
 // text of an amf.conf. Prints the nodes that have an agent after each change: `agents n1 n2`.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { startNode } from '../../../src/index.js'
+import { startNode } from 'corosync-ts'
 
 const LOOK_MS = 20
 

@@ -1,7 +1,7 @@
 // A component that counts in a map how often one of its kind has become active, and writes that into a file.
 
 import { appendFileSync } from 'node:fs'
-import { managedComponent } from '../../../src/index.js'
+import { managedComponent } from 'corosync-ts'
 
 const [file = ''] = process.argv.slice(2)
 const component = managedComponent()

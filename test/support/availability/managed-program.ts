@@ -2,7 +2,7 @@
 // makes it hang.
 
 import { appendFileSync } from 'node:fs'
-import { managedComponent } from '../../../src/index.js'
+import { managedComponent } from 'corosync-ts'
 
 const [file = ''] = process.argv.slice(2)
 const component = managedComponent()

@@ -3,7 +3,7 @@
 // its work only when the process gets SIGUSR2, `plain` is neither.
 
 import { appendFileSync } from 'node:fs'
-import * as sa from '../../../src/sa.js'
+import * as sa from 'corosync-ts/sa'
 
 const [file = ''] = process.argv.slice(2)
 const { MODE, SA_AMF_COMPONENT_NAME = '', var1, var2 } = process.env

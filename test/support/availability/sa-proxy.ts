@@ -1,7 +1,7 @@
 // A proxy component. It logs the callbacks of its proxied components to a file: `device set 1`.
 
 import { appendFileSync } from 'node:fs'
-import * as sa from '../../../src/sa.js'
+import * as sa from 'corosync-ts/sa'
 
 const [file = ''] = process.argv.slice(2)
 const own = process.env.SA_AMF_COMPONENT_NAME ?? ''

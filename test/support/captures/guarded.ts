@@ -25,8 +25,8 @@ export function guard(bytes: Uint8Array): Guarded {
   }
   const buf = new Proxy(memory, {
     get(target, key) {
-      if (typeof key === 'string' && /^-?\d+$/.test(key)) {
-        const index = Number(key)
+      const index = typeof key === 'string' ? Number(key) : Number.NaN
+      if (Number.isInteger(index)) {
         check(index, index + 1)
         return target[index]
       }

@@ -1,7 +1,7 @@
 // An application with an embedded node and no signal handler. Arguments: the options of `startNode` as JSON. It holds a
 // lock and writes until it is stopped, prints each acknowledged number, and exits at the first error.
 
-import { startNode } from '../../../src/index.js'
+import { startNode } from 'corosync-ts'
 
 const cluster = await startNode(JSON.parse(process.argv[2]!))
 await cluster.lock('writer')

@@ -4,7 +4,7 @@
 // handler, 'handle' has one that exits, 'polite' one that ends the program only if no other listener is there. It all
 // begins once the node shares a ring with node 1.
 
-import { startNode } from '../../../src/index.js'
+import { startNode } from 'corosync-ts'
 
 const [description, engine, how] = process.argv.slice(2)
 const cluster = await startNode({

@@ -110,7 +110,8 @@ export function scenarioOf(
   const totem = { ...defaultTimers(nodes), usesDeathNotices: true, ...setting.totem }
   const roundMs = totem.tokenTimeoutMs + totem.consensusMs
   // By then the hosts' burst allowance for refusals has refilled. The seed varies the phase within the probe interval.
-  const beginMs = 7000 + 2 * roundMs + ((seed * 37) % 100)
+  const leadMs = Math.max(0, ...faults.map(fault => ('fault' in fault ? -fault.atMs : 0)))
+  const beginMs = 8000 + leadMs + ((seed * 37) % 100)
   const priorities = Array.from({ length: links ?? 0 }, () => 0)
   const scenario: Scenario = {
     ...generateScenario(seed, { nodes, faults: [], engine: 'node' }),

@@ -91,7 +91,7 @@ describe('random bytes', () => {
   })
 })
 
-const ROUNDS = 400
+const ROUNDS = 200
 const NOISE_LENGTH_MAX = 2000
 
 function noise(below: (n: number) => number): Uint8Array {

@@ -424,7 +424,7 @@ describe('what a node has opened', () => {
   for (const engine of ['native', 'dgram'] as const) {
     it(`is free again when the thread that started it is terminated (${engine})`, async () => {
       const config = describeNodes(1, await freeUdpPort())(1)
-      const library = new URL('../../../../src/index.js', import.meta.url).href
+      const library = import.meta.resolve('corosync-ts')
       const program = `const { parentPort, workerData } = require('node:worker_threads')
         import(workerData.library).then(({ startNode }) => startNode(workerData.options)).then(() => parentPort.postMessage('up'))
         // Node.js warns of descriptors that are closed without its knowledge.
