@@ -137,6 +137,14 @@ describe('a failed node', () => {
     }
   })
 
+  it('does not stall the others again after it has merged with the node at a second cut', () => {
+    for (const pauseAtMs of [10_400, 10_700]) {
+      const faults = [cut(0, 1), cut(2, 3), cut(3, 2), at(pauseAtMs, pause(1, 150))]
+      const rings = eventsOf(watch({ nodes: 5, gapMs: 1000 }, faults, 21_000), 'membershipFormed')
+      assert.equal(rings.filter(({ nodeId }) => nodeId === 5).length, 1)
+    }
+  })
+
   it('gives up its quorum on time if it loses its peers one after the other', () => {
     const seen = watch({ nodes: 3 }, [cut(0, 1), cut(1, 0), at(6500, cut(2, 1)), at(6500, cut(1, 2))], 13_000)
     assert.equal(eventsOf(seen, 'yields')[0]?.nodeId, 2)

@@ -32,6 +32,7 @@ export const SICK_NODE_MUTATIONS: readonly TestedMutation[] = [
         [...set('restarted-node-displaces-no-member', 'false'), ...set('late-restart-waits', 'false')],
       ],
     ],
+    'after it has merged': [['it forgets that it has yielded', set('yield-outlasts-merge', 'false')]],
     'a reload turns': [['the wait outlasts the setting', set('setting-off-ends-wait', 'false')]],
     'a ring with a C daemon': [['some members keep a node out', skip('all-members-keep-out')]],
     'does not wait if quorum needs it': [['a needed node waits', set('readmit-needed-node', 'true')]],

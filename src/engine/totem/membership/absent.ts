@@ -50,6 +50,19 @@ export class Absent {
     for (const processor of this.#attempts.keys()) if (!grounds.has(processor)) this.#attempts.delete(processor)
   }
 
+  /**
+   * Returns the reasons for a new ring. A node that has yielded keeps its reasons for the nodes that took no part.
+   * Example: 2 and 4 yield to {1, 3, 5}, and merge. Without their reasons, they would stall that ring again.
+   */
+  withYields(grounds: ReadonlyMap<Processor, Grounds>, members: readonly Processor[]): ReadonlyMap<Processor, Grounds> {
+    const tookPart = (processor: Processor): boolean => members.includes(processor) || grounds.has(processor)
+    const kept = [...this.#grounds].filter(([processor]) => !tookPart(processor))
+    const keeps = (kind: Grounds['kind']): boolean => kept.some(([, why]) => why.kind === kind)
+    // rule: yield-outlasts-merge
+    const isStillYielding = keeps('yielded') && keeps('silent')
+    return isStillYielding ? new Map([...kept, ...grounds]) : grounds
+  }
+
   get size(): number {
     return this.#grounds.size
   }

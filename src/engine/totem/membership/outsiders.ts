@@ -50,7 +50,7 @@ export class Outsiders {
     const leftOut = cDaemons.filter(processor => grounds.has(processor))
     this.#pauses.ringInstalled(members.length, leftOut, now, roundMs)
     this.#installedByAll = false
-    this.#absent.formed(grounds, now, roundMs)
+    this.#absent.formed(this.#absent.withYields(grounds, members), now, roundMs)
     for (const [processor, until] of this.#refusalIgnoredUntil) {
       if (until <= now) this.#refusalIgnoredUntil.delete(processor)
     }
