@@ -23,6 +23,15 @@ export class FieldWriter {
     this.#bytes = pooledBytes(capacity)
   }
 
+  get length(): number {
+    return this.#length
+  }
+
+  /** Reuses the buffer, so the result of an earlier `finish` becomes invalid. */
+  reset(): void {
+    this.#length = 0
+  }
+
   u32(value: number): void {
     const at = this.#grow(4)
     this.#putU32(at, value)
@@ -112,6 +121,7 @@ export class FieldReader {
   readonly #bytes: Uint8Array
   #at = 0
   #isMalformed = false
+  #neededBytes = 0
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes
@@ -120,6 +130,20 @@ export class FieldReader {
   /** True if every field was valid and no bytes remain. */
   get isWhole(): boolean {
     return !this.#isMalformed && this.#at === this.#bytes.length
+  }
+
+  /** True if every field so far was valid. */
+  get isValid(): boolean {
+    return !this.#isMalformed
+  }
+
+  get readBytes(): number {
+    return this.#at
+  }
+
+  /** If the input ended too early, a lower bound of the length that it needs. Otherwise 0. */
+  get neededBytes(): number {
+    return this.#neededBytes
   }
 
   u32(): number {
@@ -143,8 +167,7 @@ export class FieldReader {
    */
   list<T>(minBytes: number, read: () => T): T[] {
     const count = this.u32()
-    if (count * minBytes > this.#bytes.length - this.#at) this.#isMalformed = true
-    if (this.#isMalformed) return []
+    if (!this.#fits(count * minBytes)) return []
     // A plain loop is several times faster than Array.from.
     const items: T[] = []
     for (let i = 0; i < count; i++) items.push(read())
@@ -183,12 +206,17 @@ export class FieldReader {
   }
 
   #has(bytes: number): boolean {
-    if (this.#isMalformed || this.#at + bytes > this.#bytes.length) {
-      this.#isMalformed = true
-      return false
-    }
+    if (!this.#fits(bytes)) return false
     this.#at += bytes
     return true
+  }
+
+  #fits(bytes: number): boolean {
+    if (this.#isMalformed) return false
+    if (this.#at + bytes <= this.#bytes.length) return true
+    this.#isMalformed = true
+    this.#neededBytes = this.#at + bytes
+    return false
   }
 }
 
