@@ -4,6 +4,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { leaseGroupOf, SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import { FeatureKey } from '../../core/context.js'
 import type { Leaver } from '../../core/departure.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
@@ -203,6 +204,12 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   snapshot(): Uint8Array {
     if (this.#connected === undefined) throw new ClosedError(`the service of ${this.#service}`)
     return this.#connected.snapshot()
+  }
+
+  /** A view of the state after the last applied command. The caller must close it. */
+  openSnapshot(): SnapshotView {
+    if (this.#connected === undefined) throw new ClosedError(`the service of ${this.#service}`)
+    return this.#connected.openSnapshot()
   }
 
   /** The service time of the last command, as the state machine has it. */

@@ -14,6 +14,8 @@
 import { decodeWith, encodeWith, listOf, recordOf, U32, U53, VIEW } from '../../codecs/codecs.js'
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { pooledBytes } from '../../codecs/pooled-bytes.js'
+import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
+import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { BASE_LEVEL, isBaseLevel, V0_1_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaId } from '../../replication/consensus/replica-id.js'
 import type { ReplicasChange, StateMachine } from '../../replication/machine/types.js'
@@ -59,6 +61,13 @@ export interface OwnedMachine<Result> {
   left(owners: readonly Owner[]): void
   snapshot(): Uint8Array
   restore(snapshot: Uint8Array): void
+  /** Replicas use this instead of `snapshot`. */
+  openSnapshot?(): SnapshotView
+  /**
+   * Replicas use this instead of `restore`. The current state may apply commands during the steps, and
+   * `featureLevelChanged` may come as late as just before the new state is installed.
+   */
+  restoreInSteps?(input: SnapshotInput): RestoreSteps
   /** Prepares the state of a backup for a new cluster: all owners leave, and counters continue above `floorMicros`. */
   prepareRestore?(floorMicros: number): void
   /**
@@ -537,6 +546,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   snapshot(): Uint8Array {
+    return bytesOf(this.openSnapshot())
+  }
+
+  openSnapshot(): SnapshotView {
     const fields = new FieldWriter()
     if (!isBaseLevel(this.#level)) {
       const retained = Array.from(this.#machine.retainedSince ?? [], ([id, since]) => ({ id, since }))
@@ -554,32 +567,47 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       fields.text(replica)
       fields.list([...connections], connection => fields.u32(connection))
     })
-    fields.raw(this.#machine.snapshot())
-    return fields.finish()
+    return viewOf(fields.finish(), this.#machine.openSnapshot?.() ?? this.#machine.snapshot())
   }
 
   restore(snapshot: Uint8Array): void {
-    const mark = new FieldReader(snapshot).u32()
+    restoreAtOnce(snapshot, input => this.restoreInSteps(input))
+  }
+
+  *restoreInSteps(input: SnapshotInput): RestoreSteps {
+    const mark = yield* input.one(fields => fields.u32())
     const isExtended = mark === EXTENDED || mark === CLOCKS_EXTENDED
-    const fields = new FieldReader(isExtended ? snapshot.subarray(4) : snapshot)
-    const { gate, retained, time, absences } = isExtended ? EXTENSION.read(fields) : NO_EXTENSION
-    const { epoch, reports } = mark === CLOCKS_EXTENDED ? CLOCKS_EXTENSION.read(fields) : { epoch: 0, reports: [] }
-    const readReplica = (): [string, number[]] => [fields.text(), fields.list(4, () => fields.u32())]
-    const connections = fields.list(8, readReplica)
-    const state = fields.rest()
-    checkRead(fields)
-    this.#machine.restore(state)
-    this.#time = time
-    this.#timeEpoch = epoch
-    this.offsets.reports = reports
-    this.absences.state = absences
-    this.#advance(time.micros)
-    for (const { id, since } of retained) this.#machine.retainedSince?.set(id, since)
-    this.#connections.clear()
-    for (const [replica, own] of connections) this.#connections.set(replica, new Set(own))
-    if (this.gate !== undefined) this.gate.state = gate
-    this.#onReplaced()
-    for (const observer of this.observers) observer.membersChanged?.(undefined)
+    const { gate, retained, time, absences } = isExtended
+      ? yield* input.one(fields => EXTENSION.read(fields))
+      : NO_EXTENSION
+    const { epoch, reports } =
+      mark === CLOCKS_EXTENDED ? yield* input.one(fields => CLOCKS_EXTENSION.read(fields)) : { epoch: 0, reports: [] }
+    const connections: [string, number[]][] = []
+    yield* input.each(
+      isExtended ? yield* input.one(fields => fields.u32()) : mark,
+      (fields): [string, number[]] => [fields.text(), fields.list(4, () => fields.u32())],
+      replica => connections.push(replica),
+    )
+    const install = yield* this.#machine.restoreInSteps?.(input) ?? this.#restoreWhole(input)
+    return () => {
+      install()
+      this.#time = time
+      this.#timeEpoch = epoch
+      this.offsets.reports = reports
+      this.absences.state = absences
+      this.#advance(time.micros)
+      for (const { id, since } of retained) this.#machine.retainedSince?.set(id, since)
+      this.#connections.clear()
+      for (const [replica, own] of connections) this.#connections.set(replica, new Set(own))
+      if (this.gate !== undefined) this.gate.state = gate
+      this.#onReplaced()
+      for (const observer of this.observers) observer.membersChanged?.(undefined)
+    }
+  }
+
+  *#restoreWhole(input: SnapshotInput): RestoreSteps {
+    const state = yield* input.copy(input.remainingBytes)
+    return () => this.#machine.restore(state)
   }
 
   #left(owners: readonly Owner[]): void {

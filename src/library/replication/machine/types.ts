@@ -1,6 +1,8 @@
 // The types of replicated state: the application's state machine, and the interface of the majority and the optimistic
 // algorithm.
 
+import type { RestoreSteps, SnapshotInput } from '../../codecs/snapshot-input.js'
+import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { Bytes } from '../../core/arguments.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import type { WriteLoss } from '../consensus/context.js'
@@ -14,6 +16,10 @@ export interface ServiceMachine {
   /** A command or a read of a replica on that node is about to be applied. */
   heard?(nodeId: number): void
   membersChanged?(change: ReplicasChange, ids?: LoggedMembersChange): void
+  /** Used instead of `snapshot`. */
+  openSnapshot?(): SnapshotView | PromiseLike<SnapshotView>
+  /** Used instead of `restore`. */
+  restoreInSteps?(input: SnapshotInput): RestoreSteps
 }
 
 export interface CommandMeta extends Member {
