@@ -159,6 +159,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('coordination/maps/state', {
     'changes an entry only if it is the one that was seen': [['a write ignores its version', skip('compare-version')]],
   }),
+  ...caughtIn('codecs/record-tree', {
+    'its views like copies': [['a view sees later changes', skip('views-keep-old-records')]],
+  }),
   ...caughtIn('coordination/maps/revisions', {
     'with a revision of its own': [['a delete takes no revision', skip('deletes-have-revisions')]],
     'the same changes from a snapshot': [['a snapshot is always a resync', set('watch-replays-history', 'undefined')]],

@@ -1,0 +1,178 @@
+// One page of a RecordTree: records in key order and without gaps, in a buffer that is little larger than they are.
+// A record is the length of its key, the key and the value. The offsets of the records grow down from the buffer's end.
+// Released pages are reused, because a dropped buffer stays in memory until the next full garbage collection.
+
+/** A key of at least this length has this byte and a u32 as its length. */
+const LONG_KEY = 255
+const OFFSET_BYTES = 2
+const CAPACITY_STEP_MIN = 256
+const CAPACITY_STEP_MAX = 16 * 1024
+/** The limit on the released pages of all trees together. */
+const SPARE_BYTES_MAX = 4 * 2 ** 20
+
+/** Released pages by capacity. */
+const spares = new Map<number, RecordPage[]>()
+let spareBytes = 0
+
+export function recordBytesOf(keyBytes: number, valueBytes: number): number {
+  return (keyBytes < LONG_KEY ? 1 : 5) + keyBytes + valueBytes
+}
+
+/** Compares `length` bytes from `start` on with a key. */
+export function compareKey(bytes: Uint8Array, start: number, length: number, key: Uint8Array): number {
+  const common = Math.min(length, key.length)
+  for (let i = 0; i < common; i++) {
+    const difference = bytes[start + i]! - key[i]!
+    if (difference !== 0) return difference
+  }
+  return length - key.length
+}
+
+/** Rounds up by at most an eighth, so that there are few different capacities. */
+function capacityFor(usedBytes: number, count: number): number {
+  const bytes = usedBytes + count * OFFSET_BYTES
+  const step = Math.min(Math.max(CAPACITY_STEP_MIN, 0x1000_0000 >> Math.clz32(bytes | 1)), CAPACITY_STEP_MAX)
+  return (bytes + step - 1) & -step
+}
+
+/** All records must start in the first 64 KiB. */
+export class RecordPage {
+  count = 0
+  usedBytes = 0
+  readonly #buffer: ArrayBuffer
+  readonly #bytes: Uint8Array
+  readonly #offsets: Uint16Array
+
+  private constructor(capacity: number) {
+    this.#buffer = new ArrayBuffer(capacity)
+    this.#bytes = new Uint8Array(this.#buffer)
+    this.#offsets = new Uint16Array(this.#buffer)
+  }
+
+  /** An empty page with room for these records. */
+  static allocate(usedBytes: number, count: number): RecordPage {
+    const capacity = capacityFor(usedBytes, count)
+    const spare = spares.get(capacity)?.pop()
+    if (spare === undefined) return new RecordPage(capacity)
+    spareBytes -= capacity
+    return spare
+  }
+
+  get capacity(): number {
+    return this.#bytes.length
+  }
+
+  release(): void {
+    const { capacity } = this
+    if (capacity > SPARE_BYTES_MAX) return
+    if (spareBytes + capacity > SPARE_BYTES_MAX) {
+      // Otherwise capacities that are no longer in demand would keep the others out.
+      spares.clear()
+      spareBytes = 0
+    }
+    this.count = 0
+    this.usedBytes = 0
+    spareBytes += capacity
+    if (spares.get(capacity)?.push(this) === undefined) spares.set(capacity, [this])
+  }
+
+  /** Returns a page with the same records and room for more. It replaces this one. */
+  grown(bytes: number, count: number): RecordPage {
+    const isEnough = this.usedBytes + bytes + (this.count + count) * OFFSET_BYTES <= this.capacity
+    return isEnough ? this : this.#moved(bytes, count)
+  }
+
+  /** Returns a page with the same records, of which at most a quarter is unused. It replaces this one. */
+  shrunk(): RecordPage {
+    return 4 * capacityFor(this.usedBytes, this.count) > 3 * this.capacity ? this : this.#moved(0, 0)
+  }
+
+  #moved(bytes: number, count: number): RecordPage {
+    const page = RecordPage.allocate(this.usedBytes + bytes, this.count + count).append(this, 0, this.count)
+    this.release()
+    return page
+  }
+
+  slice(from: number, to: number): RecordPage {
+    return RecordPage.allocate(this.#start(to) - this.#start(from), to - from).append(this, from, to)
+  }
+
+  append(source: RecordPage, from: number, to: number): this {
+    const start = source.#start(from)
+    const length = source.#start(to) - start
+    const offsets = this.#offsets
+    this.#bytes.set(new Uint8Array(source.#buffer, start, length), this.usedBytes)
+    for (let i = from; i < to; i++) offsets[offsets.length - ++this.count] = source.#start(i) - start + this.usedBytes
+    this.usedBytes += length
+    return this
+  }
+
+  sizeAt(index: number): number {
+    return this.#start(index + 1) - this.#start(index)
+  }
+
+  keyAt(index: number): Uint8Array {
+    const start = this.#start(index)
+    const length = this.#keyLength(start)
+    return new Uint8Array(this.#buffer, start + recordBytesOf(length, 0) - length, length)
+  }
+
+  valueAt(index: number): Uint8Array {
+    const start = this.#start(index)
+    const at = start + recordBytesOf(this.#keyLength(start), 0)
+    return new Uint8Array(this.#buffer, at, this.#start(index + 1) - at)
+  }
+
+  /** Compares a record's key with `key`. With `isPrefix`, all keys that start with it are equal to it. */
+  compareAt(index: number, key: Uint8Array, isPrefix: boolean): number {
+    const start = index === 0 ? 0 : this.#start(index)
+    const length = this.#keyLength(start)
+    const at = start + recordBytesOf(length, 0) - length
+    return compareKey(this.#bytes, at, isPrefix ? Math.min(length, key.length) : length, key)
+  }
+
+  /** Inserts a record of no bytes, for `write` to replace. */
+  insert(index: number): void {
+    const offsets = this.#offsets
+    const last = offsets.length - 1
+    offsets[last - this.count] = this.usedBytes
+    for (let i = this.count++; i > index; i--) offsets[last - i] = offsets[last - i + 1]!
+  }
+
+  write(index: number, key: Uint8Array, value: Uint8Array, tail: Uint8Array): void {
+    this.#resize(index, recordBytesOf(key.length, value.length + tail.length))
+    const bytes = this.#bytes
+    let at = this.#start(index)
+    bytes[at++] = Math.min(key.length, LONG_KEY)
+    if (key.length >= LONG_KEY) for (let shift = 0; shift < 32; shift += 8) bytes[at++] = key.length >>> shift
+    bytes.set(key, at)
+    bytes.set(value, at + key.length)
+    if (tail.length > 0) bytes.set(tail, at + key.length + value.length)
+  }
+
+  remove(index: number): void {
+    this.#resize(index, 0)
+    const lowest = this.#offsets.length - this.count--
+    this.#offsets.copyWithin(lowest + 1, lowest, this.#offsets.length - 1 - index)
+  }
+
+  #resize(index: number, size: number): void {
+    const growth = size - this.sizeAt(index)
+    if (growth === 0) return
+    const offsets = this.#offsets
+    const end = this.#start(index + 1)
+    if (end < this.usedBytes) this.#bytes.copyWithin(end + growth, end, this.usedBytes)
+    for (let at = offsets.length - this.count, to = offsets.length - 1 - index; at < to; at++) offsets[at]! += growth
+    this.usedBytes += growth
+  }
+
+  #start(index: number): number {
+    return index === this.count ? this.usedBytes : this.#offsets[this.#offsets.length - 1 - index]!
+  }
+
+  #keyLength(start: number): number {
+    const bytes = this.#bytes
+    if (bytes[start]! < LONG_KEY) return bytes[start]!
+    return bytes[start + 1]! | (bytes[start + 2]! << 8) | (bytes[start + 3]! << 16) | (bytes[start + 4]! << 24)
+  }
+}
