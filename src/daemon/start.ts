@@ -6,6 +6,7 @@ import { accessSync, closeSync, constants, openSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { isAbsolute, join, resolve } from 'node:path'
 import { isBusGuardAllowed } from '../base/sys/bus-guard.js'
+import { diskThreads } from '../base/sys/disk-threads.js'
 import { isJitless } from '../base/sys/jit.js'
 import { native } from '../base/sys/native.js'
 import { lockFile, setThreadName } from '../base/sys/thread.js'
@@ -117,6 +118,8 @@ export async function start({
 
   setThreadName(PROCESS_NAME)
   const servicesFolder = configuredFolderIn(configuration.stateDir, configuration)
+  // The daemon only reads the marker, and shares its thread pool with no application.
+  diskThreads.isEnabled = false
   const hostReport = hostReportOf(await readMarker(servicesFolder))
   const pidFile = takePidFile(options.lockFile && resolve(directory, options.lockFile), configuration.stateDir, logger)
   const recording = recordFile === undefined ? undefined : record(recordFile, configuration.nodeId, logger)

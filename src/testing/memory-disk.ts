@@ -6,7 +6,7 @@ import { ServiceStorage } from '../library/coordination/replica/service-storage.
 import type { ClusterHandle } from '../library/core/handle.js'
 import { FIRST_WITNESS } from '../library/replication/consensus/replica-id.js'
 import { ReplicaDirectory } from '../library/replication/storage/directory.js'
-import type { StorageFile, StorageFiles } from '../library/replication/storage/files.js'
+import type { StorageFile, StorageFiles, StorageReader, StorageSpace } from '../library/replication/storage/files.js'
 
 class MemoryFile implements StorageFile {
   #buffer = new Uint8Array()
@@ -14,6 +14,15 @@ class MemoryFile implements StorageFile {
 
   get bytes(): Uint8Array {
     return this.#buffer.slice(0, this.#length)
+  }
+
+  get size(): number {
+    return this.#length
+  }
+
+  async read(at: number, length: number): Promise<Uint8Array> {
+    if (at + length > this.#length) throw new Error('the file has become shorter')
+    return this.#buffer.slice(at, at + length)
   }
 
   async write(bytes: Uint8Array, at: number): Promise<void> {
@@ -53,6 +62,14 @@ class MemoryDirectory implements StorageFiles {
 
   async read(name: string): Promise<Uint8Array> {
     return this.#existing(name).bytes
+  }
+
+  async openReader(name: string): Promise<StorageReader> {
+    return this.#existing(name)
+  }
+
+  async space(): Promise<StorageSpace> {
+    return { freeBytes: Number.MAX_SAFE_INTEGER, totalBytes: Number.MAX_SAFE_INTEGER }
   }
 
   async open(name: string): Promise<StorageFile> {

@@ -4,9 +4,8 @@
 // syncing a file also commits the renames before it. On macOS, Node.js implements every sync with F_FULLFSYNC.
 
 import { randomBytes } from 'node:crypto'
-import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { open, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { type Disk, disk } from './disk.js'
 
 /** True if a write to a file opened with O_DSYNC is durable. On macOS, that flag does not flush the disk's cache. */
 export function hasSyncedWrites(): boolean {
@@ -14,54 +13,40 @@ export function hasSyncedWrites(): boolean {
 }
 
 /** Makes the created, renamed and removed names of a directory durable. */
-export async function syncDirectory(path: string): Promise<void> {
-  if (process.platform !== 'win32') await flush(path, 'r')
-}
-
-export function syncDirectorySync(path: string): void {
-  if (process.platform !== 'win32') flushSync(path, 'r')
+export async function syncDirectory(path: string, on: Disk = disk): Promise<void> {
+  if (process.platform !== 'win32') await flush(on, path, 'r')
 }
 
 /** Renames a file. The new name is durable after `syncDirectory`. */
-export async function renameFile(from: string, to: string): Promise<void> {
-  await rename(from, to)
-  await commitRename(to)
+export async function renameFile(from: string, to: string, on: Disk = disk): Promise<void> {
+  await on.rename(from, to)
+  await commitRename(to, on)
 }
 
 /** Call this after renaming `file` or a directory above it, in addition to `syncDirectory`. */
-export async function commitRename(file: string): Promise<void> {
-  if (process.platform === 'win32') await flush(file, 'r+')
+export async function commitRename(file: string, on: Disk = disk): Promise<void> {
+  if (process.platform === 'win32') await flush(on, file, 'r+')
 }
 
 /** Creates or replaces a file atomically and durably, even if another process does the same. */
-export function replaceFileSync(path: string, text: string): void {
+export async function replaceDurably(path: string, text: string, on: Disk = disk): Promise<void> {
   const unfinished = `${path}.new-${randomBytes(4).toString('hex')}`
   try {
-    writeFileSync(unfinished, text)
-    flushSync(unfinished, 'r+')
-    renameSync(unfinished, path)
+    await flush(on, unfinished, 'w', text)
+    await renameFile(unfinished, path, on)
   } catch (error) {
-    rmSync(unfinished, { force: true })
+    await on.unlink(unfinished).catch(() => {})
     throw error
   }
-  if (process.platform === 'win32') flushSync(path, 'r+')
-  syncDirectorySync(dirname(path))
+  await syncDirectory(dirname(path), on)
 }
 
-async function flush(path: string, flags: 'r' | 'r+'): Promise<void> {
-  const handle = await open(path, flags)
+async function flush(on: Disk, path: string, flags: 'r' | 'r+' | 'w', text = ''): Promise<void> {
+  const file = await on.open(path, flags)
   try {
-    await handle.sync()
+    await file.write(Buffer.from(text), 0)
+    await file.sync()
   } finally {
-    await handle.close()
-  }
-}
-
-function flushSync(path: string, flags: 'r' | 'r+'): void {
-  const fd = openSync(path, flags)
-  try {
-    fsyncSync(fd)
-  } finally {
-    closeSync(fd)
+    await file.close()
   }
 }

@@ -15,6 +15,7 @@ export interface Native {
   ppoll(fds: Pointer, count: number, timeout: Pointer, mask: Pointer): number
   eventfd(initial: number, flags: number): number
   close(fd: number): number
+  _exit(status: number): void
   dup3(fd: number, place: number, flags: number): number
   read(fd: number, buffer: Pointer, count: number): number
   write(fd: number, buffer: Pointer, count: number): number
@@ -71,6 +72,7 @@ const SIGNATURES: Readonly<Record<Exclude<keyof Native, keyof typeof OPTIONAL>, 
     ppoll: ['int', ['void *', 'ulong', 'void *', 'void *']],
     eventfd: ['int', ['uint', 'int']],
     close: ['int', ['int']],
+    _exit: ['void', ['int']],
     dup3: ['int', ['int', 'int', 'int']],
     read: ['int', ['int', 'void *', 'size_t']],
     write: ['int', ['int', 'void *', 'size_t']],

@@ -50,7 +50,7 @@ export async function useNodeFolder(
   storage.marksHost = problem === undefined || !isOptional
   // A server exits in this case, and must not leave a state of release 0.1.0 unmarked.
   if (problem !== undefined && mayHaveState && !isMarked) await storage.host?.mark(folder)
-  storage.useFolder(folder, { except, isOptional })
+  await storage.useFolder(folder, { except, isOptional })
   return isOptional ? undefined : problem
 }
 

@@ -2,6 +2,7 @@
 // In: the node's description, and events of the cluster. Out: calls of the engine. list-editor.ts changes the list, and
 // admission.ts answers nodes that join.
 
+import { Disk } from '../../base/sys/disk.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { PeerControl } from '../core/peer-control.js'
@@ -13,6 +14,7 @@ import { NotAMemberError } from './errors.js'
 import { describeList, type GossipOutput, type KnownList, ListGossip } from './gossip.js'
 import { ListEditor } from './list-editor.js'
 import { writeListFile } from './list-file.js'
+import { ListWriter } from './list-writer.js'
 import { membershipSlotOf } from './lookup.js'
 import type { MembershipMessage } from './messages.js'
 import { findNode, leavingVoters, type NodeList } from './node-list.js'
@@ -56,8 +58,7 @@ export class MembershipDriver {
   #dueAt = Number.POSITIVE_INFINITY
   /** Settles when the engine has the latest nodes. */
   #applied: Promise<void> = Promise.resolve()
-  /** The list that could not be written. Every tick tries again. */
-  #unstored: KnownList | undefined
+  readonly #writer: ListWriter | undefined
   #exclusion: NotAMemberError | undefined
 
   constructor(cluster: ClusterHandle, setup: MembershipSetup) {
@@ -66,6 +67,7 @@ export class MembershipDriver {
     const isAuthenticated = ringKey !== undefined
     this.#cluster = cluster
     this.#setup = setup
+    this.#writer = setup.folder === undefined ? undefined : this.#writerIn(setup.folder)
     this.#datagrams = new MembershipDatagrams(ringKey)
     this.gossip = new ListGossip({
       nodeId,
@@ -100,7 +102,7 @@ export class MembershipDriver {
       this.gossip.ringChanged(this.#now, members)
       this.#schedule()
     })
-    if (hasJoined && stored !== undefined) this.#store(stored)
+    if (hasJoined && stored !== undefined) this.#writer?.store(stored)
     if (hasJoined || this.gossip.list.id.version > 0) this.#apply()
     await this.#applied
     if (stored !== undefined && stored.list.id.version > 0 && stored.list.id.configVersion < given.id.configVersion) {
@@ -113,7 +115,7 @@ export class MembershipDriver {
     this.gossip.ringChanged(this.#now, cluster.members)
     const configured = await ConfiguredNodes.of(cluster)
     configured.changing = {
-      confirmsVoters: voters => this.gossip.confirmsVoters(this.#now, voters),
+      confirmsVoters: voters => this.#writer?.storing === undefined && this.gossip.confirmsVoters(this.#now, voters),
       leavingVoters: () => leavingVoters(this.gossip.list),
     }
     this.#tick()
@@ -170,11 +172,14 @@ export class MembershipDriver {
       catchUp: done => {
         this.editor.catchUp().then(isCurrent => done(isCurrent && !this.#isClosed))
       },
-      store: known => this.#store(known),
+      store: known => this.#writer?.store(known),
       excluded: wasRemoved => {
-        this.#exclusion = new NotAMemberError(this.#cluster.nodeId, wasRemoved)
-        this.editor.excluded()
-        stop(this.#exclusion)
+        const exclusion = new NotAMemberError(this.#cluster.nodeId, wasRemoved)
+        this.#exclusion = exclusion
+        this.#afterWrite(() => {
+          this.editor.excluded()
+          stop(exclusion)
+        })
       },
       log: (level, message) => this.#cluster.context[level === 'error' ? 'alert' : 'log'](level, message),
     }
@@ -187,7 +192,9 @@ export class MembershipDriver {
   }
 
   #send(address: string, port: number, message: MembershipMessage): void {
-    for (const datagram of this.#datagrams.encode(message)) this.#setup.peers.send(address, port, datagram)
+    this.#afterWrite(() => {
+      for (const datagram of this.#datagrams.encode(message)) this.#setup.peers.send(address, port, datagram)
+    })
   }
 
   #receive(bytes: Uint8Array, address: string, port: number): void {
@@ -200,8 +207,8 @@ export class MembershipDriver {
 
   #tick(): void {
     if (this.#isClosed) return
-    if (this.#unstored !== undefined) this.#store(this.#unstored)
-    this.editor.review()
+    this.#writer?.retry()
+    if (this.#writer?.storing === undefined) this.editor.review()
     this.gossip.expire(this.#now)
     this.#schedule(true)
   }
@@ -217,23 +224,32 @@ export class MembershipDriver {
 
   #apply(): void {
     const apply = (): Promise<void> => this.#setup.peers.setNodes(this.gossip.nodes)
-    this.#applied = this.#applied.then(apply).catch(({ message }: Error) => {
-      if (!this.#isClosed) this.#cluster.context.alert('error', `This node cannot apply the node list: ${message}`)
-    })
+    this.#applied = this.#applied
+      .then(() => this.#writer?.storing)
+      .then(apply)
+      .catch(({ message }: Error) => {
+        if (!this.#isClosed) this.#cluster.context.alert('error', `This node cannot apply the node list: ${message}`)
+      })
   }
 
-  #store(known: KnownList): void {
-    const { folder, settings } = this.#setup
+  #afterWrite(action: () => void): void {
+    const storing = this.#writer?.storing
+    if (storing === undefined) action()
+    else storing.then(() => this.#isClosed || action())
+  }
+
+  #writerIn(folder: string): ListWriter {
     const { nodeId, context } = this.#cluster
-    if (folder === undefined) return
-    try {
-      writeListFile(folder, { nodeId, settings, ...known })
-      this.#unstored = undefined
-    } catch (error) {
-      const effect = 'After a restart, it needs a running peer to get the list'
-      const message = `This node cannot store the node list: ${(error as Error).message}. ${effect}.`
-      if (this.#unstored === undefined) context.alert('error', message)
-      this.#unstored = known
+    const effect = 'After a restart, it needs a running peer to get the list'
+    const writer = new ListWriter(
+      known => writeListFile(folder, { nodeId, settings: this.#setup.settings, ...known }),
+      reason => context.alert('error', `This node cannot store the node list: ${reason}. ${effect}.`),
+    )
+    const release = async (): Promise<void> => {
+      await writer.storing
+      if (writer.isWriting) new Disk(folder).abandon()
     }
+    context.departure.add({ groupNames: [], refuse: () => {}, handOver: async () => {}, release })
+    return writer
   }
 }

@@ -55,7 +55,7 @@ export interface GossipOutput {
    * failed.
    */
   catchUp(done: (isCurrent: boolean) => void): void
-  /** Must be durable when it returns, because the peers are then told that this node has the list. */
+  /** Later outputs must wait until this is durable, because they tell the peers that this node has the list. */
   store(known: KnownList): void
   /** This node is not a member, and must stop. */
   excluded(wasRemoved: boolean): void

@@ -1,11 +1,11 @@
 // The file nodes.json in a node's folder: the node list, and all else that `joinCluster` needs to restart the node
 // while no member is running. It is replaced atomically, and has no key.
 
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../base/cs-errors.js'
-import { replaceFileSync, syncDirectorySync } from '../../base/sys/durable-files.js'
+import { Disk, disk } from '../../base/sys/disk.js'
+import { replaceDurably, syncDirectory } from '../../base/sys/durable-files.js'
 import { decodeWith, encodeWith, optional, recordOf, U32 } from '../codecs/codecs.js'
 import { ClusterError } from '../core/errors.js'
 import type { KnownList } from './gossip.js'
@@ -22,18 +22,19 @@ export interface StoredNode extends KnownList {
   readonly settings: ClusterSettings
 }
 
-export function writeListFile(folder: string, stored: StoredNode): void {
+export async function writeListFile(folder: string, stored: StoredNode): Promise<void> {
   const path = join(folder, FILE_NAME)
-  mkdirSync(folder, { recursive: true, mode: 0o700 })
-  replaceFileSync(path, `${JSON.stringify({ format: FORMAT, ...stored }, undefined, 2)}\n`)
-  syncDirectorySync(dirname(folder))
+  const volume = new Disk(folder)
+  await volume.mkdir(folder, { recursive: true, mode: 0o700 })
+  await replaceDurably(path, `${JSON.stringify({ format: FORMAT, ...stored }, undefined, 2)}\n`, volume)
+  await syncDirectory(dirname(folder), volume)
 }
 
 /** Undefined if there is no file. Throws a ClusterError that names the file if it cannot be used. */
-export function readListFile(folder: string): StoredNode | undefined {
+export async function readListFile(folder: string): Promise<StoredNode | undefined> {
   const path = join(folder, FILE_NAME)
   try {
-    const { format, settings, ...fields } = JSON.parse(readFileSync(path, 'utf8').replace(/^\uFEFF/, ''))
+    const { format, settings, ...fields } = JSON.parse((await disk.readFile(path, 'utf8')).replace(/^\uFEFF/, ''))
     if (format > FORMAT) throw new Error(`it has format ${format}, which needs a later release`)
     return { ...checkedContent(format, fields), settings: parseSettings(JSON.stringify(settings)) }
   } catch (error) {
@@ -57,10 +58,9 @@ function checkedContent(format: unknown, fields: Omit<StoredNode, 'settings'>): 
 }
 
 /** The nodes that have a list in a state directory, which several nodes may share. */
-export function storedNodes(stateDir: string, nodeId: number | undefined): readonly StoredNode[] {
+export async function storedNodes(stateDir: string, nodeId: number | undefined): Promise<readonly StoredNode[]> {
   const isWanted = (name: string): boolean =>
     name.startsWith('services-') && name.endsWith(nodeId === undefined ? '' : `-${nodeId}`)
-  return readdirSync(stateDir)
-    .filter(isWanted)
-    .flatMap(name => readListFile(join(stateDir, name)) ?? [])
+  const names = (await disk.readdir(stateDir)).filter(isWanted)
+  return (await Promise.all(names.map(name => readListFile(join(stateDir, name))))).flatMap(node => node ?? [])
 }

@@ -1,15 +1,12 @@
 // The table of coordination services, and the operations that find a service by its name. All services start together
 // on every voter, because a first start needs all voters. In: names of services. Out: their replicas.
 
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
 import { type ReplicatedService, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { channelsOf } from '../coordination/channels/replica.js'
 import { locksOf } from '../coordination/locks/replica.js'
 import { mapsOf } from '../coordination/maps/replica.js'
 import { queuesOf } from '../coordination/queues/replica.js'
-import { serviceFolderName } from '../coordination/replica/service-directories.js'
 import { storageOf } from '../coordination/replica/service-storage.js'
 import { isServiceConfigured } from '../coordination/replica/service-voters.js'
 import { type AnyServiceReplica, loadedReplicas } from '../coordination/service/service-replica.js'
@@ -84,8 +81,7 @@ export async function runningServices(cluster: ClusterHandle): Promise<readonly 
 
 /** Starts replicas of the named services, if they are configured. Resolves when they have joined their groups. */
 export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Promise<void> {
-  const { path } = storageOf(cluster)
-  const isNew = path === undefined || names.some(name => !existsSync(join(path, serviceFolderName(name))))
+  const isNew = names.some(name => !storageOf(cluster).hasDirectory(name))
   const joins: Promise<void>[] = []
   const hold = async (name: string): Promise<void> => {
     const replica = await serviceReplica(cluster, name)

@@ -65,7 +65,7 @@ export async function joinCluster(options: JoinClusterOptions): Promise<Cluster>
   checkOptions(options, JOIN_CHECKS, 'joinCluster', STRICT)
   checkMembers('member', options.member)
   const { member, port, nodeId, address, name, sharedState, rejoin, waitMs, signal, ...start } = options
-  const stored = findStored(options)
+  const stored = await findStored(options)
   const welcome = await admission(options, stored)
   const isStoredNewer = stored !== undefined && compareLists(stored.list.id, welcome.list.id) > 0
   const { list } = isStoredNewer ? stored : welcome
@@ -129,11 +129,17 @@ async function storedAddress({ list, nodeId }: StoredNode, port: number): Promis
   return (await localAddressTowards(peer?.address ?? own, port)) ?? own
 }
 
-function findStored({ stateDir, memoryOnly, nodeId, address, port }: JoinClusterOptions): StoredNode | undefined {
+async function findStored({
+  stateDir,
+  memoryOnly,
+  nodeId,
+  address,
+  port,
+}: JoinClusterOptions): Promise<StoredNode | undefined> {
   if (!stateDir || memoryOnly === true) return undefined
   let found: readonly StoredNode[]
   try {
-    found = storedNodes(stateDir, nodeId ?? undefined)
+    found = await storedNodes(stateDir, nodeId ?? undefined)
   } catch (error) {
     if (error instanceof ClusterError) throw error
     const advice = 'create the directory or mount its volume, or pass another stateDir'

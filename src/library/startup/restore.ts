@@ -1,8 +1,8 @@
 // `restoreBackup()`: prepares a node to start a new cluster from a backup. In: the file, and the options with which the
 // node will start. Out: its state directory (../backup/restore.ts), and the marker of its host.
 
-import { access } from 'node:fs/promises'
 import { CsError } from '../../base/cs-errors.js'
+import { disk } from '../../base/sys/disk.js'
 import type { Configuration } from '../../engine/config/index.js'
 import { BackupError, checkBackupPath } from '../backup/file-system.js'
 import type { RestoreInfo } from '../backup/restore.js'
@@ -30,11 +30,11 @@ export async function restoreOnHost(path: string, options: StartOptions, mayHave
   // Imported lazily: it loads the state machines of all services, which few applications need.
   const { restoreNode } = await import('../backup/restore.js')
   const restored = await restoreNode(path, folder, nodeId, configuredLevel(configuration))
-  if (mayHaveDaemon && !(await access(configuration.stateDir).catch(isAbsence))) {
+  if (mayHaveDaemon && !(await disk.access(configuration.stateDir).catch(isAbsence))) {
     const defaultFolder = configuredFolderIn(configuration.stateDir, configuration)
     // Other folders stay in the marker: this may be a trial beside the live state.
     const { folders = [], mounts, wasDurable = false } = (await readMarker(defaultFolder)) ?? {}
-    const warning = writeMarker(defaultFolder, {
+    const warning = await writeMarker(defaultFolder, {
       folders: [...new Set([...folders, folder])],
       mounts: { ...mounts, [folder]: await mountPointOf(folder) },
       wasDurable,

@@ -45,7 +45,7 @@ export async function withMembership(
   }))
   const version = Math.min(Number(configVersion), Number.MAX_SAFE_INTEGER)
   const given = givenList(nodes, joined?.list.id.configVersion ?? version)
-  const file = joined === undefined && folder !== undefined ? readListFile(folder) : undefined
+  const file = joined === undefined && folder !== undefined ? await readListFile(folder) : undefined
   let hasStarted = false
   let refusal: Error | undefined
   const stop = (error: Error): void => {

@@ -183,7 +183,7 @@ async function chooseStorage(
     const isOptional = typeof stateDir !== 'string' && marker === undefined
     const problem = isOptional ? undefined : await folderProblem(folder)
     if (problem !== undefined) throw problem
-    storage.useFolder(folder, { isOptional })
+    await storage.useFolder(folder, { isOptional })
   }
 }
 

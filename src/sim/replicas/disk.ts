@@ -24,7 +24,7 @@ interface StoredLogFiles {
 }
 
 /** The storage notifications that a replica receives. */
-export interface StorageReader {
+export interface StorageListener {
   storageFailed(): void
   rewrite(): void
   stored(log: number, length: number): void
@@ -40,7 +40,7 @@ export class SimDirectory implements ReplicaStorage {
   #lastStart: Write | undefined
   #promises: Term[] = []
   #writes: Write[] = []
-  #reader: StorageReader | undefined
+  #reader: StorageListener | undefined
   #isBroken = false
   /** The number of entries in the last write, or 0 if something else was written since. */
   #lastBatch = 0
@@ -54,7 +54,7 @@ export class SimDirectory implements ReplicaStorage {
     return this.#reader === undefined
   }
 
-  open(reader: StorageReader): SavedReplica {
+  open(reader: StorageListener): SavedReplica {
     this.#reader = reader
     const { image, entries, length } = this.#current
     this.#current = { log: 0, image, entries, length }

@@ -7,6 +7,7 @@
 
 import { constants, promises, writeSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
+import { diskThreads } from '../../../src/base/sys/disk-threads.js'
 
 const NODE_IDS = [1, 2, 3]
 const WRITERS_PER_NODE = 4
@@ -25,6 +26,8 @@ function expectedValue(series: string, index: number): string {
 
 /** Turns the library into a build without fsync. */
 async function disableSyncs(): Promise<void> {
+  // Disk threads would not see these changes.
+  diskThreads.isEnabled = false
   const { open } = promises
   const handle = await open('/', 'r')
   Object.assign(Object.getPrototypeOf(handle), { sync: async () => {}, datasync: async () => {} })

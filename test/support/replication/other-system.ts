@@ -4,6 +4,7 @@ import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { basename } from 'node:path'
 import type { TestContext } from 'node:test'
+import { diskThreads } from '../../../src/base/sys/disk-threads.js'
 
 const EXCLUSIVE = { darwin: [0x20 | fs.constants.O_NONBLOCK, 'EAGAIN'], win32: [0x1000_0000, 'EBUSY'] } as const
 
@@ -11,10 +12,12 @@ export function systemError(code: string): Error {
   return Object.assign(new Error(code), { code })
 }
 
-/** Applies the test's mocks of built-in modules to their named imports. */
+/** Applies the test's mocks of built-in modules to their named imports. Disk threads would not see them. */
 export function mockImports(t: TestContext): void {
   syncBuiltinESMExports()
+  diskThreads.isEnabled = false
   t.after(() => {
+    diskThreads.isEnabled = true
     t.mock.restoreAll()
     syncBuiltinESMExports()
   })
@@ -45,8 +48,6 @@ export function pretendSystem(
     renameSync(from, to)
     calls.push(`rename ${basename(to)}`)
   }
-  t.mock.method(fs, 'fsyncSync', sync)
-  t.mock.method(fs, 'renameSync', rename)
   t.mock.method(fs.promises, 'rename', async (from: string, to: string) => rename(from, to))
   t.mock.method(fs.promises, 'open', async (path: string, flags: string | number, mode?: number) => {
     const locks = typeof flags === 'number' && (flags & exclusive) === exclusive

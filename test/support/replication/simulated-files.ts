@@ -2,11 +2,17 @@
 // fail, and lists what a power cut may leave. A random history mounts it, and the seed decides when writes finish, what
 // survives a crash, and what is damaged.
 
-import type { StorageFile, StorageFiles } from '../../../src/library/replication/storage/files.js'
+import type {
+  StorageFile,
+  StorageFiles,
+  StorageReader,
+  StorageSpace,
+} from '../../../src/library/replication/storage/files.js'
 import type { Prng } from '../../../src/sim/prng.js'
 
 export const SECTOR_BYTES = 512
 const PAGE_BYTES = 4096
+const VOLUME_BYTES = 2 ** 40
 
 /** Which of `count` dirty sectors reach the disk. */
 const TEARS: readonly ((i: number, count: number) => boolean)[] = [
@@ -139,6 +145,19 @@ export class SimulatedFiles implements StorageFiles {
     return this.#files.get(name)!.bytes
   }
 
+  async openReader(name: string): Promise<StorageReader> {
+    const bytes = await this.read(name)
+    const read = async (at: number, length: number): Promise<Uint8Array> => {
+      if (at + length > bytes.length) throw new Error(`${name} has become shorter`)
+      return new Uint8Array(bytes.subarray(at, at + length))
+    }
+    return { size: bytes.length, read, close: async () => {} }
+  }
+
+  async space(): Promise<StorageSpace> {
+    return { freeBytes: this.isFull ? 0 : VOLUME_BYTES, totalBytes: VOLUME_BYTES }
+  }
+
   async open(name: string, isSynced = false): Promise<StorageFile> {
     this.#call()
     if (!this.#files.has(name)) this.#versions.push(new Map(this.#files.set(name, new Inode(new Uint8Array()))))
@@ -265,6 +284,8 @@ export class SimulatedFiles implements StorageFiles {
       path: this.path,
       list: () => now(() => this.list()),
       read: name => now(() => this.read(name)),
+      openReader: name => now(() => this.openReader(name)),
+      space: () => now(() => this.space()),
       open: (name, isSynced) => now(() => open(name, isSynced)),
       rename: (from, to) => now(() => this.rename(from, to)),
       remove: name => now(() => this.remove(name)),

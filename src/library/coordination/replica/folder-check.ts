@@ -1,9 +1,10 @@
 // Checks at startup that a node can use its folder, without creating or reading anything large. In: the path. Out: the
 // error that opening the services' directories would meet, and the facts that show a misplaced folder.
 
-import { access, constants, readdir, readFile, stat } from 'node:fs/promises'
+import { constants } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { csErrorOfErrno } from '../../../base/cs-errors.js'
+import { disk } from '../../../base/sys/disk.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import { IDENTITY_FILE, isDataFile } from '../../replication/storage/file-names.js'
 
@@ -12,10 +13,10 @@ const { R_OK, W_OK, X_OK } = constants
 /** Returns why the folder cannot be used or created, or undefined if no problem is visible. */
 export async function folderProblem(folder: string): Promise<ReplicaFilesError | undefined> {
   try {
-    const entries = await readdir(folder, { withFileTypes: true }).catch(unlessMissing)
+    const entries = await disk.readdir(folder).catch(unlessMissing)
     await checkWritable(folder)
-    const directories = (entries ?? []).filter(entry => entry.isDirectory() && entry.name !== 'lost+found')
-    await Promise.all(directories.map(({ name }) => checkDirectory(join(folder, name))))
+    const names = (entries ?? []).filter(name => name !== 'lost+found')
+    await Promise.all(names.map(name => checkDirectory(join(folder, name))))
     return undefined
   } catch (error) {
     const { errno = 0, message } = error as NodeJS.ErrnoException
@@ -25,15 +26,16 @@ export async function folderProblem(folder: string): Promise<ReplicaFilesError |
 
 /** Checks the path or, if it does not exist, the directory in which it would be created. */
 async function checkWritable(path: string): Promise<void> {
-  const isMissing = (await stat(path).catch(unlessMissing)) === undefined
-  await (isMissing && dirname(path) !== path ? checkWritable(dirname(path)) : access(path, W_OK | X_OK))
+  const isMissing = (await disk.stat(path).catch(unlessMissing)) === undefined
+  await (isMissing && dirname(path) !== path ? checkWritable(dirname(path)) : disk.access(path, W_OK | X_OK))
 }
 
 async function checkDirectory(directory: string): Promise<void> {
-  await access(directory, R_OK | W_OK | X_OK)
+  if (!(await disk.stat(directory).catch(unlessMissing))?.isDirectory) return
+  await disk.access(directory, R_OK | W_OK | X_OK)
   // The process that is handing the directory over may remove a file meanwhile.
-  const files = (await readdir(directory)).filter(isDataFile)
-  await Promise.all(files.map(name => access(join(directory, name), R_OK).catch(unlessMissing)))
+  const files = (await disk.readdir(directory)).filter(isDataFile)
+  await Promise.all(files.map(name => disk.access(join(directory, name), R_OK).catch(unlessMissing)))
 }
 
 function unlessMissing(error: NodeJS.ErrnoException): undefined {
@@ -44,19 +46,17 @@ function unlessMissing(error: NodeJS.ErrnoException): undefined {
 export async function mountPointOf(path: string): Promise<string> {
   const parent = dirname(path)
   if (parent === path) return path
-  const [own, above] = await Promise.all([path, parent].map(each => stat(each).catch(() => undefined)))
+  const [own, above] = await Promise.all([path, parent].map(each => disk.stat(each).catch(() => undefined)))
   return own === undefined || own.dev === above?.dev ? mountPointOf(parent) : path
 }
 
 /** True if one folder is a file-level copy of the other, which the replicas cannot tell from the original. */
 export async function areCopies(a: string, b: string): Promise<boolean> {
-  const read = async (folder: string): Promise<{ file: string; identity: Buffer }> => {
+  const read = async (folder: string): Promise<{ file: string; identity: string }> => {
     const path = join(folder, 'maps', IDENTITY_FILE)
-    const { dev, ino } = await stat(path)
-    return { file: `${dev} ${ino}`, identity: await readFile(path) }
+    const { dev, ino } = await disk.stat(path)
+    return { file: `${dev} ${ino}`, identity: await disk.readFile(path, 'hex') }
   }
   const [first, second] = await Promise.all([a, b].map(folder => read(folder).catch(() => undefined)))
-  return (
-    first !== undefined && second !== undefined && first.file !== second.file && first.identity.equals(second.identity)
-  )
+  return first !== undefined && second !== undefined && first.file !== second.file && first.identity === second.identity
 }

@@ -2,9 +2,9 @@
 // It is a file in the daemon's state directory, wherever the state itself is. In: the node's default folder, which is
 // in that directory too. Out: what the host may have stored. An error of the file system never counts as "nothing".
 
-import { readdir, readFile, readlink } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { replaceFileSync } from '../../../base/sys/durable-files.js'
+import { disk } from '../../../base/sys/disk.js'
+import { replaceDurably } from '../../../base/sys/durable-files.js'
 import { PACKAGE_VERSION } from '../../../base/version.js'
 import { hostReportText } from '../../../base/wire/host-report.js'
 import { FEATURE_LEVEL } from '../../replication/consensus/features.js'
@@ -26,7 +26,7 @@ export function markerPath(defaultFolder: string): string {
 /** Undefined if the host is not marked. A marker that cannot be read or parsed still marks it, but names no folder. */
 export async function readMarker(defaultFolder: string): Promise<HostMarker | undefined> {
   try {
-    const { folders, mounts, wasDurable } = JSON.parse((await readFile(markerPath(defaultFolder), 'utf8')).trim())
+    const { folders, mounts, wasDurable } = JSON.parse((await disk.readFile(markerPath(defaultFolder), 'utf8')).trim())
     return { folders: (folders as unknown[]).map(String), mounts, wasDurable: wasDurable === true }
   } catch (error) {
     if (!isAbsence(error)) return { folders: [], wasDurable: false }
@@ -45,10 +45,10 @@ export function hostReportOf(marker: HostMarker | undefined): string {
 }
 
 /** Writes the marker durably. Returns a warning if that fails. */
-export function writeMarker(defaultFolder: string, marker: HostMarker): string | undefined {
+export async function writeMarker(defaultFolder: string, marker: HostMarker): Promise<string | undefined> {
   const path = markerPath(defaultFolder)
   try {
-    replaceFileSync(path, `${JSON.stringify(marker)}\n`)
+    await replaceDurably(path, `${JSON.stringify(marker)}\n`)
     return undefined
   } catch (error) {
     const risk = 'Without it, clients that start before the coordination servers can create an empty state.'
@@ -59,7 +59,7 @@ export function writeMarker(defaultFolder: string, marker: HostMarker): string |
 /** False only if the node's folder is known to have no state of any service. */
 export async function mayHoldState(folder: string): Promise<boolean> {
   try {
-    const names = (await readdir(folder)).filter(name => name !== 'lost+found')
+    const names = (await disk.readdir(folder)).filter(name => name !== 'lost+found')
     return (await Promise.all(names.map(name => mayHoldLog(join(folder, name))))).includes(true)
   } catch (error) {
     return mayHide(folder, error)
@@ -69,7 +69,9 @@ export async function mayHoldState(folder: string): Promise<boolean> {
 /** False only if the directory of one service is known to have no state. */
 export async function mayHoldLog(directory: string): Promise<boolean> {
   try {
-    return (await readdir(directory)).some(name => fileNumber(name) !== undefined || name.startsWith(DAMAGED_PREFIX))
+    return (await disk.readdir(directory)).some(
+      name => fileNumber(name) !== undefined || name.startsWith(DAMAGED_PREFIX),
+    )
   } catch (error) {
     return mayHide(directory, error)
   }
@@ -77,7 +79,7 @@ export async function mayHoldLog(directory: string): Promise<boolean> {
 
 /** True if a directory that could not be listed may exist. A dangling link may lead to a volume that is not mounted. */
 export async function mayHide(path: string, error: unknown): Promise<boolean> {
-  return !isAbsence(error) || (await readlink(path).catch(() => undefined)) !== undefined
+  return !isAbsence(error) || (await disk.readlink(path).catch(() => undefined)) !== undefined
 }
 
 export function isAbsence(error: unknown): boolean {

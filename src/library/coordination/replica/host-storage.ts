@@ -1,9 +1,10 @@
 // What one process knows of the state that its host has stored, and the upkeep of the host's marker (host-marker.ts).
 // In: the marker, and the folder that this process uses. Out: the facts that its replicas report in an election.
 
-import { access, constants, readdir, rm } from 'node:fs/promises'
+import { constants } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { CsError } from '../../../base/cs-errors.js'
+import { disk } from '../../../base/sys/disk.js'
 import { STATE_DIR_KEY } from '../../../base/wire/host-report.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -31,7 +32,7 @@ export async function daemonFolderIn(cluster: ClusterHandle, stateDir: string): 
 
 /** True if this user may not look into the directory. */
 export function isForbidden(directory: string): Promise<boolean> {
-  return access(directory, constants.X_OK).then(
+  return disk.access(directory, constants.X_OK).then(
     () => false,
     ({ code }: NodeJS.ErrnoException) => code === 'EACCES',
   )
@@ -108,7 +109,7 @@ export class HostStorage {
     }
     const kept: string[] = []
     for (const known of this.folders) {
-      const names = await readdir(known).catch(() => [])
+      const names = await disk.readdir(known).catch(() => [])
       if (names.length === 0 && !(await this.#isOutOfReach(known))) {
         context.log('warning', `The state of this node was in ${known}, which is now empty.`)
         continue
@@ -121,11 +122,11 @@ export class HostStorage {
       const mounts = Object.fromEntries(kept.map(known => [known, this.#marker?.mounts?.[known]]))
       mounts[folder] = await mountPointOf(folder)
       const wasDurable = this.#marker?.wasDurable ?? false
-      this.awaitsDurable = this.#write({ folders: Object.keys(mounts), mounts, wasDurable }) && !wasDurable
+      this.awaitsDurable = (await this.#write({ folders: Object.keys(mounts), mounts, wasDurable })) && !wasDurable
     } else if (this.folders.length > 0 && kept.length === 0) {
-      await rm(markerPath(this.#defaultFolder)).catch(({ message }: Error) =>
-        context.log('warning', `Cannot remove the marker: ${message}.`),
-      )
+      await disk
+        .unlink(markerPath(this.#defaultFolder))
+        .catch(({ message }: Error) => context.log('warning', `Cannot remove the marker: ${message}.`))
       await this.reread()
     }
   }
@@ -134,7 +135,7 @@ export class HostStorage {
     this.awaitsDurable = false
     // The server and the agent of a host share the marker.
     await this.reread()
-    if (this.#marker !== undefined) this.#write({ ...this.#marker, wasDurable: true })
+    if (this.#marker !== undefined) await this.#write({ ...this.#marker, wasDurable: true })
   }
 
   /** `folder` is the one in which the replica has opened its directory, if it has one. */
@@ -150,14 +151,14 @@ export class HostStorage {
   /** True if the folder cannot be listed, although it may exist. */
   async #isOutOfReach(folder: string): Promise<boolean> {
     if ((await this.missingVolume(folder)) !== undefined) return true
-    return readdir(folder).then(
+    return disk.readdir(folder).then(
       () => false,
       error => mayHide(folder, error),
     )
   }
 
-  #write(marker: HostMarker): boolean {
-    const warning = writeMarker(this.#defaultFolder, marker)
+  async #write(marker: HostMarker): Promise<boolean> {
+    const warning = await writeMarker(this.#defaultFolder, marker)
     if (warning === undefined) this.#marker = marker
     else this.#cluster.context.alert('warning', warning)
     return warning === undefined

@@ -1,11 +1,10 @@
 // Opens the directories of a node's coordination services. In: the node's folder, or why it has none. Out: directories,
 // or an error. Only a default folder that has never had a state gives way to memory, with one warning.
 
-import { existsSync, readdirSync } from 'node:fs'
-import { access } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
+import { disk } from '../../../base/sys/disk.js'
 import { ConfiguredNodes } from '../../core/configured-nodes.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError, ReplicaFilesError } from '../../core/errors.js'
@@ -50,6 +49,8 @@ export class ServiceStorage {
   #lack: string | undefined = 'no coordination server (corosync-services serve) runs on it'
   /** Why the directory of a service could not be opened. */
   readonly #failures = new Map<string, string>()
+  /** The names of the directories in the folder. */
+  #existing = new Set<string>()
   #hasWarned = false
   #marking: Promise<void> | undefined
 
@@ -63,13 +64,15 @@ export class ServiceStorage {
   }
 
   /** Call this or `useMemory` before any service starts. */
-  useFolder(path: string, { except = [], isOptional = false }: FolderOptions = {}): void {
+  async useFolder(path: string, { except = [], isOptional = false }: FolderOptions = {}): Promise<void> {
     this.#path = path
     this.#except = except
     this.#isOptional = isOptional
     this.#lack = undefined
-    const others = foldersOfSameNode(path, this.#cluster.nodeId)
-    if (others.length === 0 || existsSync(path)) return
+    const names = await disk.readdir(path).catch(() => undefined)
+    this.#existing = new Set(names)
+    const others = names === undefined ? await foldersOfSameNode(path, this.#cluster.nodeId) : []
+    if (others.length === 0) return
     const advice = `If the cluster was renamed, stop this node and rename that folder to ${basename(path)}.`
     const message = `${path} is new, and does not have the state in ${others.join(', ')}. ${advice}`
     this.#cluster.context.log('warning', message)
@@ -83,6 +86,10 @@ export class ServiceStorage {
   /** True if this process is meant to keep the service on disk. */
   isResponsibleFor(service: string): boolean {
     return this.#path !== undefined && !this.#except.includes(service)
+  }
+
+  hasDirectory(service: string): boolean {
+    return this.#existing.has(serviceFolderName(service))
   }
 
   failureOf(service: string): string | undefined {
@@ -116,11 +123,12 @@ export class ServiceStorage {
     if (this.#cluster.context.departure.isClosed) return undefined
     // Skip the directory on a non-voter, except in a daemon, which a reload can make a voter, or if it already exists:
     // a former voter counts until its removal is committed.
-    if (!isVoter && this.#cluster.engine !== 'daemon' && (await access(path).catch(isAbsence))) return undefined
+    if (!isVoter && this.#cluster.engine !== 'daemon' && (await disk.access(path).catch(isAbsence))) return undefined
     try {
       await this.#markHost()
       const directory = await this.#openWhenFree(group, path, batchMs)
       this.#failures.delete(service)
+      this.#existing.add(serviceFolderName(service))
       this.#isOptional = false
       return directory
     } catch (error) {
@@ -185,9 +193,9 @@ function isBusy(error: unknown): boolean {
 }
 
 /** The folders that the same node id has under other cluster names. */
-function foldersOfSameNode(path: string, nodeId: number): readonly string[] {
+async function foldersOfSameNode(path: string, nodeId: number): Promise<readonly string[]> {
   try {
-    const names = readdirSync(dirname(path))
+    const names = await disk.readdir(dirname(path))
     return names.filter(name => name.startsWith('services-') && name.endsWith(`-${nodeId}`))
   } catch {
     // The error is reported when the directories are opened.

@@ -2,8 +2,8 @@
 // one directory.
 
 import { constants, type FSWatcher, watch } from 'node:fs'
-import { mkdir, open, readdir, realpath, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { Disk } from '../../../base/sys/disk.js'
 import { hasSyncedWrites, renameFile, syncDirectory } from '../../../base/sys/durable-files.js'
 import { DirectoryLock, isLockName, LOCK_FILE } from './lock.js'
 
@@ -16,11 +16,28 @@ export interface StorageFile {
   close(): Promise<void>
 }
 
+/** A file that is open for reading. It stays readable after it has been removed. */
+export interface StorageReader {
+  readonly size: number
+  /** Returns exactly these bytes in a new buffer, or rejects. */
+  read(at: number, length: number): Promise<Uint8Array>
+  close(): Promise<void>
+}
+
+export interface StorageSpace {
+  /** The bytes that an unprivileged process can still write. */
+  readonly freeBytes: number
+  readonly totalBytes: number
+}
+
 export interface StorageFiles {
   /** The directory's path, for messages. */
   readonly path: string
   list(): Promise<readonly string[]>
   read(name: string): Promise<Uint8Array>
+  openReader(name: string): Promise<StorageReader>
+  /** The space of the directory's file system. */
+  space(): Promise<StorageSpace>
   /** Creates the file if it is not there. With `isSynced`, each write is on disk when it resolves. */
   open(name: string, isSynced?: boolean): Promise<StorageFile>
   rename(from: string, to: string): Promise<void>
@@ -34,13 +51,16 @@ export interface StorageFiles {
   onRemoved?(callback: () => void): void
   /** If the locked directory is no longer at its path, creates and locks it again, and returns true. */
   reclaim?(): Promise<boolean>
+  /** Lets the process exit although calls are pending. */
+  abandon?(): void
 }
 
-/** The largest size of a single read. */
-const READ_BYTES = 1 << 30
+/** A large file is synced in parts of this size. One long sync would delay those of the logs, and look like a hang. */
+const SYNC_BYTES = 8 << 20
 
 export class DirectoryFiles implements StorageFiles {
   path: string
+  readonly #disk: Disk
   #lock: DirectoryLock | undefined
   /** The file system on which the directory was first locked. */
   #device: number | undefined
@@ -49,6 +69,7 @@ export class DirectoryFiles implements StorageFiles {
 
   constructor(path: string) {
     this.path = resolve(path)
+    this.#disk = new Disk(dirname(this.path))
   }
 
   #at(name: string): string {
@@ -56,16 +77,17 @@ export class DirectoryFiles implements StorageFiles {
   }
 
   async lock(): Promise<boolean> {
-    const created = await mkdir(this.path, { recursive: true, mode: 0o700 })
+    const created = await this.#disk.mkdir(this.path, { recursive: true, mode: 0o700 })
     // Sync the parents of newly created directories, so that their entries survive a crash.
     if (created !== undefined) {
-      for (let at = this.path; at.length >= created.length; at = dirname(at)) await syncDirectory(dirname(at))
+      for (let at = this.path; at.length >= created.length; at = dirname(at))
+        await syncDirectory(dirname(at), this.#disk)
     }
-    this.path = await realpath(this.path)
-    const { dev } = await stat(this.path)
+    this.path = await this.#disk.realpath(this.path)
+    const { dev } = await this.#disk.stat(this.path)
     // The original directory may return with its disk, and would then be an outdated copy.
     if (dev !== (this.#device ?? dev)) throw new Error(`${this.path} is on another file system now`)
-    const lock = await DirectoryLock.acquire(this.path)
+    const lock = await DirectoryLock.acquire(this.path, this.#disk)
     if (lock === undefined) return false
     this.#lock = lock
     this.#device = dev
@@ -119,34 +141,45 @@ export class DirectoryFiles implements StorageFiles {
   }
 
   async list(): Promise<readonly string[]> {
-    return (await readdir(this.path)).filter(name => !isLockName(name))
+    return (await this.#disk.readdir(this.path)).filter(name => !isLockName(name))
   }
 
   async read(name: string): Promise<Uint8Array> {
-    const handle = await open(this.#at(name), 'r')
-    try {
-      const bytes = new Uint8Array((await handle.stat()).size)
-      for (let done = 0; done < bytes.length; ) {
-        const { bytesRead } = await handle.read(bytes, done, Math.min(READ_BYTES, bytes.length - done), done)
-        if (bytesRead === 0) throw new Error(`${this.#at(name)} has become shorter`)
-        done += bytesRead
-      }
+    const reader = await this.openReader(name)
+    return reader.read(0, reader.size).finally(() => reader.close())
+  }
+
+  async openReader(name: string): Promise<StorageReader> {
+    const file = await this.#disk.open(this.#at(name), 'r')
+    const read = async (at: number, length: number): Promise<Uint8Array> => {
+      const bytes = await file.read(at, length)
+      if (bytes.length < length) throw new Error(`${this.#at(name)} has become shorter`)
       return bytes
-    } finally {
-      await handle.close()
     }
+    try {
+      return { size: (await file.stat()).size, read, close: () => file.close() }
+    } catch (error) {
+      await file.close()
+      throw error
+    }
+  }
+
+  async space(): Promise<StorageSpace> {
+    const { bavail, blocks, bsize } = await this.#disk.statfs(this.path)
+    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize }
+  }
+
+  abandon(): void {
+    this.#disk.abandon()
   }
 
   async open(name: string, isSynced = false): Promise<StorageFile> {
     await this.#checkInPlace()
     const flags = constants.O_RDWR | constants.O_CREAT | (isSynced && hasSyncedWrites() ? constants.O_DSYNC : 0)
-    const handle = await open(this.#at(name), flags, 0o600)
+    const handle = await this.#disk.open(this.#at(name), flags, 0o600)
     return {
       write: async (bytes, at) => {
-        for (let done = 0; done < bytes.length; ) {
-          const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, at + done)
-          done += bytesWritten
-        }
+        await handle.write(bytes, at)
         if (isSynced && !hasSyncedWrites()) await handle.datasync()
       },
       sync: () => handle.datasync(),
@@ -157,26 +190,33 @@ export class DirectoryFiles implements StorageFiles {
 
   async rename(from: string, to: string): Promise<void> {
     await this.#checkInPlace()
-    return renameFile(this.#at(from), this.#at(to))
+    return renameFile(this.#at(from), this.#at(to), this.#disk)
   }
 
   async remove(name: string): Promise<void> {
     await this.#checkInPlace()
-    return rm(this.#at(name), { force: true })
+    return this.#disk.unlink(this.#at(name)).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error
+    })
   }
 
   syncNames(): Promise<void> {
-    return syncDirectory(this.path)
+    return syncDirectory(this.path, this.#disk)
   }
 }
 
 /** Creates or replaces a file, and syncs its content but not its name. Returns its size. */
-export async function writeFile(files: StorageFiles, name: string, parts: Iterable<Uint8Array>): Promise<number> {
+export async function writeFile(
+  files: StorageFiles,
+  name: string,
+  parts: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+): Promise<number> {
   const file = await files.open(name)
   try {
     let bytes = 0
-    for (const part of parts) {
+    for await (const part of parts) {
       await file.write(part, bytes)
+      if ((bytes % SYNC_BYTES) + part.length >= SYNC_BYTES) await file.sync()
       bytes += part.length
     }
     await file.truncate(bytes)

@@ -2,9 +2,9 @@
 // It has two parts: a file lock where this process can take one, which also excludes older releases and other hosts,
 // and a socket (lock-socket.ts), which also excludes processes that cannot take the file lock.
 
-import { constants, type Stats } from 'node:fs'
-import { type FileHandle, open, stat, statfs } from 'node:fs/promises'
+import { constants } from 'node:fs'
 import { join } from 'node:path'
+import type { Disk, DiskFile, DiskStats } from '../../../base/sys/disk.js'
 import { native } from '../../../base/sys/native.js'
 import { lockOpenFile } from '../../../base/sys/thread.js'
 import { hasListener, isLockFolder, LockSocket } from './lock-socket.js'
@@ -35,22 +35,24 @@ export function isLockName(name: string): boolean {
 
 export class DirectoryLock {
   readonly #directory: string
+  readonly #disk: Disk
   readonly #path: string
-  #file: FileHandle | undefined
-  #locked: Stats | undefined
+  #file: DiskFile | undefined
+  #locked: DiskStats | undefined
   #socket: LockSocket | undefined
   #lacksSocket = false
 
-  private constructor(directory: string) {
+  private constructor(directory: string, disk: Disk) {
     this.#directory = directory
+    this.#disk = disk
     this.#path = join(directory, LOCK_FILE)
   }
 
   /** Resolves with undefined if the lock is held, and rejects if that cannot be decided. `directory` is a real path. */
-  static async acquire(directory: string): Promise<DirectoryLock | undefined> {
+  static async acquire(directory: string, disk: Disk): Promise<DirectoryLock | undefined> {
     if (taken.has(directory)) return undefined
     taken.add(directory)
-    const lock = new DirectoryLock(directory)
+    const lock = new DirectoryLock(directory, disk)
     let isHeld = false
     try {
       isHeld = await lock.#take()
@@ -61,35 +63,35 @@ export class DirectoryLock {
   }
 
   async #take(): Promise<boolean> {
-    const file = await openLockFile(this.#path)
+    const file = await openLockFile(this.#path, this.#disk)
     if (file === undefined) return false
     this.#file = file
     this.#locked = await file.stat()
     if (hasBinding()) {
       // rule: directory-lock
       if (!lockOpenFile(file.fd)) return false
-    } else if (!(await isOpenExclusively(this.#path))) return this.#takeSocketOnly(file)
+    } else if (!(await isOpenExclusively(this.#path, this.#disk))) return this.#takeSocketOnly(file)
     return process.platform === 'win32' || this.#addSocket(file)
   }
 
-  async #addSocket(file: FileHandle): Promise<boolean> {
+  async #addSocket(file: DiskFile): Promise<boolean> {
     try {
-      this.#socket = await LockSocket.acquire(this.#directory)
+      this.#socket = await LockSocket.acquire(this.#directory, this.#disk)
     } catch {
       // The file system has no sockets, or is full. This process marks the file and then looks for a socket, and
       // `#takeSocketOnly` does the reverse, so at least one of two sees the other.
       this.#lacksSocket = true
       await file.truncate(NO_SOCKET_BYTES)
-      return !(await hasListener(this.#directory))
+      return !(await hasListener(this.#directory, this.#disk))
     }
     if ((await file.stat()).size > 0) await file.truncate(0)
     return this.#socket !== undefined
   }
 
-  async #takeSocketOnly(file: FileHandle): Promise<boolean> {
-    const shared = SHARED_FILE_SYSTEMS.get((await statfs(this.#directory)).type >>> 0)
+  async #takeSocketOnly(file: DiskFile): Promise<boolean> {
+    const shared = SHARED_FILE_SYSTEMS.get((await this.#disk.statfs(this.#directory)).type >>> 0)
     if (shared !== undefined) throw new Error(`a lock on ${shared} ${NEEDS_BINDING}, or use a local disk`)
-    this.#socket = await LockSocket.acquire(this.#directory).catch((cause: NodeJS.ErrnoException) => {
+    this.#socket = await LockSocket.acquire(this.#directory, this.#disk).catch((cause: NodeJS.ErrnoException) => {
       const error = new Error(`cannot lock it with a Unix socket: ${cause.message}`, { cause })
       throw Object.assign(error, { errno: cause.errno, code: cause.code })
     })
@@ -104,7 +106,10 @@ export class DirectoryLock {
 
   /** False, or an error, if a part of the lock is no longer at its path. */
   async isInPlace(): Promise<boolean> {
-    const [{ dev, ino }] = await Promise.all([stat(this.#path), this.#socket && stat(this.#socket.path)])
+    const [{ dev, ino }] = await Promise.all([
+      this.#disk.stat(this.#path),
+      this.#socket && this.#disk.stat(this.#socket.path),
+    ])
     return this.#locked?.ino === ino && this.#locked.dev === dev
   }
 
@@ -137,9 +142,9 @@ function exclusiveFlags(): number {
 }
 
 /** Resolves with undefined if the file is already open exclusively. */
-async function openLockFile(path: string): Promise<FileHandle | undefined> {
+async function openLockFile(path: string, disk: Disk): Promise<DiskFile | undefined> {
   try {
-    return await open(path, constants.O_WRONLY | constants.O_CREAT | exclusiveFlags(), 0o600)
+    return await disk.open(path, constants.O_WRONLY | constants.O_CREAT | exclusiveFlags(), 0o600)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'EAGAIN' || code === 'EBUSY') return undefined
@@ -148,9 +153,9 @@ async function openLockFile(path: string): Promise<FileHandle | undefined> {
 }
 
 /** Tests the lock with a second `open`, because other runtimes may ignore the flags. */
-async function isOpenExclusively(path: string): Promise<boolean> {
+async function isOpenExclusively(path: string, disk: Disk): Promise<boolean> {
   if (exclusiveFlags() === 0) return false
-  const second = await openLockFile(path)
+  const second = await openLockFile(path, disk)
   await second?.close()
   return second === undefined
 }

@@ -16,22 +16,25 @@ describe('the file of the node list', () => {
     return readListFile(folder)
   }
 
-  it('is read and written in format 1, also after an editor of Windows has saved it', () => {
-    assert.equal(readListFile(folder), undefined)
-    const stored = read(`\uFEFF${FORMAT_1.replaceAll('\n', '\r\n')}`)!
-    writeListFile(folder, stored)
+  it('is read and written in format 1, also after an editor of Windows has saved it', async () => {
+    assert.equal(await readListFile(folder), undefined)
+    const stored = (await read(`\uFEFF${FORMAT_1.replaceAll('\n', '\r\n')}`))!
+    await writeListFile(folder, stored)
     assert.deepEqual(JSON.parse(readFileSync(join(folder, 'nodes.json'), 'utf8')), JSON.parse(FORMAT_1))
   })
 
-  it('is refused if it is truncated, of a later format, or has a wrong field', () => {
-    assert.throws(() => read(FORMAT_1.slice(0, 200)), /cannot read the node list .*nodes\.json: .*JSON/)
-    assert.throws(() => read(FORMAT_1.replace('"format": 1', '"format": 2')), /format 2, which needs a later release/)
+  it('is refused if it is truncated, of a later format, or has a wrong field', async () => {
+    await assert.rejects(() => read(FORMAT_1.slice(0, 200)), /cannot read the node list .*nodes\.json: .*JSON/)
+    await assert.rejects(
+      () => read(FORMAT_1.replace('"format": 1', '"format": 2')),
+      /format 2, which needs a later release/,
+    )
     for (const [from, to] of [
       ['"version": 3', '"version": "3"'],
       ['"nodeId": 1,', '"nodeId": -1,'],
       ['"removed": [2]', '"remove": [2]'],
     ] as const) {
-      assert.throws(() => read(FORMAT_1.replace(from, to)), /a field is missing or invalid/)
+      await assert.rejects(() => read(FORMAT_1.replace(from, to)), /a field is missing or invalid/)
     }
   })
 

@@ -10,6 +10,7 @@ import { after, describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { buildSync } from 'esbuild'
+import { disk } from '../../../../../src/base/sys/disk.js'
 import { lockOpenFile } from '../../../../../src/base/sys/thread.js'
 import { DirectoryFiles } from '../../../../../src/library/replication/storage/files.js'
 import { hasListener } from '../../../../../src/library/replication/storage/lock-socket.js'
@@ -51,7 +52,7 @@ describe('the lock of a directory', { timeout: 4 * WAIT_MS }, () => {
       const holder = start(t, [program, 'now', path])
       assert.equal(await resultOf(holder), 'true')
       holder.kill('SIGSTOP')
-      for (let i = 0; i < BEYOND_BACKLOG; i++) assert.equal(await hasListener(path), true)
+      for (let i = 0; i < BEYOND_BACKLOG; i++) assert.equal(await hasListener(path, disk), true)
       assert.equal(await isFree(path), false)
       assert.equal(await resultOf(start(t, [BUNDLED, 'now', path, `${path}2`])), 'false true')
       const fd = fs.openSync(join(path, 'lock'), 'a')
@@ -125,7 +126,7 @@ describe('the lock of a directory', { timeout: 4 * WAIT_MS }, () => {
     await files.lock()
     fs.rmSync(join(files.path, 'lock-holder'), { recursive: true })
     await assert.rejects(files.open('promise'), /lock-holder/)
-    assert.deepEqual([await files.reclaim(), await hasListener(files.path)], [true, true])
+    assert.deepEqual([await files.reclaim(), await hasListener(files.path, disk)], [true, true])
   })
 
   it('is not taken from a holder that cannot be probed', async t => {

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { replaceFileSync } from '../../../../../src/base/sys/durable-files.js'
+import { replaceDurably } from '../../../../../src/base/sys/durable-files.js'
 import { restoreBackup, startNode } from '../../../../../src/index.js'
 import { DirectoryFiles } from '../../../../../src/library/replication/storage/files.js'
 import { freeUdpPort } from '../../../../support/processes/free-port.js'
@@ -44,7 +44,7 @@ for (const platform of ['darwin', 'win32'] as const) {
       await files.syncNames()
       await files.unlock()
       assert.deepEqual(calls.splice(0), expected)
-      replaceFileSync(join(files.path, 'a'), 'text')
+      await replaceDurably(join(files.path, 'a'), 'text')
       assert.deepEqual(calls, expected)
     })
 

@@ -1,0 +1,232 @@
+// Worker threads that make blocking calls of node:fs, so that a slow disk and the application's thread pool do not
+// affect each other. In: calls, each for one volume. Out: their results. disk.ts is the interface.
+//
+// A thread costs about 10 MB and 30 ms, so a process starts with one. It gets more for large files and while calls
+// wait behind a slow disk, and these exit when they are idle.
+
+import { clearInterval, setInterval } from 'node:timers'
+import { isMainThread, Worker } from 'node:worker_threads'
+
+/** The most bytes that one call reads or writes. They pass through shared memory, which leaves no garbage. */
+export const DISK_CALL_BYTES = 2 << 20
+/** A hung volume blocks at most this many threads, and leaves the rest to other volumes. */
+const THREADS_PER_VOLUME = 4
+const THREADS_MAX = 12
+/** A thread is added when this many samples in a row have found calls waiting for blocked threads. */
+const BLOCKED_SAMPLES = 5
+const SAMPLE_MS = 20
+const IDLE_MS = 30_000
+
+/** The program of a thread. It is text, so that bundlers neither lose nor rewrite it. */
+const PROGRAM = `
+const fs = require('node:fs')
+const { parentPort, workerData: { bytes, isInCall } } = require('node:worker_threads')
+parentPort.on('message', ([name, ...args]) => {
+  let reply
+  Atomics.store(isInCall, 0, 1)
+  try {
+    if (name === 'read' || name === 'write') args.splice(1, 0, bytes, 0)
+    reply = [(name === 'realpath' ? fs.realpathSync.native : fs[name + 'Sync'])(...args)]
+  } catch ({ message, code, errno, syscall, path }) {
+    reply = [undefined, { message, code, errno, syscall, path }]
+  }
+  Atomics.store(isInCall, 0, 0)
+  parentPort.postMessage(reply)
+})
+parentPort.postMessage([])`
+
+export interface DiskCall {
+  readonly volume: string
+  /** A function of node:fs without `Sync`, and its arguments. `read` and `write` take descriptor, length and offset. */
+  readonly request: readonly [string, ...unknown[]]
+  /** The source of a write, or the target of a read. */
+  readonly bytes?: Uint8Array | undefined
+  /** The call may take long on a healthy disk, so it leaves the first thread to the logs. */
+  readonly isBulk?: boolean
+  /** The descriptor on which the call acts. */
+  readonly fd?: number
+}
+
+interface PendingCall {
+  readonly call: DiskCall
+  readonly resolve: (result: unknown) => void
+  readonly reject: (error: Error) => void
+  isAbandoned: boolean
+}
+
+interface DiskThread {
+  readonly worker: Worker
+  readonly bytes: Uint8Array
+  readonly isInCall: Int32Array
+  isReady: boolean
+  wasUsed: boolean
+  running: PendingCall | undefined
+}
+
+/** The call was not made, because no thread can be started. */
+export class NoDiskThreadError extends Error {}
+
+class DiskThreads {
+  /**
+   * False where the caller must use the thread pool of Node.js. Other runtimes may not share descriptors between
+   * threads, and a worker would bypass the permission model.
+   */
+  isEnabled = !('deno' in process.versions || 'bun' in process.versions) && process.permission === undefined
+  #threads: readonly DiskThread[] = []
+  #waiting: PendingCall[] = []
+  #limit = THREADS_MAX
+  #sampler: NodeJS.Timeout | undefined
+  #blockedSamples = 0
+  /**
+   * An application may terminate its own worker at any time, and the locks of its files must end with it. There, each
+   * descriptor belongs to the thread that has opened it, and Node.js closes it when that thread exits.
+   */
+  readonly #owners = isMainThread ? undefined : new Map<unknown, DiskThread>()
+
+  run(call: DiskCall): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ call, resolve, reject, isAbandoned: false })
+      this.#dispatch()
+    })
+  }
+
+  /** The pending calls of this volume no longer keep the process alive. */
+  abandon(volume: string): void {
+    for (const pending of [...this.#waiting, ...this.#threads.map(({ running }) => running)]) {
+      if (pending?.call.volume === volume) pending.isAbandoned = true
+    }
+    this.#dispatch()
+  }
+
+  /** True while a thread is inside an abandoned call. */
+  get isStuck(): boolean {
+    return this.#threads.some(thread => thread.running?.isAbandoned && isBlocked(thread))
+  }
+
+  #dispatch(): void {
+    const wanted = this.#waiting.some(({ call }) => call.isBulk) ? 2 : Math.min(1, this.#waiting.length)
+    while (this.#threads.length < Math.min(wanted, this.#limit)) this.#start()
+    if (this.#threads.length === 0) {
+      for (const { reject } of this.#waiting.splice(0)) reject(new NoDiskThreadError('cannot start a disk thread'))
+    }
+    for (const thread of this.#threads) {
+      if (!thread.isReady || thread.running !== undefined) continue
+      const next = this.#waiting.findIndex(({ call }) => this.#mayRun(call, thread))
+      if (next >= 0) begin(thread, this.#waiting.splice(next, 1)[0]!)
+    }
+    const isAwaited = this.#waiting.some(({ isAbandoned }) => !isAbandoned)
+    for (const { worker, running } of this.#threads) {
+      if (isAwaited || running?.isAbandoned === false) worker.ref()
+      else worker.unref()
+    }
+    if (this.#waiting.length > 0) this.#sampler ??= setInterval(() => this.#sample(), SAMPLE_MS).unref()
+  }
+
+  /** Without `thread`, the result applies to a new one. */
+  #mayRun({ volume, isBulk, fd }: DiskCall, thread?: DiskThread): boolean {
+    const owner = this.#owners?.get(fd)
+    if (owner !== undefined) return owner === thread
+    if (isBulk && thread === this.#threads[0] && this.#threads.length > 1) return false
+    const busy = this.#threads.filter(({ running }) => running?.call.volume === volume).length
+    return busy < THREADS_PER_VOLUME - (isBulk ? 1 : 0)
+  }
+
+  #sample(): void {
+    const needsThread = ({ call }: PendingCall): boolean =>
+      this.#mayRun(call) && this.#threads.every(thread => isBlocked(thread) || !this.#mayRun(call, thread))
+    this.#blockedSamples = this.#waiting.some(needsThread) ? this.#blockedSamples + 1 : 0
+    if (this.#blockedSamples >= BLOCKED_SAMPLES && this.#threads.length < this.#limit) this.#start()
+    if (this.#waiting.length > 0) return
+    clearInterval(this.#sampler)
+    this.#sampler = undefined
+  }
+
+  #start(): void {
+    let thread: DiskThread
+    try {
+      thread = newThread()
+    } catch {
+      this.#stopGrowing()
+      return
+    }
+    this.#threads = [...this.#threads, thread]
+    const idleCheck = setInterval(() => this.#stopIfIdle(thread), IDLE_MS).unref()
+    let cause: unknown
+    thread.worker
+      .on('message', ([result, error]) => this.#finish(thread, result, error))
+      .on('error', error => {
+        cause = error
+      })
+      .on('exit', () => {
+        clearInterval(idleCheck)
+        const error = new Error('a disk thread has exited', { cause })
+        // Its descriptors are closed, so the directories are no longer locked.
+        if (thread.isReady && this.#owners !== undefined) throw error
+        this.#threads = this.#threads.filter(other => other !== thread)
+        if (!thread.isReady) this.#stopGrowing()
+        thread.running?.reject(error)
+        this.#dispatch()
+      })
+  }
+
+  #stopGrowing(): void {
+    this.#limit = this.#threads.length
+    if (this.#limit === 0) this.isEnabled = false
+  }
+
+  #stopIfIdle(thread: DiskThread): void {
+    const isIdle = thread.isReady && !thread.wasUsed && thread.running === undefined
+    thread.wasUsed = false
+    if (!isIdle || thread === this.#threads[0] || this.#owners !== undefined) return
+    this.#threads = this.#threads.filter(other => other !== thread)
+    thread.worker.terminate()
+  }
+
+  #finish(thread: DiskThread, result: unknown, error: NodeJS.ErrnoException | undefined): void {
+    const { running } = thread
+    thread.isReady = true
+    thread.running = undefined
+    if (error !== undefined) running?.reject(Object.assign(new Error(error.message), error))
+    else if (running !== undefined) {
+      const { request, bytes } = running.call
+      if (request[0] === 'read') bytes?.set(thread.bytes.subarray(0, result as number))
+      if (request[0] === 'open') this.#owners?.set(result, thread)
+      running.resolve(result)
+    }
+    this.#dispatch()
+  }
+}
+
+function newThread(): DiskThread {
+  const shared = {
+    bytes: new Uint8Array(new SharedArrayBuffer(DISK_CALL_BYTES)),
+    isInCall: new Int32Array(new SharedArrayBuffer(4)),
+  }
+  const worker = new Worker(PROGRAM, {
+    eval: true,
+    workerData: shared,
+    // The application's loaders, preloaded modules and NODE_OPTIONS must not run again.
+    execArgv: [],
+    env: {},
+    // Otherwise each thread adds listeners to the application's streams.
+    stdout: true,
+    stderr: true,
+    trackUnmanagedFds: !isMainThread,
+    resourceLimits: { maxYoungGenerationSizeMb: 2 },
+  })
+  return { worker, ...shared, isReady: false, wasUsed: false, running: undefined }
+}
+
+function begin(thread: DiskThread, pending: PendingCall): void {
+  const { request, bytes } = pending.call
+  thread.running = pending
+  thread.wasUsed = true
+  if (request[0] === 'write' && bytes !== undefined) thread.bytes.set(bytes)
+  thread.worker.postMessage(request)
+}
+
+function isBlocked({ isInCall }: DiskThread): boolean {
+  return Atomics.load(isInCall, 0) === 1
+}
+
+export const diskThreads = new DiskThreads()

@@ -1,0 +1,217 @@
+// The file system for stored state and backups. Its calls and errors are those of node:fs/promises, but it runs on
+// threads of its own (disk-threads.ts). It uses the thread pool of Node.js only where no worker can be started.
+
+import { constants, type MakeDirectoryOptions, promises, type RmOptions, type Stats, type StatsFs } from 'node:fs'
+import { isMainThread } from 'node:worker_threads'
+import { DISK_CALL_BYTES, diskThreads, NoDiskThreadError } from './disk-threads.js'
+import { native } from './native.js'
+
+/** A file counts as large once this much of it has been read, or written without O_DSYNC. */
+const LARGE_FILE_BYTES = 512 << 10
+
+export interface DiskStats extends Readonly<Pick<Stats, 'dev' | 'ino' | 'size' | 'mode'>> {
+  readonly isFile: boolean
+  readonly isDirectory: boolean
+}
+
+function statsOf({ dev, ino, size, mode }: Stats): DiskStats {
+  const type = mode & constants.S_IFMT
+  return { dev, ino, size, mode, isFile: type === constants.S_IFREG, isDirectory: type === constants.S_IFDIR }
+}
+
+export class Disk {
+  readonly #volume: string
+
+  /** `volume` is any name for files that hang together, such as the path of a node's folder. */
+  constructor(volume: string) {
+    this.#volume = volume
+  }
+
+  async #call<Result>(request: readonly [keyof typeof promises, ...unknown[]], isBulk = false): Promise<Result> {
+    try {
+      if (diskThreads.isEnabled) return (await diskThreads.run({ volume: this.#volume, request, isBulk })) as Result
+    } catch (error) {
+      if (!(error instanceof NoDiskThreadError)) throw error
+    }
+    const [name, ...args] = request
+    return (promises[name] as (...args: unknown[]) => Promise<Result>)(...args)
+  }
+
+  async open(path: string, flags: string | number, mode?: number): Promise<DiskFile> {
+    const isSynced = typeof flags === 'number' && (flags & constants.O_DSYNC) !== 0
+    // In an application's worker, a file stays on the thread that opens it, and may turn out to be large.
+    return new DiskFile(
+      this.#volume,
+      await this.#call(['open', path, flags, mode], !isMainThread && !isSynced),
+      isSynced,
+    )
+  }
+
+  access(path: string, mode?: number): Promise<void> {
+    return this.#call(['access', path, mode])
+  }
+
+  exists(path: string): Promise<boolean> {
+    return this.access(path).then(
+      () => true,
+      () => false,
+    )
+  }
+
+  mkdir(path: string, options?: MakeDirectoryOptions): Promise<string | undefined> {
+    return this.#call(['mkdir', path, options])
+  }
+
+  mkdtemp(prefix: string): Promise<string> {
+    return this.#call(['mkdtemp', prefix])
+  }
+
+  readdir(path: string): Promise<string[]> {
+    return this.#call(['readdir', path])
+  }
+
+  /** For small files only. */
+  readFile(path: string, encoding: BufferEncoding): Promise<string> {
+    return this.#call(['readFile', path, encoding])
+  }
+
+  readlink(path: string): Promise<string> {
+    return this.#call(['readlink', path])
+  }
+
+  realpath(path: string): Promise<string> {
+    return this.#call(['realpath', path])
+  }
+
+  rename(from: string, to: string): Promise<void> {
+    return this.#call(['rename', from, to])
+  }
+
+  rm(path: string, options?: RmOptions): Promise<void> {
+    return this.#call(['rm', path, options])
+  }
+
+  rmdir(path: string): Promise<void> {
+    return this.#call(['rmdir', path])
+  }
+
+  async stat(path: string): Promise<DiskStats> {
+    return statsOf(await this.#call(['stat', path]))
+  }
+
+  statfs(path: string): Promise<StatsFs> {
+    return this.#call(['statfs', path])
+  }
+
+  symlink(target: string, path: string): Promise<void> {
+    return this.#call(['symlink', target, path])
+  }
+
+  unlink(path: string): Promise<void> {
+    return this.#call(['unlink', path])
+  }
+
+  /** Lets the process exit although calls of this volume are pending. They may still complete. */
+  abandon(): void {
+    diskThreads.abandon(this.#volume)
+    if (isMainThread) process.off('exit', exitIfStuck).on('exit', exitIfStuck)
+  }
+}
+
+/** Node.js joins all threads after the last listener of `exit`, which would take as long as the disk hangs. */
+function exitIfStuck(code: number): void {
+  if (!diskThreads.isStuck) return
+  const listeners = process.listeners('exit')
+  for (const later of listeners.slice(listeners.indexOf(exitIfStuck) + 1)) later.call(process, code)
+  try {
+    native()._exit(Number(process.exitCode ?? code))
+  } catch {
+    process.kill(process.pid, 'SIGKILL')
+  }
+}
+
+/** An open file. An offset of null is the current position. */
+export class DiskFile {
+  readonly fd: number
+  readonly #volume: string
+  /** Set if the file was opened on the thread pool of Node.js. */
+  readonly #handle: promises.FileHandle | undefined
+  readonly #isSynced: boolean
+  readonly #pending = new Set<Promise<unknown>>()
+  #movedBytes = 0
+  #closing: Promise<void> | undefined
+
+  constructor(volume: string, opened: number | promises.FileHandle, isSynced: boolean) {
+    this.fd = typeof opened === 'number' ? opened : opened.fd
+    this.#volume = volume
+    this.#handle = typeof opened === 'number' ? undefined : opened
+    this.#isSynced = isSynced
+  }
+
+  async #call<Result>(name: string, args: readonly unknown[] = [], bytes?: Uint8Array): Promise<Result> {
+    // The descriptor may belong to another file by now.
+    if (this.#closing !== undefined && name !== 'close')
+      throw Object.assign(new Error('file closed'), { code: 'EBADF' })
+    const { fd } = this
+    this.#movedBytes += bytes?.length ?? 0
+    const isBulk = !this.#isSynced && this.#movedBytes >= LARGE_FILE_BYTES
+    const result = diskThreads.run({ volume: this.#volume, request: [name, fd, ...args], bytes, isBulk, fd })
+    this.#pending.add(result)
+    try {
+      return (await result) as Result
+    } finally {
+      this.#pending.delete(result)
+    }
+  }
+
+  /** Returns fewer bytes only at the end of the file. */
+  async read(at: number | null, length: number): Promise<Uint8Array> {
+    const bytes = new Uint8Array(length)
+    for (let done = 0; done < length; ) {
+      const part = bytes.subarray(done, done + DISK_CALL_BYTES)
+      const offset = at === null ? null : at + done
+      const count = this.#handle
+        ? (await this.#handle.read(part, 0, part.length, offset)).bytesRead
+        : await this.#call<number>('read', [part.length, offset], part)
+      if (count === 0) return bytes.subarray(0, done)
+      done += count
+    }
+    return bytes
+  }
+
+  /** Writes all the bytes, which must not change meanwhile. */
+  async write(bytes: Uint8Array, at: number | null): Promise<void> {
+    for (let done = 0; done < bytes.length; ) {
+      const part = bytes.subarray(done, done + DISK_CALL_BYTES)
+      const offset = at === null ? null : at + done
+      done += this.#handle
+        ? (await this.#handle.write(part, 0, part.length, offset)).bytesWritten
+        : await this.#call<number>('write', [part.length, offset], part)
+    }
+  }
+
+  sync(): Promise<void> {
+    return this.#handle?.sync() ?? this.#call('fsync')
+  }
+
+  datasync(): Promise<void> {
+    return this.#handle?.datasync() ?? this.#call('fdatasync')
+  }
+
+  truncate(length: number): Promise<void> {
+    return this.#handle?.truncate(length) ?? this.#call('ftruncate', [length])
+  }
+
+  async stat(): Promise<DiskStats> {
+    return statsOf(await (this.#handle?.stat() ?? this.#call<Stats>('fstat')))
+  }
+
+  /** Waits for pending calls. May be called more than once. */
+  close(): Promise<void> {
+    this.#closing ??= this.#handle?.close() ?? Promise.allSettled(this.#pending).then(() => this.#call<void>('close'))
+    return this.#closing
+  }
+}
+
+/** For backups, and for the checks of a start. */
+export const disk = new Disk('')

@@ -1,0 +1,67 @@
+// Stores the node lists of an embedded node in the background. In: lists. Out: a promise that resolves
+// once the write has completed or failed. A write that hangs counts as failed.
+
+import { settledWithin } from '../core/wait-options.js'
+import type { KnownList } from './gossip.js'
+
+/** Peers get no reply during a write. This is less than the time after which they take a node for an older release. */
+const WRITE_MS = 3000
+
+export class ListWriter {
+  /** Set while a new list is being written, for at most `WRITE_MS`. */
+  storing: Promise<void> | undefined
+  readonly #write: (known: KnownList) => Promise<void>
+  readonly #failed: (reason: string) => void
+  #unstored: KnownList | undefined
+  #writing: Promise<void> | undefined
+  #hasFailed = false
+
+  constructor(write: (known: KnownList) => Promise<void>, failed: (reason: string) => void) {
+    this.#write = write
+    this.#failed = failed
+  }
+
+  get isWriting(): boolean {
+    return this.#writing !== undefined
+  }
+
+  store(known: KnownList): void {
+    this.#unstored = known
+    this.#writing ??= this.#writeLatest()
+    this.storing ??= this.#waitForWrite()
+  }
+
+  /** Writes the list again if that has failed. */
+  retry(): void {
+    if (this.#unstored !== undefined) this.#writing ??= this.#writeLatest()
+  }
+
+  async #waitForWrite(): Promise<void> {
+    for (let awaited: Promise<void> | undefined; this.#writing !== undefined && this.#writing !== awaited; ) {
+      awaited = this.#writing
+      await settledWithin(WRITE_MS, awaited)
+    }
+    if (this.isWriting) this.#fail(`the write has been pending for ${WRITE_MS / 1000} s`)
+    this.storing = undefined
+  }
+
+  /** Writes one list at a time, so that a late write cannot replace a newer list. */
+  async #writeLatest(): Promise<void> {
+    try {
+      while (this.#unstored !== undefined) {
+        const known: KnownList = this.#unstored
+        await this.#write(known)
+        if (this.#unstored === known) this.#unstored = undefined
+      }
+      this.#hasFailed = false
+    } catch (error) {
+      this.#fail((error as Error).message)
+    }
+    this.#writing = undefined
+  }
+
+  #fail(reason: string): void {
+    if (!this.#hasFailed) this.#failed(reason)
+    this.#hasFailed = true
+  }
+}
