@@ -67,7 +67,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/embedded library/replication library/coordination library/services library/cluster`,
   'sim':                  `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services
                            engine/node runtime/ipc runtime/recorder runtime/executive library/core
-                           library/replication library/membership testing`,
+                           library/codecs library/replication library/membership testing`,
   'daemon':               `engine/config engine/services runtime/log runtime/recorder runtime/observe
                            runtime/executive library/remote library/coordination library/health library/availability`,
   'cli':                  `engine/totem engine/config engine/services runtime/log runtime/recorder

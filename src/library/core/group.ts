@@ -30,6 +30,7 @@ import type { Strictness } from './ignored-input.js'
 import type { ConnectionEnd, MemberConnection } from './member-connection.js'
 import type { SendAnswer } from './open-sends.js'
 import { checkOptions } from './options.js'
+import type { Timers } from './timers.js'
 
 interface EventOptions<Event> {
   /** Called with every event, in order, after `join` has resolved. The group then has no iterator. */
@@ -67,6 +68,10 @@ export const EARLY_RECEIPTS: unique symbol = Symbol('early receipts')
 /** An internal join option: the membership ends with the daemon, even with `reconnect`. Replicas cannot have a gap. */
 export const NO_REJOIN: unique symbol = Symbol('no rejoin')
 
+/** An internal join option: the timers by which callbacks also yield to the event loop after TURN_MS. */
+export const TURN_CLOCK: unique symbol = Symbol('turn clock')
+const TURN_MS = 10
+
 const SAFE_LIMIT = 'this daemon (C corosync or an older corosync-ts) does not support safe delivery'
 const MEMBERS_LIMIT = `the group has ${CPG_MEMBERS_MAX} members, its limit while a node of C corosync is in the ring`
 
@@ -81,6 +86,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   readonly #options: EventOptions<SafeGroupEvent>
   readonly #isSafe: boolean
   readonly #hasEarlyReceipts: boolean
+  readonly #clock: Timers | undefined
   readonly #member: MemberConnection
   readonly #onFinish: () => void
   /** Events that arrived while joining, not yet delivered. */
@@ -124,6 +130,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.#options = options as EventOptions<SafeGroupEvent>
     this.#isSafe = options.delivery === 'safe'
     this.#hasEarlyReceipts = options.delivery === 'safe' && EARLY_RECEIPTS in options
+    this.#clock = TURN_CLOCK in options ? (options[TURN_CLOCK] as Timers) : undefined
     this.#onFinish = onFinish
     this.#member = engine.open(() => this.service(), !(NO_REJOIN in options))
   }
@@ -331,14 +338,18 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
 
   #callBack(onEvent: (event: SafeGroupEvent) => void): void {
     if (this.#scheduled) return
+    let until = 0
     for (let n = 0; n < EVENTS_PER_TURN; n++) {
       const event = this.#take()
       if (event === undefined) return
+      const now = this.#clock?.now() ?? 0
+      if (n === 0) until = now + TURN_MS
       try {
         onEvent(event)
       } catch (error) {
         reportUncaught(error)
       }
+      if (now > until) break
     }
     this.#scheduled = true
     setImmediate(() => {

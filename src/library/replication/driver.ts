@@ -19,6 +19,8 @@ import type { ReplicaDirectory } from './storage/directory.js'
 import { ReplicaTimeouts } from './timeouts.js'
 
 const QUORUM_TIMEOUT_MS = 10_000
+/** Background steps yield to the event loop after this time. */
+const STEPS_MS = 5
 const FLUSH_POLL_MS = 5
 /** Membership events arrive through another group than a probe, so they get this long to be read after it. */
 const PROBE_GRACE_MS = 5
@@ -107,6 +109,7 @@ export class ReplicaDriver<Result> implements Leaver {
     const { isWitness, path, onDiscarded, onLost } = this.#options
     const output: ReplicaOutput = {
       wake: () => this.#groups.wake(),
+      runSteps: step => this.#runSteps(step),
       changed: () => {
         this.#wasActive ||= this.front.state === 'active'
         this.#timeouts.review()
@@ -134,6 +137,17 @@ export class ReplicaDriver<Result> implements Leaver {
       onLost?.(message)
     }
     return { ...messages, ...output, diskTroubled, lost }
+  }
+
+  #runSteps(step: () => boolean): void {
+    setImmediate(() => {
+      const until = this.timers.now() + STEPS_MS
+      try {
+        while (step()) if (this.timers.now() >= until) return this.#runSteps(step)
+      } catch (error) {
+        this.#failed(error)
+      }
+    })
   }
 
   get presence(): ReplicaPresence {

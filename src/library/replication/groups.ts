@@ -4,7 +4,7 @@
 import { CsError } from '../../base/cs-errors.js'
 import { ClusterError, SlowConsumerError } from '../core/errors.js'
 import type { SafeGroupEvent } from '../core/events.js'
-import { EARLY_RECEIPTS, type Group, NO_REJOIN, type SafeJoinOptions } from '../core/group.js'
+import { EARLY_RECEIPTS, type Group, NO_REJOIN, type SafeJoinOptions, TURN_CLOCK } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { Timer } from '../core/timers.js'
 import type { ReplicationAlgorithm } from './machine/types.js'
@@ -73,6 +73,7 @@ export class ReplicaGroups {
       delivery,
       [EARLY_RECEIPTS]: true,
       [NO_REJOIN]: true,
+      [TURN_CLOCK]: this.#cluster.context.timers,
       onEvent: this.#onEvent,
       onEnd,
     } as SafeJoinOptions

@@ -2,7 +2,9 @@
 // prefix of the pending ones. Input: writes, and the moments at which they complete. Output: how much of the log is
 // stored, and the stored data after a restart.
 
+import { bytesOf, viewOf } from '../../library/codecs/snapshot-view.js'
 import type {
+  ImageSource,
   ReplicaImage,
   ReplicaStorage,
   SavedReplica,
@@ -45,9 +47,9 @@ export class SimDirectory implements ReplicaStorage {
   /** The number of entries in the last write, or 0 if something else was written since. */
   #lastBatch = 0
 
-  constructor(directoryId: ReplicaId, restored?: { readonly length: number; readonly image: ReplicaImage }) {
+  constructor(directoryId: ReplicaId, restored?: { readonly length: number; readonly image: ImageSource }) {
     this.directoryId = directoryId
-    this.#current = { ...this.#current, ...restored }
+    if (restored !== undefined) this.#current = { ...this.#current, ...restored, image: imageOf(restored.image) }
   }
 
   get isFree(): boolean {
@@ -158,11 +160,16 @@ export class SimDirectory implements ReplicaStorage {
     if (!this.#isBroken) this.#writes.push({ kind: 'entry', stored })
   }
 
-  startImage(log: number, length: number): (image: ReplicaImage) => void {
+  startImage(log: number, length: number): (image: ImageSource) => void {
     const start: Write = { kind: 'start', log, length }
     if (!this.#isBroken) this.#writes.push(start)
-    return image => {
+    return source => {
+      const image = imageOf(source)
       if (!this.#isBroken) this.#writes.push({ kind: 'image', start, image })
     }
   }
+}
+
+function imageOf({ history, state }: ImageSource): ReplicaImage {
+  return { history, state: bytesOf(viewOf(state)) }
 }

@@ -1,7 +1,7 @@
 // One replica's view of its node's disk. Writes complete asynchronously, and those pending when the replica exits are
 // lost. Input: the core's writes. Output: notifications of how much is on disk.
 
-import type { ReplicaImage, SavedReplica, StoredEntry } from '../../library/replication/consensus/journal.js'
+import type { ImageSource, SavedReplica, StoredEntry } from '../../library/replication/consensus/journal.js'
 import type { ReplicaId } from '../../library/replication/consensus/replica-id.js'
 import type { Term } from '../../library/replication/consensus/term.js'
 import type { StateDirectory } from '../../library/replication/majority/replica.js'
@@ -55,7 +55,7 @@ export class ReplicaDisk implements StateDirectory {
     this.#write()
   }
 
-  startImage(log: number, length: number): (image: ReplicaImage) => void {
+  startImage(log: number, length: number): (image: ImageSource) => void {
     const finish = this.#directory.startImage(log, length)
     return image => {
       finish(image)

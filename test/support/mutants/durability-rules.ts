@@ -48,10 +48,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a directory without an identity is new', force('missing-identity-is-damage', true)],
       [
         'a log file with a damaged first block is empty',
-        rewrite(
-          'bad-first-block-is-damage',
-          'if ($1) return { name, bytes, start: { length: 1 }, entries: [], end: 0 }',
-        ),
+        rewrite('bad-first-block-is-damage', 'if ($1) return { start: { length: 1 }, end: 0 }'),
       ],
       ['a log file may end before the next one starts', skip('log-files-are-contiguous')],
       ['a damaged tail after a clean close is dropped', skip('closed-log-is-complete')],

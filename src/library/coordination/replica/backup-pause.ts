@@ -6,6 +6,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FieldReader } from '../../codecs/fields.js'
+import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { LoggedMembersChange } from '../../replication/consensus/logged-members.js'
 import type { GivenSnapshot, ReplicasChange, ServiceMachine, StateMachine } from '../../replication/machine/types.js'
 import { connectionCommand } from '../state/connections.js'
@@ -32,7 +33,9 @@ function pauseOf(command: Uint8Array): number | undefined {
  * acknowledge, so old markers do not slow down a start. The results of delayed calls are promises.
  */
 export function withBackupPause<Result>(
-  machine: Omit<StateMachine<Result>, 'membersChanged'> & ServiceMachine,
+  machine: Omit<StateMachine<Result>, 'membersChanged'> &
+    Required<Pick<ServiceMachine, 'restoreInSteps'>> &
+    Omit<ServiceMachine, 'openSnapshot'> & { openSnapshot(): SnapshotView },
   isActive: () => boolean,
 ): Required<StateMachine<Result | Promise<Result>, GivenSnapshot>> & ServiceMachine {
   /** The end of the pause; 0 when there is none. */
@@ -66,6 +69,11 @@ export function withBackupPause<Result>(
     // Snapshots wait for the pause too, because the replica that receives one does not see the marker.
     snapshot: () => afterPause(() => machine.snapshot()),
     restore: snapshot => afterPause(() => machine.restore(snapshot)),
+    openSnapshot: () => afterPause(() => machine.openSnapshot()),
+    *restoreInSteps(input) {
+      const install = yield* machine.restoreInSteps(input)
+      return () => afterPause(install)
+    },
     membersChanged: (change: ReplicasChange, ids?: LoggedMembersChange) => machine.membersChanged?.(change, ids),
     heard: nodeId => machine.heard?.(nodeId),
     featureLevelChanged: level => machine.featureLevelChanged?.(level),

@@ -1,13 +1,24 @@
 // The interfaces that the parts of a replica share: its options and components, the current ring, and its outputs.
 
 import type { HostReport } from '../../../base/wire/host-report.js'
+import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { ReplicaGroup } from './group.js'
-import type { Journal, ReplicaStorage } from './journal.js'
+import type { Journal, ReplicaStorage, StoredState } from './journal.js'
 import type { CommittedEntry } from './log.js'
 import type { ReplicaMemory } from './memory.js'
 import type { AnyGroupMessage, StatusReport } from './messages.js'
 import type { PendingCommands } from './pending-commands.js'
 import type { ReplicaAddress, ReplicaId } from './replica-id.js'
+
+/** Decodes a snapshot beside the current state, as it arrives. */
+export interface StateReceiver {
+  /** Takes ownership of the next bytes. */
+  push(chunk: Uint8Array): void
+  /** Like `ConsensusOutput.restore`, after the last bytes. */
+  install(index: number): void
+  /** Drops the snapshot, unless it was installed. */
+  close(): void
+}
 
 export interface ConsensusOutput {
   /** A new replicated state was created from the current state of this replica's state machine. */
@@ -18,8 +29,8 @@ export interface ConsensusOutput {
   refused(number: number): void
   /** A local command was committed, but its result is lost: this replica received a snapshot instead of the entry. */
   resultLost(number: number): void
-  /** Requests a snapshot of the state machine that includes all entries committed so far. */
-  snapshot(done: (state: Uint8Array) => void): void
+  /** Requests a snapshot of the state machine that includes all entries committed so far. `done` must close a view. */
+  snapshot(done: (state: Uint8Array | SnapshotView) => void): void
   /**
    * The state is too large to transfer. Called on the donor and on the replicas that wait for the state. Commits
    * continue without those replicas. The transfer is retried when a replica joins or the ring changes.
@@ -32,6 +43,10 @@ export interface ConsensusOutput {
   unfit(isStateDurable: boolean): void
   /** Replaces the state machine's state with a snapshot taken at `index`, of a later or an unrelated state. */
   restore(state: Uint8Array, index: number): void
+  /** A snapshot starts to arrive. Without a receiver, it is passed to `restore` in one piece. */
+  receive?(byteLength: number): StateReceiver | undefined
+  /** Like `levelChanged` and `restore`, at a restart. Needed if the storage defers states. */
+  load?(state: StoredState): void
   /** The feature level of the entries that follow. Also called before each `restore`. */
   levelChanged?(level: number): void
   /** Reports that acknowledged commands have been lost, or may have been. */
@@ -139,6 +154,8 @@ export interface ConsensusOptions {
   readonly excluded?: () => readonly number[]
   /** Bytes of state per message. */
   readonly chunkBytes?: number
+  /** The bytes of entries that one `step` handles. */
+  readonly stepBytes?: number | undefined
   /** The largest state, in bytes, that this replica sends to others. */
   readonly stateBytes?: number
   /** The most bytes of commands that may be buffered during a state transfer. */

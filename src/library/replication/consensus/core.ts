@@ -12,14 +12,13 @@
 // A replica that joins later receives the state without interrupting the others. If all holders leave while the ring
 // stays, the remaining replicas choose a log again in a new round.
 
-import { FieldReader } from '../../codecs/fields.js'
 import { type BlockingReason, nextTerm } from './choice.js'
 import { atBaseLevel } from './command-parts.js'
 import type { ConsensusOptions, HaltReason, ReplicaContext } from './context.js'
 import { Election } from './election.js'
-import { BASE_LEVEL, FEATURE_LEVEL, isBaseLevel, V0_1_LEVEL } from './features.js'
+import { BASE_LEVEL, isBaseLevel } from './features.js'
 import { ReplicaGroup } from './group.js'
-import { Journal, type ReplicaImage, type SavedReplica } from './journal.js'
+import { Journal, type SavedReplica } from './journal.js'
 import { EntryKind, ReplicaLog } from './log.js'
 import { ReplicaMemory } from './memory.js'
 import {
@@ -35,7 +34,7 @@ import {
   type TransferMarker,
 } from './messages.js'
 import { awaitsNewDirectories, hasLastNeededDirectory, needsElectionForDirectories } from './new-directories.js'
-import { OpenTerm } from './open-term.js'
+import { OpenTerm, type TransferPhase } from './open-term.js'
 import { PendingCommands } from './pending-commands.js'
 import { isBackup, isOfLaterEra, outlasts, winsMerge } from './precedence.js'
 import {
@@ -47,6 +46,7 @@ import {
   sameReplica,
 } from './replica-id.js'
 import { reportedLevels, reportedLog, statusReports } from './status.js'
+import { decodeHistory } from './stored-history.js'
 import {
   compareLogs,
   compareTerms,
@@ -113,15 +113,17 @@ export class ConsensusCore implements ReplicaContext {
   resume(saved: SavedReplica): void {
     const { options, memory, journal } = this
     const { promised, image } = saved
-    const log = image === undefined ? new ReplicaLog() : readHistory(image)
+    const log = image === undefined ? new ReplicaLog() : decodeHistory(image.history)
     const { output } = options
     if (image !== undefined) {
       if (log.features.level > (options.service?.level ?? BASE_LEVEL)) {
         this.halt('outdated')
         return
       }
-      output.levelChanged?.(log.features.levelOf(log.committed))
-      output.restore(image.state, log.committed)
+      if (saved.deferred === undefined) {
+        output.levelChanged?.(log.features.levelOf(log.committed))
+        output.restore(image.state, log.committed)
+      } else output.load!(saved.deferred.state)
     }
     const committed = memory.resume(log, saved, options.directoryId !== undefined)
     const lastIndex = saved.entries.at(-1)?.index ?? log.point.length
@@ -155,6 +157,29 @@ export class ConsensusCore implements ReplicaContext {
   /** True while this replica receives a state transfer. */
   get isReceiving(): boolean {
     return this.#term?.isReceiving ?? false
+  }
+
+  get transferPhase(): TransferPhase | undefined {
+    return this.#term?.transferPhase
+  }
+
+  /** True while a transfer waits for calls of `step`. */
+  get hasSteps(): boolean {
+    return this.#term?.hasSteps ?? false
+  }
+
+  step(): void {
+    this.#term?.step()
+  }
+
+  /** To be called about once a second. */
+  tick(): void {
+    this.#term?.tick()
+  }
+
+  /** Releases the snapshots of transfers. */
+  close(): void {
+    this.#term?.close()
   }
 
   /** Why nothing is committed, as far as this replica can tell: no term is open, or too few voters hold its log. */
@@ -373,6 +398,8 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   #takeCommand(term: Term): AnyGroupMessage | undefined {
+    // rule: writers-keep-pace
+    if (!this.#term?.pace.allowsCommands) return undefined
     const command = this.pending.next(this.departures)
     if (command === undefined) return undefined
     const { incarnation } = this.options.self
@@ -457,6 +484,7 @@ export class ConsensusCore implements ReplicaContext {
   /** The ring is ending, so later messages may not have reached all nodes. Only `nodes` move on to the next ring. */
   uncertain(nodes: readonly number[]): void {
     this.isCertain = false
+    this.#term?.ringEnds()
     this.memory.ringEnds(nodes)
   }
 
@@ -505,6 +533,7 @@ export class ConsensusCore implements ReplicaContext {
   /** Gives up this node's vote to another local replica that holds the log, even if the term seems abandoned here. */
   #hearHolder(sender: ReplicaId): void {
     const { self } = this.options
+    if (this.transferPhase === 'catching up') return
     if (sender.nodeId === self.nodeId && !sameReplica(sender, self) && !this.follows) this.memory.stayBehind(true)
   }
 
@@ -520,6 +549,7 @@ export class ConsensusCore implements ReplicaContext {
 
   #beginRound(ring: Term): void {
     this.#ring = ring
+    this.#term?.close()
     this.#term = undefined
     this.group.termEnded()
     this.#election = new Election(this, ring)
@@ -611,6 +641,7 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   #enter(id: Term): OpenTerm {
+    this.#term?.close()
     this.#ring = { ...this.#ring!, round: id.round }
     this.#election = undefined
     this.memory.see(id)
@@ -643,17 +674,4 @@ export class ConsensusCore implements ReplicaContext {
       this.send(report)
     }
   }
-}
-
-function readHistory({ history }: ReplicaImage): ReplicaLog {
-  const fields = new FieldReader(history)
-  const log = ReplicaLog.read(fields)
-  log.readExtension(fields)
-  // A later release may add fields. `resume` refuses its log because of the level.
-  if (!fields.isWhole && log.features.level <= FEATURE_LEVEL) throw new RangeError('the stored log is malformed')
-  const { level } = log.features
-  if (!isBaseLevel(level) && level < V0_1_LEVEL) {
-    throw new RangeError(`the stored log has feature level ${level} of a development build: run version 0.1.0 first`)
-  }
-  return log
 }

@@ -2,6 +2,7 @@
 // entries that a member has missed, or a refusal for a member of an older release. open-term.ts receives them.
 
 import { FieldWriter } from '../../codecs/fields.js'
+import { STEP_BYTES } from '../../codecs/snapshot-view.js'
 import type { ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
 import { ReplicaLog } from './log.js'
@@ -12,6 +13,8 @@ import { DEFAULT_CHUNK_BYTES, MAX_SNAPSHOT_BYTES, OutgoingState } from './transf
 import { encodeMissed, encodeTransferHistory } from './transfer-history.js'
 
 const NO_BYTES = new Uint8Array()
+/** The steps of a transfer that may be sent and not yet delivered. Commands queue behind them. */
+const WINDOW_STEPS = 4
 
 export class Donor {
   readonly #context: ReplicaContext
@@ -19,6 +22,11 @@ export class Donor {
   /** True from the marker of a transfer until its last chunk is sent. */
   #isGiving = false
   #outgoing: OutgoingState | undefined
+  /** How much of the outgoing transfer is no longer in flight. */
+  #deliveredBytes = 0
+  /** The next chunk needs more steps. */
+  #isEncoding = false
+  #isClosed = false
   #transfers = 0
   /** The replicas that were already offered their missed entries. Each gets one offer per term. */
   readonly #offered: ReplicaId[] = []
@@ -30,6 +38,47 @@ export class Donor {
 
   get #header(): { readonly incarnation: number; readonly term: Term } {
     return { incarnation: this.#context.options.self.incarnation, term: this.#term }
+  }
+
+  get #chunkBytes(): number {
+    return this.#context.options.chunkBytes ?? DEFAULT_CHUNK_BYTES
+  }
+
+  get isSending(): boolean {
+    return this.#outgoing !== undefined
+  }
+
+  get hasSteps(): boolean {
+    return this.#isEncoding
+  }
+
+  step(): void {
+    this.#isEncoding = this.#outgoing?.prepare(this.#chunkBytes) === false
+  }
+
+  /** Releases the snapshot, because nothing more is sent in this term. */
+  close(): void {
+    this.#isClosed = true
+    this.#setOutgoing(undefined)
+  }
+
+  #setOutgoing(outgoing: OutgoingState | undefined): void {
+    // rule: donor-closes-view
+    this.#outgoing?.close()
+    this.#outgoing = outgoing
+    this.#deliveredBytes = 0
+    this.#isEncoding = false
+    if (this.#isClosed && outgoing !== undefined) this.close()
+  }
+
+  chunkDelivered({ incarnation, counter, offset, data }: TransferChunk): void {
+    if (counter !== this.#outgoing?.counter || incarnation !== this.#context.options.self.incarnation) return
+    this.#deliveredBytes = Math.max(this.#deliveredBytes, offset + data.length)
+  }
+
+  /** Opens the window again, because a C daemon may lose messages. */
+  tick(): void {
+    this.#deliveredBytes = this.#outgoing?.sentBytes ?? 0
   }
 
   /** Announces the next transfer, if one is needed. Only the lowest holder calls this. */
@@ -88,16 +137,18 @@ export class Donor {
     memory.give()
     const history = encodeTransferHistory(memory.log, group, isForOlder)
     if (isForWitnesses) {
-      this.#outgoing = new OutgoingState(counter, history, NO_BYTES)
+      this.#setOutgoing(new OutgoingState(counter, history, NO_BYTES))
       return
     }
     const { output, stateBytes = MAX_SNAPSHOT_BYTES } = options
     output.snapshot(state => {
-      const total = OutgoingState.bytesOf(history, state)
+      const outgoing = new OutgoingState(counter, history, state)
+      const { total } = outgoing
       if (total <= stateBytes) {
-        this.#outgoing = new OutgoingState(counter, history, state)
+        this.#setOutgoing(outgoing)
         return
       }
+      outgoing.close()
       this.#isGiving = false
       send({ type: GroupMessage.CHUNK, ...this.#header, counter, offset: 0, total, data: NO_BYTES })
       output.tooLarge(total)
@@ -108,8 +159,8 @@ export class Donor {
   sendMissed({ counter, base }: CatchUpMarker): void {
     const { group, memory } = this.#context
     // If the entries were dropped meanwhile, the receiver gets none, and asks again.
-    const entries = memory.recent.checksumAt(base.length) === undefined ? [] : memory.recent.after(base.length)
-    this.#outgoing = new OutgoingState(counter, encodeMissed(memory.log, group, entries), NO_BYTES)
+    const missed = encodeMissed(memory.log, group, memory.recent.after(base.length))
+    this.#setOutgoing(new OutgoingState(counter, missed, NO_BYTES))
   }
 
   /**
@@ -117,10 +168,14 @@ export class Donor {
    */
   takeChunk(onDone: () => void): TransferChunk | undefined {
     const outgoing = this.#outgoing
-    if (outgoing === undefined) return undefined
-    const chunk = outgoing.take(this.#context.options.chunkBytes ?? DEFAULT_CHUNK_BYTES)
+    if (outgoing === undefined || this.#isEncoding) return undefined
+    const { stepBytes = STEP_BYTES } = this.#context.options
+    if (outgoing.sentBytes - this.#deliveredBytes >= WINDOW_STEPS * stepBytes) return undefined
+    this.step()
+    if (this.#isEncoding) return undefined
+    const chunk = outgoing.take(this.#chunkBytes)
     if (outgoing.isSent) {
-      this.#outgoing = undefined
+      this.#setOutgoing(undefined)
       this.#isGiving = false
       onDone()
     }

@@ -2,10 +2,12 @@
 // completion reports from the storage. Out: write requests for the storage. It knows nothing of files.
 // Every change of the log passes through it, so it also asserts the invariants of the log.
 
-import { FieldWriter } from '../../codecs/fields.js'
+import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { ConsensusOutput } from './context.js'
 import { InvariantError } from './invariant.js'
-import type { LogEntry, ReplicaLog } from './log.js'
+import type { CommittedEntry, LogEntry, ReplicaLog } from './log.js'
+import type { RecentEntries } from './recent-entries.js'
+import { encodeHistory } from './stored-history.js'
 import { compareTerms, type LogPoint, NO_TERM, type Term } from './term.js'
 
 /** A log, with a snapshot of the state machine at the log's commit index. */
@@ -13,6 +15,24 @@ export interface ReplicaImage {
   /** The encoded log, as `ReplicaLog.read` reads it. */
   readonly history: Uint8Array
   readonly state: Uint8Array
+}
+
+/** An image that is still to be written. The storage closes a view, even if it writes nothing. */
+export interface ImageSource {
+  readonly history: Uint8Array
+  readonly state: Uint8Array | SnapshotView
+}
+
+/** A committed entry, or the feature level of the entries that follow. */
+export type Replayed = CommittedEntry | number
+
+/** A state that stays on disk until the state machine loads it: a snapshot, and committed entries after it. */
+export interface StoredState {
+  /** The feature level and size of the snapshot. */
+  readonly level: number
+  readonly byteLength: number
+  /** Reads from the start: the chunks of the snapshot, then the entries. */
+  read(): AsyncGenerator<Uint8Array | readonly Replayed[], void>
 }
 
 /** A log entry as it is stored. */
@@ -32,6 +52,8 @@ export interface SavedReplica {
   readonly promised: Term
   /** The latest image. Undefined if the replica never had a log. */
   readonly image: ReplicaImage | undefined
+  /** Set for a large directory. It stands for `image.state`, which is empty, and the entries up to the image. */
+  readonly deferred?: { readonly state: StoredState; readonly recent: RecentEntries } | undefined
   /** The entries written after the image. */
   readonly entries: readonly StoredEntry[]
   /** The commit index when the storage was closed; 0 if it is unknown. */
@@ -57,7 +79,7 @@ export interface ReplicaStorage {
    * new `log` number, the image replaces all earlier data, but only once it is stored. With the same number, the
    * earlier data stays valid and the image only compacts it.
    */
-  startImage(log: number, length: number): (image: ReplicaImage) => void
+  startImage(log: number, length: number): (image: ImageSource) => void
 }
 
 export class Journal {
@@ -76,6 +98,8 @@ export class Journal {
   /** The highest length that was passed to the storage under the current log number. */
   #writtenLength = 0
   #isStopped = false
+  /** The log in memory does not continue the stored one, and its image is not started yet. */
+  #isDetached = false
 
   constructor(output: ConsensusOutput, storage: ReplicaStorage | undefined) {
     this.#output = output
@@ -128,7 +152,8 @@ export class Journal {
     this.#length = index
     this.#term = entry.term
     this.#writtenLength = index
-    this.#storage?.append(stored)
+    // rule: detached-log-is-not-written
+    if (!this.#isDetached) this.#storage?.append(stored)
   }
 
   /** Call this before the entries are applied. */
@@ -136,16 +161,29 @@ export class Journal {
     if (length < this.#committed) this.#stop(`the commit index decreases from ${this.#committed} to ${length}`)
     if (length > this.#length) this.#stop(`the commit index ${length} is beyond the last entry, ${this.#length}`)
     this.#committed = length
-    this.#storage?.committed?.(length)
+    if (!this.#isDetached) this.#storage?.committed?.(length)
   }
 
-  /** Replaces the stored log. `state` is the snapshot at its commit index; by default a new snapshot is taken. */
-  replace(log: ReplicaLog, state?: Uint8Array): void {
+  /** Continues with another log in memory only, so that its backlog need not queue for the disk. */
+  detach(log: ReplicaLog): void {
+    this.#isDetached = true
+    this.replace(log)
+  }
+
+  /** Stores the log if it is detached. */
+  attach(log: ReplicaLog): void {
+    if (!this.#isDetached) return
+    this.#isDetached = false
+    this.replace(log)
+  }
+
+  /** Replaces the stored log. */
+  replace(log: ReplicaLog): void {
     this.#log++
     // rule: new-log-is-not-stored
     this.#storedLength = 0
     this.#writtenLength = 0
-    this.#save(log, state)
+    this.#save(log)
   }
 
   /** Resets the stored length after a failure, because less may be stored than was reported. */
@@ -159,17 +197,13 @@ export class Journal {
     this.#save(log)
   }
 
-  #save(log: ReplicaLog, state?: Uint8Array): void {
+  #save(log: ReplicaLog): void {
     if (!log.isConsistent) this.#stop(`the uncommitted entries do not end at entry ${log.point.length}`)
     this.#continueFrom(log)
-    if (this.#storage === undefined) return
-    const fields = new FieldWriter()
-    log.write(fields)
-    log.writeExtension(fields)
-    const history = fields.finish()
+    if (this.#storage === undefined || this.#isDetached) return
+    const history = encodeHistory(log)
     const finish = this.#storage.startImage(this.#log, log.point.length)
-    if (state !== undefined) finish({ history, state })
-    else this.#output.snapshot(taken => finish({ history, state: taken }))
+    this.#output.snapshot(state => finish({ history, state }))
   }
 
   promise(term: Term): void {

@@ -14,7 +14,7 @@ const LAST_ROUND = 0xffffffff
 
 export class ReplicaMemory {
   log = new ReplicaLog()
-  readonly recent = new RecentEntries()
+  recent = new RecentEntries()
   readonly copies = new Copies()
   /**
    * True if the log may lack entries committed in memory: it came from disk, or another replica acted for this node.
@@ -96,6 +96,7 @@ export class ReplicaMemory {
     isDurable: boolean,
   ): readonly CommittedEntry[] {
     this.log = log
+    if (this.#keepsRecent && saved.deferred !== undefined) this.recent = saved.deferred.recent
     let { committed } = saved
     for (const stored of entries) {
       this.#appendToLog(stored.entry)

@@ -1,11 +1,11 @@
 // An open term on one replica. If the replica has the log, it appends and commits entries; otherwise it receives the
-// state (donor.ts sends it). In: the term's messages in order. Out: messages, committed entries.
+// state (donor.ts, receiver.ts). In: the term's messages in order. Out: messages, committed entries.
 
 import type { ReplicaStatus } from './choice.js'
-import type { HaltReason, ReplicaContext } from './context.js'
+import type { ReplicaContext } from './context.js'
 import { Donor } from './donor.js'
-import { BASE_LEVEL, isBaseLevel } from './features.js'
-import { type CommittedEntry, EntryKind, type EntryKindCode, type ReplicaLog } from './log.js'
+import { isBaseLevel } from './features.js'
+import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
 import {
   type CatchUpMarker,
   type EntryMessage,
@@ -19,9 +19,9 @@ import {
   type TransferChunk,
   type TransferMarker,
 } from './messages.js'
-import { isOfLaterEra, outlasts } from './precedence.js'
-import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
-import { hasDurableWrites, reportedLog } from './status.js'
+import { type ReceivingTerm, TransferReceiver } from './receiver.js'
+import { keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
+import { hasDurableWrites } from './status.js'
 import {
   areInOrder,
   compareTerms,
@@ -32,9 +32,8 @@ import {
   sameLog,
   type Term,
 } from './term.js'
-import { IncomingState } from './transfer.js'
-import { decodeMissed, decodeTransferHistory, type Holders } from './transfer-history.js'
-import { areUnrelated, winsOverUnrelated } from './unrelated.js'
+import { TransferPace } from './transfer-pace.js'
+import { winsOverUnrelated } from './unrelated.js'
 import { allowedLevelOf, blocksFinalize, commonLevel, durableDirectoryIds, levelLimits } from './upgrade.js'
 import { blockingOf } from './voters.js'
 
@@ -45,17 +44,17 @@ const ENTRIES = {
   [GroupMessage.SYNC]: { kind: EntryKind.SYNC, voters: NOTHING.voters, members: NOTHING.members },
 } as const
 
+export type TransferPhase = 'sending' | 'receiving' | 'catching up'
+
 export class OpenTerm {
   readonly id: Term
+  readonly pace = new TransferPace()
   readonly #context: ReplicaContext
   /** The end of the continued log before this term opened. */
   #continued: LogPoint | undefined
-  /** This replica has the log of the term, and appends to it. */
-  #follows = false
-  #incoming: IncomingState<() => void> | undefined
-  #donor: ReplicaId | undefined
-  /** The incoming transfer has entries instead of a snapshot. */
-  #isCatchingUp = false
+  /** This replica appends to the log of the term, although it may still have a backlog. */
+  #hasLog = false
+  #receiver: TransferReceiver | undefined
   readonly #giving: Donor
   /** The holders that OPEN has named, and from which this replica had received nothing because it had just joined. */
   #unheardHolders: readonly ReplicaId[] = []
@@ -80,18 +79,49 @@ export class OpenTerm {
     this.#giving = new Donor(context, id)
   }
 
+  /** This replica has the whole log of the term, and appends to it. */
   get follows(): boolean {
-    return this.#follows
+    return this.#hasLog && this.#receiver === undefined
   }
 
   get isReceiving(): boolean {
-    return this.#incoming !== undefined
+    return this.#receiver !== undefined
+  }
+
+  get transferPhase(): TransferPhase | undefined {
+    if (this.#receiver !== undefined) return this.#receiver.isCatchingUp ? 'catching up' : 'receiving'
+    return this.#giving.isSending ? 'sending' : undefined
+  }
+
+  get hasSteps(): boolean {
+    return this.#receiver?.isCatchingUp || this.#giving.hasSteps
+  }
+
+  step(): void {
+    this.#receiver?.step()
+    this.#giving.step()
+  }
+
+  tick(): void {
+    this.pace.tick()
+    this.#giving.tick()
+  }
+
+  /** Nothing more is sent in this term, but the last chunks of a transfer may still arrive. */
+  ringEnds(): void {
+    this.#giving.close()
+    if (this.#receiver?.isCatchingUp) this.#receiver.close()
+  }
+
+  close(): void {
+    this.#giving.close()
+    this.#receiver?.close()
   }
 
   /** True if no member has the state, so that this replica cannot make progress in this term. */
   get isAbandoned(): boolean {
     const { group, isCertain, options } = this.#context
-    const isWaiting = !this.#follows || /* rule: witness-leaves-abandoned-term */ !keepsState(options.self)
+    const isWaiting = !this.follows || /* rule: witness-leaves-abandoned-term */ !keepsState(options.self)
     return isCertain && isWaiting && !this.isReceiving && group.isWithoutState
   }
 
@@ -164,7 +194,7 @@ export class OpenTerm {
     // Nothing can be committed in a durable term whose majority needs this replica's directory.
     // rule: void-term-keeps-certainty
     const isVoid = !isNew && isHolder && this.#isNeededIn(message)
-    if (!this.#follows && !isVoid) memory.stayBehind(group.hasSibling(self))
+    if (!this.follows && !isVoid) memory.stayBehind(group.hasSibling(self))
     this.review()
   }
 
@@ -189,13 +219,8 @@ export class OpenTerm {
   }
 
   membersLeft(left: readonly ReplicaAddress[]): void {
-    const donor = this.#donor
-    if (this.#incoming !== undefined && donor !== undefined) {
-      if (left.some(member => compareAddresses(member, donor) === 0)) {
-        this.#incoming = undefined
-        this.#context.reportStatus()
-      } else this.#postpone(() => this.#context.group.removeHolders(left), 0)
-    }
+    if (left.length > 0) this.pace.release()
+    this.#receiver?.membersLeft(left)
     this.review()
   }
 
@@ -211,10 +236,12 @@ export class OpenTerm {
 
   append(from: ReplicaId, message: SubmittedCommand | SubmittedSync | EntryMessage): void {
     const data = message.type === GroupMessage.COMMAND ? message.data : NOTHING.data
-    if (!this.#follows) {
-      this.#postpone(() => this.append(from, message), data.length)
-      return
-    }
+    this.pace.commandDelivered(data.length)
+    if (this.follows) this.#append(from, message, data)
+    else this.#receiver?.postpone(() => this.#append(from, message, data), data.length)
+  }
+
+  #append(from: ReplicaId, message: SubmittedCommand | SubmittedSync | EntryMessage, data: Uint8Array): void {
     // Avoid an object spread: it would cost five times as much as the rest of a command's handling.
     const { number } = message
     const { kind, voters, members } = message.type === GroupMessage.ENTRY ? message : ENTRIES[message.type]
@@ -238,7 +265,7 @@ export class OpenTerm {
   commit(): void {
     const { group, memory, options, pending, isCertain, mayCommit } = this.#context
     const { log } = memory
-    if (!this.#follows) return
+    if (!this.#hasLog) return
     // rule: commit-only-safe
     if (!isCertain) return
     // rule: commit-needs-majority
@@ -299,7 +326,7 @@ export class OpenTerm {
   #upgrade(): void {
     const { group, memory, options } = this.#context
     const { features, voters, isDurable } = memory.log
-    if (options.service === undefined || !this.#follows) return
+    if (options.service === undefined || !this.follows) return
     if (isDurable && features.level >= allowedLevelOf(options.service)) return
     const statuses = group.statusesOfAll
     if (statuses === undefined) return
@@ -309,7 +336,7 @@ export class OpenTerm {
 
   finalize(): void {
     const { service } = this.#context.options
-    if (service === undefined || !this.#follows) return
+    if (service === undefined || !this.follows) return
     // rule: finalize-spares-older-replicas
     if (levelLimits(this.#context).some(blocksFinalize)) return
     this.#proposeUpgrade(service.level, [])
@@ -366,9 +393,7 @@ export class OpenTerm {
 
   stored(sender: ReplicaId, { directoryId, length }: StoredMessage): void {
     const { group } = this.#context
-    if (this.#incoming !== undefined) this.#postpone(() => group.addStored({ replica: sender, directoryId, length }), 0)
-    group.addStored({ replica: sender, directoryId, length })
-    this.commit()
+    this.#changeGroup(() => group.addStored({ replica: sender, directoryId, length }))
     this.#recordNewDirectory()
     this.#upgrade()
   }
@@ -380,7 +405,7 @@ export class OpenTerm {
   #recordNewDirectory(): void {
     const { group, memory, options, securedLength } = this.#context
     const { directoryIds, directoryIdsAt } = memory.log
-    if (!this.#follows || !group.speaks(options.self) || this.#proposedDirectoriesAt === directoryIdsAt) return
+    if (!this.follows || !group.speaks(options.self) || this.#proposedDirectoriesAt === directoryIdsAt) return
     // rule: one-directory-change-at-a-time
     if (directoryIdsAt > securedLength) return
     const { stored } = group
@@ -399,17 +424,28 @@ export class OpenTerm {
   ready(sender: ReplicaId): void {
     const { group, memory, options, isCertain, nodes } = this.#context
     const { self } = options
-    if (this.#incoming !== undefined) this.#postpone(() => group.addHolder(sender), 0)
-    group.addHolder(sender)
+    this.#receiver?.holderAdded(sender)
     if (sameReplica(sender, self)) memory.heldBy(isCertain ? nodes : undefined)
-    this.commit()
+    this.#changeGroup(() => group.addHolder(sender))
     this.review()
+  }
+
+  /** A receiver repeats the change in its backlog, which starts from the holders at the marker. */
+  #changeGroup(change: () => void): void {
+    if (!this.#receiver?.isCatchingUp) {
+      change()
+      this.commit()
+    }
+    this.#receiver?.postpone(() => {
+      change()
+      this.commit()
+    })
   }
 
   /** Call this when members may need the state, or the lowest holder may have changed. */
   review(): void {
     const { group, memory, options } = this.#context
-    if (this.#follows && group.speaks(options.self)) {
+    if (this.follows && group.speaks(options.self)) {
       if (memory.log.announced !== undefined) this.#replaceVoters()
       this.#recordMembers()
       this.#giving.review()
@@ -433,7 +469,7 @@ export class OpenTerm {
     const { point } = memory.log
     group.transferBegan(replica => sameReplica(replica, target))
     if (sameReplica(sender, options.self)) this.#giving.sendMissed(marker)
-    if (!sameReplica(target, options.self) || this.#follows || !memory.remembers) return
+    if (!sameReplica(target, options.self) || this.follows || !memory.remembers) return
     if (point.length !== base.length || compareTerms(point.term, base.term) !== 0) return
     if (sameLog(point, base)) this.#expect(sender, counter, true)
     // Without safe delivery, uncommitted entries may differ after a message gap. Ask again, which yields a snapshot.
@@ -441,14 +477,23 @@ export class OpenTerm {
     else halt('diverged')
   }
 
-  #expect(sender: ReplicaId, counter: number, isCatchingUp: boolean): void {
-    if (this.#follows || this.#incoming !== undefined) return
-    const { memory, options } = this.#context
-    this.#incoming = new IncomingState({ incarnation: sender.incarnation, counter }, options.backlogBytes)
-    this.#isCatchingUp = isCatchingUp
+  #expect(sender: ReplicaId, counter: number, hasEntries: boolean): void {
+    if (this.#hasLog || this.isReceiving) return
+    const { memory } = this.#context
     if ((counter & MarkerFlag.IN_USE) !== 0) memory.usedState ??= NO_FINGERPRINT
+    const term: ReceivingTerm = {
+      id: this.id,
+      fits: isStateDurable => this.#fits(isStateDurable),
+      refuseOtherCluster: () => this.#refuseOtherCluster(),
+      apply: entries => this.#apply(entries),
+      begin: () => this.#begin(),
+      ended: follows => {
+        this.#receiver = undefined
+        this.#hasLog = follows
+      },
+    }
     // rule: keep-log-during-transfer
-    this.#donor = sender
+    this.#receiver = new TransferReceiver(this.#context, term, sender, counter, hasEntries)
   }
 
   takeChunk(): TransferChunk | undefined {
@@ -457,91 +502,10 @@ export class OpenTerm {
 
   readonly #reviewAgain = (): void => this.review()
 
-  /** A malformed transfer is dropped. A replica that follows no log asks again after a timeout. */
   receive(chunk: TransferChunk): void {
-    const incoming = this.#incoming
-    if (!incoming?.isPart(chunk)) return
-    if (IncomingState.isRefusal(chunk)) this.#context.options.output.tooLarge(chunk.total)
-    else if (incoming.add(chunk)) {
-      this.#incoming = undefined
-      const parts = partsOf(incoming)
-      const given = parts && (this.#isCatchingUp ? this.#catchUp(parts.history) : this.#takeOver(parts))
-      if (given !== undefined) this.#join(given, incoming.backlog)
-    }
-  }
-
-  #catchUp(bytes: Uint8Array): Holders | undefined {
-    const { memory } = this.#context
-    const { log } = memory
-    const missed = decodeMissed(bytes)
-    if (missed === undefined || log.point.length + missed.entries.length !== missed.length) return undefined
-    if (!areInOrder([log.point.term, ...missed.entries.map(({ term }) => term), this.id])) return undefined
-    memory.appendAll(missed.entries)
-    memory.stayBehind(false)
-    if (log.point.length !== missed.length) return undefined
-    this.#apply(log.commit(missed.committed))
-    return missed
-  }
-
-  #takeOver({ history, state }: { readonly history: Uint8Array; readonly state: Uint8Array }): Holders | undefined {
-    const { journal, memory, options, halt } = this.#context
-    const given = decodeTransferHistory(history)
-    if (given === undefined || !this.#fits(given.log.isDurable)) return undefined
-    const { log } = given
-    if (!areInOrder([log.point.term, this.id])) return undefined
-    const own = memory.log
-    // Keep the local log if it outranks the received one. This replica's next status report then triggers a new
-    // election.
-    const logs = [reportedLog(own), reportedLog(log)] as const
-    if (memory.remembers && (outlasts(...logs) || isOfLaterEra(...logs))) return undefined
-    const reason = this.#haltReason(log)
-    if (reason !== undefined) {
-      if (reason === 'other cluster') this.#refuseOtherCluster()
-      else halt(reason)
-      return undefined
-    }
-    // This replica asks for the state again after a timeout.
-    if (own.isDurable && memory.remembers && this.#isOfOtherCluster(log) && options.service?.mayBeOfOtherCluster?.()) {
-      return undefined
-    }
-    const isSameState = sameFingerprint(own.stateId, log.stateId)
-    const entries = isSameState
-      ? 0
-      : own.writesMissingIn(log, /* rule: report-tail-from-disk */ memory.mayHaveAcknowledgedTail)
-    // rule: report-discarded-writes
-    if (entries > 0) options.output.lost?.({ kind: 'discarded', entries })
-    const isWitness = !keepsState(options.self)
-    if (isWitness) log.forgetData()
-    memory.adopt(log)
-    journal.replace(log, state)
-    // Committed entries are the same in all logs, so the state machine is never rolled back.
-    // rule: state-never-goes-back
-    const isAhead = own.committed > 0 && own.committed >= log.committed
-    if (isAhead && isSameState) log.skipCommitted(own.committed)
-    else if (!isWitness) {
-      options.output.levelChanged?.(log.features.levelOf(log.committed))
-      // Pass a copy, because the application may keep or modify it.
-      options.output.restore(state.slice(), log.committed)
-    }
-    return given
-  }
-
-  /** Returns the reason why this replica must not replace its log with the given one, if there is any. */
-  #haltReason(log: ReplicaLog): HaltReason | undefined {
-    const { memory, options } = this.#context
-    const own = memory.log
-    if (log.features.level > (options.service?.level ?? BASE_LEVEL)) return 'outdated'
-    const byRestore = own.features.restoredAt - log.features.restoredAt
-    // rule: keep-restored-directory
-    if (byRestore > 0) return 'restored'
-    // rule: refuse-old-cluster
-    if (byRestore < 0 && hasDurableWrites(this.#context.memory)) return 'old cluster'
-    // rule: refuse-other-cluster
-    if (byRestore === 0 && hasDurableWrites(this.#context.memory) && this.#isOfOtherCluster(log)) return 'other cluster'
-    if (!sameFingerprint(own.stateId, log.stateId)) return undefined
-    const common = Math.min(own.committedIn(log), log.point.length)
-    // rule: stop-when-diverged
-    return common < own.committed || own.differsFrom(log) ? 'diverged' : undefined
+    this.pace.chunkDelivered(chunk)
+    this.#giving.chunkDelivered(chunk)
+    this.#receiver?.receive(chunk)
   }
 
   /**
@@ -564,31 +528,11 @@ export class OpenTerm {
     return options.excluded?.().some(node => memory.log.voters.includes(node)) ?? false
   }
 
-  #isOfOtherCluster(log: ReplicaLog): boolean {
-    const { memory, options } = this.#context
-    const { service, self } = options
-    const { voters } = memory.log
-    if (service?.followsQuorum || !areUnrelated(reportedLog(memory.log), reportedLog(log))) return false
-    // A non-voter has only a copy, and follows its voters if they have all started again with new directories.
-    // rule: directory-of-non-voter-yields
-    const yields = service !== undefined && !voters.includes(self.nodeId) && voters.every(id => log.voters.includes(id))
-    return !yields
-  }
-
-  #join({ holders, stored }: Holders, backlog: readonly (() => void)[]): void {
-    const { group, options, send } = this.#context
-    group.setHolders(holders)
-    group.setStored(stored)
-    this.#begin()
-    for (const catchUp of backlog) catchUp()
-    send({ type: GroupMessage.READY, incarnation: options.self.incarnation, term: this.id })
-  }
-
   #begin(): void {
     const { memory, options, pending } = this.#context
     const { self, output } = options
     const { log } = memory
-    this.#follows = true
+    this.#hasLog = true
     memory.caughtUp()
     const wasOtherInUse = memory.usedState !== undefined && !sameFingerprint(memory.usedState, log.stateId)
     // rule: report-emptied-state
@@ -609,13 +553,6 @@ export class OpenTerm {
     refuse(isStateDurable)
     return false
   }
-
-  /** Buffers an action during a state transfer. If the buffer overflows, the state is requested again. */
-  #postpone(catchUp: () => void, bytes: number): void {
-    if (this.#incoming === undefined || this.#incoming.postpone(catchUp, bytes)) return
-    this.#incoming = undefined
-    this.#context.reportStatus()
-  }
 }
 
 function winsOverSender(self: ReplicaId, sender: ReplicaId, statuses: readonly ReplicaStatus[]): boolean {
@@ -625,14 +562,4 @@ function winsOverSender(self: ReplicaId, sender: ReplicaId, statuses: readonly R
 
 function isSubmitted(kind: EntryKindCode): boolean {
   return kind === EntryKind.COMMAND || kind === EntryKind.SYNC
-}
-
-/** Splits a completed transfer into its parts. Returns undefined if it is malformed. */
-function partsOf(incoming: IncomingState<unknown>): ReturnType<IncomingState<unknown>['open']> | undefined {
-  try {
-    return incoming.open()
-  } catch (error) {
-    if (error instanceof RangeError) return undefined
-    throw error
-  }
 }

@@ -2,9 +2,12 @@
 // the holders with the lengths that they have stored. Bytes to objects and back.
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import type { SnapshotInput } from '../../codecs/snapshot-input.js'
+import { type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import type { ReplicaGroup, StoredLog } from './group.js'
-import { ENTRY_LEAST_BYTES, type LogEntry, ReplicaLog, readEntry, writeEntry } from './log.js'
+import { type LogEntry, ReplicaLog, readEntry } from './log.js'
 import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from './replica-id.js'
+import { compareTerms, NO_TERM } from './term.js'
 
 const STORED_BYTES = 2 * REPLICA_ID_BYTES + 8
 
@@ -55,23 +58,24 @@ export function decodeTransferHistory(bytes: Uint8Array): (Holders & { readonly 
   return fields.isWhole && log.isConsistent ? { log, ...holders } : undefined
 }
 
-export function encodeMissed(log: ReplicaLog, group: ReplicaGroup, entries: readonly LogEntry[]): Uint8Array {
+/** `entries` is an encoded list. */
+export function encodeMissed(log: ReplicaLog, group: ReplicaGroup, entries: SnapshotView): SnapshotView {
   const fields = new FieldWriter()
   fields.u53(log.point.length)
   fields.u53(log.committed)
   writeHolders(fields, group)
-  fields.list(entries, entry => writeEntry(fields, entry))
-  return fields.finish()
+  return viewOf(fields.finish(), entries)
 }
 
-/** Decodes missed entries. Returns undefined if the bytes are malformed. */
-export function decodeMissed(bytes: Uint8Array): MissedEntries | undefined {
-  const fields = new FieldReader(bytes)
-  const missed = {
-    length: fields.u53(),
-    committed: fields.u53(),
-    ...readHolders(fields),
-    entries: fields.list(ENTRY_LEAST_BYTES, () => readEntry(fields)),
-  }
-  return fields.isWhole && missed.committed <= missed.length ? missed : undefined
+/** Decodes missed entries as they arrive. Throws a RangeError if they are malformed, or their terms decrease. */
+export function* decodeMissed(input: SnapshotInput): Generator<void, MissedEntries> {
+  const head = yield* input.one(fields => ({ length: fields.u53(), committed: fields.u53(), ...readHolders(fields) }))
+  if (head.committed > head.length) throw new RangeError('the commit index is beyond the log')
+  const entries: LogEntry[] = []
+  yield* input.list(readEntry, entry => {
+    if (compareTerms(entry.term, entries.at(-1)?.term ?? NO_TERM) < 0) throw new RangeError('the term decreases')
+    entries.push(entry)
+  })
+  input.checkEnd()
+  return { ...head, entries }
 }

@@ -1,18 +1,25 @@
 // Feeds the committed log to the application's state machine. The log runs ahead of the state machine, which may be
 // asynchronous, so its work waits in a queue. In: decisions of the consensus core. Out: results of commands. Snapshots
-// include the number of applied commands, and the parts of incomplete commands.
+// include the number of applied commands, and the parts of incomplete commands. A new entry is applied at once; large
+// snapshots, and the entries that have queued behind something, are handled in steps.
 
 import { Fifo } from '../../../base/fifo.js'
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { bytesOf, isPromise } from '../../core/arguments.js'
+import type { RestoreSteps, SnapshotInput } from '../../codecs/snapshot-input.js'
+import { type SnapshotView, STEP_BYTES, viewOf } from '../../codecs/snapshot-view.js'
+import { type Bytes, bytesOf, isPromise } from '../../core/arguments.js'
 import { CommandOutdatedError } from '../../core/errors.js'
 import type { Member } from '../../core/events.js'
 import { CommandParts } from '../consensus/command-parts.js'
+import type { StateReceiver } from '../consensus/context.js'
+import type { Replayed, StoredState } from '../consensus/journal.js'
 import { type CommittedEntry, EntryKind } from '../consensus/log.js'
 import type { LoggedMembersChange } from '../consensus/logged-members.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
-import { MAX_BACKLOG_BYTES } from '../consensus/transfer.js'
+import { ENTRY_COST_BYTES, MAX_BACKLOG_BYTES } from '../consensus/transfer.js'
 import { MachineCalls } from './calls.js'
+import { StateDecoder } from './state-decoder.js'
+import { StateLoader } from './state-loader.js'
 import type { GivenSnapshot, ServiceMachine, StateMachine } from './types.js'
 
 export interface MachineOwner<Result> {
@@ -31,16 +38,31 @@ export interface CommandCallbacks<Result> {
   readonly reject: (error: unknown) => void
 }
 
+type Work = Replayed | StateDecoder | (() => void)
+
 export class MachineQueue<Result> {
   readonly #machine: StateMachine<Result, GivenSnapshot>
   readonly #self: ReplicaId
   readonly #owner: MachineOwner<Result>
   readonly #calls: MachineCalls
-  readonly #work = new Fifo<CommittedEntry | (() => void)>()
+  readonly #work = new Fifo<Work>()
   readonly #service: ServiceMachine | undefined
   #workBytes = 0
   /** The number of queued calls of `restore`. */
   #restores = 0
+  /** The entries that have queued behind a restore are not all applied yet. */
+  #isBehind = false
+  readonly #stepBytes: number
+  /** The bytes of entries that the next `run` may apply. */
+  #creditBytes = 0
+  /** The snapshot that is arriving from another replica. */
+  #incoming: StateDecoder | undefined
+  /** The state on disk, until it is loaded. It precedes all other work. */
+  #stored: StoredState | undefined
+  #loader: StateLoader | undefined
+  /** True if queued work has an effect outside the state machine, so that a received state cannot replace it. */
+  #isStoredNeeded = false
+  #level: number | undefined
 
   // Replicated state, in addition to the application's.
   #index = 0
@@ -56,13 +78,18 @@ export class MachineQueue<Result> {
     owner: MachineOwner<Result>,
     index: number,
     isService = false,
+    stepBytes = STEP_BYTES,
   ) {
+    this.#stepBytes = stepBytes
     this.#service = isService ? machine : undefined
     this.#machine = machine
     this.#self = self
     this.#owner = owner
     this.#index = index
-    this.#calls = new MachineCalls(() => owner.settled())
+    this.#calls = new MachineCalls(() => {
+      this.#creditBytes = stepBytes
+      owner.settled()
+    })
   }
 
   /** The number of commands applied in the state's history. */
@@ -70,19 +97,39 @@ export class MachineQueue<Result> {
     return this.#index
   }
 
-  /** The state of another replica is queued or being restored. */
+  /** A stored or received state is queued or being restored, or the entries behind it are. */
   get isRestoring(): boolean {
-    return this.#restores > 0
+    return this.#restores > 0 || this.#isBehind || this.isLoading
+  }
+
+  get isLoading(): boolean {
+    return this.#stored !== undefined
+  }
+
+  /** True while work waits for calls of `step`. */
+  get hasSteps(): boolean {
+    if (this.#incoming?.hasSteps) return true
+    const next = this.#current?.peek()
+    return next instanceof StateDecoder ? next.hasSteps : next !== undefined
+  }
+
+  /** The work that can run now. A stored state is not loaded beside the snapshot that is about to replace it. */
+  get #current(): Pick<Fifo<Work>, 'peek' | 'shift'> | undefined {
+    if (this.#calls.isBusy || this.#calls.isClosed) return undefined
+    if (this.#stored === undefined) return this.#work
+    if (this.#incoming !== undefined && !this.#isStoredNeeded) return undefined
+    this.#loader ??= new StateLoader(this.#stored, this.#decoderOf(this.#stored.byteLength), this.#owner)
+    return this.#loader.work
   }
 
   /** Everything that was committed has been applied. */
   get isIdle(): boolean {
-    return this.#work.length === 0 && !this.#calls.isBusy
+    return this.#work.length === 0 && !this.#calls.isBusy && !this.isLoading
   }
 
   /** Queues a reset of the command count and of incomplete commands, because a new replicated state starts here. */
   begin(): void {
-    this.#work.push(() => {
+    this.inOrder(() => {
       this.#index = 0
       this.#parts = new CommandParts()
     })
@@ -91,6 +138,9 @@ export class MachineQueue<Result> {
   add(committed: CommittedEntry): void {
     this.#work.push(committed)
     this.#workBytes += committed.entry.data.length
+    // A backlog shrinks under any load, because each new entry pays for two.
+    this.#creditBytes += 2 * (ENTRY_COST_BYTES + committed.entry.data.length)
+    this.#isStoredNeeded ||= sameReplica(committed.entry.from, this.#self)
     // A state machine that hangs must not exhaust the memory.
     if (this.#workBytes > MAX_BACKLOG_BYTES && this.#calls.isBusy && this.#service === undefined) {
       this.#owner.failed(new Error('it is too slow: more than 64 MiB of commands are queued'))
@@ -99,19 +149,91 @@ export class MachineQueue<Result> {
 
   /** Runs the action after all work that is queued so far. */
   inOrder(action: () => void): void {
+    this.#isStoredNeeded = true
     this.#work.push(action)
   }
 
-  snapshot(done: (state: Uint8Array) => void): void {
-    this.#work.push(() => {
-      this.#calls.call(
-        () => this.#machine.snapshot(),
-        given => {
-          done(encodeSnapshot(bytesOf('the result of snapshot', given), this.#index, this.#parts))
-        },
-        error => this.#owner.failed(error),
-      )
+  /** Queues the feature level of the entries or the snapshot that follow. */
+  setLevel(level: number): void {
+    this.#level = level
+    this.#work.push(level)
+  }
+
+  snapshot(done: (state: SnapshotView) => void): void {
+    const finish = (state: Uint8Array | SnapshotView): void => {
+      const view = viewOf(encodeSnapshot(new Uint8Array(), this.#index, this.#parts), state)
+      if (this.#calls.isClosed) view.close()
+      else done(view)
+    }
+    const failed = (error: unknown): void => this.#owner.failed(error)
+    const open = this.#service?.openSnapshot?.bind(this.#service)
+    this.inOrder(() => {
+      if (open !== undefined) {
+        // A view that opens after `close` must still reach `finish`.
+        const call = (): unknown => {
+          const view = open()
+          return 'then' in view ? view.then(finish) : finish(view)
+        }
+        this.#calls.call(call, () => {}, failed)
+      } else {
+        // The application may reuse its bytes.
+        const copy = (given: Bytes): void => finish(new Uint8Array(bytesOf('the result of snapshot', given)))
+        this.#calls.call(() => this.#machine.snapshot(), copy, failed)
+      }
     })
+  }
+
+  /** Starts with a state on disk. Call this before any other work is queued. */
+  load(state: StoredState): void {
+    this.#stored = state
+  }
+
+  /** Returns undefined if the state machine restores only whole snapshots. */
+  receive(byteLength: number): StateReceiver | undefined {
+    if (this.#service?.restoreInSteps === undefined) return undefined
+    const decoder = this.#decoderOf(byteLength)
+    this.#incoming = decoder
+    // The files can be read again if the transfer fails.
+    if (this.#loader?.isDecoding && !this.#isStoredNeeded) this.#closeLoader()
+    const close = (): void => {
+      if (this.#incoming === decoder) this.#incoming = undefined
+    }
+    const install = (): void => {
+      close()
+      if (this.isLoading && !this.#isStoredNeeded) this.#skipStored()
+      this.#restores++
+      this.#work.push(decoder)
+      this.#work.push(() => this.#restores--)
+    }
+    return { push: chunk => decoder.push(chunk), install, close }
+  }
+
+  #skipStored(): void {
+    this.#closeLoader()
+    this.#stored = undefined
+    this.#work.clear()
+    this.#workBytes = 0
+    if (this.#level !== undefined) this.#work.push(this.#level)
+  }
+
+  #closeLoader(): void {
+    this.#loader?.close()
+    this.#loader = undefined
+  }
+
+  #decoderOf(byteLength: number): StateDecoder {
+    return new StateDecoder(byteLength, input => this.#decode(input), this.#stepBytes)
+  }
+
+  *#decode(input: SnapshotInput): RestoreSteps {
+    const { index, parts } = yield* input.one(fields => ({ index: fields.u53(), parts: CommandParts.read(fields) }))
+    const install = yield* this.#service!.restoreInSteps!(input)
+    return () => {
+      this.#index = index
+      this.#parts = parts
+      this.#isBehind = true
+      return install()
+    }
   }
 
   restore(state: Uint8Array): void {
@@ -132,29 +254,80 @@ export class MachineQueue<Result> {
     })
   }
 
-  /** Runs queued work until the state machine returns a promise. */
+  /** Does a bounded amount of the work that `run` has left. */
+  step(): void {
+    const next = this.#current?.peek()
+    if (this.#incoming?.hasSteps) this.#incoming.step()
+    else if (next instanceof StateDecoder && next.hasSteps) next.step()
+    else this.#creditBytes = this.#stepBytes
+    this.run()
+  }
+
+  /** To be called about once a second. */
+  tick(): void {
+    this.#loader?.tick()
+  }
+
+  /** Runs queued work until the state machine returns a promise, or the rest needs steps. */
   run(): void {
-    while (!this.#calls.isBusy && !this.#calls.isClosed) {
-      const next = this.#work.shift()
-      if (next === undefined) return
-      if (typeof next === 'function') {
-        next()
-        continue
+    while (this.#runNext());
+    this.#creditBytes = 0
+    if (this.#work.length === 0) this.#isBehind = false
+  }
+
+  #runNext(): boolean {
+    const work = this.#current
+    if (work === undefined) return false
+    const next = work.peek()
+    if (next === undefined) return this.#loadMore()
+    if (next instanceof StateDecoder) {
+      while (next.byteLength <= this.#stepBytes && next.hasSteps) next.step()
+      if (next.install === undefined) {
+        if (!next.hasSteps) this.#loader?.read()
+        return false
       }
-      const { entry, loggedMembers } = next
-      this.#workBytes -= entry.data.length
-      if (entry.kind === EntryKind.COMMAND || entry.kind === EntryKind.SYNC) this.#service?.heard?.(entry.from.nodeId)
-      if (entry.kind === EntryKind.COMMAND) this.#apply(entry)
-      else if (entry.kind === EntryKind.SYNC && sameReplica(entry.from, this.#self)) this.#owner.synced(entry.number)
-      else if (loggedMembers !== undefined) {
-        // Report the recovery before the departures, which may pass locks on to waiters.
-        if (entry.kind === EntryKind.OPEN && entry.number === 1) this.#machine.recovered?.()
-        this.#changeMembers(loggedMembers)
-      }
+    } else if (typeof next === 'object') {
+      if (this.#creditBytes <= 0) return false
+      this.#creditBytes -= ENTRY_COST_BYTES + next.entry.data.length
+      if (work === this.#work) this.#workBytes -= next.entry.data.length
+    }
+    work.shift()
+    if (typeof next === 'function') next()
+    else if (typeof next === 'number') this.#machine.featureLevelChanged?.(next)
+    else if (next instanceof StateDecoder)
+      this.#calls.call(
+        next.install!,
+        () => {},
+        error => this.#owner.failed(error),
+      )
+    else this.#runEntry(next)
+    return true
+  }
+
+  /** Returns true if the stored state has just been loaded completely. */
+  #loadMore(): boolean {
+    this.#loader?.read()
+    if (!this.#loader?.isDone) return false
+    this.#loader = undefined
+    this.#stored = undefined
+    this.#isBehind = true
+    return true
+  }
+
+  #runEntry({ entry, loggedMembers }: CommittedEntry): void {
+    if (entry.kind === EntryKind.COMMAND || entry.kind === EntryKind.SYNC) this.#service?.heard?.(entry.from.nodeId)
+    if (entry.kind === EntryKind.COMMAND) this.#apply(entry)
+    else if (entry.kind === EntryKind.SYNC && sameReplica(entry.from, this.#self)) this.#owner.synced(entry.number)
+    else if (loggedMembers !== undefined) {
+      // Report the recovery before the departures, which may pass locks on to waiters.
+      if (entry.kind === EntryKind.OPEN && entry.number === 1) this.#machine.recovered?.()
+      this.#changeMembers(loggedMembers)
     }
   }
 
   close(): void {
+    this.#closeLoader()
+    this.#incoming = undefined
     this.#work.clear()
     this.#calls.close()
   }

@@ -80,6 +80,8 @@ export type ReplicaState = 'joining' | 'electing' | 'waiting' | 'active' | 'read
 export interface ReplicaOutput {
   /** Signals that `take` may have a message to send. */
   wake(): void
+  /** Calls `step` in later turns of the event loop until it returns false. By default, all steps run at once. */
+  runSteps?(step: () => boolean): void
   /** `state`, members or quorum may have changed. */
   changed(): void
   /** The state is about to be replaced, and these commands are lost. Called before `restore`. */

@@ -4,16 +4,18 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { SequenceMap } from '../../../base/sequence-map.js'
+import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { ChangingList, NodeLists } from '../../core/configured-nodes.js'
 import { ClusterError, CommandOutdatedError, NoQuorumError, ResultUnknownError } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, sameMember } from '../../core/members.js'
 import { splitCommand } from '../consensus/command-parts.js'
 import { ConfirmedDelivery } from '../consensus/confirmed/delivery.js'
-import type { ConsensusOutput, HaltReason, ServiceOptions, WriteLoss } from '../consensus/context.js'
+import type { ConsensusOutput, HaltReason, ServiceOptions, StateReceiver, WriteLoss } from '../consensus/context.js'
 import { ConsensusCore, type HandoverState } from '../consensus/core.js'
-import type { ReplicaStorage } from '../consensus/journal.js'
+import type { ReplicaStorage, StoredState } from '../consensus/journal.js'
 import type { CommittedEntry } from '../consensus/log.js'
+import type { TransferPhase } from '../consensus/open-term.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
 import { type Fingerprint, type LogPoint, NO_FINGERPRINT, sameFingerprint } from '../consensus/term.js'
 import { majorityOf } from '../consensus/voters.js'
@@ -61,6 +63,7 @@ export interface MajorityReplicaOptions<Result> {
   readonly directory?: StateDirectory | undefined
   readonly chunkBytes?: number
   readonly partBytes?: number
+  readonly stepBytes?: number | undefined
   /** How an administrator forces a recovery, as text. The default names `forceRecovery()`. */
   readonly recoveryHint?: string | undefined
   /** Has advice for the operator while the other nodes keep this node out. */
@@ -115,6 +118,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   /** Seconds in a row in which calls were waiting, and nothing was committed. */
   #stalledSeconds = 0
   #hasRing = false
+  #isStepping = false
   /** The ring's nodes. Unlike the core's list, this includes the nodes of excluded replicas. */
   #ringNodes: readonly number[] = []
   #closedBy: Error | undefined
@@ -144,6 +148,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
         return lists().voters
       },
       output: this,
+      stepBytes: options.stepBytes,
       service,
       excluded: () => this.#excluded,
       ...(quorum === undefined ? {} : { quorum }),
@@ -173,6 +178,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       this.#machineOwner,
       inherited?.index ?? 0,
       service !== undefined,
+      options.stepBytes,
     )
     const { output } = options
     directory?.attach(this.#core, {
@@ -205,6 +211,12 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   get state(): ReplicaState {
     return this.#state
+  }
+
+  /** The long operation that is in progress, if any. */
+  get activity(): TransferPhase | 'loading' | 'restoring' | undefined {
+    const { isLoading, isRestoring } = this.#machine
+    return this.#core.transferPhase ?? (isLoading ? 'loading' : isRestoring ? 'restoring' : undefined)
   }
 
   /** All replicas in the group; at first, none but this one is known. */
@@ -434,6 +446,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const { lastSent } = this.#core.pending
     const message = this.#urgent.shift() ?? this.#group.take()
     this.#taken = this.#core.pending.lastSent > lastSent ? this.#core.pending.lastSent : 0
+    if (this.#core.hasSteps) this.#scheduleSteps()
     return message
   }
 
@@ -451,6 +464,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (this.#isClosed) return
     this.#closedBy = error
     this.#quorumFollower?.close()
+    this.#core.close()
     this.#machine.close()
     for (const [, { reject }] of this.#submissions.entries()) reject(error)
     this.#submissions.clear()
@@ -545,6 +559,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   confirmationsTimedOut(): void {
     if (this.#isClosed) return
     this.#group.confirmationsTimedOut()
+    this.#core.tick()
+    this.#machine.tick()
     this.#watchStall()
     this.#review()
   }
@@ -585,7 +601,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#machine.inOrder(() => this.#synced(number))
   }
 
-  snapshot(done: (state: Uint8Array) => void): void {
+  snapshot(done: (state: SnapshotView) => void): void {
     this.#machine.snapshot(done)
   }
 
@@ -606,8 +622,16 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#machine.restore(state)
   }
 
+  receive(byteLength: number): StateReceiver | undefined {
+    return this.#machine.receive(byteLength)
+  }
+
+  load(state: StoredState): void {
+    this.#machine.load(state)
+  }
+
   levelChanged(level: number): void {
-    this.#machine.inOrder(() => this.#options.machine.featureLevelChanged?.(level))
+    this.#machine.setLevel(level)
   }
 
   lost(loss: WriteLoss): void {
@@ -653,11 +677,34 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     for (const { resolve } of waiting) resolve()
   }
 
+  // Work in steps.
+
+  get #hasSteps(): boolean {
+    return !this.#isClosed && (this.#machine.hasSteps || this.#core.hasSteps)
+  }
+
+  #scheduleSteps(): void {
+    if (this.#isStepping || !this.#hasSteps) return
+    this.#isStepping = true
+    const { output } = this.#options
+    if (output.runSteps === undefined) while (this.#step());
+    else output.runSteps(() => this.#step())
+  }
+
+  #step(): boolean {
+    if (this.#core.hasSteps) this.#core.step()
+    else this.#machine.step()
+    this.#review()
+    this.#isStepping = this.#hasSteps
+    return this.#isStepping
+  }
+
   // Notifications of the owner.
 
   /** Runs after every event. */
   #review(): void {
     this.#machine.run()
+    this.#scheduleSteps()
     this.#barriers.review()
     this.#voters.review()
     this.#configuredVoters.review()

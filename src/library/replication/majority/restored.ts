@@ -1,10 +1,11 @@
 // The image with which a directory starts after a restore from a backup. In: the snapshot of a state machine. Out: a
 // log without voters, which continues with the configured ones when all of them are present.
 
-import { FieldWriter } from '../../codecs/fields.js'
+import { type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { FEATURE_LEVEL } from '../consensus/features.js'
-import type { ReplicaImage } from '../consensus/journal.js'
+import type { ImageSource } from '../consensus/journal.js'
 import { ReplicaLog } from '../consensus/log.js'
+import { encodeHistory } from '../consensus/stored-history.js'
 import { addToFingerprint, NO_FINGERPRINT, NO_TERM } from '../consensus/term.js'
 import { encodeSnapshot } from '../machine/queue.js'
 
@@ -14,16 +15,17 @@ function restoredHistory(restoredAt: number, level: number): Uint8Array {
   const log = new ReplicaLog()
   log.inherit({ stateId, voters: [], directoryIds: [], level }, { term: NO_TERM, length: 1, fingerprint: stateId })
   log.features.restoredAt = restoredAt
-  const fields = new FieldWriter()
-  log.write(fields)
-  log.writeExtension(fields)
-  return fields.finish()
+  return encodeHistory(log)
 }
 
 export function restoredImage(
-  machineSnapshot: Uint8Array,
+  machineSnapshot: Uint8Array | SnapshotView,
   restoredAt: number,
   level = FEATURE_LEVEL,
-): { readonly length: number; readonly image: ReplicaImage } {
-  return { length: 1, image: { history: restoredHistory(restoredAt, level), state: encodeSnapshot(machineSnapshot) } }
+): { readonly length: number; readonly image: ImageSource } {
+  const state =
+    'read' in machineSnapshot
+      ? viewOf(encodeSnapshot(new Uint8Array()), machineSnapshot)
+      : encodeSnapshot(machineSnapshot)
+  return { length: 1, image: { history: restoredHistory(restoredAt, level), state } }
 }

@@ -19,7 +19,7 @@ import { bytesOf, isPromise } from '../../core/arguments.js'
 import { NoQuorumError, ResultUnknownError } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, keyOf, sameMember, sameMemberList } from '../../core/members.js'
-import { DEFAULT_CHUNK_BYTES, IncomingState, MAX_BACKLOG_BYTES, OutgoingState } from '../consensus/transfer.js'
+import { DEFAULT_CHUNK_BYTES, MAX_BACKLOG_BYTES, OutgoingState } from '../consensus/transfer.js'
 import { MachineCalls } from '../machine/calls.js'
 import { History } from '../machine/history.js'
 import type {
@@ -31,6 +31,7 @@ import type {
   StateMachine,
 } from '../machine/types.js'
 import { sameState, winningStatus } from './election.js'
+import { IncomingState } from './incoming-state.js'
 import {
   type ChunkMessage,
   type CollectExceptMessage,
@@ -509,7 +510,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
       () => machine.snapshot(),
       given => {
         const state = bytesOf('the result of snapshot', given)
-        this.#outgoing = new OutgoingState(counter, this.#history.encode(), state)
+        this.#outgoing = new OutgoingState(counter, this.#history.encode(), new Uint8Array(state))
       },
       error => output.failed(error),
     )

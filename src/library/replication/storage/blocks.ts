@@ -29,7 +29,7 @@ const VERSION_1_KINDS: readonly BlockKindCode[] = [
   BlockKind.STATE,
   BlockKind.DATA,
 ]
-const BLOCK_HEADER_BYTES = 16
+export const BLOCK_HEADER_BYTES = 16
 const MAGIC = 0x42525343
 const CHECKSUM_AT = 12
 /** A larger content length marks a block as invalid. Real blocks are much smaller. */
@@ -51,7 +51,16 @@ export class NewerBlockError extends Error {}
 
 /** Encodes a block. `bytes` estimates the content's length, so that it is copied only once. */
 export function encodeBlock(kind: BlockKindCode, write: (fields: FieldWriter) => void, bytes = 256): Uint8Array {
-  const fields = new FieldWriter(BLOCK_HEADER_BYTES + bytes)
+  return encodeBlockWith(new FieldWriter(BLOCK_HEADER_BYTES + bytes), kind, write)
+}
+
+/** Encodes a block in the buffer of `fields`, which loses its content. */
+export function encodeBlockWith(
+  fields: FieldWriter,
+  kind: BlockKindCode,
+  write: (fields: FieldWriter) => void,
+): Uint8Array {
+  fields.reset()
   for (let at = 0; at < BLOCK_HEADER_BYTES; at += 4) fields.u32(0)
   write(fields)
   const block = fields.finish()
@@ -79,6 +88,12 @@ export function decodeBlock(bytes: Uint8Array, at: number): Block | undefined {
   // rule: refuse-newer-block
   if (version > BLOCK_VERSION) throw new NewerBlockError(`version ${version}`)
   return { kind: (u32At(bytes, at + 4) & 0xffff) as BlockKindCode, version, content, end }
+}
+
+/** The offset up to which `decodeBlock` needs the bytes, as far as they show it. */
+export function blockEnd(bytes: Uint8Array, at: number): number {
+  const hasHeader = at + BLOCK_HEADER_BYTES <= bytes.length && u32At(bytes, at) === MAGIC
+  return at + BLOCK_HEADER_BYTES + (hasHeader ? u32At(bytes, at + 8) : 0)
 }
 
 /** Finds the next intact block at or after an offset. */

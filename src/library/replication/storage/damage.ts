@@ -21,16 +21,21 @@ export class Damage extends Error {
   }
 }
 
-/** Reads and parses a file. An unreadable sector is damage; a file of a later release is not. */
+/** Reads and parses a whole file. */
 export async function parseFile<T>(files: StorageFiles, name: string, parse: (bytes: Uint8Array) => T): Promise<T> {
   try {
     return parse(await files.read(name))
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EIO') throw new Damage(`${name} cannot be read (EIO)`)
-    if (!(error instanceof NewerBlockError)) throw error
-    throw new ReplicaFilesError(
-      CsError.VERSION,
-      `${files.path}/${name} was written by a later release of this program (${error.message}). Use that release.`,
-    )
+    throw readError(files, name, error)
   }
+}
+
+/** An unreadable sector is damage; a file of a later release is not. */
+export function readError(files: StorageFiles, name: string, error: unknown): unknown {
+  if ((error as NodeJS.ErrnoException).code === 'EIO') return new Damage(`${name} cannot be read (EIO)`)
+  if (!(error instanceof NewerBlockError)) return error
+  return new ReplicaFilesError(
+    CsError.VERSION,
+    `${files.path}/${name} was written by a later release of this program (${error.message}). Use that release.`,
+  )
 }

@@ -4,19 +4,21 @@
 // layout.
 
 import { CsError } from '../../../base/cs-errors.js'
+import { type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import { InvariantError } from '../consensus/invariant.js'
-import type { ReplicaImage, ReplicaStorage, StoredEntry } from '../consensus/journal.js'
+import type { ImageSource, ReplicaStorage, StoredEntry } from '../consensus/journal.js'
 import { EntryKind } from '../consensus/log.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import type { Term } from '../consensus/term.js'
 import { fileNumber, listedFiles, logFile, stateFile } from './file-names.js'
-import { type StorageFiles, writeFile } from './files.js'
+import type { StorageFiles } from './files.js'
 import { LogWriter } from './log-file.js'
 import type { MirroredRecord } from './mirrored-record.js'
 import { type FoundFiles, stillUnreadable } from './read-files.js'
-import { encodeImage, type Identity, type Manifest } from './records.js'
+import type { Identity, Manifest } from './records.js'
 import { lacksIdentity, type Recovered, type RecoveryOptions, recover, writeIdentity } from './recovery.js'
+import { writeImage } from './state-file.js'
 
 /** The size limit of one batch of entries. */
 const BATCH_BYTES = 4 << 20
@@ -130,6 +132,8 @@ export class ReplicaDirectory implements ReplicaStorage {
   #isRenewing = false
   #loggedBytes: number
   #imaging: Promise<void> = Promise.resolve()
+  /** The views of the images that are being written, or wait for that. */
+  readonly #views = new Map<Turn, SnapshotView>()
 
   readonly #promiseRecord: MirroredRecord<Term>
   /** The latest promise, and the one that is still to be written. */
@@ -185,7 +189,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#lastNumber = this.#startNumber
     this.#writtenLength = found.length
     this.#loggedBytes = found.logBytes
-    this.#imageBytes = saved.image?.state.length ?? 0
+    this.#imageBytes = found.stateBytes
     files.onRemoved?.(() => {
       this.#isRemoved = true
       this.#fail(new Error('the directory was removed'))
@@ -254,20 +258,25 @@ export class ReplicaDirectory implements ReplicaStorage {
     } else if (this.#queue.length === 1) this.#delay = setTimeout(() => this.#write(), this.#batchMs)
   }
 
-  startImage(log: number, length: number): (image: ReplicaImage) => void {
+  startImage(log: number, length: number): (image: ImageSource) => void {
     // A rewrite after a disk error also uses a new log number, but does not replace the log's content.
     if (this.#firstLog + log !== this.#lastLog && !this.#isRewriting) {
       this.#isReplaced = true
       this.#committed = 0
     }
     this.#lastLog = this.#firstLog + log
-    if (this.#isIdle) return () => {}
+    this.#abandonImages()
+    if (this.#isIdle) return ({ state }) => viewOf(state).close()
     const turn = { number: ++this.#lastNumber, log: this.#lastLog, length, isReplaced: this.#isReplaced }
     this.#queue.push(turn)
     this.#write()
-    return image => {
-      this.#snapshotBytes = image.state.length
-      if (!this.#isClosed) this.#imaging = this.#imaging.then(() => this.#writeImage(turn, image))
+    return ({ history, state }) => {
+      const view = viewOf(state)
+      if (this.#isClosed) return view.close()
+      this.#snapshotBytes = view.byteLength
+      this.#views.set(turn, view)
+      this.#abandonImages()
+      this.#imaging = this.#imaging.then(() => this.#writeImage(turn, { history, state: view }))
     }
   }
 
@@ -366,7 +375,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     }
     const isLong = this.#loggedBytes > Math.max(LEAST_LOG_BYTES, this.#imageBytes)
     const hasManyFiles = this.#logFiles.length > MAX_LOG_FILES && !this.#isRecovering
-    if ((isLong || hasManyFiles) && !this.#isRenewing && !this.#isIdle) {
+    if ((isLong || hasManyFiles) && !this.#isRenewing && this.#isListed && !this.#isIdle) {
       this.#isRenewing = true
       this.#core?.renewImage()
     }
@@ -381,23 +390,35 @@ export class ReplicaDirectory implements ReplicaStorage {
 
   // Images, and the manifest.
 
-  async #writeImage(turn: Turn, image: ReplicaImage): Promise<void> {
-    if (this.#isObsolete(turn)) return
+  async #writeImage(turn: Turn, image: ImageSource): Promise<void> {
+    this.#abandonImages()
+    if (!this.#views.has(turn)) return
     const name = stateFile(turn.number)
     try {
-      const bytes = await writeFile(this.#files, name, encodeImage(turn.length, image))
+      const bytes = await writeImage(this.#files, turn.number, turn.length, image)
       if (this.#isObsolete(turn)) return
       this.#queue.push({ turn, bytes })
       this.#write()
     } catch (error) {
       await this.#files.remove(name).catch(() => {})
-      if (this.#isObsolete(turn)) return
+      if (this.#isObsolete(turn) || !this.#views.has(turn)) return
       if (turn.log !== this.#goodLog) return this.#fail(error as Error)
       // The log is unchanged, so all data is still on disk without this image.
       this.#listener?.diskTroubled(error as Error)
       this.#isRecovering = true
       this.#isRenewing = false
       this.#loggedBytes = 0
+    } finally {
+      this.#views.delete(turn)
+    }
+  }
+
+  /** Closes the views of images that will never be listed, without waiting for a write that may hang. */
+  #abandonImages(): void {
+    for (const [turn, view] of this.#views) {
+      if (turn.log === this.#lastLog && !this.#isObsolete(turn)) continue
+      view.close()
+      this.#views.delete(turn)
     }
   }
 
@@ -479,6 +500,8 @@ export class ReplicaDirectory implements ReplicaStorage {
   #fail(error: Error): void {
     if (this.#trouble !== undefined) return
     this.#trouble = error
+    // rule: disk-error-closes-views
+    this.#abandonImages()
     this.#queue = []
     this.#waitingBytes = 0
     this.#core?.storageFailed()

@@ -12,6 +12,7 @@ import type { StoredEntry } from '../consensus/journal.js'
 import { NO_TERM } from '../consensus/term.js'
 import { BlockKind, decodeBlock, PAGE_BYTES } from './blocks.js'
 import { Damage } from './damage.js'
+import { type FileWindow, readFile, readParts } from './file-window.js'
 import type { StorageFile, StorageFiles } from './files.js'
 import {
   BATCH_ID_BYTES,
@@ -130,42 +131,67 @@ export class LogWriter {
 /** The intact part of a log file of either version. */
 export interface LogContent {
   readonly name: string
-  readonly bytes: Uint8Array
+  readonly size: number
   readonly start: LogStart
-  readonly entries: readonly StoredEntry[]
   /** The offsets of the last intact batch, or of the first block if there is no batch. */
   readonly lastAt: number
   readonly end: number
 }
 
-/** Parses the intact part of a log file. Throws Damage if the first block is not intact. */
-export function parseLog(name: string, bytes: Uint8Array): LogContent {
+/** A log file, with its bytes from the offset `base` on. They include all that may never have been synced. */
+export interface LogEnd extends LogContent {
+  readonly base: number
+  readonly bytes: Uint8Array
+}
+
+/** Throws Damage if the first block is not intact. `end` is the offset of the first batch. */
+async function startOf(name: string, window: FileWindow): Promise<Pick<LogContent, 'start' | 'end'>> {
+  const bytes = await window.blockAt(0)
   const first = decodeBlock(bytes, 0)
   const start = first && decodeLogStart(first)
   // rule: bad-first-block-is-damage
   if (first === undefined || start === undefined) throw Damage.at(name, 0)
-  const idBytes = start.version === 1 ? 0 : BATCH_ID_BYTES
-  const entries: StoredEntry[] = []
-  let lastAt = 0
-  let end = idBytes || first.end
+  const end = start.version === 1 ? first.end : BATCH_ID_BYTES
   if (end > bytes.length || !isAll(0, bytes, first.end, end)) throw Damage.at(name, first.end)
-  for (;;) {
-    const block = decodeBlock(bytes, end + idBytes)
-    if (block?.kind !== BlockKind.ENTRIES) break
-    const next = idBytes === 0 ? block.end : ownId(bytes, start, end)?.end
-    if (next === undefined || !isAll(0, bytes, block.end, next)) break
-    const batch = decodeEntries(block.content)?.entries
-    if (batch?.[0]?.index !== start.length + entries.length + 1) throw Damage.at(name, end)
-    for (const entry of batch) entries.push(entry)
-    lastAt = end
-    end = next
-  }
-  return { name, bytes, start, entries, lastAt, end }
+  return { start, end }
 }
 
-/** The identifier at the start of a batch. */
-function ownId(bytes: Uint8Array, { salt }: LogStart, at: number): BatchId | undefined {
-  const id = decodeBatchId(bytes, at)
+export async function readLogStart(files: StorageFiles, name: string): Promise<LogStart> {
+  return (await readFile(files, name, window => startOf(name, window))).start
+}
+
+/** Yields the intact batches of a log file. Throws Damage if the first block is not intact. */
+export function readBatches(files: StorageFiles, name: string): AsyncGenerator<readonly StoredEntry[], LogContent> {
+  return readParts(files, name, async function* (window) {
+    let { start, end } = await startOf(name, window)
+    const idBytes = start.version === 1 ? 0 : BATCH_ID_BYTES
+    let { length } = start
+    let lastAt = 0
+    for (;;) {
+      const bytes = await window.blockAt(end, idBytes)
+      const block = decodeBlock(bytes, idBytes)
+      if (block?.kind !== BlockKind.ENTRIES) break
+      const next = idBytes === 0 ? end + block.end : ownId(bytes, end, start, end)?.end
+      if (next === undefined || !isAll(0, bytes, block.end, next - end)) break
+      const batch = decodeEntries(block.content)?.entries
+      if (batch?.[0]?.index !== length + 1) throw Damage.at(name, end)
+      yield batch
+      length += batch.length
+      lastAt = end
+      end = next
+    }
+    return { name, size: window.reader.size, start, lastAt, end }
+  })
+}
+
+export async function readLogEnd(files: StorageFiles, log: LogContent): Promise<LogEnd> {
+  const base = log.start.isSynced ? log.lastAt : 0
+  return { ...log, base, bytes: await readFile(files, log.name, ({ reader }) => reader.read(base, log.size - base)) }
+}
+
+/** The identifier at the start of a batch. `bytes` start at the offset `base`. */
+function ownId(bytes: Uint8Array, base: number, { salt }: LogStart, at: number): BatchId | undefined {
+  const id = decodeBatchId(bytes, at - base)
   return id?.salt === salt && id.start === at ? id : undefined
 }
 
@@ -181,18 +207,18 @@ function isAll(value: number, bytes: Uint8Array, from: number, to: number): bool
 export type LogTail = { readonly kind: 'none' | 'unfinished' } | { readonly kind: 'unreadable'; readonly id: BatchId }
 
 /** Classifies the end of the last log file after a crash. Throws Damage if more than the last batch is missing. */
-export function examineTail({ name, bytes, start, lastAt, end }: LogContent): LogTail {
-  if (!start.isSynced) return { kind: end < bytes.length ? 'unfinished' : 'none' }
+export function examineTail({ name, size, base, bytes, start, lastAt, end }: LogEnd): LogTail {
+  if (!start.isSynced) return { kind: end < size ? 'unfinished' : 'none' }
   const trailers: BatchId[] = []
-  for (let at = trailerAt(end); at < bytes.length; at += PAGE_BYTES) {
-    const id = decodeBatchId(bytes, at)
+  for (let at = trailerAt(end); at < size; at += PAGE_BYTES) {
+    const id = decodeBatchId(bytes, at - base)
     if (id?.salt === start.salt) trailers.push(id)
   }
-  const next = ownId(bytes, start, end)
-  const ids = [ownId(bytes, start, lastAt), next, ...trailers]
+  const next = ownId(bytes, base, start, end)
+  const ids = [ownId(bytes, base, start, lastAt), next, ...trailers]
   const fileBytes = ids.reduce((most, id) => Math.max(most, id?.fileBytes ?? 0), FIRST_FILE_BYTES)
   // rule: short-log-is-damage
-  if (bytes.length < fileBytes) throw Damage.short(name, bytes.length, fileBytes)
+  if (size < fileBytes) throw Damage.short(name, size, fileBytes)
   // A later batch was started, so the one at `end` had been on disk.
   // rule: only-last-batch-is-torn
   if (trailers.some(id => id.start > end)) throw Damage.at(name, end)
@@ -200,7 +226,7 @@ export function examineTail({ name, bytes, start, lastAt, end }: LogContent): Lo
   if (id !== undefined) return { kind: 'unreadable', id }
   // A completed write would have overwritten all three places checked below: the filler at the batch's start, the
   // previous batch's trailing identifier, and the filler where its own trailing identifier goes.
-  const isFiller = (at: number): boolean => isAll(FILLER, bytes, at, at + BATCH_ID_BYTES)
+  const isFiller = (at: number): boolean => isAll(FILLER, bytes, at - base, at - base + BATCH_ID_BYTES)
   if (isFiller(end)) return { kind: 'none' }
   if (trailers.some(each => each.end === end)) return { kind: 'unfinished' }
   if (next !== undefined && isFiller(trailerAt(next.end))) return { kind: 'unfinished' }
@@ -212,11 +238,11 @@ export function examineTail({ name, bytes, start, lastAt, end }: LogContent): Lo
  * Makes sure that what was read is on disk. A sync alone does not: after a failed one, Linux keeps the pages in its
  * cache and marks them clean. So the part that may never have been synced is written again.
  */
-export async function persistLog(files: StorageFiles, log: LogContent): Promise<void> {
-  const { name, bytes, start, lastAt, end } = log
+export async function persistLog(files: StorageFiles, log: LogEnd): Promise<void> {
+  const { name, base, bytes, start, lastAt, end } = log
   if (start.isSynced && start.version > 1 && lastAt === 0) return
   const from = start.isSynced ? lastAt : 0
-  const part = bytes.subarray(from, end)
+  const part = bytes.subarray(from - base, end - base)
   const hasTrailer = start.isSynced && start.version > 1
   const file = await files.open(name, true)
   try {

@@ -3,21 +3,25 @@
 // is still one of version 1. Version 1 cannot always tell a crash from damage: such a log is recorded as unreadable,
 // with an unknown bound.
 
+import type { StoredEntry } from '../consensus/journal.js'
 import { compareTerms, NO_TERM } from '../consensus/term.js'
 import { BlockKind, decodeBlock, findBlock, PAGE_BYTES } from './blocks.js'
 import { Damage, parseFile } from './damage.js'
 import { fileNumber, logFile, MANIFEST_FILE, PROMISE_FILE } from './file-names.js'
+import { eachPart } from './file-window.js'
 import type { StorageFiles } from './files.js'
-import { type LogContent, parseLog, persistLog } from './log-file.js'
+import { type LogEnd, persistLog, readBatches } from './log-file.js'
 import { decodeCopies, latestCopy, MirroredRecord } from './mirrored-record.js'
-import { readImage } from './read-files.js'
 import { decodeCommitted, decodeEntries, MANIFEST, PROMISE } from './records.js'
+import { readImage } from './state-file.js'
 
 /** The size of the first block of a log file. */
 const LOG_START_BYTES = 28
 
+type OldLog = LogEnd & { readonly entries: readonly StoredEntry[] }
+
 interface OldLogs {
-  readonly logs: LogContent[]
+  readonly logs: OldLog[]
   length: number
   committed: number
   /** Entries that were acknowledged may be missing at the end. */
@@ -32,7 +36,7 @@ export async function migrate(files: StorageFiles, isSynced: boolean): Promise<v
   const state = numbers('state').at(-1) ?? 0
   const [firstLog] = numbers('log')
   if (state === 0 && firstLog !== undefined) await checkNeedsNoState(files, logFile(firstLog))
-  const imageLength = state === 0 ? 0 : (await readImage(files, state)).length
+  const imageLength = state === 0 ? 0 : (await readImage(files, state, 0)).length
   const candidates = numbers('log').filter(number => state > 0 && number >= state)
   const { logs, length, committed, isDoubtful } = await readLogs(files, candidates, imageLength)
 
@@ -86,12 +90,16 @@ async function checkNeedsNoState(files: StorageFiles, name: string): Promise<voi
 }
 
 /** Reads a log file. Resolves with undefined if a crash interrupted its creation. */
-function readLog(files: StorageFiles, name: string): Promise<LogContent | undefined> {
-  return parseFile(files, name, bytes => {
-    if (decodeBlock(bytes, 0) !== undefined) return parseLog(name, bytes)
-    if (bytes.length > LOG_START_BYTES && wasOnDisk(bytes, 0)) throw Damage.at(name, 0)
+async function readLog(files: StorageFiles, name: string): Promise<OldLog | undefined> {
+  const bytes = await parseFile(files, name, read => {
+    if (decodeBlock(read, 0) !== undefined) return read
+    if (read.length > LOG_START_BYTES && wasOnDisk(read, 0)) throw Damage.at(name, 0)
     return undefined
   })
+  if (bytes === undefined) return undefined
+  const batches: (readonly StoredEntry[])[] = []
+  const log = await eachPart(readBatches(files, name), batch => batches.push(batch))
+  return { ...log, base: 0, bytes, entries: batches.flat() }
 }
 
 async function readLogs(files: StorageFiles, numbers: readonly number[], imageLength: number): Promise<OldLogs> {

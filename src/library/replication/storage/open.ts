@@ -5,10 +5,13 @@ import { randomInt } from 'node:crypto'
 import { CsError, csErrorOfErrno } from '../../../base/cs-errors.js'
 import { ClusterError, ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import type { ReplicaImage } from '../consensus/journal.js'
+import type { ImageSource } from '../consensus/journal.js'
 import { FIRST_WITNESS, type ReplicaId } from '../consensus/replica-id.js'
 import type { DirectoryOptions, ReplicaDirectory } from './directory.js'
 import { DirectoryFiles } from './files.js'
+
+/** The most bytes of a service's snapshot and entries that are restored in one step. */
+const INLINE_BYTES = 256 << 10
 
 export interface DiskOptions {
   /**
@@ -50,14 +53,20 @@ export function openServiceDirectory(
   path: string,
   { batchMs }: { readonly batchMs?: number | undefined } = {},
 ): Promise<ReplicaDirectory> {
-  return openDirectory(cluster, path, { name, isSynced: true, replacesDamaged: true, batchMs })
+  return openDirectory(cluster, path, {
+    name,
+    isSynced: true,
+    replacesDamaged: true,
+    inlineBytes: INLINE_BYTES,
+    batchMs,
+  })
 }
 
 /** Writes a state into a directory that is empty or does not exist. Throws a ReplicaFilesError for any other. */
 export async function writeRestoredDirectory(
   path: string,
   { name, nodeId }: { readonly name: string; readonly nodeId: number },
-  state: { readonly length: number; readonly image: ReplicaImage },
+  state: { readonly length: number; readonly image: ImageSource },
 ): Promise<void> {
   const { lockDirectory } = await import('./directory.js')
   const { createWithImage } = await import('./recovery.js')

@@ -1,14 +1,25 @@
 // Reads a replica's directory of the current version, without writing to it. In: the files. Out: the saved replica, and
 // the condition of its last log file. Throws Damage if data is missing that was once on disk.
 
-import type { LogBound, ReplicaImage, SavedReplica, StoredEntry } from '../consensus/journal.js'
+import type { LogBound, SavedReplica, StoredEntry } from '../consensus/journal.js'
 import type { Term } from '../consensus/term.js'
-import { Damage, parseFile } from './damage.js'
+import { Damage } from './damage.js'
 import { listedFiles, logFile, MANIFEST_FILE, PROMISE_FILE, stateFile } from './file-names.js'
+import { eachPart } from './file-window.js'
 import type { StorageFiles } from './files.js'
-import { examineTail, type LogContent, type LogTail, parseLog } from './log-file.js'
+import {
+  examineTail,
+  type LogContent,
+  type LogEnd,
+  type LogTail,
+  readBatches,
+  readLogEnd,
+  readLogStart,
+} from './log-file.js'
 import { MirroredRecord } from './mirrored-record.js'
-import { decodeImage, MANIFEST, type Manifest, PROMISE, reaches } from './records.js'
+import { MANIFEST, type Manifest, PROMISE, reaches } from './records.js'
+import { type SavedFiles, SavedLog } from './saved-log.js'
+import { readImage, readStateFile } from './state-file.js'
 
 export interface FoundFiles {
   readonly saved: SavedReplica
@@ -16,13 +27,22 @@ export interface FoundFiles {
   readonly length: number
   readonly promise: MirroredRecord<Term>
   readonly manifest: MirroredRecord<Manifest>
+  /** The size of the snapshot. */
+  readonly stateBytes: number
   /** The total size of the log files. */
   readonly logBytes: number
   /** The last log file, unless it was closed cleanly. */
-  readonly unclosed: { readonly log: LogContent; readonly tail: LogTail } | undefined
+  readonly unclosed: { readonly log: LogEnd; readonly tail: LogTail } | undefined
 }
 
-export async function readFiles(files: StorageFiles): Promise<FoundFiles> {
+/** A log file, and the index at which the next file or the manifest ends it. An earlier start discarded the rest. */
+interface ListedLog {
+  readonly name: string
+  readonly last: number
+}
+
+/** If the state and the entries exceed `inlineBytes`, they are verified but not kept: see `SavedReplica.deferred`. */
+export async function readFiles(files: StorageFiles, inlineBytes = Number.POSITIVE_INFINITY): Promise<FoundFiles> {
   const names = new Set(await files.list())
   const checkPresent = (needed: readonly string[]): void => {
     for (const name of needed) if (!names.has(name)) throw Damage.missing(name)
@@ -32,40 +52,67 @@ export async function readFiles(files: StorageFiles): Promise<FoundFiles> {
   const manifest = await MirroredRecord.read(files, MANIFEST_FILE, MANIFEST)
   checkPresent(/* rule: listed-file-must-exist */ listedFiles(manifest.found))
   const { state, logs, closed, isDamaged } = manifest.found
-  const image = state === 0 ? undefined : await readImage(files, state)
+  const image = state === 0 ? undefined : await readImage(files, state, inlineBytes)
   const imageLength = image?.length ?? 0
 
-  const entries: StoredEntry[] = []
+  const savedLog = image && new SavedLog(image, inlineBytes)
+  const logNames = /* rule: read-every-listed-log */ logs.map(logFile)
+  const starts: number[] = []
+  for (const name of logNames) starts.push((await readLogStart(files, name)).length)
+  const listed = logNames.map((name, i) => ({
+    name,
+    last: Math.min(...starts.slice(i + 1), closed?.length ?? Number.POSITIVE_INFINITY),
+  }))
+
+  /** The end of the intact entries, and the last entries that are kept. */
+  let intactLength = imageLength
+  let lastKept: readonly StoredEntry[] = []
   let logBytes = 0
   let last: LogContent | undefined
-  /** The next file or the manifest defines where a file ends. Later entries were discarded at an earlier start. */
   const endAt = (length: number): void => {
-    if (length < imageLength || length > imageLength + entries.length) {
-      throw Damage.at(last?.name ?? stateFile(state), last?.end ?? 0)
-    }
-    entries.length = length - imageLength
+    if (length < imageLength || length > intactLength) throw Damage.at(last?.name ?? stateFile(state), last?.end ?? 0)
+    intactLength = length
   }
-  for (const name of /* rule: read-every-listed-log */ logs.map(logFile)) {
-    const log = await parseFile(files, name, bytes => parseLog(name, bytes))
+  for (const [i, log] of listed.entries()) {
     // rule: log-files-are-contiguous
-    endAt(log.start.length)
-    for (const entry of log.entries) entries.push(entry)
-    logBytes += log.bytes.length
-    last = log
+    endAt(starts[i]!)
+    last = await eachPart(readBatches(files, log.name), batch => {
+      const kept = keptOf(batch, log)
+      intactLength += batch.length
+      if (kept.length > 0) lastKept = kept
+      savedLog?.add(kept)
+    })
+    logBytes += last.size
   }
   // rule: closed-log-is-complete
   if (closed !== undefined) endAt(closed.length)
-  const unclosed = closed === undefined && last !== undefined ? { log: last, tail: examineTail(last) } : undefined
+  const end = closed === undefined && last !== undefined ? await readLogEnd(files, last) : undefined
+  const unclosed = end && { log: end, tail: examineTail(end) }
 
   // rule: unreadable-outlasts-restart
-  let unreadable = stillUnreadable(manifest.found.unreadable, entries)
+  let unreadable = stillUnreadable(manifest.found.unreadable, lastKept)
   // rule: report-unreadable-batch
   if (unclosed?.tail.kind === 'unreadable') {
     const { term, length } = unclosed.tail.id
     if (unreadable === undefined || reaches({ term, length }, unreadable)) unreadable = { term, length }
   }
-  const saved = { promised: promise.found, image, entries, committed: closed?.committed ?? 0, unreadable, isDamaged }
-  return { saved, length: imageLength + entries.length, promise, manifest, logBytes, unclosed }
+  const content = savedLog?.finish(savedFiles(files, state, listed)) ?? { image: undefined, entries: [] }
+  const saved = { promised: promise.found, ...content, committed: closed?.committed ?? 0, unreadable, isDamaged }
+  return { saved, length: intactLength, promise, manifest, stateBytes: image?.stateBytes ?? 0, logBytes, unclosed }
+}
+
+function keptOf(batch: readonly StoredEntry[], { last }: ListedLog): readonly StoredEntry[] {
+  return batch.filter(({ index }) => index <= last)
+}
+
+/** These files stay until a new image is listed, which needs the state machine to have loaded or replaced their state. */
+function savedFiles(files: StorageFiles, state: number, logs: readonly ListedLog[]): SavedFiles {
+  return {
+    state: () => readStateFile(files, state),
+    async *batches() {
+      for (const log of logs) for await (const batch of readBatches(files, log.name)) yield keptOf(batch, log)
+    },
+  }
 }
 
 /** Returns the bound of an unreadable batch, or undefined once the log on disk has reached it. */
@@ -73,10 +120,4 @@ export function stillUnreadable(bound: LogBound | undefined, entries: readonly S
   const last = entries.at(-1)
   if (bound === undefined || last === undefined) return bound
   return reaches({ term: last.entry.term, length: last.index }, bound) ? undefined : bound
-}
-
-export async function readImage(files: StorageFiles, number: number): Promise<ReplicaImage & { length: number }> {
-  const image = await parseFile(files, stateFile(number), decodeImage)
-  if (image === undefined) throw new Damage(`${stateFile(number)} is damaged`)
-  return image
 }

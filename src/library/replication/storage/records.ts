@@ -1,8 +1,8 @@
-// The records in the files of a replica: its identity, promise and manifest, the entries of its log, and images of its
-// state. Bytes to objects and back, without files.
+// The records in the files of a replica: its identity, promise and manifest, and the entries of its log. Bytes to
+// objects and back, without files.
 
 import { FieldReader, type FieldWriter } from '../../codecs/fields.js'
-import type { LogBound, ReplicaImage, StoredEntry } from '../consensus/journal.js'
+import type { LogBound, StoredEntry } from '../consensus/journal.js'
 import { type EntryKindCode, type LogEntry, writeEntry } from '../consensus/log.js'
 import { NO_REPLICA, type ReplicaId, readReplicaId, sameReplica, writeReplicaId } from '../consensus/replica-id.js'
 import { compareTerms, NO_TERM, readTerm, type Term, writeTerm } from '../consensus/term.js'
@@ -10,8 +10,6 @@ import { type Block, BlockKind, type BlockKindCode, decodeBlock, encodeBlock, PA
 
 /** The minimum size of an entry: its fixed fields. */
 const ENTRY_LEAST_BYTES = 64
-/** The most bytes of an image in one block. */
-const DATA_BYTES = 1 << 20
 const NONE: readonly never[] = []
 
 /** The size of a batch identifier, including its block header. */
@@ -73,13 +71,6 @@ export interface EntryBlock {
   /** The offset up to which the file was on disk when this block was written. */
   readonly syncedBytes: number
   readonly entries: readonly StoredEntry[]
-}
-
-export interface StateStart {
-  /** Length of the log. */
-  readonly length: number
-  readonly historyBytes: number
-  readonly stateBytes: number
 }
 
 /** Decodes a block's content with `read`. Returns undefined if the content is malformed. */
@@ -251,43 +242,4 @@ function entryReader(fields: FieldReader, bytes: number): () => LogEntry {
 /** Decodes a COMMITTED block, which only version 1 writes. */
 export function decodeCommitted(content: Uint8Array): number | undefined {
   return decode(content, fields => fields.u53())
-}
-
-/** The blocks of an image, one after the other. */
-export function* encodeImage(length: number, { history, state }: ReplicaImage): Generator<Uint8Array> {
-  yield encodeBlock(BlockKind.STATE, fields => {
-    fields.u53(length)
-    fields.u53(history.length)
-    fields.u53(state.length)
-  })
-  for (const bytes of [history, state]) {
-    for (let at = 0; at < bytes.length; at += DATA_BYTES) {
-      yield encodeBlock(BlockKind.DATA, fields => fields.raw(bytes.subarray(at, at + DATA_BYTES)), DATA_BYTES)
-    }
-  }
-}
-
-/** Decodes a state file. Returns undefined if it is incomplete or damaged. */
-export function decodeImage(bytes: Uint8Array): (ReplicaImage & { readonly length: number }) | undefined {
-  const first = decodeBlock(bytes, 0)
-  if (first?.kind !== BlockKind.STATE) return undefined
-  const start = decode(first.content, (fields): StateStart => {
-    return { length: fields.u53(), historyBytes: fields.u53(), stateBytes: fields.u53() }
-  })
-  if (start === undefined || start.historyBytes + start.stateBytes > bytes.length) return undefined
-  const history = new Uint8Array(start.historyBytes)
-  const state = new Uint8Array(start.stateBytes)
-  let next = first.end
-  for (const part of [history, state]) {
-    for (let at = 0; at < part.length; ) {
-      const block = decodeBlock(bytes, next)
-      if (block?.kind !== BlockKind.DATA || block.content.length === 0 || at + block.content.length > part.length) {
-        return undefined
-      }
-      part.set(block.content, at)
-      at += block.content.length
-      next = block.end
-    }
-  }
-  return next === bytes.length ? { length: start.length, history, state } : undefined
 }

@@ -3,7 +3,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ReplicaFilesError } from '../../core/errors.js'
-import type { ReplicaImage } from '../consensus/journal.js'
+import type { ImageSource } from '../consensus/journal.js'
 import { type ReplicaId, sameReplica } from '../consensus/replica-id.js'
 import { compareTerms, NO_TERM } from '../consensus/term.js'
 import { Damage, parseFile } from './damage.js'
@@ -17,7 +17,6 @@ import {
   MANIFEST_FILE,
   PROMISE_FILE,
   REPLACING_FILE,
-  stateFile,
 } from './file-names.js'
 import { type StorageFiles, writeFile } from './files.js'
 import { persistLog } from './log-file.js'
@@ -27,13 +26,13 @@ import { type FoundFiles, readFiles } from './read-files.js'
 import {
   decodeIdentity,
   encodeIdentity,
-  encodeImage,
   type Identity,
   MANIFEST,
   type Manifest,
   PROMISE,
   type RecordCodec,
 } from './records.js'
+import { writeImage } from './state-file.js'
 
 export interface RecoveryOptions {
   /** The name of the state. */
@@ -44,6 +43,8 @@ export interface RecoveryOptions {
   readonly isSynced: boolean
   /** Sets damaged files aside and starts without a state, instead of refusing the directory. */
   readonly replacesDamaged?: boolean
+  /** A larger state is loaded in steps after the start, which needs a state machine with `restoreInSteps`. */
+  readonly inlineBytes?: number | undefined
   readonly log?: (level: 'error' | 'warning' | 'notice', message: string) => void
 }
 
@@ -94,7 +95,7 @@ async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Pro
   } else if (/* rule: missing-identity-is-damage */ await isUnused(files, names)) await create(files, identity, EMPTY)
   else throw Damage.missing(IDENTITY_FILE)
 
-  const found = await readFiles(files)
+  const found = await readFiles(files, options.inlineBytes)
   const { promise, manifest, unclosed } = found
   await promise.repair()
   await manifest.repair()
@@ -210,7 +211,7 @@ async function replaceDamaged(files: StorageFiles, identity: Identity): Promise<
 export async function createWithImage(
   files: StorageFiles,
   identity: Identity,
-  { length, image }: { readonly length: number; readonly image: ReplicaImage },
+  { length, image }: { readonly length: number; readonly image: ImageSource },
 ): Promise<void> {
   const [other] = await files.list()
   // rule: image-needs-empty-directory
@@ -218,7 +219,7 @@ export async function createWithImage(
     throw new ReplicaFilesError(CsError.EXIST, `${files.path} is not empty: it contains '${other}'`)
   }
   try {
-    await writeFile(files, stateFile(1), encodeImage(length, image))
+    await writeImage(files, 1, length, image)
     await create(files, identity, { ...EMPTY, state: 1, closed: { length, committed: 0 } })
   } catch (error) {
     // Remove the partial files, so that the caller can try again.

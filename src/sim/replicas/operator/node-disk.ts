@@ -2,7 +2,12 @@
 // outcomes for damage: no effect, an unreadable last batch, or a replaced directory. Tests also run the real storage
 // behind this interface, so opening and closing may take several turns.
 
-import type { ReplicaImage, SavedReplica, StoredEntry } from '../../../library/replication/consensus/journal.js'
+import type {
+  ImageSource,
+  ReplicaImage,
+  SavedReplica,
+  StoredEntry,
+} from '../../../library/replication/consensus/journal.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
 import { compareTerms } from '../../../library/replication/consensus/term.js'
 import type { StateDirectory } from '../../../library/replication/majority/replica.js'
@@ -11,7 +16,7 @@ import { SimDirectory } from '../disk.js'
 
 export interface RestoredLog {
   readonly length: number
-  readonly image: ReplicaImage
+  readonly image: ImageSource
 }
 
 export interface NodeDisk {

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { viewOf } from '../../../../../src/library/codecs/snapshot-view.js'
 import { backupMarker, withBackupPause } from '../../../../../src/library/coordination/replica/backup-pause.js'
 
 const PAUSE_MS = 30
@@ -13,7 +14,16 @@ const OWN = { ...OTHER, own: true }
 function afterMarker(isActive: boolean, meta = OTHER) {
   const began = performance.now()
   const machine = withBackupPause(
-    { apply: () => performance.now() - began, snapshot: () => COMMAND, restore: () => {} },
+    {
+      apply: () => performance.now() - began,
+      snapshot: () => COMMAND,
+      restore: () => {},
+      openSnapshot: () => viewOf(COMMAND),
+      *restoreInSteps() {
+        yield
+        return () => {}
+      },
+    },
     () => isActive,
   )
   assert.equal(typeof machine.apply(backupMarker(PAUSE_MS), meta), 'number')
@@ -39,7 +49,7 @@ describe('a backup marker', () => {
 
   it('delays a snapshot for another replica', async () => {
     const began = performance.now()
-    await afterMarker(true).snapshot()
+    await afterMarker(true).openSnapshot?.()
     assert.ok(performance.now() - began >= PAUSE_MS)
   })
 })

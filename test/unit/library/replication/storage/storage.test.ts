@@ -302,8 +302,8 @@ describe('the files of a replica', () => {
     await restore()
     await assert.rejects(restore(), { name: 'ReplicaFilesError', message: /maps is not empty/ })
     const directory = await openServiceDirectory(fakeCluster(new FakeCpg(), 1).cluster, 'maps', join(path, 'maps'))
-    const { saved } = directory.takeFound()!
-    assert.deepEqual([saved.image, saved.isDamaged], [{ length: 7, ...image }, false])
+    const { saved, length } = directory.takeFound()!
+    assert.deepEqual([length, saved.image, saved.isDamaged], [7, image, false])
     await assert.rejects(restore(), /used by another replica/)
     await directory.close()
   })

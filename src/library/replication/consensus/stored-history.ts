@@ -1,0 +1,26 @@
+// The history in a stored image: a log without its committed entries. Bytes to objects and back.
+
+import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { FEATURE_LEVEL, isBaseLevel, V0_1_LEVEL } from './features.js'
+import { ReplicaLog } from './log.js'
+
+export function encodeHistory(log: ReplicaLog): Uint8Array {
+  const fields = new FieldWriter()
+  log.write(fields)
+  log.writeExtension(fields)
+  return fields.finish()
+}
+
+/** Throws a RangeError if the history is malformed. */
+export function decodeHistory(history: Uint8Array): ReplicaLog {
+  const fields = new FieldReader(history)
+  const log = ReplicaLog.read(fields)
+  log.readExtension(fields)
+  // A later release may add fields. `resume` refuses its log because of the level.
+  if (!fields.isWhole && log.features.level <= FEATURE_LEVEL) throw new RangeError('the stored log is malformed')
+  const { level } = log.features
+  if (!isBaseLevel(level) && level < V0_1_LEVEL) {
+    throw new RangeError(`the stored log has feature level ${level} of a development build: run version 0.1.0 first`)
+  }
+  return log
+}

@@ -1,0 +1,41 @@
+// Keeps writers from outrunning a state transfer, whose receiver must buffer their commands until it ends. In: the
+// delivered chunks and commands of all replicas. Out: whether this replica may send another command.
+
+import { ENTRY_COST_BYTES, MAX_BACKLOG_BYTES, type StateChunk } from './transfer.js'
+
+/** The receiver's limit. It leaves room for commands in flight, and for writers of releases that keep no pace. */
+export function backlogLimitOf(transferBytes: number): number {
+  return MAX_BACKLOG_BYTES + transferBytes / 2
+}
+
+export class TransferPace {
+  /** The bytes of commands that may still be sent; infinite while no transfer makes progress. */
+  #creditBytes = Number.POSITIVE_INFINITY
+  #hasProgressed = false
+
+  get allowsCommands(): boolean {
+    return this.#creditBytes > 0
+  }
+
+  chunkDelivered({ offset, total, data }: StateChunk): void {
+    this.#hasProgressed = true
+    if (this.#creditBytes === Number.POSITIVE_INFINITY) this.#creditBytes = MAX_BACKLOG_BYTES / 4
+    if (data.length === 0 || offset + data.length >= total) this.release()
+    else this.#creditBytes += data.length * Math.max(1 / 4, MAX_BACKLOG_BYTES / 2 / total)
+  }
+
+  commandDelivered(bytes: number): void {
+    this.#creditBytes -= ENTRY_COST_BYTES + bytes
+  }
+
+  /** Writers do not wait for a donor that has sent nothing since the last call. */
+  tick(): void {
+    if (!this.#hasProgressed) this.release()
+    this.#hasProgressed = false
+  }
+
+  /** Lifts the limit until the next chunk. */
+  release(): void {
+    this.#creditBytes = Number.POSITIVE_INFINITY
+  }
+}
