@@ -58,6 +58,12 @@ await runNamed(
       usage: HISTORIES_USAGE,
     },
     {
+      name: 'sick-disks',
+      what: 'disks that fill, fail, hang and slow down, and crashes during snapshots, on the real storage code',
+      file: 'dist/test/support/replication/sick-disks-campaign.js',
+      usage: HISTORIES_USAGE,
+    },
+    {
       name: 'services',
       what: 'locks, maps and queues',
       file: 'dist/test/support/coordination/sharing-campaign.js',

@@ -7,7 +7,7 @@ import { countHistory, createReplicaCounts, HISTORY_KINDS } from '../../src/sim/
 import { storm } from '../../src/sim/replicas/operator/operations.js'
 import { runOperatorHistory } from '../../src/sim/replicas/operator/run.js'
 import { OPERATOR_SCRIPTS, playOperatorScript } from '../support/replication/operator-scripts.js'
-import { runOnStorage } from '../support/replication/operator-storage.js'
+import { runOnSickDisks, runOnStorage } from '../support/replication/operator-storage.js'
 
 const HISTORIES = 60
 const STORAGE_HISTORIES = 6
@@ -44,6 +44,11 @@ describe('replicas under an operator', () => {
       if (sights.has('directory damaged')) damaged++
     }
     assert.ok(damaged > 0)
+  })
+
+  it('work around sick disks', async () => {
+    for (let seed = 1; seed <= 2 * STORAGE_HISTORIES; seed++)
+      assert.equal((await runOnSickDisks(seed)).fault, undefined)
   })
 
   it('report exactly the lost writes after rare takeovers', () => {

@@ -40,7 +40,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library/embedded':     `engine/knet engine/config engine/services engine/node runtime/log runtime/crypto runtime/net
                            runtime/ipc runtime/recorder runtime/observe runtime/executive library/core`,
   'library/remote':       'engine/totem engine/services runtime/log runtime/ipc library/core',
-  'library/replication':  'engine/services library/codecs library/core',
+  'library/replication':  'engine/services runtime/observe library/codecs library/core',
   'library/calls':        'library/core',
   'library/coordination': `engine/config engine/services runtime/observe library/codecs library/core library/replication
                            library/calls`,

@@ -9,6 +9,8 @@ import { isMainThread, Worker } from 'node:worker_threads'
 
 /** The most bytes that one call reads or writes. They pass through shared memory, which leaves no garbage. */
 export const DISK_CALL_BYTES = 2 << 20
+/** A call that queues on a busy thread carries a copy of its bytes, up to this many. */
+const QUEUED_BYTES_MAX = 64 << 10
 /** A hung volume blocks at most this many threads, and leaves the rest to other volumes. */
 const THREADS_PER_VOLUME = 4
 const THREADS_MAX = 12
@@ -21,11 +23,11 @@ const IDLE_MS = 30_000
 const PROGRAM = `
 const fs = require('node:fs')
 const { parentPort, workerData: { bytes, isInCall } } = require('node:worker_threads')
-parentPort.on('message', ([name, ...args]) => {
+parentPort.on('message', ([data, name, ...args]) => {
   let reply
   Atomics.store(isInCall, 0, 1)
   try {
-    if (name === 'read' || name === 'write') args.splice(1, 0, bytes, 0)
+    if (name === 'read' || name === 'write') args.splice(1, 0, data ?? bytes, 0)
     reply = [(name === 'realpath' ? fs.realpathSync.native : fs[name + 'Sync'])(...args)]
   } catch ({ message, code, errno, syscall, path }) {
     reply = [undefined, { message, code, errno, syscall, path }]
@@ -60,7 +62,8 @@ interface DiskThread {
   readonly isInCall: Int32Array
   isReady: boolean
   wasUsed: boolean
-  running: PendingCall | undefined
+  /** The calls that the thread has been given, in order. They are all for one volume. */
+  readonly calls: PendingCall[]
 }
 
 /** The call was not made, because no thread can be started. */
@@ -92,15 +95,15 @@ class DiskThreads {
 
   /** The pending calls of this volume no longer keep the process alive. */
   abandon(volume: string): void {
-    for (const pending of [...this.#waiting, ...this.#threads.map(({ running }) => running)]) {
-      if (pending?.call.volume === volume) pending.isAbandoned = true
+    for (const pending of [...this.#waiting, ...this.#threads.flatMap(({ calls }) => calls)]) {
+      if (pending.call.volume === volume) pending.isAbandoned = true
     }
     this.#dispatch()
   }
 
   /** True while a thread is inside an abandoned call. */
   get isStuck(): boolean {
-    return this.#threads.some(thread => thread.running?.isAbandoned && isBlocked(thread))
+    return this.#threads.some(thread => thread.calls[0]?.isAbandoned && isBlocked(thread))
   }
 
   #dispatch(): void {
@@ -109,34 +112,54 @@ class DiskThreads {
     if (this.#threads.length === 0) {
       for (const { reject } of this.#waiting.splice(0)) reject(new NoDiskThreadError('cannot start a disk thread'))
     }
-    for (const thread of this.#threads) {
-      if (!thread.isReady || thread.running !== undefined) continue
-      const next = this.#waiting.findIndex(({ call }) => this.#mayRun(call, thread))
-      if (next >= 0) begin(thread, this.#waiting.splice(next, 1)[0]!)
-    }
+    this.#waiting = this.#waiting.filter(pending => {
+      const thread = this.#threadFor(pending.call)
+      if (thread !== undefined) begin(thread, pending)
+      return thread === undefined
+    })
     const isAwaited = this.#waiting.some(({ isAbandoned }) => !isAbandoned)
-    for (const { worker, running } of this.#threads) {
-      if (isAwaited || running?.isAbandoned === false) worker.ref()
+    for (const { worker, calls } of this.#threads) {
+      if (isAwaited || calls.some(({ isAbandoned }) => !isAbandoned)) worker.ref()
       else worker.unref()
     }
-    if (this.#waiting.length > 0) this.#sampler ??= setInterval(() => this.#sample(), SAMPLE_MS).unref()
+    if (this.#hasQueues) this.#sampler ??= setInterval(() => this.#sample(), SAMPLE_MS).unref()
+  }
+
+  get #hasQueues(): boolean {
+    return this.#waiting.length > 0 || this.#threads.some(({ calls }) => calls.length > 1)
+  }
+
+  #threadFor(call: DiskCall): DiskThread | undefined {
+    let best: DiskThread | undefined
+    for (const thread of this.#threads) {
+      const { isReady, calls } = thread
+      if (!isReady || !this.#suits(call, thread) || (best !== undefined && calls.length >= best.calls.length)) continue
+      if (calls[0] === undefined ? this.#mayTakeThread(call) : mayQueue(call, calls[0].call)) best = thread
+    }
+    return best
   }
 
   /** Without `thread`, the result applies to a new one. */
-  #mayRun({ volume, isBulk, fd }: DiskCall, thread?: DiskThread): boolean {
+  #suits({ isBulk, fd }: DiskCall, thread?: DiskThread): boolean {
     const owner = this.#owners?.get(fd)
     if (owner !== undefined) return owner === thread
-    if (isBulk && thread === this.#threads[0] && this.#threads.length > 1) return false
-    const busy = this.#threads.filter(({ running }) => running?.call.volume === volume).length
+    return !isBulk || thread !== this.#threads[0] || this.#threads.length === 1
+  }
+
+  #mayTakeThread({ volume, isBulk }: DiskCall): boolean {
+    const busy = this.#threads.filter(({ calls }) => calls[0]?.call.volume === volume).length
     return busy < THREADS_PER_VOLUME - (isBulk ? 1 : 0)
   }
 
   #sample(): void {
+    const queued = [...this.#waiting, ...this.#threads.flatMap(({ calls }) => calls.slice(1))]
     const needsThread = ({ call }: PendingCall): boolean =>
-      this.#mayRun(call) && this.#threads.every(thread => isBlocked(thread) || !this.#mayRun(call, thread))
-    this.#blockedSamples = this.#waiting.some(needsThread) ? this.#blockedSamples + 1 : 0
+      this.#suits(call) &&
+      this.#mayTakeThread(call) &&
+      this.#threads.every(thread => isBlocked(thread) || !this.#suits(call, thread))
+    this.#blockedSamples = queued.some(needsThread) ? this.#blockedSamples + 1 : 0
     if (this.#blockedSamples >= BLOCKED_SAMPLES && this.#threads.length < this.#limit) this.#start()
-    if (this.#waiting.length > 0) return
+    if (this.#hasQueues) return
     clearInterval(this.#sampler)
     this.#sampler = undefined
   }
@@ -164,7 +187,7 @@ class DiskThreads {
         if (thread.isReady && this.#owners !== undefined) throw error
         this.#threads = this.#threads.filter(other => other !== thread)
         if (!thread.isReady) this.#stopGrowing()
-        thread.running?.reject(error)
+        for (const { reject } of thread.calls) reject(error)
         this.#dispatch()
       })
   }
@@ -175,7 +198,7 @@ class DiskThreads {
   }
 
   #stopIfIdle(thread: DiskThread): void {
-    const isIdle = thread.isReady && !thread.wasUsed && thread.running === undefined
+    const isIdle = thread.isReady && !thread.wasUsed && thread.calls.length === 0
     thread.wasUsed = false
     if (!isIdle || thread === this.#threads[0] || this.#owners !== undefined) return
     this.#threads = this.#threads.filter(other => other !== thread)
@@ -183,9 +206,8 @@ class DiskThreads {
   }
 
   #finish(thread: DiskThread, result: unknown, error: NodeJS.ErrnoException | undefined): void {
-    const { running } = thread
+    const running = thread.calls.shift()
     thread.isReady = true
-    thread.running = undefined
     if (error !== undefined) running?.reject(Object.assign(new Error(error.message), error))
     else if (running !== undefined) {
       const { request, bytes } = running.call
@@ -214,15 +236,21 @@ function newThread(): DiskThread {
     trackUnmanagedFds: !isMainThread,
     resourceLimits: { maxYoungGenerationSizeMb: 2 },
   })
-  return { worker, ...shared, isReady: false, wasUsed: false, running: undefined }
+  return { worker, ...shared, isReady: false, wasUsed: false, calls: [] }
+}
+
+/** Small calls queue on the thread itself. Otherwise each would cost a turn of the application's event loop. */
+function mayQueue({ volume, isBulk, request, bytes }: DiskCall, running: DiskCall): boolean {
+  const isSmall = !isBulk && request[0] !== 'read' && (bytes?.length ?? 0) <= QUEUED_BYTES_MAX
+  return isSmall && !running.isBulk && running.volume === volume
 }
 
 function begin(thread: DiskThread, pending: PendingCall): void {
   const { request, bytes } = pending.call
-  thread.running = pending
+  const isQueued = thread.calls.push(pending) > 1
   thread.wasUsed = true
-  if (request[0] === 'write' && bytes !== undefined) thread.bytes.set(bytes)
-  thread.worker.postMessage(request)
+  if (request[0] === 'write' && !isQueued && bytes !== undefined) thread.bytes.set(bytes)
+  thread.worker.postMessage([isQueued && bytes !== undefined ? new Uint8Array(bytes) : undefined, ...request])
 }
 
 function isBlocked({ isInCall }: DiskThread): boolean {

@@ -22,7 +22,7 @@ export function submitCommand<Result>(
       throw new QueueFullError(`${commandsMax} commands`)
     }
     checkCommand(driver, command)
-    algorithm.submit(command, resolve, error => rejectWith(reject, error), placed)
+    algorithm.submit(command, timed(driver, resolve), error => rejectWith(reject, error), placed)
   })
 }
 
@@ -34,7 +34,7 @@ export function submitWithCallbacks<Result>(
   reject: (error: unknown) => void,
 ): void {
   if (driver.isClosed) reject(driver.closeError('no'))
-  else driver.algorithm.submit(command, resolve, error => rejectWith(reject, error))
+  else driver.algorithm.submit(command, timed(driver, resolve), error => rejectWith(reject, error))
 }
 
 /** Submits a command for a client of the coordination server. The server enforces its own per-client limit. */
@@ -43,7 +43,7 @@ export async function relayCommand<Result>(driver: ReplicaDriver<Result>, comman
   try {
     return await new Promise((resolve, reject) => {
       checkCommand(driver, command)
-      driver.algorithm.submit(command, resolve, error => rejectWith(reject, error))
+      driver.algorithm.submit(command, timed(driver, resolve), error => rejectWith(reject, error))
     })
   } finally {
     driver.relayedCommands--
@@ -62,6 +62,14 @@ export function readReplica<Result>(driver: ReplicaDriver<Result>): Promise<void
   // A replica that is still joining queues its calls, and may yet replace its algorithm.
   if (control === undefined || state !== 'active' || driver.isClosed) return syncReplica(driver)
   return new Promise((resolve, reject) => control.read(resolve, error => rejectWith(reject, error)))
+}
+
+function timed<Result>(driver: ReplicaDriver<Result>, resolve: (result: Result) => void): (result: Result) => void {
+  const submittedAt = driver.timers.now()
+  return result => {
+    driver.commitLatency.add(driver.timers.now() - submittedAt)
+    resolve(result)
+  }
 }
 
 function checkCommand<Result>(driver: ReplicaDriver<Result>, { length }: Uint8Array): void {

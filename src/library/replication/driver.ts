@@ -3,6 +3,7 @@
 // own a driver, and call its algorithm directly.
 
 import { CsError } from '../../base/cs-errors.js'
+import { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
 import type { Leaver } from '../core/departure.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
@@ -72,6 +73,8 @@ export class ReplicaDriver<Result> implements Leaver {
   readonly front: ReplicationAlgorithm<Result>
   /** Why the directory cannot be written; undefined while it can. */
   diskError: Error | undefined
+  /** The time from the submission of a command to its result. */
+  readonly commitLatency = new IntervalHistogram()
   /** Pending commands that were submitted for other processes. They do not count against the limit of this one. */
   relayedCommands = 0
   /** The application has closed the cluster, and this replica is only handing over. */
@@ -148,6 +151,10 @@ export class ReplicaDriver<Result> implements Leaver {
         this.#failed(error)
       }
     })
+  }
+
+  get syncLatency(): IntervalHistogram | undefined {
+    return this.#options.directory?.watch.syncLatency
   }
 
   get presence(): ReplicaPresence {

@@ -8,6 +8,17 @@ const STRAY_NODE = 'a stray node meets a working cluster'
 
 /** `firstSeed` only saves time, where few timings show the fault. */
 const TABLE: readonly (readonly [words: string, script: string, change: Change, firstSeed?: number])[] = [
+  ['two nodes stop for one disk', 'the disk of one of two nodes is sick', skip('sick-disk-allows-takeover')],
+  [
+    'a takeover keeps the vote of a sick disk',
+    'the disk of one of two nodes is sick',
+    set('takeover-omits-sick-disks', '[]'),
+  ],
+  [
+    'a voter is in sync before its vote is on the other disk',
+    'the disk of a lone node hangs while the other regains its vote',
+    set('sync-needs-stored-vote', 'true'),
+  ],
   [
     'a new replica never counts one holder',
     'a replica joins just before the term opens',

@@ -6,6 +6,7 @@ import { decodeGroupMessage, GroupMessage } from '../../../src/library/replicati
 import { restoredImage } from '../../../src/library/replication/majority/restored.js'
 import { CommitViolation } from '../../../src/sim/replicas/checker.js'
 import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
+import { oneSickDisk, setDiskFault } from '../../../src/sim/replicas/operator/disk-faults.js'
 import { type DiskFactory, modelDisk } from '../../../src/sim/replicas/operator/node-disk.js'
 import * as operations from '../../../src/sim/replicas/operator/operations.js'
 import type { Operator, Turns } from '../../../src/sim/replicas/operator/operator.js'
@@ -657,6 +658,25 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
       yield* expectNoWrite(operator, two)
       operator.mayForce = true
       operator.hasLostDisk = true
+    },
+  },
+
+  'the disk of one of two nodes is sick': { plan: DEVICE, play: oneSickDisk },
+
+  'the disk of a lone node hangs while the other regains its vote': {
+    plan: { ...DEVICE, commitsInMemory: true },
+    *play(operator, [one, two]) {
+      const { cluster } = operator
+      const { replica } = one.process!
+      cluster.checker.excuse('locks')
+      setDiskFault(operator, two, 'full')
+      yield* operator.expect('node 1 continues alone', () => replica.voters.length === 1)
+      setDiskFault(operator, two, undefined)
+      yield* operator.expect('node 2 is added', () => replica.voters.length === 2)
+      setDiskFault(operator, one, 'hung')
+      yield* operator.wait(2 * TURNS_PER_SECOND)
+      if (replica.voters.length === 1) throw new CommitViolation('both disks record that their node continues alone')
+      setDiskFault(operator, one, undefined)
     },
   },
 

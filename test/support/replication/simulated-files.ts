@@ -101,6 +101,7 @@ interface PendingCall {
   /** Applies the call's effect if the power fails while it is pending. */
   readonly interrupt: () => void
   readonly finish: () => void
+  turns: number
 }
 
 export class SimulatedFiles implements StorageFiles {
@@ -265,7 +266,7 @@ export class SimulatedFiles implements StorageFiles {
       now(
         isImmediate
           ? call
-          : () => new Promise(resolve => this.#pending.push({ interrupt, finish: () => resolve(call()) })),
+          : () => new Promise(resolve => this.#pending.push({ interrupt, turns: 0, finish: () => resolve(call()) })),
       )
     const open = async (name: string, isSynced?: boolean): Promise<StorageFile> => {
       const file = await this.open(name, isSynced)
@@ -295,10 +296,10 @@ export class SimulatedFiles implements StorageFiles {
     }
   }
 
-  /** Each pending call finishes with the probability `speed`. */
-  work(prng: Prng, speed: number): void {
+  /** Each pending call finishes with the probability `speed`, once it has waited for `leastTurns`. */
+  work(prng: Prng, speed: number, leastTurns = 0): void {
     for (const call of this.#pending.splice(0)) {
-      if (prng.chance(speed)) call.finish()
+      if (call.turns++ >= leastTurns && prng.chance(speed)) call.finish()
       else this.#pending.push(call)
     }
   }

@@ -277,7 +277,12 @@ export class ConsensusCore implements ReplicaContext {
     if (this.follows && others.some(member => !group.isHolder(member))) return 'busy'
     // Stay until members that hold the state have also become voters again.
     // rule: hand-over-the-vote
-    if (this.follows && isProgressing && others.some(member => this.awaitsVote(member))) return 'busy'
+    if (
+      this.follows &&
+      isProgressing &&
+      others.some(member => this.awaitsVote(member) && !group.sickDisks.has(member.nodeId))
+    )
+      return 'busy'
     // rule: last-directory-waits
     if (hasLastNeededDirectory(this)) return 'last'
     const hasCopy = (member: ReplicaAddress): boolean => {
@@ -355,7 +360,7 @@ export class ConsensusCore implements ReplicaContext {
    * known to have all committed entries, and only the holders become voters.
    */
   forceRecovery(isTakeover = false): boolean {
-    if (this.blockingReason === undefined || !this.isCertain) return false
+    if ((this.blockingReason === undefined && !isTakeover) || !this.isCertain) return false
     this.reportStatus({ forcesRecovery: true, isTakeover })
     return true
   }
@@ -384,6 +389,7 @@ export class ConsensusCore implements ReplicaContext {
   /** Returns the next message to send, if any. The caller must send every returned message, in order. */
   take(): Uint8Array | undefined {
     if (this.journal.isStopped) return undefined
+    this.#reportDisk()
     const control = this.#control.shift()
     if (control !== undefined) return control
     const term = this.#term
@@ -395,6 +401,16 @@ export class ConsensusCore implements ReplicaContext {
       ? (term.takeChunk() ?? this.#takeCommand(term.id))
       : (this.#takeCommand(term.id) ?? term.takeChunk())
     return message === undefined ? undefined : encodeGroupMessage(message)
+  }
+
+  /** The report overtakes this replica's status, so that an election knows of it. */
+  #reportDisk(): void {
+    const term = this.#ring
+    if (term === undefined || this.#isUnfit || this.#isDeparting) return
+    const isSick = this.group.sickDisks.takeReport()
+    if (isSick === undefined) return
+    const { incarnation } = this.options.self
+    this.#control.unshift(encodeGroupMessage({ type: GroupMessage.DISK, incarnation, term, isSick }))
   }
 
   #takeCommand(term: Term): AnyGroupMessage | undefined {
@@ -427,7 +443,7 @@ export class ConsensusCore implements ReplicaContext {
 
   /** Log number `log` (see `ReplicaStorage.startImage`; 0 after `resume`) is stored up to `length`. */
   stored(log: number, length: number): void {
-    this.journal.stored(log, length)
+    if (this.journal.stored(log, length)) this.group.sickDisks.hasFailed = false
   }
 
   promiseStored(term: Term): void {
@@ -444,6 +460,8 @@ export class ConsensusCore implements ReplicaContext {
   /** The storage has failed. Other replicas must not count this replica's disk until everything is rewritten. */
   storageFailed(): void {
     this.journal.fail()
+    // Only a takeover must tell this from a log that is still being written. Both have a stored length of 0.
+    this.group.sickDisks.hasFailed = this.options.service?.followsQuorum === true
   }
 
   /** Rewrites the whole state after the storage has recovered. */
@@ -517,6 +535,7 @@ export class ConsensusCore implements ReplicaContext {
     if (message.type === GroupMessage.READY) this.#hearHolder(sender)
     if (message.type === GroupMessage.STATUS) this.#status(sender, message)
     else if (message.type === GroupMessage.RELEASE) this.group.reportedRelease(sender, message)
+    else if (message.type === GroupMessage.DISK) this.group.sickDisks.hear(sender, message.isSick)
     else if (message.type === GroupMessage.OPEN) this.#open(sender, message)
     else if (message.type === GroupMessage.MARKER || message.type === GroupMessage.CATCH_UP)
       this.#marked(sender, message)

@@ -3,7 +3,7 @@
 
 import { type BlockingReason, type Choice, chooseLog, nextTerm, type ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
-import { BASE_LEVEL } from './features.js'
+import { BASE_LEVEL, V0_2_LEVEL } from './features.js'
 import { GroupMessage, type StatusReport } from './messages.js'
 import { addressKey, type ReplicaAddress, type ReplicaId } from './replica-id.js'
 import { addToFingerprint, NO_FINGERPRINT, type Term } from './term.js'
@@ -205,7 +205,27 @@ export class Election {
       nodes.filter(node => voters.includes(node))
     // rule: takeover-prefers-voters
     const otherVoters = among(present, options.voters)
-    return [among(holding, memory.log.voters), among(holding, options.voters), otherVoters, holding]
+    return [
+      this.#votersBesideSickDisks,
+      among(holding, memory.log.voters),
+      among(holding, options.voters),
+      otherVoters,
+      holding,
+    ]
+  }
+
+  /**
+   * The voters that continue without those whose disk is sick; empty if there are none. They must be in sync, because
+   * otherwise a sick disk may still record that its node continues alone.
+   */
+  get #votersBesideSickDisks(): readonly number[] {
+    const { group, memory } = this.#context
+    const { voters, features, isDurable } = memory.log
+    const healthy = voters.filter(node => !group.sickDisks.has(node))
+    if (healthy.length === voters.length || !isDurable || features.level < V0_2_LEVEL) return []
+    const inSync = directoryIdsOf(this.statuses.filter(({ report }) => report.isInSync))
+    // rule: takeover-omits-sick-disks
+    return healthy.filter(node => inSync.some(({ nodeId }) => nodeId === node))
   }
 
   #commonLevel(voters: readonly number[], isNew: boolean): number {

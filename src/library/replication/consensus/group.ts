@@ -13,6 +13,7 @@ import {
   type ReplicaId,
   sameReplica,
 } from './replica-id.js'
+import { SickDisks } from './sick-disks.js'
 import { countVoters, majorityOf } from './voters.js'
 
 /** How much of the log a holder has stored on disk. */
@@ -31,6 +32,7 @@ interface StoredLengthMemo {
 }
 
 export class ReplicaGroup {
+  readonly sickDisks = new SickDisks()
   #members: readonly ReplicaAddress[] = []
   /** Members that have sent a message on this ring since they joined. */
   #known: readonly ReplicaId[] = []
@@ -72,6 +74,7 @@ export class ReplicaGroup {
     this.#known = []
     this.#newcomers.clear()
     this.#departed.clear()
+    this.sickDisks.ringChanged()
     this.termEnded()
   }
 
@@ -101,6 +104,7 @@ export class ReplicaGroup {
         table.delete(addressKey(member))
     }
     this.removeHolders(left)
+    this.sickDisks.membersChanged(left)
     return left
   }
 
@@ -248,9 +252,9 @@ export class ReplicaGroup {
     return length
   }
 
-  /** Returns the voters that have stored nothing in a recorded directory. */
+  /** Returns the voters that have stored nothing in a recorded directory, or whose disk is sick. */
   withoutStored(voters: readonly number[], directoryIds: readonly ReplicaId[]): readonly number[] {
-    return voters.filter(voter => this.#lengthOf(voter, directoryIds) === 0)
+    return voters.filter(voter => this.#lengthOf(voter, directoryIds) === 0 || this.sickDisks.has(voter))
   }
 
   #lengthOf(voter: number, directoryIds: readonly ReplicaId[]): number {

@@ -25,6 +25,7 @@
 //   CATCH_UP 43  counter u32, receiver 12, point 36
 //   RECORD   44  a COMMAND of a state that waits for disks, from feature level 4 on
 //   RELEASE  45  supported level u32, levels held back u32, version as text
+//   DISK     47  sick u32
 //
 // Replicas that predate feature levels ignore unknown flags, unknown types, and messages with the optional fields.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
@@ -67,6 +68,7 @@ export const GroupMessage = {
   LEAVE: 42,
   CATCH_UP: 43,
   RELEASE: 45,
+  DISK: 47,
 } as const
 
 /** The wire type of a COMMAND message that has `isRecord` set. */
@@ -273,7 +275,14 @@ export interface ReleaseMessage extends Header, Required<Pick<StatusReport, 'sup
   readonly version: string
 }
 
+/** The sender's disk has become sick, or has recovered. Each ring starts with no sick disks. */
+export interface DiskMessage extends Header {
+  readonly type: typeof GroupMessage.DISK
+  readonly isSick: boolean
+}
+
 export type AnyGroupMessage =
+  | DiskMessage
   | ReleaseMessage
   | StatusReport
   | OpenMessage
@@ -319,6 +328,9 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       fields.u32(message.supportedLevel)
       fields.u32(message.heldBack)
       fields.text(message.version)
+      break
+    case GroupMessage.DISK:
+      fields.u32(message.isSick ? 1 : 0)
       break
     case GroupMessage.LEAVE:
       fields.u32(message.isSure ? 1 : 0)
@@ -455,6 +467,8 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       const release = { type, ...header, supportedLevel: fields.u32(), heldBack: fields.u32(), version: fields.text() }
       return VERSION_PATTERN.test(release.version) ? release : undefined
     }
+    case GroupMessage.DISK:
+      return { type, ...header, isSick: fields.u32() !== 0 }
     case GroupMessage.READY:
       return { type, ...header }
     case GroupMessage.LEAVE:

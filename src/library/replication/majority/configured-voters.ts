@@ -46,13 +46,15 @@ export class ConfiguredVoters {
       const missing = core.group.withoutHolder([...voters, ...wanted])
       // A partial node list does not prove that a voter was removed from the configuration, so keep all current voters.
       const target = lists?.isPartial ? [...new Set([...voters, ...wanted])] : wanted
-      for (const next of stepsTowards(target, voters, missing)) {
+      const sick = wanted.filter(node => !voters.includes(node) && core.group.sickDisks.has(node))
+      for (const next of stepsTowards(target, voters, [...missing, ...sick])) {
         // rule: voters-follow-confirmed-list
         if (!this.#isConfirmed(wanted)) return
         const answer = core.changeVoters(next)
         if (answer === 'proposed') this.#proposed = { term: point.term, votersAt }
         if (answer === 'proposed' || answer === 'not now') return
       }
+      if (sick.length > 0) return
     }
     this.#done = { wanted, voters, holders }
   }

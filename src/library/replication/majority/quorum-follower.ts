@@ -7,6 +7,7 @@
 // only paused meanwhile, it sees nothing but quorate rings, so each ring is also checked for a pause before it is used.
 
 import type { ConsensusCore } from '../consensus/core.js'
+import { V0_2_LEVEL } from '../consensus/features.js'
 import type { Term } from '../consensus/term.js'
 import { countVoters, majorityOf } from '../consensus/voters.js'
 
@@ -165,7 +166,11 @@ export class QuorumFollower {
       // rule: sync-needs-entry-after-pause
       const isCurrent = !core.pending.has(this.#syncAfterPause)
       // Until its vote is committed, the other voters may continue without a new voter.
-      core.memory.isInSync ||= isCurrent && log.isOpenCommitted && !log.votersMayChange && core.group.isHolder(self)
+      // That also needs their disks: a node that restarts with its earlier record continues alone again.
+      // rule: sync-needs-stored-vote
+      const isVoteStored = core.securedLength >= log.votersAt
+      core.memory.isInSync ||=
+        isCurrent && isVoteStored && log.isOpenCommitted && !log.votersMayChange && core.group.isHolder(self)
     }
     if (!this.#core.memory.isInSync || !this.#needsTakeover || this.#requested === core.round) return
     // The election may need no takeover once it has the report that this replica is in sync.
@@ -184,10 +189,26 @@ export class QuorumFollower {
 
   get #needsTakeover(): boolean {
     const core = this.#core
+    // rule: sick-disk-allows-takeover
+    if (core.isQuorate && this.#waitsForSickDisks) return true
     const kind = core.blockingReason?.kind
     if (!core.isQuorate || (kind !== 'voters' && kind !== 'memory' && kind !== 'damaged')) return false
     // No takeover is needed if the voters that are still receiving the state will complete the majority.
     return !core.follows || !this.#hasMajority
+  }
+
+  /** True if a majority needs a sick disk, and waits for a write that this replica's disk has completed. */
+  get #waitsForSickDisks(): boolean {
+    const { group, memory, journal, options, follows, blockingReason } = this.#core
+    const { voters, directoryIds, isDurable, features, openedAt } = memory.log
+    const { sickDisks } = group
+    const { nodeId } = options.self
+    if (!voters.some(voter => sickDisks.has(voter)) || !isDurable || features.level < V0_2_LEVEL) return false
+    if (options.directoryId === undefined || sickDisks.isLocalSick || sickDisks.has(nodeId)) return false
+    const healthy = group.members.map(member => member.nodeId).filter(node => !sickDisks.has(node))
+    if (countVoters(voters, new Set(healthy)) >= majorityOf(voters)) return false
+    if (!follows) return blockingReason?.kind === 'disk' && !blockingReason.nodes.includes(nodeId)
+    return journal.storedLength >= openedAt && journal.storedLength > group.storedLength(voters, directoryIds)
   }
 
   get #hasMajority(): boolean {

@@ -93,6 +93,9 @@ interface Submission<Result> extends CommandCallbacks<Result> {
 /** After a membership change, disks may take this many timeouts, about 10 s, before an active replica is read-only. */
 const SLOW_DISK_TIMEOUTS = 10
 
+/** A takeover from a hung disk must complete within the shortest lease of the availability manager, 7.5 s. */
+const FOLLOWER_STALL_MS = 4000
+
 export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, ConsensusOutput, MajorityControl {
   readonly #options: MajorityReplicaOptions<Result>
   readonly #self: ReplicaId
@@ -181,9 +184,21 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       options.stepBytes,
     )
     const { output } = options
+    let failure: Error | undefined
+    let stall: Error | undefined
     directory?.attach(this.#core, {
       wake: () => output.wake(),
-      diskTroubled: error => output.diskTroubled?.(error),
+      diskTroubled: error => {
+        failure = error
+        output.diskTroubled?.(failure ?? stall)
+      },
+      stallMs: service?.followsQuorum ? FOLLOWER_STALL_MS : undefined,
+      diskStalled: error => {
+        stall = error
+        this.#core.group.sickDisks.isStalled = error !== undefined
+        output.diskTroubled?.(failure ?? stall)
+        if (this.#hasRing) output.wake()
+      },
       violated: error => this.violated(error),
     })
     const found = directory?.takeFound()

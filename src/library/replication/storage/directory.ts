@@ -6,11 +6,13 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { ReplicaFilesError } from '../../core/errors.js'
+import type { Timer } from '../../core/timers.js'
 import { InvariantError } from '../consensus/invariant.js'
 import type { ImageSource, ReplicaStorage, StoredEntry } from '../consensus/journal.js'
 import { EntryKind } from '../consensus/log.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import type { Term } from '../consensus/term.js'
+import { DiskWatch, type DiskWatchOptions, type StallListener } from './disk-watch.js'
 import { fileNumber, listedFiles, logFile, stateFile } from './file-names.js'
 import type { StorageFiles } from './files.js'
 import { LogWriter } from './log-file.js'
@@ -45,7 +47,9 @@ export interface StoredCore {
   storageFailed(): void
 }
 
-export interface DirectoryOptions extends RecoveryOptions {
+export interface DirectoryOptions extends RecoveryOptions, Pick<DiskWatchOptions, 'timers'> {
+  /** While this returns true, `open` rejects instead of waiting for a stuck disk. */
+  readonly isCancelled?: () => boolean
   /**
    * How long commands wait for more commands to join their batch, in milliseconds (default 0). Other entries do not
    * wait.
@@ -53,7 +57,7 @@ export interface DirectoryOptions extends RecoveryOptions {
   readonly batchMs?: number | undefined
 }
 
-export interface DirectoryListener {
+export interface DirectoryListener extends StallListener {
   /** The replica may have something new to send. */
   wake(): void
   /** Reports a disk error. Called with undefined when the disk works again. */
@@ -85,6 +89,7 @@ export async function lockDirectory(files: StorageFiles): Promise<void> {
 
 export class ReplicaDirectory implements ReplicaStorage {
   readonly directoryId: ReplicaId
+  readonly watch: DiskWatch
   readonly #identity: Identity
   readonly #files: StorageFiles
   /** True if writes are synced to disk before they are reported as stored. */
@@ -145,7 +150,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   #trouble: Error | undefined
   /** True after a disk error, until everything has been rewritten. */
   #isRecovering = false
-  #retry: NodeJS.Timeout | undefined
+  #retry: Timer | undefined
   #retryMs = RETRY_MS
   /** The size of the last snapshot, even if it could not be written. */
   #snapshotBytes = 0
@@ -161,17 +166,29 @@ export class ReplicaDirectory implements ReplicaStorage {
    * written by a later release.
    */
   static async open(files: StorageFiles, options: DirectoryOptions): Promise<ReplicaDirectory> {
+    const watch = new DiskWatch(files, options)
+    const opening = ReplicaDirectory.#open(watch, options)
+    const directory = await watch.unlessStuck(opening, () => options.isCancelled?.() === true)
+    if (directory !== undefined) return directory
+    opening.then(late => late.close()).catch(() => {})
+    throw new ReplicaFilesError(CsError.TIMEOUT, `${files.path} cannot be used: the disk hangs`)
+  }
+
+  static async #open(watch: DiskWatch, options: DirectoryOptions): Promise<ReplicaDirectory> {
+    const { files } = watch
     await lockDirectory(files)
     try {
-      return new ReplicaDirectory(files, options, await recover(files, options))
+      return new ReplicaDirectory(watch, options, await recover(files, options))
     } catch (error) {
       await files.unlock()
       throw error
     }
   }
 
-  private constructor(files: StorageFiles, options: DirectoryOptions, found: Recovered) {
+  private constructor(watch: DiskWatch, options: DirectoryOptions, found: Recovered) {
     const { saved, manifest } = found
+    const { files } = watch
+    this.watch = watch
     this.#files = files
     this.isSynced = options.isSynced
     this.#batchMs = options.batchMs ?? 0
@@ -212,17 +229,18 @@ export class ReplicaDirectory implements ReplicaStorage {
     if (this.#core !== undefined) this.#firstLog = this.#lastLog + 1
     this.#core = core
     this.#listener = listener
+    this.watch.attach(listener, () => this.promise(this.#lastPromise))
   }
 
-  /** Flushes pending writes and unlocks the directory. */
+  /** Flushes pending writes and unlocks the directory. On a stuck disk, it resolves before that is done. */
   close(): Promise<void> {
-    this.#closing ??= this.#close()
+    this.#closing ??= this.watch.close(this.#close())
     return this.#closing
   }
 
   async #close(): Promise<void> {
     this.#isClosed = true
-    clearTimeout(this.#retry)
+    this.#retry?.cancel()
     this.#write()
     await this.#reclaiming
     await this.#promising
@@ -512,16 +530,20 @@ export class ReplicaDirectory implements ReplicaStorage {
 
   #retryLater(): void {
     if (this.#isClosed) return
-    this.#retry = setTimeout(() => {
-      this.#reclaiming = this.#reclaim().then(
-        () => this.#startAgain(),
-        error => {
-          this.#isRemoved = true
-          this.#listener?.diskTroubled(error)
-          this.#retryLater()
-        },
-      )
-    }, this.#retryMs).unref()
+    this.#retry = this.watch.timers
+      .after(this.#retryMs, () => {
+        // Snapshots would only pile up behind the pending call.
+        if (this.watch.isBlocked) return this.#retryLater()
+        this.#reclaiming = this.#reclaim().then(
+          () => this.#startAgain(),
+          error => {
+            this.#isRemoved = true
+            this.#listener?.diskTroubled(error)
+            this.#retryLater()
+          },
+        )
+      })
+      .unref()
     this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS + this.#snapshotBytes / RETRY_BYTES_PER_MS, MAX_RETRY_MS)
   }
 

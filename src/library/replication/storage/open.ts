@@ -86,9 +86,10 @@ async function openDirectory(
   options: Omit<DirectoryOptions, 'self' | 'log'>,
 ): Promise<ReplicaDirectory> {
   const { ReplicaDirectory } = await import('./directory.js')
+  const isCancelled = (): boolean => cluster.context.departure.isClosed
   const self = newDirectoryId(cluster.nodeId)
   const log: DirectoryOptions['log'] = (level, message) => cluster.context.log(level, message)
-  return withFiles(path, files => ReplicaDirectory.open(files, { ...options, self, log }))
+  return withFiles(path, files => ReplicaDirectory.open(files, { ...options, self, log, isCancelled }))
 }
 
 function newDirectoryId(nodeId: number): ReplicaId {

@@ -77,7 +77,7 @@ export function concernsUpgrade(bytes: Uint8Array): boolean {
 export function showsLog(bytes: Uint8Array): boolean {
   if (bytes[3] === UpgradeMessage.PRESENT) return bytes[8] === 1
   const message = decodeGroupMessage(bytes)
-  if (message?.type === GroupMessage.RELEASE) return false
+  if (message?.type === GroupMessage.RELEASE || message?.type === GroupMessage.DISK) return false
   if (message?.type !== GroupMessage.STATUS) return message !== undefined && message.type !== GroupMessage.LEAVE
   return message.remembers || message.sawBeginning || message.point.length > 0
 }

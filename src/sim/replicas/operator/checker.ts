@@ -2,6 +2,7 @@
 // calls, results and data loss reports. Input: those events, and the kinds of loss that the current operation permits.
 // Output: the first violation.
 
+import type { DiskFault } from './node-disk.js'
 import { eventsMissingIn, type StateNode, StateTree, writeMissingIn } from './state-tree.js'
 
 /** The events that a history can cover. A campaign that never hits one of them has not tested it. */
@@ -27,7 +28,7 @@ export const OPERATOR_SIGHTS = [
   'loss reported',
   'forced recovery',
 ] as const
-export type OperatorSight = (typeof OPERATOR_SIGHTS)[number]
+export type OperatorSight = (typeof OPERATOR_SIGHTS)[number] | `disk ${DiskFault}`
 
 export const RECOVERED = 'recovered'
 

@@ -19,6 +19,9 @@ export interface RestoredLog {
   readonly image: ImageSource
 }
 
+/** `full`: no file can grow. `failing`: all writes fail. The writes of a `hung` disk complete when the fault ends. */
+export type DiskFault = 'full' | 'failing' | 'hung' | 'slow'
+
 export interface NodeDisk {
   /** The open directory. Undefined until opening completes, and after `close` or `crash`. */
   readonly directory: StateDirectory | undefined
@@ -33,6 +36,10 @@ export interface NodeDisk {
   crash(isPowerCut: boolean): void
   /** Damages a closed directory and returns a description of the damage. */
   damage(): string
+  /** The fault outlasts restarts. */
+  setFault(fault: DiskFault | undefined): void
+  /** Starts to replace the log by a snapshot. */
+  compact(): void
 }
 
 export type DiskFactory = (prng: Prng, restored?: RestoredLog) => NodeDisk
@@ -47,6 +54,8 @@ const BATCH_MAX = 10
 const PROMISE_RATE = 0.5
 /** The probability that the log is compacted in a turn. */
 const RENEWAL_RATE = 0.003
+/** A hung or slow disk is reported after this many turns, and a slow one writes at this interval. */
+const STALL_TURNS = 50
 
 type AttachedCore = Parameters<StateDirectory['attach']>[0]
 
@@ -59,6 +68,9 @@ class ModelDisk implements NodeDisk {
   #restored: RestoredLog | undefined
   #files: SimDirectory | undefined
   #core: AttachedCore | undefined
+  #listener: Parameters<StateDirectory['attach']>[1] | undefined
+  #fault: DiskFault | undefined
+  #stalledTurns = 0
   #wasClosedCleanly = false
   #isDamaged = false
   /** The last log entry of a write batch that damage made unreadable, and the state image that preceded the batch. */
@@ -83,7 +95,8 @@ class ModelDisk implements NodeDisk {
     this.directory = {
       directoryId: files.directoryId,
       isSynced: true,
-      attach: core => {
+      attach: (core, listener) => {
+        this.#listener = listener
         this.#core = core
       },
       takeFound: () => ({ saved: this.#withDamage(files, files.open(this.#core!)) }),
@@ -109,9 +122,34 @@ class ModelDisk implements NodeDisk {
 
   work(): void {
     const prng = this.#prng
-    if (this.directory === undefined || !prng.chance(this.#speed)) return
+    if (this.directory === undefined || !this.#applyFault() || !prng.chance(this.#speed)) return
     this.#files?.write(1 + prng.int(BATCH_MAX), prng.chance(PROMISE_RATE))
-    if (prng.chance(RENEWAL_RATE) && this.#unreadable === undefined && this.#files?.image) this.#core?.renewImage()
+    if (prng.chance(RENEWAL_RATE)) this.compact()
+  }
+
+  compact(): void {
+    if (this.isInUse && this.#unreadable === undefined && this.#files?.image) this.#core?.renewImage()
+  }
+
+  setFault(fault: DiskFault | undefined): void {
+    this.#fault = fault
+  }
+
+  /** Returns true if the disk may write in this turn. */
+  #applyFault(): boolean {
+    const files = this.#files
+    if (files === undefined || files.isFree) return true
+    const isBroken = this.#fault === 'full' || this.#fault === 'failing'
+    if (isBroken && !files.isBroken) files.fail()
+    if (!isBroken && files.isBroken) files.repair()
+    if (this.#fault === 'hung' || this.#fault === 'slow') {
+      if (++this.#stalledTurns % STALL_TURNS !== 0) return false
+      this.#listener?.diskStalled?.(new Error('the disk hangs'))
+      return this.#fault === 'slow'
+    }
+    if (this.#stalledTurns > 0) this.#listener?.diskStalled?.(undefined)
+    this.#stalledTurns = 0
+    return this.#fault !== 'failing'
   }
 
   close(): void {
