@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { readListFile, writeListFile } from '../../../../src/library/membership/list-file.js'
+import { ListWriter } from '../../../../src/library/membership/list-writer.js'
 import { settingsOf } from '../../../../src/library/membership/settings.js'
 
 const FORMAT_1 = readFileSync(new URL('../../../../../test/data/membership/nodes-1.json', import.meta.url), 'utf8')
@@ -36,6 +37,30 @@ describe('the file of the node list', () => {
     ] as const) {
       await assert.rejects(() => read(FORMAT_1.replace(from, to)), /a field is missing or invalid/)
     }
+  })
+
+  it('is written one list at a time, and a write that hangs counts as failed', async t => {
+    const first = (await read(FORMAT_1))!
+    const second = { ...first, removedAt: first.list.id }
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const events: unknown[] = []
+    let resume = (): void => {}
+    const hang = new Promise<void>(resolve => {
+      resume = resolve
+    })
+    const write = (known: unknown): Promise<void> => {
+      events.push(known)
+      return hang
+    }
+    const writer = new ListWriter(write, () => events.push('failed'))
+    writer.store(first)
+    t.mock.timers.tick(3000)
+    await writer.storing
+    writer.store(second)
+    assert.deepEqual(events, [first, 'failed'])
+    resume()
+    await writer.storing
+    assert.deepEqual(events, [first, 'failed', second])
   })
 
   it('never gets the key', () => {

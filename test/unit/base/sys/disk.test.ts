@@ -1,0 +1,60 @@
+// Disk threads in a bundled process. Opening a FIFO without a writer stands in for a disk that hangs.
+import assert from 'node:assert/strict'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { buildSync } from 'esbuild'
+
+const MODULE = fileURLToPath(new URL('../../../../src/base/sys/disk.js', import.meta.url))
+const cwd = mkdtempSync(join(tmpdir(), 'disk-'))
+after(() => rmSync(cwd, { recursive: true }))
+const BUNDLE = join(cwd, 'bundle.mjs')
+buildSync({
+  entryPoints: [MODULE],
+  bundle: true,
+  minify: true,
+  keepNames: true,
+  platform: 'node',
+  format: 'esm',
+  outfile: BUNDLE,
+})
+execFileSync('mkfifo', [join(cwd, 'hung')])
+writeFileSync(join(cwd, 'preload.cjs'), "require('fs').writeSync(1, 'preloaded ')")
+
+const ROUND_TRIP = `
+  const bytes = crypto.randomBytes(5 << 20)
+  const file = await disk.open('file', 'w+')
+  await Promise.all([0, 1, 2].map(at => file.write(bytes.subarray(at, at + 1), at)))
+  await file.write(bytes.subarray(3), 3)
+  await file.sync()
+  const isSame = bytes.equals(await file.read(0, 6 << 20))
+  await file.close()
+  console.log(isSame, await file.sync().catch(e => e.code), await disk.stat('none').catch(e => e.code))`
+const OUTPUT = 'preloaded true EBADF ENOENT\n'
+
+function run(module: string, code: string): [number | null, string] {
+  const imports = `import fs from 'fs'; import crypto from 'crypto'; import { Disk, disk } from '${module}';`
+  const env = { NODE_OPTIONS: '--require ./preload.cjs', UV_THREADPOOL_SIZE: '1' }
+  const options = { cwd, env, encoding: 'utf8', timeout: 120_000 } as const
+  const { status, stdout, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', imports + code], options)
+  return [status, stdout + stderr]
+}
+
+describe('disk I/O', () => {
+  it('works in a bundle while the thread pool is busy, without the preloads of the application', () => {
+    assert.deepEqual(run(BUNDLE, `fs.open('hung', () => {}); ${ROUND_TRIP}; fs.openSync('hung', 'w')`), [0, OUTPUT])
+  })
+
+  it('leaves the pool, other volumes and the exit unaffected by a hung volume', () => {
+    const hang = "const sick = new Disk('sick'); for (let i = 0; i < 20; i++) sick.open('hung', 'r')"
+    const end = "await fs.promises.stat('.'); sick.abandon(); process.exitCode = 7"
+    assert.deepEqual(run(MODULE, `${hang}; ${ROUND_TRIP}; ${end}`), [7, OUTPUT])
+  })
+
+  it('uses the pool if no worker can start', () => {
+    assert.deepEqual(run(BUNDLE, `delete globalThis.SharedArrayBuffer; ${ROUND_TRIP}`), [0, OUTPUT])
+  })
+})

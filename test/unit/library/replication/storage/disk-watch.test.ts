@@ -1,0 +1,65 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { SYSTEM_TIMERS } from '../../../../../src/library/core/timers.js'
+import { Prng } from '../../../../../src/sim/prng.js'
+import { SimulatedFiles } from '../../../../support/replication/simulated-files.js'
+import { open, settle } from '../../../../support/replication/stored-writer.js'
+
+const STEP_MS = 250
+const HUNG = Number.POSITIVE_INFINITY
+
+function setUp(t: TestContext) {
+  t.mock.timers.enable({ apis: ['setTimeout', 'Date'] })
+  const files = new SimulatedFiles()
+  const prng = new Prng(1, 'disk')
+  const events: string[] = []
+  const options = { timers: { ...SYSTEM_TIMERS, now: () => Date.now() }, log: (level: string) => events.push(level) }
+  const pass = async (ms: number, syncMs: number, act = (): unknown => undefined): Promise<void> => {
+    for (let at = 0; at < ms; at += STEP_MS) {
+      act()
+      t.mock.timers.tick(STEP_MS)
+      files.work(prng, 1, syncMs / STEP_MS)
+      await settle()
+    }
+  }
+  const start = async () => {
+    const [{ writer }] = await Promise.all([open(files.mount(), options), pass(10_000, 0)])
+    const { directory } = writer.begin()
+    const diskStalled = (error: Error | undefined) => events.push(error ? 'error' : 'recovered')
+    directory.watch.attach({ diskStalled }, () => directory.promise(writer.term))
+    await pass(10_000, 0)
+    return writer
+  }
+  return { files, options, events, pass, start }
+}
+
+describe('a directory on a sick disk', () => {
+  for (const syncMs of [HUNG, 1500]) {
+    it(`warns, reports an error, and recovers while idle, if a sync takes ${syncMs} ms`, async t => {
+      const { events, pass, start } = setUp(t)
+      const writer = await start()
+      await pass(9000, syncMs, () => writer.append('a'))
+      assert.deepEqual(events, ['warning'])
+      await pass(30_000, syncMs, () => writer.append('a'))
+      assert.deepEqual([events, writer.storedLength > 0], [['warning', 'error'], syncMs !== HUNG])
+      await pass(5000, 0)
+      assert.deepEqual([events.at(-1), writer.storedLength], ['recovered', writer.log.point.length])
+    })
+  }
+
+  it('closes, but keeps its lock while a write may still complete', async t => {
+    const { pass, start } = setUp(t)
+    const { directory } = (await start()).append('a')
+    const { mock } = t.mock.method(directory.watch.files, 'unlock')
+    await Promise.all([directory.close(), pass(5000, HUNG)])
+    assert.equal(mock.callCount(), 0)
+    await pass(5000, 0)
+    assert.equal(mock.callCount(), 1)
+  })
+
+  it('stops opening when the node closes', async t => {
+    const { files, options, pass } = setUp(t)
+    const opening = open(files.mount(), { ...options, isCancelled: () => true })
+    await Promise.all([assert.rejects(opening, /the disk hangs/), pass(5000, HUNG)])
+  })
+})
