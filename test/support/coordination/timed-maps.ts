@@ -76,7 +76,7 @@ export class TimedMaps {
 
   get content(): Record<string, unknown> {
     return Object.fromEntries(
-      Array.from(this.table.entries('m'), ([key, { value }]) => [key, JSON_VALUES.decode(value)]),
+      Array.from(this.table.entries('m').values(), ({ key, value }) => [key, JSON_VALUES.decode(value)]),
     )
   }
 

@@ -159,6 +159,19 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('codecs/record-tree', {
     'its views like copies': [['a view sees later changes', skip('views-keep-old-records')]],
   }),
+  ...caughtIn('coordination/maps/large', {
+    'equal single deletes': [
+      ['ephemeral entries are visible until they are freed', skip('departure-hides-entries')],
+      ['a snapshot includes a cleared map', set('clear-hides-entries', 'true')],
+      ['freeing a deleted entry drops the key of its successor', skip('new-key-frees-hidden-entry')],
+      ['a departure deletes later entries of its owner', skip('returned-owner-keeps-new-entries')],
+      ['the history hides that it lacks deletes', skip('mass-delete-leaves-gap')],
+    ],
+    'by a clear reach a watch': [
+      ['a write overtakes the deletes of a clear', set('changes-wait-for-backlog', 'false')],
+    ],
+    'when its entry is overwritten': [['a read returns the bytes of a page', set('reads-copy-values', 'entry.value')]],
+  }),
   ...caughtIn('coordination/maps/revisions', {
     'with a revision of its own': [['a delete takes no revision', skip('deletes-have-revisions')]],
     'the same changes from a snapshot': [['a snapshot is always a resync', set('watch-replays-history', 'undefined')]],
@@ -202,7 +215,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'past its time': [
       ['a read ignores the clock', skip('read-commits-expiry')],
-      ['a read ignores the time of the state', skip('reads-hide-expired-entries')],
+      ['a read ignores the time of the state', set('reads-hide-expired-entries', '0')],
     ],
   }),
   ...caughtIn('saforum/durable-handles', {

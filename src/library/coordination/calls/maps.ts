@@ -27,7 +27,7 @@ import {
 } from '../maps/options.js'
 import { mapsOf } from '../maps/replica.js'
 import type { MapAnswer } from '../maps/state.js'
-import { entriesBefore, type KeyedValue, watchStartOf, withPrefix } from '../maps/watchers.js'
+import { entriesBefore, type KeyedValue, watchStartOf } from '../maps/watchers.js'
 import type { SwapArguments } from '../maps/writes.js'
 import { MAP_WRITES } from '../maps/writes.js'
 import { CALL_VALUES, type CallValue, checkCallBytes, checkCallValue, defineCall } from './define.js'
@@ -64,7 +64,7 @@ function sink(session: CallSession, isEphemeral?: boolean): CommandSink<MapAnswe
 
 /** Paces the reads of large values, so that concurrent ones do not all copy them into replies at once. */
 export function turnForValue(session: CallSession, map: string, key: string): Promise<void> | undefined {
-  const bytes = mapsOf(session.cluster).replica.machine.find(map, key)?.value.length ?? 0
+  const bytes = mapsOf(session.cluster).replica.machine.store.find(map, key)?.value.length ?? 0
   return bytes > UNPACED_BYTES_MAX ? ConnectionShare.of(session).turn() : undefined
 }
 
@@ -77,7 +77,7 @@ async function watch(args: WatchArguments, { session, signal }: RunningCall): Pr
   const { replica, service } = mapsOf(session.cluster)
   const { turn } = ConnectionShare.of(session)
   const table = await replica.serve(store =>
-    store.settled(table => (entries ? withPrefix(table, map, prefix) : []), false, turn),
+    store.settled(table => (entries ? table.entries(map).values(prefix) : []), false, turn),
   )
   signal.throwIfAborted()
   if (replica.driver === undefined || table !== replica.machine) throw new ClosedError('the service of maps')

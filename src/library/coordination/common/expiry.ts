@@ -1,9 +1,8 @@
-// Expires items with a time to live, such as locks of clients that hang and map entries. In: added and removed items.
+// Expires items with a time to live, such as locks of clients that hang. In: added and removed items.
 // Out: expired items. An item expires at its deadline in the service time. Without one, the time counts from when this
-// host learned of it, and the time of day counts only after a stop of all nodes.
+// host learned of it.
 
 import { SYSTEM_TIMERS, type Timer, type Timers } from '../../core/timers.js'
-import { clock } from './clock.js'
 
 export interface Expiring {
   /** 0 for an item that never expires, or only at `expiresAt`. */
@@ -66,25 +65,6 @@ export class ExpiryWatch<Item extends Expiring> {
     watched.until = deadlineOf(item, watched, now, this.#serviceTime())
     this.#watched.set(item, watched)
     this.#sweepAt(watched.until, now)
-  }
-
-  /**
-   * Counts the downtime of a cluster against each item's time to live. `sinceOf` returns the item's start as wall-clock
-   * microseconds, or undefined if unknown. Resolves when the expired items have been handled.
-   */
-  async countDowntime(sinceOf: (item: Item) => number | undefined): Promise<void> {
-    // The state machine that reports the restart must finish its work before any command is submitted.
-    await Promise.resolve()
-    if (this.#watched.size === 0) return
-    const now = this.#timers.now()
-    const micros = clock(this.#timers)
-    for (const [item, watched] of this.#watched) {
-      const since = sinceOf(item)
-      // rule: downtime-counts
-      if (since !== undefined && !item.expiresAt)
-        watched.until = Math.min(watched.until, now + item.ttlMs - (micros - since) / 1000)
-    }
-    await Promise.all(this.#sweep())
   }
 
   delete(item: Item): void {

@@ -1,66 +1,191 @@
-// Deletes the expired entries of the maps or retained events in this process's copy of the state. In: changes of
-// entries, and restarts of all nodes. Out: commands that expire entries.
+// The background work for the maps or retained events in this process's copy of the state: it deletes expired entries,
+// and frees deleted ones. In: the deadline index, and restarts of all nodes. Out: commands that expire entries.
+//
+// An entry expires at its deadline in the service time. Without one, its time counts from when this host stored it, and
+// the time of day counts only after a stop of all nodes.
 
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { includesMember } from '../../core/members.js'
-import { ExpiryWatch } from '../common/expiry.js'
+import type { Timer } from '../../core/timers.js'
+import { clock } from '../common/clock.js'
 import type { ServiceReplica } from '../service/service-replica.js'
 import type { Owner } from '../state/tickets.js'
 import { expireEntriesCommand } from './commands.js'
-import type { SharedEntry } from './snapshot.js'
-import type { MapAnswer, MapObserver } from './state.js'
-import { MapTable } from './state.js'
+import { ENTRY_WORK_PER_STEP, entryWork, type SharedEntry } from './entry-record.js'
+import { DeadlineClock, type EntryStore, type IndexedDeadline } from './entry-store.js'
+import { type MapAnswer, type MapObserver, MapTable } from './state.js'
 
 /** The client that set an entry expires it. Others wait this much longer, in case that client is gone. */
 const OWNER_FIRST_MS = 1000
+/** The longest interval between sweeps, because the service time may jump. A failed sweep is repeated after it. */
+const SWEEP_MS = 1000
+/** The shortest interval, so that entries expire in batches. */
+const TOGETHER_MS = 50
+/** One command is in flight at a time. It must delete more than concurrent writers add during a commit. */
+const BATCH_WORK = 2 * ENTRY_WORK_PER_STEP
+const MICROS_PER_MS = 1000
+const NEVER = Number.POSITIVE_INFINITY
 
 export class EntryExpiry {
   /** Pending while the entries that expired during a stop of all nodes are deleted. */
   purging: Promise<void> | undefined
   readonly #replica: ServiceReplica<MapTable, MapAnswer>
-  readonly #expiry: ExpiryWatch<SharedEntry>
+  /** Undefined while the replica is closed. Work on any other store stops at its next step. */
+  #store: EntryStore | undefined
+  #tidied: EntryStore | undefined
+  #swept: EntryStore | undefined
+  #timer: Timer | undefined
+  #nextSweepMs = NEVER
+  #earliestSweepMs = 0
+  /** A service time of the state, and when this host first saw it. */
+  #seen = { micros: 0, atMs: 0 }
 
   constructor(replica: ServiceReplica<MapTable, MapAnswer>) {
     this.#replica = replica
-    this.#expiry = new ExpiryWatch(
-      entries => this.#expireInBackground(entries),
-      () => replica.now(),
-      replica.timers,
-    )
   }
 
   /** Creates a state machine whose entries this object expires. */
   createTable(options: { readonly observer?: MapObserver; readonly historyChanges?: number }): MapTable {
-    return new MapTable((before, after) => this.#changed(before, after), {
+    const table: MapTable = new MapTable(ttlMs => this.#wake(table.store, ttlMs), {
       ...options,
-      restarted: replicas => this.#restarted(replicas),
+      localMs: () => this.#replica.timers.now(),
+      restarted: replicas => this.#restarted(table.store, replicas),
     })
+    return table
   }
 
   activeChanged(isActive: boolean): void {
     // Any command assigns deadlines to entries written before feature level 4.
-    if (isActive && this.#replica.machine.lacksDeadlines) queueMicrotask(() => this.#expireInBackground([]))
+    if (isActive && this.#replica.machine.lacksDeadlines) queueMicrotask(() => this.#expire([]))
   }
 
   closed(): void {
-    this.#expiry.clear()
+    this.#store = undefined
+    this.#timer?.cancel()
+    this.#nextSweepMs = NEVER
   }
 
-  #expireInBackground(entries: readonly SharedEntry[]): Promise<void> {
+  #wake(store: EntryStore, ttlMs: number | undefined): void {
+    this.#store = store
+    if (ttlMs === undefined) this.#tidy(store)
+    this.#sweepIn(ttlMs ?? 0)
+  }
+
+  async #tidy(store: EntryStore): Promise<void> {
+    if (this.#tidied === store) return
+    this.#tidied = store
+    do await nextTurn()
+    while (store === this.#store && store.tidy(ENTRY_WORK_PER_STEP))
+    if (this.#tidied === store) this.#tidied = undefined
+  }
+
+  #sweepIn(delayMs: number): void {
+    if (!this.#store?.totals.withTtl) return
+    const { timers } = this.#replica
+    const now = timers.now()
+    const next = Math.max(this.#earliestSweepMs, now + Math.min(delayMs, SWEEP_MS))
+    if (next >= this.#nextSweepMs) return
+    this.#timer?.cancel()
+    this.#nextSweepMs = next
+    this.#timer = timers.after(Math.max(1, Math.ceil(next - now)), () => this.#sweep()).unref()
+  }
+
+  async #sweep(): Promise<void> {
+    const store = this.#store!
+    this.#nextSweepMs = NEVER
+    this.#earliestSweepMs = this.#replica.timers.now() + TOGETHER_MS
+    if (this.#swept === store) return this.#sweepIn(0)
+    this.#swept = store
+    const delaysMs = await Promise.all(Object.values(DeadlineClock).map(each => this.#expireDue(store, each)))
+    if (this.#swept === store) this.#swept = undefined
+    this.#sweepIn(Math.min(...delaysMs))
+  }
+
+  /** Returns the time until the next entry is due. */
+  async #expireDue(store: EntryStore, kind: DeadlineClock): Promise<number> {
+    let delayMs = NEVER
+    let previous: IndexedDeadline | undefined
+    while (store === this.#store) {
+      const [now, unit] =
+        kind === DeadlineClock.LOCAL ? [this.#replica.timers.now(), 1] : [this.#serviceTime(), MICROS_PER_MS]
+      const due: SharedEntry[] = []
+      let work = 0
+      for (
+        let next = store.deadlineAfter(kind, previous);
+        next && work < BATCH_WORK;
+        next = store.deadlineAfter(kind, next)
+      ) {
+        const leftMs = (next.deadline - now) / unit
+        const graceMs = leftMs > 0 || this.#replica.isInCharge({ owner: next.owner, number: 0 }) ? 0 : OWNER_FIRST_MS
+        if (leftMs + graceMs > 0) delayMs = Math.min(delayMs, leftMs + graceMs)
+        if (leftMs > 0) break
+        const entry = leftMs + graceMs > 0 ? undefined : store.at(next.mapId, next.position)
+        // Once an entry has a deadline in the service time, its local one is void.
+        if (entry !== undefined && (kind === DeadlineClock.SERVICE || entry.expiresAt === 0)) due.push(entry)
+        work += entryWork(entry)
+        previous = next
+      }
+      const [first] = due
+      if (first !== undefined) {
+        await this.#expire(due)
+        if (store.find(first.map, first.key)?.version === first.version) return SWEEP_MS
+      }
+      if (work < BATCH_WORK) break
+      await nextTurn()
+    }
+    return delayMs
+  }
+
+  /** Without a clock, a lower bound. */
+  #serviceTime(): number {
+    const nowMs = this.#replica.timers.now()
+    const micros = this.#replica.machine.timeMicros
+    if (micros !== this.#seen.micros) this.#seen = { micros, atMs: nowMs }
+    return this.#replica.now() ?? micros + (nowMs - this.#seen.atMs) * MICROS_PER_MS
+  }
+
+  #expire(entries: readonly SharedEntry[]): Promise<void> {
     return this.#replica.submitIfOpen(expireEntriesCommand(entries)).catch(() => {})
   }
 
-  async #restarted(replicas: readonly Owner[]): Promise<void> {
+  async #restarted(store: EntryStore, replicas: readonly Owner[]): Promise<void> {
     // Ignore a restart that this replica was not part of: it is an earlier one, replayed from the log on disk.
     if (!includesMember(replicas, this.#replica.self)) return
     // rule: maps-count-downtime
-    const purging = this.#expiry.countDowntime(({ version }) => version)
+    const purging = this.#countDowntime(store)
     this.purging = purging
     await purging
     if (this.purging === purging) this.purging = undefined
   }
 
-  #changed(before: SharedEntry | undefined, after: SharedEntry | undefined): void {
-    if (before !== undefined) this.#expiry.delete(before)
-    if (after !== undefined) this.#expiry.add(after, this.#replica.isInCharge(after) ? 0 : OWNER_FIRST_MS)
+  /** For entries without a deadline. Their version is the time of day of the write. */
+  async #countDowntime(store: EntryStore): Promise<void> {
+    // The state machine that reports the restart must finish its work before any command is submitted.
+    await Promise.resolve()
+    const { timers } = this.#replica
+    const { LOCAL } = DeadlineClock
+    const offsetMs = timers.now() - clock(timers) / MICROS_PER_MS
+    let work = 0
+    let due: SharedEntry[] = []
+    for (
+      let next = store.deadlineAfter(LOCAL);
+      next && store === this.#store;
+      next = store.deadlineAfter(LOCAL, next)
+    ) {
+      const entry = store.at(next.mapId, next.position)
+      if (entry?.expiresAt === 0) {
+        const untilMs = offsetMs + entry.version / MICROS_PER_MS + entry.ttlMs
+        // rule: downtime-counts
+        if (untilMs <= timers.now()) due.push(entry)
+        if (untilMs < next.deadline) store.setLocalDeadline(entry, Math.max(1, Math.ceil(untilMs)))
+      }
+      work += entryWork(entry)
+      if (work < BATCH_WORK) continue
+      await Promise.all([nextTurn(), due.length > 0 && this.#expire(due)])
+      work = 0
+      due = []
+    }
+    if (due.length > 0 && store === this.#store) await this.#expire(due)
+    this.#sweepIn(0)
   }
 }

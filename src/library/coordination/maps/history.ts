@@ -4,7 +4,13 @@
 // A busy map pushes the changes of the others out. The history therefore also has the revision of the last dropped
 // change of each map, from which a watch of that map can still resume.
 
-import { emptyValueBlock, HistorySlot } from './history-slot.js'
+import { encodeWith, listOf, optional, recordOf, TEXT, U32, U53 } from '../../codecs/codecs.js'
+import type { SnapshotInput } from '../../codecs/snapshot-input.js'
+import { type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
+import { ChangeQueue, readChange, type StoredChange, type VersionedValue } from './change-queue.js'
+import { entryBytes } from './entry-record.js'
+
+export type { StoredChange, VersionedValue }
 
 /** These limits bound memory use and snapshot size. Both are well below the limit on a watch's unread changes. */
 export const HISTORY_CHANGES_MAX = 10_000
@@ -12,97 +18,92 @@ export const HISTORY_BYTES_MAX = 16 * 2 ** 20
 /** Dropped changes are not tracked for maps with a longer name, which bounds the memory used for names. */
 const MAP_NAME_MAX = 128
 
-export interface VersionedValue {
-  readonly version: number
-  readonly value: Uint8Array
-}
-
-export interface StoredChange {
-  /** The revision of the change, also the version of `after`. Strictly increasing; 0 at feature level 1. */
-  readonly revision: number
-  readonly map: string
-  readonly key: string
-  readonly before: VersionedValue | undefined
-  readonly after: VersionedValue | undefined
-  /** The size of both entries, as the size limit counts them. */
-  readonly bytes: number
-}
-
-/** A summary of the changes that the history has dropped. */
-export interface DroppedChanges {
-  /** The revision at which the history began. Undefined if `maps` is no longer complete. */
-  readonly origin: number | undefined
-  /** The revision of the last dropped change of each map. */
-  readonly maps: readonly { readonly map: string; readonly revision: number }[]
-}
+const HEADER = recordOf({ floor: U53, count: U32 })
+const ORIGIN = optional(U53)
+const LAST_DROPPED = recordOf({ map: TEXT, revision: U53 })
+const DROPPED = recordOf({ origin: ORIGIN, maps: listOf(LAST_DROPPED) })
 
 export class ChangeHistory {
   readonly #changesMax: number
-  /** The slots before `#first` are empty. */
-  #changes: (HistorySlot | undefined)[] = []
-  #spare: HistorySlot | undefined
-  readonly #block = emptyValueBlock()
-  #first = 0
-  #bytes = 0
+  #bytesMax = HISTORY_BYTES_MAX
+  #changes = new ChangeQueue()
+  /** The revision before the oldest change. */
   #floor = 0
+  /** The revision at which the history began. Undefined if `#lastDropped` is no longer complete. */
   #origin: number | undefined = 0
   /** The revision of each map's last dropped change, for at most twice as many maps as the history holds changes. */
-  #lastDropped = new Map<string, number>()
+  readonly #lastDropped = new Map<string, number>()
+  /** A new iterator for each eviction would first pass all the deleted names. */
+  #oldestNames: Iterator<string> | undefined
 
   constructor(changesMax: number) {
     this.#changesMax = changesMax
   }
 
-  /** The revision before the oldest change. */
-  get floor(): number {
-    return this.#floor
+  /** True if the history can hold this much, when the size limit leaves `freeBytes`. */
+  fits(count: number, bytes: number, freeBytes: number): boolean {
+    return count <= /* rule: history-bound */ this.#changesMax && bytes <= Math.min(this.#bytesMax, freeBytes)
   }
 
-  get changes(): readonly StoredChange[] {
-    return this.#changes.slice(this.#first).map(slot => slot!.get())
+  /** Sets a lower limit for this replica, and returns the size of the changes that remain. */
+  limit(bytesMax: number): number {
+    this.#bytesMax = Math.max(0, Math.min(HISTORY_BYTES_MAX, bytesMax))
+    while (this.#changes.bytes > this.#bytesMax) this.#dropOldest()
+    return this.#changes.bytes
   }
 
-  get dropped(): DroppedChanges {
-    return { origin: this.#origin, maps: Array.from(this.#lastDropped, ([map, revision]) => ({ map, revision })) }
-  }
-
-  /** Appends a change, then drops the oldest ones until the history fits its limits and `freeBytes`. */
+  /** Copies a change, and drops the oldest ones until the history fits. */
   add(change: StoredChange, freeBytes: number): void {
     const changes = this.#changes
-    changes.push((this.#spare ?? new HistorySlot()).set(change, this.#block))
-    this.#spare = undefined
-    this.#bytes += change.bytes
-    const bytesMax = Math.max(0, Math.min(HISTORY_BYTES_MAX, freeBytes))
-    while (changes.length - this.#first > /* rule: history-bound */ this.#changesMax || this.#bytes > bytesMax) {
-      const oldest = changes[this.#first]!
-      changes[this.#first++] = undefined
-      this.#bytes -= oldest.bytes
-      // rule: history-floor-follows
-      this.#floor = oldest.revision
-      this.#noteDropped(oldest)
-      this.#spare = oldest.clear()
-    }
-    if (this.#first > HISTORY_CHANGES_MAX) {
-      this.#changes = changes.slice(this.#first)
-      this.#first = 0
-    }
+    const bytes = sizeOf(change)
+    while (changes.length > 0 && !this.fits(changes.length + 1, changes.bytes + bytes, freeBytes)) this.#dropOldest()
+    if (this.fits(1, bytes, freeBytes)) changes.push(change, bytes)
+    else this.#noteDropped(change.map, change.revision)
   }
 
-  #noteDropped({ map, revision }: HistorySlot): void {
+  /** Has the effect of changes of one map, up to this revision, that later ones push out. */
+  skip(map: string, revision: number): void {
+    while (this.#changes.length > 0) this.#dropOldest()
+    this.#noteDropped(map, revision)
+  }
+
+  #dropOldest(): void {
+    this.#noteDropped(this.#changes.mapAt(0), this.#changes.revisionAt(0))
+    this.#changes.shift()
+  }
+
+  #noteDropped(map: string, revision: number): void {
+    // rule: history-floor-follows
+    this.#floor = revision
     if (map.length > MAP_NAME_MAX) return
     const maps = this.#lastDropped.set(map, revision)
     if (maps.size <= 2 * this.#changesMax) return
-    maps.delete(maps.keys().next().value!)
+    this.#oldestNames ??= maps.keys()
+    maps.delete(this.#oldestNames.next().value)
     this.#origin = undefined
   }
 
-  reset(floor: number, changes: readonly StoredChange[] = [], dropped?: DroppedChanges): void {
-    this.#origin = dropped === undefined ? floor : dropped.origin
-    this.#lastDropped = new Map(dropped?.maps.map(({ map, revision }) => [map, revision]))
+  reset(floor: number): void {
+    this.#origin = floor
     this.#floor = floor
-    this.#changes = changes.map(change => new HistorySlot().set(change, this.#block))
-    this.#first = 0
-    this.#bytes = changes.reduce((sum, { bytes }) => sum + bytes, 0)
+    this.#lastDropped.clear()
+    this.#oldestNames = undefined
+    this.#changes = new ChangeQueue()
+  }
+
+  openSnapshot(): SnapshotView {
+    const maps = Array.from(this.#lastDropped, ([map, revision]) => ({ map, revision }))
+    const header = encodeWith(HEADER, { floor: this.#floor, count: this.#changes.length })
+    return viewOf(header, this.#changes.openSnapshot(), encodeWith(DROPPED, { origin: this.#origin, maps }))
+  }
+
+  /** The history must be empty. */
+  *decode(input: SnapshotInput): Generator<void, void> {
+    const { floor, count } = yield* input.one(HEADER.read)
+    this.#floor = floor
+    yield* input.each(count, readChange, change => this.#changes.push(change, sizeOf(change)))
+    this.#origin = yield* input.one(ORIGIN.read)
+    yield* input.list(LAST_DROPPED.read, ({ map, revision }) => this.#lastDropped.set(map, revision))
   }
 
   /**
@@ -111,7 +112,9 @@ export class ChangeHistory {
    */
   revisionOf(map: string): number | undefined {
     if (map.length > MAP_NAME_MAX || this.#lastDropped.size > this.#changesMax) return undefined
-    return this.#changes.findLast(change => change?.map === map)?.revision ?? this.#floorOf(map)
+    for (let i = this.#changes.length - 1; i >= 0; i--)
+      if (this.#changes.mapAt(i) === map) return this.#changes.revisionAt(i)
+    return this.#floorOf(map)
   }
 
   /**
@@ -119,8 +122,12 @@ export class ChangeHistory {
    * map's last dropped change.
    */
   ofMapAfter(map: string, revision: number): readonly StoredChange[] | undefined {
-    const slots = this.#slotsAfter(revision === this.#floorOf(map) ? this.#floor : revision)
-    return slots?.filter(slot => slot.map === map).map(slot => slot.get())
+    const first = this.#indexAfter(revision === this.#floorOf(map) ? this.#floor : revision)
+    if (first === undefined) return undefined
+    const changes: StoredChange[] = []
+    for (let i = first; i < this.#changes.length; i++)
+      if (this.#changes.mapAt(i) === map) changes.push(this.#changes.at(i))
+    return changes
   }
 
   #floorOf(map: string): number | undefined {
@@ -133,15 +140,19 @@ export class ChangeHistory {
    * that was discarded.
    */
   has(revision: number): boolean {
-    return this.#slotsAfter(revision) !== undefined
+    return this.#indexAfter(revision) !== undefined
   }
 
-  #slotsAfter(revision: number): readonly HistorySlot[] | undefined {
-    const slots = this.#changes.slice(this.#first) as HistorySlot[]
-    if (revision === this.#floor) return slots
-    const index = slots.findLastIndex(slot => slot.revision === revision)
+  #indexAfter(revision: number): number | undefined {
+    if (revision === this.#floor) return 0
+    let index = this.#changes.length - 1
+    while (index >= 0 && this.#changes.revisionAt(index) !== revision) index--
     // rule: unknown-revision-is-a-gap
     if (index < 0) return undefined
-    return slots.slice(index + 1)
+    return index + 1
   }
+}
+
+function sizeOf({ map, key, before, after }: StoredChange): number {
+  return entryBytes(map, key, before) + entryBytes(map, key, after)
 }

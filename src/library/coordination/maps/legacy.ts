@@ -2,9 +2,10 @@
 // know only the first three commands, and count no revision for a delete. In: what the last command has changed. Out:
 // commands in the first format that have the same effect, with the same versions.
 
+import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import type { Owner } from '../state/tickets.js'
 import { changeCommand, expireEntriesCommand } from './commands.js'
-import type { SharedEntry } from './snapshot.js'
+import type { SharedEntry } from './entry-record.js'
 
 interface Step {
   readonly owner: Owner
@@ -14,14 +15,18 @@ interface Step {
 }
 
 export class LegacyEffects {
-  readonly snapshot: () => Uint8Array
+  readonly openSnapshot: () => SnapshotView
   /**
    * The changes made by the last command or departure. Undefined if an older client gets them by applying it unchanged.
    */
   #steps: Step[] | undefined
 
-  constructor(snapshot: () => Uint8Array) {
-    this.snapshot = snapshot
+  constructor(openSnapshot: () => SnapshotView) {
+    this.openSnapshot = openSnapshot
+  }
+
+  snapshot(): Uint8Array {
+    return bytesOf(this.openSnapshot())
   }
 
   beginSame(): void {

@@ -1,29 +1,44 @@
 // Maps on a copy of the state in this process. The coordination server serves its clients from this store, too, and
 // passes `turn` to pace their scans. In: reads and watches. Out: entries that have not expired.
 
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { ClosedError, CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
 import type { ScanTurn } from '../common/event-sink.js'
 import type { ServiceReplica } from '../service/service-replica.js'
 import type { StateCopy } from '../service/state-copy.js'
 import { expireEntriesCommand } from './commands.js'
 import type { EntryExpiry } from './entry-expiry.js'
+import { copiedEntry, ENTRY_WORK_PER_STEP, entryWork, type PlacedEntry, type SharedEntry } from './entry-record.js'
 import type { VersionedValue } from './history.js'
-import type { SharedEntry } from './snapshot.js'
 import type { MapAnswer, MapTable } from './state.js'
 import type { EntryReader, FoundEntry, MapStore, PageRequest, StoredPage } from './store.js'
-import type { KeyedValue, MapTracking, WatchRequest } from './watchers.js'
-import { type MapWatchers, withPrefix } from './watchers.js'
+import type { KeyedValue, MapTracking, MapWatchers, WatchRequest } from './watchers.js'
 
 const PAGE_ENTRIES_DEFAULT = 100
 /** A read deletes at most this many expired entries. Its command advances the service time, which hides the rest. */
-const READ_EXPIRES_MAX = 10_000
+const READ_EXPIRES_MAX = ENTRY_WORK_PER_STEP
+/** Reading an entry is cheaper than changing it. */
+const SCAN_WORK_PER_STEP = 4 * ENTRY_WORK_PER_STEP
 
 type EntrySelector = (table: MapTable) => Iterable<SharedEntry | undefined>
+
+interface ScanRequest {
+  readonly map: string
+  readonly prefix: string
+  readonly mayBeStale: boolean
+  /** With a limit or a prefix, the entries are in key order. Otherwise they are in insertion order. */
+  readonly limit?: number
+  readonly after?: string | undefined
+}
 
 /** The parts that outlive one copy of the state. */
 export interface LocalMapOwner {
   readonly replica: ServiceReplica<MapTable, MapAnswer>
   readonly expiry: EntryExpiry
+}
+
+function outlives({ expiresAt }: SharedEntry, micros: number): boolean {
+  return expiresAt === 0 || expiresAt > micros
 }
 
 /** The reads, which retained events use, too. */
@@ -39,9 +54,9 @@ export class MapReader {
   }
 
   async get(map: string, key: string, mayBeStale: boolean, turn?: ScanTurn): Promise<FoundEntry | undefined> {
-    const table = await this.settled(table => [table.find(map, key)], mayBeStale, turn)
+    const table = await this.settled(table => [table.store.find(map, key)], mayBeStale, turn)
     const entry = table.find(map, key)
-    if (entry === undefined || !this.#isVisible(table, entry, mayBeStale)) return undefined
+    if (entry === undefined || !outlives(entry, this.#readTime(table, mayBeStale))) return undefined
     const { value, version, ttlMs, expiresAt, isEphemeral } = entry
     // A replica that has closed since the read has no clock.
     const now = expiresAt === 0 ? undefined : (this.replica.now() ?? table.timeMicros)
@@ -54,8 +69,8 @@ export class MapReader {
   }
 
   async entries(map: string, prefix: string, mayBeStale: boolean, turn?: ScanTurn): Promise<readonly KeyedValue[]> {
-    const table = await this.settled(table => withPrefix(table, map, prefix), mayBeStale, turn)
-    return withPrefix(table, map, prefix).filter(entry => this.#isVisible(table, entry, mayBeStale))
+    const entries = await this.#settledScan({ map, prefix, mayBeStale }, turn)
+    return prefix === '' ? entries : entries.sort((a, b) => a.position - b.position)
   }
 
   async page(map: string, options: PageRequest, turn?: ScanTurn): Promise<StoredPage> {
@@ -63,15 +78,7 @@ export class MapReader {
     const limit = options.limit ?? PAGE_ENTRIES_DEFAULT
     const mayBeStale = options.local === true
     // Read one extra entry to find out whether there is a next page.
-    const select = (table: MapTable): readonly SharedEntry[] => {
-      const entries: SharedEntry[] = []
-      for (const entry of table.sorted(map, after !== undefined && after > prefix ? after : prefix)) {
-        if (entries.length > limit || !entry.key.startsWith(prefix)) break
-        if (entry.key !== after && this.#isVisible(table, entry, mayBeStale)) entries.push(entry)
-      }
-      return entries
-    }
-    const entries = select(await this.settled(select, mayBeStale, turn))
+    const entries = await this.#settledScan({ map, prefix, mayBeStale, after, limit: limit + 1 }, turn)
     return { entries: entries.slice(0, limit), next: entries.length > limit ? entries[limit - 1]!.key : undefined }
   }
 
@@ -84,9 +91,9 @@ export class MapReader {
   async entryToUpdate(map: string, key: string): Promise<VersionedValue | undefined> {
     const table = this.#copy.machine
     await this.#expiry.purging
-    await this.#commitExpiry(table, () => [table.find(map, key)])
+    await this.#commitExpiry(table, () => [table.store.find(map, key)])
     const entry = table.find(map, key)
-    return entry && this.#isVisible(table, entry) ? entry : undefined
+    return entry && outlives(entry, this.#readTime(table)) ? entry : undefined
   }
 
   /** Returns the state, which is up to date unless `mayBeStale`. */
@@ -110,19 +117,48 @@ export class MapReader {
     return table
   }
 
-  /** False for an entry that a read must not return. */
-  #isVisible(table: MapTable, entry: SharedEntry, mayBeStale = false): boolean {
-    // rule: reads-hide-expired-entries
-    if (table.hasExpired(entry)) return false
-    return !mayBeStale || entry.expiresAt === 0 || entry.expiresAt > (this.replica.now() ?? 0)
+  /** Like `settled`, and returns the selected entries. */
+  async #settledScan(request: ScanRequest, turn: ScanTurn | undefined): Promise<PlacedEntry[]> {
+    const table = await this.settled(() => [], request.mayBeStale, turn)
+    const now = this.replica.now() ?? 0
+    const entries = await this.#scan(table, request)
+    if (request.mayBeStale || !entries.some(entry => !outlives(entry, now))) return entries
+    await this.#commitExpiry(table, () => entries)
+    return this.#scan(table, request)
+  }
+
+  /** Returns the entries that are visible at the call. A long scan takes several turns of the event loop. */
+  async #scan(table: MapTable, { map, prefix, mayBeStale, limit, after }: ScanRequest): Promise<PlacedEntry[]> {
+    const time = this.#readTime(table, mayBeStale)
+    const view = table.store.openMap(map, { prefix, first: after !== undefined && after > prefix ? after : prefix })
+    const entries: PlacedEntry[] = []
+    let work = 0
+    try {
+      for (const entry of prefix === '' && limit === undefined ? view.inOrder() : view.byKey()) {
+        const isSelected = entry !== undefined && entry.key !== after && outlives(entry, time)
+        if (isSelected && entries.push(copiedEntry(entry)) === limit) break
+        work += entryWork(entry)
+        if (work < SCAN_WORK_PER_STEP) continue
+        work = 0
+        await nextTurn()
+      }
+    } finally {
+      view.close()
+    }
+    return entries
+  }
+
+  /** A read returns only the entries that outlive this service time. */
+  #readTime(table: MapTable, mayBeStale = false): number {
+    return Math.max(/* rule: reads-hide-expired-entries */ table.timeMicros, mayBeStale ? (this.replica.now() ?? 0) : 0)
   }
 
   /** Commits the expiry of selected entries whose deadline has passed. Returns undefined if there are none. */
   #commitExpiry(table: MapTable, select: EntrySelector): Promise<unknown> | undefined {
     const now = this.replica.now() ?? 0
     const overdue: SharedEntry[] = []
-    for (const entry of select(table)) {
-      if (entry === undefined || entry.expiresAt === 0 || entry.expiresAt > now) continue
+    for (const entry of table.store.mayHaveExpired(now) ? select(table) : []) {
+      if (entry === undefined || outlives(entry, now)) continue
       if (overdue.push(entry) === READ_EXPIRES_MAX) break
     }
     // rule: read-commits-expiry
@@ -154,7 +190,7 @@ export class LocalMapStore extends MapReader implements MapStore {
   }
 
   async watch<Value>(request: WatchRequest<Value>): Promise<MapTracking<Value>> {
-    const table = await this.settled(table => withPrefix(table, request.map, request.prefix))
+    const table = await this.settled(table => table.entries(request.map).values(request.prefix))
     request.signal?.throwIfAborted()
     if (table !== this.replica.machine) throw new ClosedError('the service of maps')
     if (request.afterRevision !== undefined) this.replica.checkUpgraded('watch with afterRevision')

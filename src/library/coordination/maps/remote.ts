@@ -12,7 +12,7 @@ import type { EntryReader, FoundEntry, MapStore, PageRequest, StoredPage } from 
 import type { WatchedEntries } from './watch-cursor.js'
 import { WatchCursor } from './watch-cursor.js'
 import type { EntryChange, KeyedValue, MapTracking, WatchRequest } from './watchers.js'
-import { type MapWatcher, type MapWatchers, RevisionUnavailableError, withPrefix } from './watchers.js'
+import { type MapWatcher, type MapWatchers, RevisionUnavailableError } from './watchers.js'
 
 interface OpenedWatch extends WatchedEntries {
   readonly handle: number
@@ -88,10 +88,12 @@ export class RemoteMapStore implements MapStore {
   }
 
   async resumeWatches(): Promise<void> {
+    // The watches must have seen all changes of their last table.
+    for (const [, { request }] of this.#watchers.suspended()) await this.#watchers.backlog.delivered(request.map)
     for (const [table, watcher] of this.#watchers.suspended()) {
       const { map, prefix } = watcher.request
       this.#watchers.interrupted.add(
-        this.#adopt(watcher, { revision: table.revisionOf(map), entries: withPrefix(table, map, prefix) }),
+        this.#adopt(watcher, { revision: table.revisionOf(map), entries: table.entries(map).values(prefix) }),
       )
     }
     const resume = async (watch: WatchCursor): Promise<void> => {

@@ -4,7 +4,6 @@
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import type { Strictness } from '../../core/ignored-input.js'
 import { Lease } from '../common/lease.js'
-import { entryIdOf } from './catch-up.js'
 import type { VersionedValue } from './history.js'
 import { KeyTurns } from './key-turns.js'
 import type { EntryOptions } from './options.js'
@@ -76,7 +75,7 @@ export class MapService {
    */
   modify(map: string, key: string, decide: Decide, { ttlMs, ephemeral }: EntryOptions): Promise<boolean> {
     const { access } = this
-    const id = entryIdOf(map, key)
+    const id = `${map.length}:${map}${key}`
     const newTtlMs = ttlMs === Number.POSITIVE_INFINITY ? 0 : ttlMs
     /** The store that was up to date after this call began. */
     let source: MapStore

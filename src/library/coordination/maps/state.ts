@@ -7,17 +7,27 @@
 //
 // docs/internals/architecture.md explains how to add an operation.
 
-import { keptBytes } from '../../codecs/pooled-bytes.js'
+import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
+import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import { isBaseLevel } from '../../replication/consensus/features.js'
-import { ITEM_BYTES, STATE_BYTES_MAX, utf8Length } from '../state/size-limit.js'
-import { type Owner, type Stake, TicketBook } from '../state/tickets.js'
-import { accountsFor, differencesOf, type EntriesByMap, type EntryDifference, isSameWrite } from './catch-up.js'
+import { STATE_BYTES_MAX } from '../state/size-limit.js'
+import { type Owner, ownerKey, type Stake } from '../state/tickets.js'
+import { CatchUpReport, type ChangeReport, copiedValue } from './catch-up.js'
 import { decodeMapCommand, isExpireCommand, type MapCommand, MapFlag, type MapWrite } from './commands.js'
 import { COUNTER_BYTES_MAX, decodeCounter, encodeCounter } from './counter.js'
-import { ChangeHistory, HISTORY_CHANGES_MAX, type StoredChange, type VersionedValue } from './history.js'
-import { KeyIndex } from './key-index.js'
+import {
+  copiedEntry,
+  entryBytes,
+  entryDeadline,
+  entryWork,
+  type PlacedEntry,
+  type SharedEntry,
+} from './entry-record.js'
+import { EntryStore } from './entry-store.js'
+import { ChangeHistory, HISTORY_BYTES_MAX, HISTORY_CHANGES_MAX, type StoredChange } from './history.js'
 import { LegacyEffects } from './legacy.js'
-import { decodeMaps, encodeMaps, type SavedHistory, type SharedEntry } from './snapshot.js'
+import { deleteOfMap, type MassDelete, OwnerDelete, recordMassDeletes } from './mass-delete.js'
+import { decodeMaps, openMapsSnapshot } from './snapshot.js'
 
 export { changeCommand, clearCommand, expireEntriesCommand, type MapChangeRequest } from './commands.js'
 export type { SharedEntry }
@@ -32,18 +42,16 @@ export interface MapAnswer {
   readonly count?: number | undefined
 }
 
-/** Called when a stored entry is replaced, or gets its deadline. `after` is undefined for a deleted entry. */
-export type MapOutput = (before: SharedEntry | undefined, after: SharedEntry | undefined) => void
+/** Requests background work: with `ttlMs` for an entry that will expire, and without after a change of many entries. */
+export type MapOutput = (ttlMs?: number) => void
 
+/** It gets the changes of each watched map in order, and may keep their values. */
 export interface MapObserver {
-  /** True if any map is watched. Otherwise the observer is not called. */
-  readonly isWatching: boolean
   /** The names of the watched maps. */
   readonly maps: ReadonlySet<string>
-  /** Called for each change, in order. */
+  watches(map: string): boolean
   changed(change: StoredChange): void
-  /** A snapshot has replaced the state, and the changes of a map between the two revisions are unknown. */
-  skipped(map: string, differences: readonly EntryDifference[], fromRevision: number, toRevision: number): void
+  changedMany(map: string, report: ChangeReport): void
 }
 
 export interface MapTableOptions {
@@ -51,38 +59,65 @@ export interface MapTableOptions {
   readonly observer?: MapObserver
   /** The number of changes in the history. All replicas of a service must have the same. */
   readonly historyChanges?: number
+  /** This host's monotonic clock. It only orders the index of entries without a deadline, and affects no result. */
+  readonly localMs?: () => number
 }
 
 const MICROS_PER_MS = 1000
+/** A write frees this many times its own size of deleted entries, so writers cannot outrun the background work. */
+const TIDY_FACTOR = 2
 /** The deletion of a departed owner's ephemeral entries first skips fewer than this many revisions; see `left`. */
 const DEPARTURE_SPREAD = 997
 
 export class MapTable {
   readonly isBookkeeping = isExpireCommand
-  readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
-  readonly legacy = new LegacyEffects(() => this.#encode(undefined))
-  readonly #changed: MapOutput
+  readonly stored = {
+    bytes: 0,
+    growthOf: (command: Uint8Array): number => this.#growthOf(command),
+    /** Limits the history of this replica, and returns its size. */
+    limitHistory: (bytesMax: number): number => {
+      this.#historyBytesMax = bytesMax
+      return this.#history.limit(bytesMax)
+    },
+  }
+  readonly legacy = new LegacyEffects(() => openMapsSnapshot(this.#version, this.#store, undefined))
+  readonly #wake: MapOutput
   readonly #options: MapTableOptions
-  readonly #history: ChangeHistory
-  #maps = new Map<string, Map<string, SharedEntry>>()
-  /** Local indexes, for the maps that this process has paged through. */
-  readonly #sorted = new Map<string, KeyIndex>()
-  readonly #ephemeral = new TicketBook<SharedEntry>()
+  #store: EntryStore
+  #history: ChangeHistory
+  #historyBytesMax = HISTORY_BYTES_MAX
   #version = 0
   #isTimed = false
   /** The service time of the last command; 0 if there is none. */
   #time = 0
-  /** The number of entries with a TTL and no deadline. */
-  #undated = 0
 
-  constructor(changed: MapOutput, options: MapTableOptions = {}) {
-    this.#changed = changed
+  constructor(wake: MapOutput, options: MapTableOptions = {}) {
+    this.#wake = wake
     this.#options = options
-    this.#history = new ChangeHistory(options.historyChanges ?? HISTORY_CHANGES_MAX)
+    this.#store = this.#newStore()
+    this.#history = this.#newHistory()
+  }
+
+  #newStore(): EntryStore {
+    return new EntryStore(this.#options.localMs ?? (() => 0))
+  }
+
+  #newHistory(): ChangeHistory {
+    return new ChangeHistory(this.#options.historyChanges ?? HISTORY_CHANGES_MAX)
+  }
+
+  /** For reads and background work. A restore replaces it. */
+  get store(): EntryStore {
+    return this.#store
   }
 
   get names(): readonly string[] {
-    return [...this.#maps.keys()]
+    return [...this.#store.names()]
+  }
+
+  /** The number of entries in all maps. */
+  get size(): number {
+    return this.#store.totals.count
   }
 
   /** The revision of the last change; 0 at feature level 1. */
@@ -92,27 +127,24 @@ export class MapTable {
 
   /** True if entries from before feature level 4 wait for a command to give them their deadlines. */
   get lacksDeadlines(): boolean {
-    return this.#isTimed && this.#undated > 0
+    return this.#isTimed && this.#store.mayLackDeadlines
   }
 
-  /**
-   * Returns a map's entries in insertion order. Like `find` and `sorted`, it includes expired entries not yet deleted.
-   */
-  entries(map: string): ReadonlyMap<string, SharedEntry> {
-    return this.#maps.get(map) ?? new Map()
+  /** A map's entries in insertion order. Like `find`, it returns copies, and includes expired entries not yet deleted. */
+  entries(map: string): { readonly size: number; values(prefix?: string): readonly SharedEntry[] } {
+    const values = (prefix = ''): readonly SharedEntry[] => {
+      const view = this.#store.openMap(map, { prefix, first: prefix })
+      const entries: PlacedEntry[] = []
+      for (const entry of prefix === '' ? view.inOrder() : view.byKey()) if (entry) entries.push(copiedEntry(entry))
+      view.close()
+      return entries.sort((a, b) => a.position - b.position)
+    }
+    return { size: this.#store.mapNamed(map)?.totals.count ?? 0, values }
   }
 
   find(map: string, key: string): SharedEntry | undefined {
-    return this.#maps.get(map)?.get(key)
-  }
-
-  /** The entries from the key `first` on, in key order. The first call for a map sorts its keys. */
-  *sorted(map: string, first: string): Generator<SharedEntry> {
-    const entries = this.#maps.get(map)
-    if (entries === undefined) return
-    const keys = this.#sorted.get(map) ?? new KeyIndex(entries.keys())
-    this.#sorted.set(map, keys)
-    for (const key of keys.from(first)) yield entries.get(key)!
+    const entry = this.#store.find(map, key)
+    return entry && copiedEntry(entry)
   }
 
   /** The service time of the last command. */
@@ -151,14 +183,17 @@ export class MapTable {
   apply(bytes: Uint8Array, owner: Owner): MapAnswer {
     this.legacy.beginSame()
     const command = decodeMapCommand(bytes, this.#isTimed)
-    if (this.#undated > 0 && this.#time > 0) this.#addDeadlines()
+    if (this.#store.mayLackDeadlines && this.#time > 0) {
+      this.#store.addDeadlines(this.#version, this.#time)
+      this.#wake()
+    }
     switch (command.kind) {
       case 'change':
         return this.#change(command, owner)
       case 'clear':
-        return this.#deleteAll([...this.entries(command.map).values()])
+        return this.#clear(command)
       case 'expire':
-        return this.#deleteAll(command.entries.flatMap(entry => this.#findVersion(entry) ?? []))
+        return this.#expire(command)
       case 'transact':
         return this.#transact(command, owner)
       case 'increment':
@@ -167,23 +202,27 @@ export class MapTable {
   }
 
   stakeOf(owner: Owner): Stake {
-    return this.#ephemeral.stakeOf(owner)
+    return this.#store.owners.totalsOf(owner) === undefined ? 'none' : 'kept'
   }
 
   /** Deletes the ephemeral entries of owners that have left. */
   left(owners: readonly Owner[]): void {
     this.legacy.beginSame()
-    const entries = this.#ephemeral.of(owners)
+    const deletes = [...new Map(owners.map(owner => [ownerKey(owner), owner])).values()].flatMap(owner => {
+      const totals = this.#store.owners.totalsOf(owner)
+      return totals === undefined ? [] : new OwnerDelete(this.#store, owner, totals)
+    })
+    if (deletes.length === 0) return
     // A departure has no timestamp. Skip some revisions, so that two sides of a partition are unlikely to assign the
     // same ones.
-    if (this.#isTimed && entries.length > 0) this.#version += entries[0]!.version % DEPARTURE_SPREAD
+    if (this.#isTimed) this.#version += deletes[0]!.firstVersion % DEPARTURE_SPREAD
     // rule: delete-ephemeral-entries
-    for (const entry of entries) this.#delete(entry, 0)
+    this.#deleteMany(deletes, 0)
   }
 
   prepareRestore(floorMicros: number): void {
     // rule: restore-drops-ephemeral
-    this.left(this.#ephemeral.owners)
+    this.left(this.#store.owners.all)
     // rule: restore-raises-versions
     this.#version = Math.max(this.#version, floorMicros)
     // rule: restore-drops-history
@@ -205,13 +244,12 @@ export class MapTable {
     // rule: compare-version
     if ((flags & MapFlag.EXPECTED) !== 0 && expected !== version) return this.#unchanged(owner, version)
     if ((flags & MapFlag.DELETE) === 0) {
-      const value = keptBytes(request.value)
       // The other flags have no meaning in this command.
-      const write = { flags: flags & MapFlag.EPHEMERAL, key, ttlMs: request.ttlMs, value }
+      const write = { flags: flags & MapFlag.EPHEMERAL, key, ttlMs: request.ttlMs, value: request.value }
       return { isDone: true, version: this.#write(map, write, before, owner, this.#time || clock) }
     }
     if (before === undefined) return this.#unchanged(owner, 0)
-    this.#delete(before, this.#time, owner)
+    this.#delete(before, owner)
     return { isDone: true, version: 0 }
   }
 
@@ -228,10 +266,8 @@ export class MapTable {
     const isDone = conditions.every(({ key, version }) => versionOf(key) === version)
     for (const write of isDone ? writes : []) {
       const before = this.#current(map, write.key)
-      if ((write.flags & MapFlag.DELETE) === 0) {
-        // A copy, or one value would retain the whole command.
-        this.#write(map, { ...write, value: keptBytes(write.value) }, before, owner, this.#time)
-      } else if (before !== undefined) this.#delete(before, this.#time)
+      if ((write.flags & MapFlag.DELETE) === 0) this.#write(map, write, before, owner, this.#time)
+      else if (before !== undefined) this.#delete(before)
     }
     const versions = new Map([...conditions, ...writes].map(({ key }) => [key, versionOf(key)]))
     return { isDone, version: 0, versions }
@@ -250,38 +286,51 @@ export class MapTable {
     return { isDone: true, version, count }
   }
 
-  #deleteAll(entries: readonly SharedEntry[]): MapAnswer {
-    for (const entry of entries) this.#delete(entry, this.#time)
-    return { isDone: entries.length > 0, version: 0 }
+  #clear(command: MapCommand<'clear'>): MapAnswer {
+    const map = this.#store.mapNamed(command.map)
+    if (map !== undefined) this.#deleteMany([deleteOfMap(this.#store, map)], this.#time)
+    return { isDone: map !== undefined, version: 0 }
   }
 
-  #findVersion({ map, key, version }: MapCommand<'expire'>['entries'][number]): SharedEntry | undefined {
-    const entry = this.find(map, key)
-    return entry?.version === version ? entry : undefined
+  #expire({ entries }: MapCommand<'expire'>): MapAnswer {
+    const { size } = this
+    for (const { map, key, version } of entries) {
+      const entry = this.#store.find(map, key)
+      if (entry?.version === version) this.#delete(entry)
+    }
+    return { isDone: this.size < size, version: 0 }
+  }
+
+  #deleteMany(deletes: readonly MassDelete[], time: number): void {
+    const { observer } = this.#options
+    const isTimed = this.#isTimed
+    for (const { totals } of deletes) this.stored.bytes -= totals.bytes
+    if (isTimed) {
+      this.#version = Math.max(this.#version, time - 1)
+      recordMassDeletes(this.#history, deletes, this.#version + 1, this.#freeBytes)
+    }
+    const watched = observer?.maps
+    for (const each of deletes) {
+      const first = this.#version + 1
+      for (const map of each.maps) {
+        if (watched?.has(map))
+          observer?.changedMany(
+            map,
+            each.report(map, rank => (isTimed ? first + rank : 0)),
+          )
+      }
+      if (isTimed) this.#version += each.totals.count
+      each.apply(this.#version)
+    }
+    this.#wake()
   }
 
   /** Returns the live entry for a key. An expired entry is deleted first. */
-  #current(map: string, key: string): SharedEntry | undefined {
-    const entry = this.find(map, key)
+  #current(map: string, key: string): PlacedEntry | undefined {
+    const entry = this.#store.find(map, key)
     if (entry === undefined || !(/* rule: commands-see-no-expired-entry */ this.hasExpired(entry))) return entry
-    this.#delete(entry, this.#time)
+    this.#delete(entry)
     return undefined
-  }
-
-  /**
-   * Adds deadlines to entries from before feature level 4. Their version is the writer's wall clock, which may be
-   * ahead.
-   */
-  #addDeadlines(): void {
-    for (const entries of this.#maps.values()) {
-      for (const entry of entries.values()) {
-        if (!isUndated(entry)) continue
-        // rule: old-entries-get-deadlines
-        entry.expiresAt = deadlineOf(Math.min(entry.version, this.#time), entry.ttlMs)
-        this.#changed(entry, entry)
-      }
-    }
-    this.#undated = 0
   }
 
   /** An upper bound on the bytes that a command adds. It ignores the service time, which may not have advanced yet. */
@@ -290,11 +339,12 @@ export class MapTable {
     if (command.kind === 'clear' || command.kind === 'expire') return 0
     const { map } = command
     const mayHave = (key: string, version: number): boolean => {
-      const entry = this.find(map, key)
+      const entry = this.#store.find(map, key)
       return version === (entry?.version ?? 0) || (version === 0 && entry?.expiresAt !== 0)
     }
     const growthOf = ({ flags, key, value }: MapWrite): number =>
-      ((flags & MapFlag.DELETE) === 0 ? sizeOf(map, key, { value }) : 0) - sizeOf(map, key, this.find(map, key))
+      ((flags & MapFlag.DELETE) === 0 ? entryBytes(map, key, { value }) : 0) -
+      entryBytes(map, key, this.#store.find(map, key))
     switch (command.kind) {
       case 'change':
         return (command.flags & MapFlag.EXPECTED) === 0 || mayHave(command.key, command.expected)
@@ -310,14 +360,14 @@ export class MapTable {
 
   // Changes of one entry.
 
-  /** Takes ownership of the value. Returns the new version. */
-  #write(map: string, write: MapWrite, before: SharedEntry | undefined, sender: Owner, time: number): number {
+  /** Returns the new version. */
+  #write(map: string, write: MapWrite, before: PlacedEntry | undefined, sender: Owner, time: number): number {
     const { flags, key, value } = write
     // Versions follow the time of day, so they keep increasing even after all nodes have lost their state.
     const version = Math.max(this.#version + 1, time)
     this.#version = version
     let { ttlMs } = write
-    let expiresAt = ttlMs === 0 || this.#time === 0 ? 0 : deadlineOf(this.#time, ttlMs)
+    let expiresAt = ttlMs === 0 || this.#time === 0 ? 0 : entryDeadline(this.#time, ttlMs)
     // rule: write-keeps-expiry
     if ((flags & MapFlag.KEEP_TTL) !== 0 && before !== undefined) {
       expiresAt = before.expiresAt
@@ -327,118 +377,77 @@ export class MapTable {
     const keepsOwner = (flags & MapFlag.KEEP_OWNER) !== 0 && before?.isEphemeral === true
     const owner = keepsOwner ? before!.owner : sender
     const isEphemeral = keepsOwner || (flags & MapFlag.EPHEMERAL) !== 0
-    const after = {
-      // The history retains the names, so equal ones share a string.
-      map: before?.map ?? map,
-      key: before?.key ?? key,
-      value,
-      version,
-      number: version,
-      owner,
-      isEphemeral,
-      ttlMs,
-      expiresAt,
-      renewals: 0 as const,
-    }
-    if (before !== undefined) this.#forget(before)
-    else this.#sorted.get(map)?.add(key)
-    this.#add(after)
+    // The history retains the name, so equal ones share a string.
+    const name = this.#store.mapNamed(map)?.name ?? map
+    const after = { map: name, key, value, version, owner, isEphemeral, ttlMs, expiresAt }
+    this.#record(name, key, before, after)
+    this.#store.put(after, before)
+    this.#store.tidy(TIDY_FACTOR * entryWork(after))
     this.legacy.written(after)
-    this.#record(after.map, after.key, before, after)
+    if (ttlMs !== 0) this.#wake(ttlMs)
     return version
   }
 
   /** Deletes an entry. `sender` is the client that awaits the result of this delete. */
-  #delete(entry: SharedEntry, time: number, sender?: Owner): void {
-    const { map, key } = entry
-    const entries = this.#maps.get(map)
-    // An expire command may name an entry twice.
-    if (entries?.get(key) !== entry) return
+  #delete(entry: PlacedEntry, sender?: Owner): void {
     // rule: deletes-have-revisions
-    if (this.#isTimed) this.#version = Math.max(this.#version + 1, time)
-    this.#forget(entry)
-    entries.delete(key)
-    this.#sorted.get(map)?.delete(key)
-    if (entries.size === 0) {
-      this.#maps.delete(map)
-      this.#sorted.delete(map)
-    }
+    if (this.#isTimed) this.#version = Math.max(this.#version + 1, this.#time)
+    this.#record(entry.map, entry.key, entry, undefined)
+    this.#store.delete(entry)
     this.legacy.deleted(entry, sender)
-    this.#record(map, key, entry, undefined)
   }
 
-  #record(map: string, key: string, before: SharedEntry | undefined, after: SharedEntry | undefined): void {
-    const bytes = sizeOf(map, key, before) + sizeOf(map, key, after)
-    const change = { revision: this.revision, map, key, before, after, bytes }
-    // The history shrinks as the data grows, so that both together stay within the size limit.
-    if (this.#isTimed)
-      this.#history.add(change, /* rule: history-within-size-limit */ STATE_BYTES_MAX - this.stored.bytes)
-    this.#changed(before, after)
+  /** Precedes the change of the store, which overwrites the value of `before`. */
+  #record(map: string, key: string, before: PlacedEntry | undefined, after: SharedEntry | undefined): void {
+    const { revision } = this
     const { observer } = this.#options
-    if (observer?.isWatching) observer.changed(change)
+    this.stored.bytes += entryBytes(map, key, after) - entryBytes(map, key, before)
+    if (this.#isTimed) this.#history.add({ revision, map, key, before, after }, this.#freeBytes)
+    if (observer?.watches(map))
+      observer.changed({ revision, map, key, before: copiedValue(before), after: copiedValue(after) })
   }
 
-  #add(entry: SharedEntry): void {
-    const entries = this.#maps.get(entry.map)
-    if (entries === undefined) this.#maps.set(entry.map, new Map([[entry.key, entry]]))
-    else entries.set(entry.key, entry)
-    if (entry.isEphemeral) this.#ephemeral.add(entry)
-    if (isUndated(entry)) this.#undated++
-    this.stored.bytes += sizeOf(entry.map, entry.key, entry)
-  }
-
-  /** Undoes the accounting of `#add`. The key keeps its place in the insertion order. */
-  #forget(entry: SharedEntry): void {
-    if (entry.isEphemeral) this.#ephemeral.delete(entry)
-    if (isUndated(entry)) this.#undated--
-    this.stored.bytes -= sizeOf(entry.map, entry.key, entry)
+  /** The history shrinks as the data grows, so that both together stay within the size limit. */
+  get #freeBytes(): number {
+    return /* rule: history-within-size-limit */ STATE_BYTES_MAX - this.stored.bytes
   }
 
   // Snapshots.
 
+  openSnapshot(): SnapshotView {
+    return openMapsSnapshot(this.#version, this.#store, this.#isTimed ? this.#history : undefined)
+  }
+
   snapshot(): Uint8Array {
-    return this.#encode(this.#isTimed ? this.#history : undefined)
+    return bytesOf(this.openSnapshot())
   }
 
-  #encode(history: SavedHistory | undefined): Uint8Array {
-    let count = 0
-    for (const { size } of this.#maps.values()) count += size
-    return encodeMaps(this.#version, this.#maps, count, this.stored.bytes - count * ITEM_BYTES, history)
+  /** Replaces the whole state. Watchers get the changes in between if possible, and otherwise the differences. */
+  *restoreInSteps(input: SnapshotInput): RestoreSteps {
+    const store = this.#newStore()
+    const history = this.#newHistory()
+    const lastVersion = yield* decodeMaps(input, store, history)
+    return () => {
+      const old = this.#store
+      const { observer } = this.#options
+      const watched = this.#revisionsOf(observer?.maps ?? [])
+      this.#version = lastVersion
+      this.#store = store
+      this.#history = history
+      this.stored.bytes = store.totals.bytes
+      if (observer !== undefined) this.#catchUp(observer, old, watched)
+      history.limit(this.#historyBytesMax)
+      this.#wake()
+    }
   }
 
-  /** Replaces the whole state. It reports every entry that differs, and the changes in between if it can. */
   restore(snapshot: Uint8Array): void {
-    const { lastVersion, entries, history } = decodeMaps(snapshot)
-    const old = this.#maps
-    const { observer } = this.#options
-    const watched = this.#revisionsOf(observer?.maps ?? [])
-    this.#version = lastVersion
-    this.#maps = new Map()
-    this.#sorted.clear()
-    this.#ephemeral.clear()
-    this.#undated = 0
-    this.stored.bytes = 0
-    this.#history.reset(history.floor, history.changes.map(withSize), history.dropped)
-    const added: SharedEntry[] = []
-    for (const entry of entries) {
-      const known = old.get(entry.map)?.get(entry.key)
-      if (known !== undefined && isSameEntry(known, entry)) this.#add(known)
-      else {
-        this.#add(entry)
-        added.push(entry)
-      }
-    }
-    for (const map of old.values()) {
-      for (const entry of map.values())
-        if (this.find(entry.map, entry.key) === undefined) this.#changed(entry, undefined)
-    }
-    for (const entry of added) this.#changed(old.get(entry.map)?.get(entry.key), entry)
-    if (observer?.isWatching) this.#catchUp(observer, old, watched)
+    restoreAtOnce(snapshot, input => this.restoreInSteps(input))
   }
 
   /** Reports the changes since `earlier`, a table that has stopped receiving commands, as `restore` would. */
   reportSince(earlier: MapTable, observer: MapObserver): void {
-    this.#catchUp(observer, earlier.#maps, earlier.#revisionsOf(observer.maps))
+    this.#catchUp(observer, earlier.#store, earlier.#revisionsOf(observer.maps))
   }
 
   #revisionsOf(maps: Iterable<string>): ReadonlyMap<string, number> {
@@ -446,42 +455,15 @@ export class MapTable {
   }
 
   /** Reports what watchers missed in a restore. `watched` has the revision of each watched map in the `old` state. */
-  #catchUp(observer: MapObserver, old: EntriesByMap, watched: ReadonlyMap<string, number>): void {
+  #catchUp(observer: MapObserver, old: EntryStore, watched: ReadonlyMap<string, number>): void {
     for (const [map, revision] of watched) {
-      const only = (maps: EntriesByMap): EntriesByMap => new Map([[map, maps.get(map) ?? new Map()]])
-      const differences = differencesOf(only(old), only(this.#maps))
       // rule: watch-replays-history
-      const missed = this.#history.ofMapAfter(map, revision)
-      if (missed !== undefined && /* rule: history-must-match-state */ accountsFor(missed, old, differences)) {
-        for (const change of missed) observer.changed(change)
-      } else {
-        observer.skipped(map, differences, this.#isTimed && missed === undefined ? revision : 0, this.revisionOf(map))
-      }
+      const changes = this.#history.ofMapAfter(map, revision)
+      const fromRevision = this.#isTimed && changes === undefined ? revision : 0
+      const missed = { map, changes, fromRevision, toRevision: this.revisionOf(map) }
+      observer.changedMany(map, new CatchUpReport(old, this.#store, missed))
     }
   }
-}
-
-/** The size of an entry as the size limit counts it; 0 for an absent entry. */
-function sizeOf(map: string, key: string, entry: Pick<VersionedValue, 'value'> | undefined): number {
-  return entry === undefined ? 0 : ITEM_BYTES + utf8Length(map) + utf8Length(key) + entry.value.length
-}
-
-function withSize({ revision, map, key, before, after }: SavedHistory['changes'][number]): StoredChange {
-  return { revision, map, key, before, after, bytes: sizeOf(map, key, before) + sizeOf(map, key, after) }
-}
-
-/** Returns a deadline, capped because a snapshot can hold only safe integers. */
-function deadlineOf(start: number, ttlMs: number): number {
-  return Math.min(start + ttlMs * MICROS_PER_MS, Number.MAX_SAFE_INTEGER)
-}
-
-function isUndated({ ttlMs, expiresAt }: SharedEntry): boolean {
-  return ttlMs !== 0 && expiresAt === 0
-}
-
-function isSameEntry(a: SharedEntry, b: SharedEntry): boolean {
-  const hasSameLifetime = a.ttlMs === b.ttlMs && a.expiresAt === b.expiresAt && a.isEphemeral === b.isEphemeral
-  return hasSameLifetime && a.owner.nodeId === b.owner.nodeId && a.owner.pid === b.owner.pid && isSameWrite(a, b)
 }
 
 function checkDistinctKeys(writes: readonly MapWrite[]): void {

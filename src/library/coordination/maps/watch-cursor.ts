@@ -4,11 +4,10 @@
 import { keptBytes } from '../../codecs/pooled-bytes.js'
 import type { ServerStreamReader } from '../client/stream-reader.js'
 import type { EventBatch } from '../common/call-protocol.js'
-import { differencesOf } from './catch-up.js'
+import { isSameWrite } from './catch-up.js'
 import type { VersionedValue } from './history.js'
 import type { MapTable } from './state.js'
-import type { EntryChange, KeyedValue } from './watchers.js'
-import { type MapWatcher, withPrefix } from './watchers.js'
+import type { EntryChange, KeyedValue, MapWatcher } from './watchers.js'
 
 export interface WatchedEntries {
   readonly revision: number
@@ -48,19 +47,26 @@ export class WatchCursor {
     const { watcher } = this
     const { map, prefix } = watcher.request
     const missed = this.canResume && table.revision !== 0 ? table.changesAfter(map, this.revision) : undefined
-    if (missed === undefined) this.resync({ revision: table.revisionOf(map), entries: withPrefix(table, map, prefix) })
-    else for (const change of missed) if (watcher.covers(change)) watcher.changed(change)
+    if (missed === undefined)
+      this.resync({ revision: table.revisionOf(map), entries: table.entries(map).values(prefix) })
+    else for (const change of missed) watcher.changed(change)
   }
 
   resync(current: WatchedEntries): void {
     const { map } = this.watcher.request
-    const [revision, before = new Map()] = [this.revision, this.#entries]
+    const old = this.#entries ?? new Map<string, VersionedValue>()
+    const resync = this.watcher.skipped(this.revision, current.revision)
     this.#moveTo(current)
-    const differences = differencesOf(new Map([[map, before]]), new Map([[map, this.#entries ?? new Map()]]))
-    // The changes of an earlier resync have no version, so only their values can be compared.
-    const isChange = ({ before, after }: (typeof differences)[number]): boolean =>
-      before?.version !== 0 || after === undefined || Buffer.compare(before.value, after.value) !== 0
-    this.watcher.skipped(differences.filter(isChange), revision, current.revision)
+    for (const [key, before] of old) if (!this.#entries?.has(key)) resync.add({ map, key, before, after: undefined })
+    const written = current.entries.filter(after => {
+      const before = old.get(after.key)
+      // The changes of an earlier resync have no version, so only their values can be compared.
+      return before?.version === 0 ? Buffer.compare(before.value, after.value) !== 0 : !isSameWrite(before, after)
+    })
+    for (const after of written.sort((a, b) => a.version - b.version)) {
+      resync.add({ map, key: after.key, before: old.get(after.key), after })
+    }
+    resync.end()
   }
 
   #moveTo({ revision, entries }: WatchedEntries): void {

@@ -5,10 +5,12 @@ import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError, NoQuorumError } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { CreateSink, EventSink } from '../common/event-sink.js'
-import type { EntryDifference } from './catch-up.js'
+import type { ChangeListener, ChangeReport, EntryDifference, Resync } from './catch-up.js'
 import { WatchDecoder, type WatchDecoding } from './decoding.js'
+import { entryWork } from './entry-record.js'
 import type { StoredChange, VersionedValue } from './history.js'
-import type { MapObserver, MapTable, SharedEntry } from './state.js'
+import type { MapObserver, MapTable } from './state.js'
+import { WatchBacklog } from './watch-backlog.js'
 import type { WatchCursor } from './watch-cursor.js'
 
 export interface EntryChange<Value> {
@@ -87,7 +89,7 @@ export function entriesBefore(
   { map, prefix }: WatchedRange,
   changes: readonly StoredChange[],
 ): readonly KeyedValue[] {
-  const current = withPrefix(table, map, prefix)
+  const current = table.entries(map).values(prefix)
   if (changes.length === 0) return current
   const stored = new Map<string, KeyedValue>(current.map(entry => [entry.key, entry]))
   for (const { key, before } of changes.toReversed()) {
@@ -95,12 +97,6 @@ export function entriesBefore(
     else stored.set(key, { key, ...before })
   }
   return [...stored.values()]
-}
-
-export function withPrefix(table: MapTable, map: string, prefix: string): readonly SharedEntry[] {
-  const entries: SharedEntry[] = []
-  for (const entry of table.entries(map).values()) if (entry.key.startsWith(prefix)) entries.push(entry)
-  return entries
 }
 
 export class MapWatchers implements MapObserver {
@@ -113,6 +109,11 @@ export class MapWatchers implements MapObserver {
   readonly #suspended = new Map<MapTable, MapWatchers>()
   /** The watches whose changes come from the coordination server, each with the function that stops them there. */
   readonly #detached = new Map<MapWatcher<unknown>, () => Promise<void>>()
+  readonly backlog: WatchBacklog
+
+  constructor(backlog = new WatchBacklog()) {
+    this.backlog = backlog
+  }
 
   get #all(): readonly MapWatcher<unknown>[] {
     return [...this.#watchers, ...this.#detached.keys()]
@@ -162,17 +163,28 @@ export class MapWatchers implements MapObserver {
     return watcher
   }
 
-  changed(change: StoredChange): void {
-    for (const watcher of this.#watchers) {
-      if (watcher.covers(change)) watcher.changed(change)
-      else if (change.map === watcher.request.map) watcher.passed(change.revision)
-    }
+  watches(map: string): boolean {
+    for (const { request } of this.#watchers) if (request.map === map) return true
+    return false
   }
 
-  skipped(map: string, differences: readonly EntryDifference[], fromRevision: number, toRevision: number): void {
-    for (const watcher of this.#watchers) {
-      if (watcher.request.map === map) watcher.skipped(differences, fromRevision, toRevision)
+  changed(change: StoredChange): void {
+    const { map } = change
+    if (!(/* rule: changes-wait-for-backlog */ this.backlog.has(map))) {
+      for (const watcher of this.#watchers) if (watcher.request.map === map) watcher.changed(change)
+      return
     }
+    const work = entryWork(change.before) + entryWork(change.after)
+    function* steps(listener: ChangeListener): Generator<number, void> {
+      listener.changed(change)
+      yield work
+    }
+    this.changedMany(map, { steps, close: () => {} }, work)
+  }
+
+  changedMany(map: string, report: ChangeReport, work = 1): void {
+    const recipients = [...this.#watchers].filter(({ request }) => request.map === map)
+    this.backlog.add(map, report, recipients, work)
   }
 
   /** Ends the watches that require a quorum. */
@@ -191,7 +203,7 @@ export class MapWatchers implements MapObserver {
   suspend(table: MapTable, reason: string): void {
     this.quorumLost(reason)
     if (!this.isWatching) return
-    const suspended = this.#suspended.get(table) ?? new MapWatchers()
+    const suspended = this.#suspended.get(table) ?? new MapWatchers(this.backlog)
     this.#suspended.set(table, suspended)
     this.#moveTo(suspended)
   }
@@ -233,11 +245,13 @@ export class MapWatchers implements MapObserver {
     }
     const stop = this.#detached.get(watcher)
     this.#detached.delete(watcher)
-    await stop?.()
+    // Changes that were applied before the stop are still delivered.
+    await (stop?.() ?? this.backlog.delivered(watcher.request.map))
   }
 }
 
 export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = EventSink<EntryChange<Value>>> {
+  hasEnded = false
   readonly stream: Sink
   readonly request: WatchRequest<Value>
   readonly #decoder: WatchDecoder<Value>
@@ -263,12 +277,11 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
     this.stream = createSink(`the map '${map}'`, this.#remove)
   }
 
-  covers({ map, key }: EntryDifference): boolean {
-    return map === this.request.map && key.startsWith(this.request.prefix)
-  }
-
+  /** Takes any change of the watched map. */
   changed(change: StoredChange): void {
-    this.#push(change, change.revision, this.#isAfterGap)
+    if (change.key.startsWith(this.request.prefix)) this.#push(change, change.revision, this.#isAfterGap)
+    // After a gap, a watch that resumed from this revision would not learn of it.
+    else if (!this.#isAfterGap) this.request.passed?.(change.revision)
   }
 
   /** Reports a change from a watch in the coordination server. */
@@ -280,33 +293,35 @@ export class MapWatcher<Value, Sink extends EventSink<EntryChange<Value>> = Even
     )
   }
 
-  passed(revision: number): void {
-    // A watch that resumed from this revision would not learn of the gap.
-    if (!this.#isAfterGap) this.request.passed?.(revision)
-  }
-
-  skipped(all: readonly EntryDifference[], fromRevision: number, toRevision: number): void {
-    const { map, afterRevision } = this.request
+  skipped(fromRevision: number, toRevision: number): Resync {
+    const { map, prefix, afterRevision } = this.request
     // rule: gap-ends-resumed-watch
     if (afterRevision !== undefined) this.end(new RevisionUnavailableError(map, fromRevision))
-    const differences = all.filter(difference => this.covers(difference))
     // rule: gap-marks-next-change
-    this.#isAfterGap = differences.length === 0
-    for (const difference of differences) {
-      // A consumer that stops halfway must not resume after the differences that it has not seen.
-      // rule: resync-ends-with-revision
-      const revision = difference === differences.at(-1) ? toRevision : fromRevision
-      this.#push(difference, revision, /* rule: gap-marks-differences */ true)
+    this.#isAfterGap = true
+    let held: EntryDifference | undefined
+    const pushHeld = (revision: number): void =>
+      held && this.#push(held, revision, /* rule: gap-marks-differences */ true)
+    return {
+      add: difference => {
+        if (!difference.key.startsWith(prefix)) return
+        // A consumer that stops halfway must not resume after the differences that it has not seen.
+        pushHeld(/* rule: resync-ends-with-revision */ fromRevision)
+        held = difference
+      },
+      end: () => pushHeld(toRevision),
     }
   }
 
   end(error: Error): void {
+    this.hasEnded = true
     this.#remove()
     this.stream.end(error)
   }
 
   /** An exception must not reach the state machine, or the replicas would diverge. */
   #push({ key, before, after }: ValueChange, revision: number, isResync: boolean): void {
+    if (this.hasEnded) return
     try {
       const value = this.#decoder.latest(key, after?.value)
       // Without its value, the change would look like a delete. The next one inherits its mark.

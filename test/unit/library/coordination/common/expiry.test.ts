@@ -44,19 +44,6 @@ describe('what has a time to live', () => {
     assert.deepEqual(pass(10_000), ['5000 at 8000'])
   })
 
-  it('counts the time of day after a stop of all nodes, but never waits longer for it', async t => {
-    const { overdue, pass } = watch(t)
-    t.mock.method(Date, 'now', () => 50_000)
-    const sinceMs = new Map([
-      [1000, 40_000],
-      [2000, 48_500],
-      [3000, 90_000],
-    ])
-    for (const ttlMs of [1000, 2000, 3000, 4000]) overdue.add({ ttlMs, renewals: 0 }, 0)
-    await overdue.countDowntime(({ ttlMs }) => (sinceMs.has(ttlMs) ? sinceMs.get(ttlMs)! * 1000 : undefined))
-    assert.deepEqual(pass(5000), ['1000 at 0', '2000 at 500', '3000 at 3000', '4000 at 4000'])
-  })
-
   it('comes again until it is gone', t => {
     const { overdue, pass } = watch(t)
     const item = { ttlMs: 20, renewals: 0 }

@@ -7,7 +7,7 @@ import {
   incrementCommand,
   transactCommand,
 } from '../../../../../src/library/coordination/maps/commands.js'
-import { KeyIndex } from '../../../../../src/library/coordination/maps/key-index.js'
+
 import { MAPS_START, ownerOn, TimedMaps, writeOf } from '../../../../support/coordination/timed-maps.js'
 
 const KEEP = { ttlMs: 'keep', isEphemeral: 'keep' } as const
@@ -167,22 +167,5 @@ describe('random commands', () => {
       assert.deepEqual(stateOf(old), stateOf(maps))
       if (step % 500 === 250) old.table.restore(maps.table.legacy.snapshot())
     }
-  })
-})
-
-describe('the sorted keys', () => {
-  it('follow additions and deletes, across chunks', () => {
-    const random = randomBelow()
-    const keys = new Set(Array.from({ length: 300 }, () => String(random(5000))))
-    const sorted = new KeyIndex(keys)
-    for (let step = 0; step <= 6000; step++) {
-      const key = String(random(5000))
-      if (keys.delete(key)) sorted.delete(key)
-      else if (keys.add(key)) sorted.add(key)
-      if (step % 500 === 0) assert.deepEqual([...sorted.from(key)], [...keys].filter(each => each >= key).sort())
-    }
-    for (const key of keys) sorted.delete(key)
-    sorted.add('only')
-    assert.deepEqual([[...sorted.from('')], [...sorted.from('p')]], [['only'], []])
   })
 })

@@ -1,20 +1,32 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { EntryDifference } from '../../../../../src/library/coordination/maps/catch-up.js'
+import type { VersionedValue } from '../../../../../src/library/coordination/maps/history.js'
 import {
   changeCommand,
   clearCommand,
   expireEntriesCommand,
   MapTable,
-  type SharedEntry,
 } from '../../../../../src/library/coordination/maps/state.js'
 
 const owner = (nodeId: number) => ({ nodeId, pid: 7 })
-const textOf = (entry: SharedEntry | undefined) => (entry === undefined ? '-' : new TextDecoder().decode(entry.value))
+const textOf = (entry: VersionedValue | undefined) =>
+  entry === undefined ? '-' : new TextDecoder().decode(entry.value)
 
 class Maps {
   readonly told: string[] = []
-  readonly table = new MapTable((before, after) => {
-    this.told.push(`${(after ?? before)!.key}: ${textOf(before)} ${textOf(after)}`)
+  readonly #tell = ({ key, before, after }: EntryDifference) =>
+    this.told.push(`${key}: ${textOf(before)} ${textOf(after)}`)
+  readonly table = new MapTable(() => {}, {
+    observer: {
+      maps: new Set(['m']),
+      watches: () => true,
+      changed: this.#tell,
+      changedMany: (_, report) => {
+        Array.from(report.steps({ changed: this.#tell, skipped: () => ({ add: this.#tell, end: () => {} }) }))
+        report.close()
+      },
+    },
   })
 
   change(key: string, value: string | undefined, options: Partial<Parameters<typeof changeCommand>[0]> = {}, node = 1) {

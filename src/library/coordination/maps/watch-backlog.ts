@@ -1,0 +1,100 @@
+// Delivers the changes of each map in order, even if some take many turns of the event loop, such as those of a clear.
+// In: reports and their watches. Out: calls of those watches. A short report is delivered at once if none precedes it.
+
+import type { ChangeListener, ChangeReport } from './catch-up.js'
+import { ENTRY_WORK_PER_STEP } from './entry-record.js'
+
+export interface ReportRecipient extends ChangeListener {
+  readonly hasEnded: boolean
+}
+
+/** A queued report advances the queue by this many times its own work, so writers cannot outrun the delivery. */
+const CATCH_UP_FACTOR = 8
+
+/** Yields the work that it has done. */
+type Delivery = Generator<number, void>
+
+export class WatchBacklog {
+  /** By map, in the order of their next turns. */
+  readonly #queues = new Map<string, Set<Delivery>>()
+  #isScheduled = false
+  /** The work that new reports may still do in this turn of the event loop. */
+  #workLeft = ENTRY_WORK_PER_STEP
+
+  has(map: string): boolean {
+    return this.#queues.has(map)
+  }
+
+  add(map: string, report: ChangeReport, recipients: readonly ReportRecipient[], work: number): void {
+    this.#queues.set(map, (this.#queues.get(map) ?? new Set()).add(deliver(report, recipients)))
+    this.#workLeft -= this.#advance(map, Math.max(this.#workLeft, CATCH_UP_FACTOR * work * recipients.length))
+    this.#schedule()
+  }
+
+  /** Resolves when the map's reports so far are delivered. Undefined if they are already. */
+  delivered(map: string): Promise<void> | undefined {
+    const queue = this.#queues.get(map)
+    function* marker(resolve: () => void): Delivery {
+      yield 0
+      resolve()
+    }
+    return queue && new Promise(resolve => queue.add(marker(resolve)))
+  }
+
+  /** Returns the work done. */
+  #advance(map: string, work: number): number {
+    const queue = this.#queues.get(map)!
+    let done = 0
+    for (const delivery of queue) {
+      for (let step = delivery.next(); !step.done; step = delivery.next()) {
+        done += step.value
+        if (done >= work) return done
+      }
+      queue.delete(delivery)
+    }
+    this.#queues.delete(map)
+    return done
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    setImmediate(() => {
+      this.#isScheduled = false
+      this.#workLeft = ENTRY_WORK_PER_STEP
+      for (const [map, queue] of this.#queues) {
+        this.#workLeft -= this.#advance(map, this.#workLeft)
+        if (this.#queues.delete(map)) this.#queues.set(map, queue)
+        if (this.#workLeft <= 0) break
+      }
+      if (this.#workLeft < ENTRY_WORK_PER_STEP) this.#schedule()
+    })
+  }
+}
+
+function* deliver(report: ChangeReport, recipients: readonly ReportRecipient[]): Delivery {
+  const listener: ChangeListener = {
+    changed(change) {
+      for (const recipient of recipients) recipient.changed(change)
+    },
+    skipped(fromRevision, toRevision) {
+      const resyncs = recipients.map(recipient => recipient.skipped(fromRevision, toRevision))
+      return {
+        add(difference) {
+          for (const resync of resyncs) resync.add(difference)
+        },
+        end() {
+          for (const resync of resyncs) resync.end()
+        },
+      }
+    },
+  }
+  try {
+    for (const work of report.steps(listener)) {
+      if (recipients.every(({ hasEnded }) => hasEnded)) return
+      yield work * recipients.length
+    }
+  } finally {
+    report.close()
+  }
+}

@@ -1,0 +1,117 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { RecordCursor } from '../../../../../src/library/codecs/record-tree.js'
+import { bytesOf, type SnapshotView } from '../../../../../src/library/codecs/snapshot-view.js'
+import { clearCommand, expireEntriesCommand } from '../../../../../src/library/coordination/maps/commands.js'
+import { ENTRY_WORK_PER_STEP } from '../../../../../src/library/coordination/maps/entry-record.js'
+import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
+import type { EntryChange, MapTracking } from '../../../../../src/library/coordination/maps/watchers.js'
+import { createTestCluster } from '../../../../../src/testing.js'
+import { ownerOn, TimedMaps } from '../../../../support/coordination/timed-maps.js'
+import { eventually } from '../../../../support/processes/eventually.js'
+
+const MANY = 5 * ENTRY_WORK_PER_STEP
+const KEYS = Array.from({ length: MANY }, (_, i) => `k${i}`)
+
+async function changesOf(watch: MapTracking<unknown>): Promise<readonly EntryChange<unknown>[]> {
+  const changes: EntryChange<unknown>[] = []
+  await watch.stop()
+  for await (const change of watch) changes.push(change)
+  return changes
+}
+
+describe('deletes of many entries', () => {
+  it('equal single deletes, however far the background work has come', async () => {
+    let state = 1
+    const random = (bound: number): number => {
+      state = (state * 48_271) % 2_147_483_647
+      return state % bound
+    }
+    const [maps, single] = [new TimedMaps(4, 3), new TimedMaps(4, 3)]
+    const watches = [maps.watch(), single.watch()]
+    const { store } = maps.table
+    const tidy = store.tidy.bind(store)
+    store.tidy = () => random(4) > 0 || tidy(1)
+    const model = new Map(['m', 'n', 'o'].map(map => [map, new Map<string, number>()]))
+    const views: [SnapshotView, Uint8Array][] = []
+    for (let step = 0; step < 1500; step++) {
+      const [map, key, node, kind] = ['mno'[random(3)]!, `k${random(15)}`, 1 + random(2), random(60)]
+      if (kind === 0) {
+        const entries = single.table.entries(map).values()
+        assert.deepEqual(maps.apply(clearCommand(map)), single.apply(expireEntriesCommand(entries)))
+        model.get(map)!.clear()
+      } else if (kind === 1) {
+        const all = single.table.names.flatMap(name => single.table.entries(name).values())
+        const owned = all.filter(entry => entry.isEphemeral && entry.owner.nodeId === node)
+        maps.table.left([ownerOn(node)])
+        // A departure skips some revisions.
+        single.time = maps.time = maps.table.revision - owned.length + 1
+        single.apply(expireEntriesCommand(owned.sort((a, b) => a.version - b.version)))
+        for (const entry of owned) model.get(entry.map)!.delete(entry.key)
+      } else {
+        const value = kind < 9 ? undefined : step
+        const more = { map, isEphemeral: random(3) > 0, ttlMs: random(2) * 1e6 }
+        assert.deepEqual(maps.set(key, value, more, node), single.set(key, value, more, node))
+        if (value === undefined) model.get(map)!.delete(key)
+        else model.get(map)!.set(key, value)
+      }
+      assert.deepEqual(Object.entries(maps.content), [...model.get('m')!])
+      assert.equal(maps.table.stakeOf(ownerOn(node)), single.table.stakeOf(ownerOn(node)))
+      if (kind < 3) views.push([maps.table.openSnapshot(), single.table.snapshot()])
+      if (views.length > 3) assert.deepEqual(bytesOf(views[0]![0]), views.shift()![1])
+    }
+    assert.deepEqual(await changesOf(watches[0]!), await changesOf(watches[1]!))
+    for (const map of model.keys()) maps.apply(clearCommand(map))
+    maps.copyFrom(single)
+    tidy(Number.POSITIVE_INFINITY)
+    for (const [view, bytes] of views) assert.deepEqual(bytesOf(view), bytes)
+    assert.equal(store.allocatedBytes, 0)
+  })
+
+  const causes: Record<string, (maps: TimedMaps) => void> = {
+    'a clear': maps => maps.apply(clearCommand('m')),
+    'a departure': maps => maps.table.left([ownerOn(1)]),
+    'a restore': maps => maps.copyFrom(new TimedMaps()),
+  }
+  for (const [name, cause] of Object.entries(causes)) {
+    it(`by ${name} reach a watch in steps, and before later changes`, async t => {
+      const maps = new TimedMaps(4, 10)
+      for (const key of KEYS) maps.set(key, 1, { isEphemeral: true })
+      const watch = maps.watch()
+      const { mock } = t.mock.method(RecordCursor.prototype, 'next')
+      cause(maps)
+      assert.ok(mock.callCount() < 2 * ENTRY_WORK_PER_STEP)
+      mock.restore()
+      assert.deepEqual([maps.table.size, maps.table.stored.bytes], [0, 0])
+      const later = maps.watch()
+      maps.set('new', 1)
+      const keys = await Promise.all([watch, later].map(async each => (await changesOf(each)).map(({ key }) => key)))
+      assert.deepEqual(keys, [[...KEYS, 'new'], ['new']])
+    })
+  }
+
+  it('by their TTL take several commands, and all deletes free their memory', async t => {
+    const cluster = await createTestCluster({ nodes: 1 })
+    t.after(() => cluster.close())
+    const map = cluster.node(1).map<number>('m')
+    await Promise.all(KEYS.map((key, i) => map.set(key, i, i % 4 === 0 ? {} : { ttlMs: 500 })))
+    assert.deepEqual([...(await map.entries('k')).keys()], KEYS)
+    const { replica } = mapsOf(cluster.node(1))
+    const { mock } = t.mock.method(replica, 'submitIfOpen')
+    await cluster.advance(600)
+    await eventually(() => replica.machine.size === MANY / 4)
+    assert.ok(mock.callCount() > 1)
+    await map.clear()
+    await eventually(() => replica.machine.store.allocatedBytes === 0)
+  })
+})
+
+describe('a value that was read', () => {
+  it('does not change when its entry is overwritten', () => {
+    const maps = new TimedMaps()
+    maps.set('a', 1)
+    const { value } = maps.entry('a')
+    maps.set('a', 2)
+    assert.equal(Buffer.from(value).toString(), '1')
+  })
+})
