@@ -43,17 +43,16 @@ function countsOf(replicas: Replicas): SharedCounts {
     counts.retained_events = entriesOf(table)
   })
   read<LckTable>('sa locks', table => {
-    for (const { holders, waiting, sharedOrphans, exclusiveOrphans } of table.resources) {
-      counts.locks += holders.size
-      counts.lock_waiters += waiting.size
-      counts.orphaned_locks += sharedOrphans + exclusiveOrphans
-    }
+    const { holders, waiting, orphans } = table.counts
+    counts.locks += holders
+    counts.lock_waiters += waiting
+    counts.orphaned_locks = orphans
   })
   read<ChannelTable>('sa events', table => {
-    for (const { retained } of table.named()) counts.retained_events += retained
+    counts.retained_events += table.size
   })
   read<CheckpointTable>('sa checkpoints', table => {
-    counts.checkpoints = [...table.named()].length
+    counts.checkpoints = table.size
   })
   read<MsgTable>('sa messages', table => {
     for (const { messages } of messageQueueInfosOf(table)) counts.messages += messages

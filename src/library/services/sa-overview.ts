@@ -2,6 +2,7 @@
 
 import { dateOf } from '../coordination/common/clock.js'
 import { FIRST_CONNECTION } from '../coordination/state/connections.js'
+import { collect, type Work } from '../coordination/state/steps.js'
 import { type Owner, processOf } from '../coordination/state/tickets.js'
 import type { LckLock } from '../saforum/lck/locks.js'
 import type { LckTable } from '../saforum/lck/state.js'
@@ -59,8 +60,8 @@ export interface CheckpointInfo {
   readonly openings: number
 }
 
-export function lockResourceInfosOf(table: LckTable): readonly LockResourceInfo[] {
-  return Array.from(table.resources, ({ name, opens, holders, waiting, exclusiveOrphans, sharedOrphans }) => ({
+export function lockResourceInfosOf(table: LckTable): Work<readonly LockResourceInfo[]> {
+  return collect(table.resources, ({ name, opens, holders, waiting, exclusiveOrphans, sharedOrphans }) => ({
     name,
     openings: opens.size,
     holders: Array.from(holders, lockOf),

@@ -6,17 +6,19 @@ import { defineCall } from '../coordination/calls/define.js'
 import { longResult } from '../coordination/calls/long-results.js'
 import { ConnectionShare } from '../coordination/calls/share.js'
 import { ServerCaller, withDates } from '../coordination/client/server-caller.js'
+import { runInSteps } from '../coordination/common/background.js'
 import type { ScanTurn } from '../coordination/common/event-sink.js'
 import { LockKind } from '../coordination/locks/kind.js'
 import { lockInfosOf } from '../coordination/locks/local.js'
 import type { LockTable } from '../coordination/locks/state.js'
 import type { LockInfo } from '../coordination/locks/store.js'
 import type { MapTable } from '../coordination/maps/state.js'
-import { queueInfoOf } from '../coordination/queues/local.js'
+import { queueInfosOf } from '../coordination/queues/local.js'
 import { queuesOf } from '../coordination/queues/replica.js'
 import type { QueueTable } from '../coordination/queues/state.js'
 import type { QueueInfo } from '../coordination/queues/store.js'
 import { SERVER_IS_DOWN } from '../coordination/service/server-choice.js'
+import { collect, eachOf, type Work } from '../coordination/state/steps.js'
 import { checkWord } from '../core/arguments.js'
 import { ConnectionLostError, NoQuorumError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
@@ -64,27 +66,37 @@ export interface ServiceListing {
   readonly uncertain?: readonly UncertainService[]
 }
 
-function sizesOf(table: MapTable): NonNullable<ServiceListing['maps']> {
-  return table.names.map(name => ({ name, entries: table.entries(name).size }))
+function sizesOf(table: MapTable): Work<NonNullable<ServiceListing['maps']>> {
+  return collect(table.names, name => ({ name, entries: table.entries(name).size }))
 }
 
-const LISTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) => ServiceListing>> = {
-  locks: (table: LockTable) => ({
-    locks: lockInfosOf(table, LockKind.LOCK),
-    elections: lockInfosOf(table, LockKind.ELECTION),
-  }),
-  queues: (table: QueueTable, cluster) => ({
-    queues: table.names.map(name => ({ name, ...queueInfoOf(table, name, queuesOf(cluster).replica) })),
-  }),
-  maps: (table: MapTable) => ({ maps: sizesOf(table) }),
-  events: (table: MapTable) => ({ events: sizesOf(table) }),
-  'sa checkpoints': (table: CheckpointTable) => ({ checkpoints: [...table.named()] }),
-  'sa locks': (table: LckTable) => ({ lockResources: lockResourceInfosOf(table) }),
-  'sa events': (table: ChannelTable) => ({ eventChannels: [...table.named()] }),
-  'sa messages': (table: MsgTable) => ({
-    messageQueues: messageQueueInfosOf(table),
-    messageGroups: messageGroupInfosOf(table),
-  }),
+const LISTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) => Work<ServiceListing>>> = {
+  *locks(table: LockTable) {
+    return { locks: yield* lockInfosOf(table, LockKind.LOCK), elections: yield* lockInfosOf(table, LockKind.ELECTION) }
+  },
+  *queues(table: QueueTable, cluster) {
+    return { queues: yield* queueInfosOf(table, queuesOf(cluster).replica) }
+  },
+  *maps(table: MapTable) {
+    return { maps: yield* sizesOf(table) }
+  },
+  *events(table: MapTable) {
+    return { events: yield* sizesOf(table) }
+  },
+  *'sa checkpoints'(table: CheckpointTable) {
+    return { checkpoints: yield* collect(table.named(), info => info) }
+  },
+  *'sa locks'(table: LckTable) {
+    return { lockResources: yield* lockResourceInfosOf(table) }
+  },
+  *'sa events'(table: ChannelTable) {
+    return { eventChannels: yield* collect(table.named(), info => info) }
+  },
+  *'sa messages'(table: MsgTable) {
+    // There are few enough for one step.
+    yield
+    return { messageQueues: messageQueueInfosOf(table), messageGroups: messageGroupInfosOf(table) }
+  },
 }
 
 export const LISTED_SERVICES: readonly string[] = Object.keys(LISTERS)
@@ -135,7 +147,10 @@ async function listCopy(cluster: ClusterHandle, service: string, turn?: ScanTurn
   })
   if (table !== undefined && !replica.hasState) return undefined
   await turn?.()
-  return { ...(table && LISTERS[service]!(table as never, cluster)), uncertain }
+  return {
+    ...(table && (await runInSteps(cluster.context.timers, LISTERS[service]!(table as never, cluster)))),
+    uncertain,
+  }
 }
 
 /** A queue may have millions of jobs, so its items travel in a list of their own, which is sent in parts. */
@@ -146,12 +161,18 @@ interface QueueItem {
   readonly item: object
 }
 
-function withQueueItems({ queues, ...others }: ServiceListing): Record<string, readonly object[]> {
-  const queueItems = (queues ?? []).flatMap(({ name: _, ...lists }, queue) =>
-    Object.entries(lists).flatMap(([list, items]) => items.map(item => ({ queue, list, item }))),
-  )
+function* withQueueItems({ queues, ...others }: ServiceListing): Work<Record<string, readonly object[]>> {
+  const queueItems: object[] = []
+  for (const [queue, { name: _, ...lists }] of (queues ?? []).entries()) {
+    for (const [list, items] of Object.entries(lists))
+      yield* eachOf<object>(items, item => queueItems.push({ queue, list, item }))
+  }
   const empty: QueueInfo = { jobs: [], delayed: [], taken: [], dead: [], waiting: [] }
-  return { ...others, ...(queues && { queues: queues.map(({ name }) => ({ name, ...empty })) }), queueItems }
+  return {
+    ...others,
+    ...(queues && { queues: yield* collect(queues, ({ name }) => ({ name, ...empty })) }),
+    queueItems,
+  }
 }
 
 export const LISTING_CALLS: CallTable = defineCall<{ readonly service: string }>('service.list', {
@@ -159,10 +180,8 @@ export const LISTING_CALLS: CallTable = defineCall<{ readonly service: string }>
   async run({ service }, { session }) {
     const keepalive = setInterval(() => session.notify({ event: 'busy' }), KEEPALIVE_MS)
     try {
-      return longResult(
-        session,
-        withQueueItems((await listCopy(session.cluster, service, ConnectionShare.of(session).turn))!),
-      )
+      const listing = await listCopy(session.cluster, service, ConnectionShare.of(session).turn)
+      return longResult(session, await runInSteps(session.cluster.context.timers, withQueueItems(listing!)))
     } finally {
       clearInterval(keepalive)
     }

@@ -139,7 +139,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'continue above the backup and the clock': [
       ['restored tokens ignore the clock', skip('restore-raises-tokens')],
       ['restored tokens ignore the ceiling of the backup', skip('restore-recovers-gate')],
-      ['locks outlast a restore', [...skip('restore-drops-locks'), ...skip('restore-drops-tickets')]],
+      ['locks outlast a restore', skip('restore-drops-locks')],
     ],
     'grants nothing to old waiters': [
       ['a stop of all nodes does not pause grants', skip('restart-pauses-grants')],
@@ -240,6 +240,15 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ],
     ],
   }),
+  ...caughtIn('coordination/state/steps', {
+    'stays as it was in open views': [
+      ['a view sees later fields', skip('view-saves-object')],
+      ['a view sees later bytes', skip('view-saves-bytes')],
+      ['a view sees later entries', skip('view-saves-link')],
+      ['a view sees later jobs', skip('shared-job-order-is-copied')],
+      ['a late cleanup forgets the id of another job', force('cleanup-spares-reused-id', true)],
+    ],
+  }),
   ...caughtIn('coordination/state/retention-starts', {
     'before the switch': [['the switch restarts retention times', skip('retention-from-before-the-switch')]],
     'at an unknown time': [['an old time starts a retention', set('old-time-starts-no-retention', 'timeMicros > 0')]],
@@ -266,7 +275,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
   }),
   ...caughtIn('coordination/queues/retries', {
-    'is not delivered before its time': [['a delayed job is due at once', force('delayed-job-waits', true)]],
+    'is not delivered before its time': [
+      ['a delayed job is due at once', set('delayed-job-waits', 'Number.MAX_SAFE_INTEGER')],
+    ],
     'however its attempts end': [
       ['a job is retried after its last attempt', skip('last-attempt-ends-job')],
       ['a job is dropped after its last attempt', skip('keep-dead-letter')],

@@ -3,6 +3,8 @@
 // host learned of it.
 
 import { SYSTEM_TIMERS, type Timer, type Timers } from '../../core/timers.js'
+import { LargeMap } from '../state/large-map.js'
+import { STEP_ITEMS } from '../state/steps.js'
 
 export interface Expiring {
   /** 0 for an item that never expires, or only at `expiresAt`. */
@@ -23,10 +25,11 @@ const AGAIN_MS = 5000
 const TOGETHER_MS = 50
 /** Sweeps use at most one twentieth of the elapsed time. */
 const SHARE = 20
-/** At most this many items are reported in one call, so that the command that expires them stays small. */
-const BATCH_ITEMS = 10_000
+/** One step of a sweep looks at this many items, which is much cheaper than expiring them. */
+const SWEEP_STEP_ITEMS = 4 * STEP_ITEMS
 
-interface Watched {
+interface Watched<Item> {
+  readonly item: Item
   readonly graceMs: number
   renewals: number
   /** When this host learned of the item or of its renewal. */
@@ -37,7 +40,7 @@ interface Watched {
 
 export class ExpiryWatch<Item extends Expiring> {
   readonly #expired: (items: readonly Item[]) => unknown
-  readonly #watched = new Map<Item, Watched>()
+  readonly #watched = new LargeMap<Item, Watched<Item>>()
   readonly #serviceTime: () => number | undefined
   readonly #timers: Timers
   #timer: Timer | undefined
@@ -45,6 +48,8 @@ export class ExpiryWatch<Item extends Expiring> {
   #next = Number.POSITIVE_INFINITY
   /** The earliest time of the next sweep. */
   #earliest = 0
+  /** The sweep in progress, with the earliest deadline that it has seen. */
+  #sweeping: { next: number } | undefined
 
   /** `expired` may return a promise, which must not reject. `serviceTime` is in microseconds. */
   constructor(
@@ -61,10 +66,11 @@ export class ExpiryWatch<Item extends Expiring> {
   add(item: Item, graceMs: number): void {
     if (item.ttlMs === 0 && !item.expiresAt) return
     const now = this.#timers.now()
-    const watched = { graceMs, renewals: item.renewals, since: now, until: 0, isReported: false }
-    watched.until = deadlineOf(item, watched, now, this.#serviceTime())
+    const watched = { item, graceMs, renewals: item.renewals, since: now, until: 0, isReported: false }
+    watched.until = deadlineOf(watched, now, this.#serviceTime())
     this.#watched.set(item, watched)
-    this.#sweepAt(watched.until, now)
+    if (this.#sweeping === undefined) this.#sweepAt(watched.until, now)
+    else this.#sweeping.next = Math.min(this.#sweeping.next, watched.until)
   }
 
   delete(item: Item): void {
@@ -73,6 +79,7 @@ export class ExpiryWatch<Item extends Expiring> {
 
   clear(): void {
     this.#watched.clear()
+    this.#sweeping = undefined
     this.#timer?.cancel()
     this.#next = Number.POSITIVE_INFINITY
   }
@@ -85,41 +92,64 @@ export class ExpiryWatch<Item extends Expiring> {
     this.#timer = this.#timers.after(Math.max(1, Math.ceil(next - now)), () => this.#sweep()).unref()
   }
 
-  /** Reports expired items in batches and schedules the next sweep. Returns the results of the `expired` callback. */
-  #sweep(): readonly unknown[] {
-    const now = this.#timers.now()
-    const micros = this.#serviceTime()
-    const expired: Item[] = []
-    let next = Number.POSITIVE_INFINITY
-    for (const [item, watched] of this.#watched) {
-      if (item.renewals !== watched.renewals) {
-        watched.renewals = item.renewals
-        watched.since = now
-        watched.until = deadlineOf(item, watched, now, micros)
-        watched.isReported = false
-      } else if (item.expiresAt && !watched.isReported) watched.until = deadlineOf(item, watched, now, micros)
-      if (now >= watched.until) {
-        watched.until = now + AGAIN_MS
-        watched.isReported = true
-        expired.push(item)
-      }
-      next = Math.min(next, watched.until)
-    }
-    const end = this.#timers.now()
-    this.#earliest = end + Math.max(TOGETHER_MS, SHARE * (end - now))
+  /** Reports expired items in steps, and schedules the next sweep. */
+  async #sweep(): Promise<void> {
+    const sweep = { next: Number.POSITIVE_INFINITY }
+    this.#sweeping = sweep
+    this.#timer?.cancel()
     this.#next = Number.POSITIVE_INFINITY
-    this.#sweepAt(next, end)
-    const batches = Math.ceil(expired.length / BATCH_ITEMS)
-    return Array.from({ length: batches }, (_, i) =>
-      this.#expired(expired.slice(i * BATCH_ITEMS, (i + 1) * BATCH_ITEMS)),
-    )
+    const remaining = this.#watched.values()
+    const reports: unknown[] = []
+    for (let busyMs = 0, unhandled = 0; this.#sweeping === sweep; ) {
+      const now = this.#timers.now()
+      const micros = this.#serviceTime()
+      const expired: Item[] = []
+      for (let seen = 0; seen < SWEEP_STEP_ITEMS && expired.length < STEP_ITEMS; seen++) {
+        const { value: watched, done } = remaining.next()
+        if (done) {
+          this.#sweeping = undefined
+          break
+        }
+        if (review(watched, now, micros)) expired.push(watched.item)
+        sweep.next = Math.min(sweep.next, watched.until)
+      }
+      const end = this.#timers.now()
+      busyMs += end - now
+      this.#earliest = end + Math.max(TOGETHER_MS, SHARE * busyMs)
+      if (this.#sweeping === undefined) this.#sweepAt(sweep.next, end)
+      // Report in the same step: an item may be renewed before the next one.
+      if (expired.length > 0) reports.push(this.#expired(expired))
+      unhandled += expired.length
+      if (unhandled >= STEP_ITEMS) {
+        // Otherwise the commands would pile up, and be applied in one turn of the event loop.
+        await Promise.all(reports.splice(0))
+        unhandled = 0
+      }
+      if (this.#sweeping === sweep) await this.#timers.pause(0)
+    }
   }
 }
 
+/** Updates the deadline. Returns true if the item must be reported. */
+function review(watched: Watched<Expiring>, now: number, micros: number | undefined): boolean {
+  const { item } = watched
+  if (item.renewals !== watched.renewals) {
+    watched.renewals = item.renewals
+    watched.since = now
+    watched.until = deadlineOf(watched, now, micros)
+    watched.isReported = false
+  } else if (item.expiresAt && !watched.isReported) watched.until = deadlineOf(watched, now, micros)
+  if (now < watched.until) return false
+  watched.until = now + AGAIN_MS
+  watched.isReported = true
+  return true
+}
+
 /** Returns an item's deadline on the monotonic clock. The grace period lets a holder renew a delayed grant. */
-function deadlineOf(item: Expiring, { since, graceMs }: Watched, now: number, micros: number | undefined): number {
+function deadlineOf({ item, since, graceMs }: Watched<Expiring>, now: number, micros: number | undefined): number {
   const local = since + (item.ttlMs || Number.POSITIVE_INFINITY)
-  if (!item.expiresAt || micros === undefined) return local + graceMs
+  const { expiresAt } = item
+  if (!expiresAt || micros === undefined) return local + graceMs
   // rule: deadline-travels-with-state
-  return Math.max(since, now + (item.expiresAt - micros) / 1000) + graceMs
+  return Math.max(since, now + (expiresAt - micros) / 1000) + graceMs
 }

@@ -1,13 +1,15 @@
 // Locks on a copy of the state in this process. The coordination server serves its clients from this store, too.
 
 import type { Timer, Timers } from '../../core/timers.js'
+import { runInSteps } from '../common/background.js'
 import { dateOf } from '../common/clock.js'
 import type { ScanTurn } from '../common/event-sink.js'
 import type { StateCopy } from '../service/state-copy.js'
+import { collect, type Work } from '../state/steps.js'
 import type { Owner } from '../state/tickets.js'
 import type { LockKindCode } from './kind.js'
 import { LockKind } from './kind.js'
-import type { LockAnswer, LockState, LockTable, LockTicket } from './state.js'
+import type { LockAnswer, LockTable, LockTicket } from './state.js'
 import type { Leader, LeaderObserver, LockHolder, LockInfo, LockStore, OwnLockTicket } from './store.js'
 
 /** How long `followLeader` keeps the last known leader while the replica catches up or waits for other replicas. */
@@ -48,10 +50,14 @@ export class LeaderChanges {
 
 export class LocalLockStore implements LockStore {
   readonly #copy: StateCopy<LockTable, LockAnswer>
-  readonly #replica: { readonly self: Owner }
+  readonly #replica: { readonly self: Owner; readonly timers: Timers }
   readonly #changes: LeaderChanges
 
-  constructor(copy: StateCopy<LockTable, LockAnswer>, replica: { readonly self: Owner }, changes: LeaderChanges) {
+  constructor(
+    copy: StateCopy<LockTable, LockAnswer>,
+    replica: { readonly self: Owner; readonly timers: Timers },
+    changes: LeaderChanges,
+  ) {
     this.#copy = copy
     this.#replica = replica
     this.#changes = changes
@@ -64,7 +70,7 @@ export class LocalLockStore implements LockStore {
   async list(kind: LockKindCode, turn?: ScanTurn): Promise<readonly LockInfo[]> {
     const table = await this.#copy.sync()
     await turn?.()
-    return lockInfosOf(table, kind)
+    return runInSteps(this.#replica.timers, lockInfosOf(table, kind))
   }
 
   async leader(name: string): Promise<Leader | undefined> {
@@ -104,16 +110,13 @@ function leaderOf(holder: LockTicket | undefined): Leader | undefined {
   return holder === undefined ? undefined : { ...holderOf(holder), term: holder.fence }
 }
 
-export function lockInfosOf(table: LockTable, wanted: LockKindCode): readonly LockInfo[] {
-  return [...table.states()].filter(({ kind }) => kind === wanted).map(infoOf)
-}
-
-function infoOf({ name, holders, waiting }: LockState): LockInfo {
-  return {
+export function* lockInfosOf(table: LockTable, wanted: LockKindCode): Work<readonly LockInfo[]> {
+  const states = yield* table.list(wanted, ticket => Object.assign(holderOf(ticket), { fence: ticket.fence }))
+  return yield* collect(states, ({ name, holders, waiting }) => ({
     name,
-    holders: holders.map(ticket => ({ ...holderOf(ticket), fence: ticket.fence })),
-    waiting: waiting.map(holderOf),
-  }
+    holders,
+    waiting: waiting.map(({ nodeId, pid, since }) => ({ nodeId, pid, since })),
+  }))
 }
 
 function holderOf({ owner: { nodeId }, pid, since }: LockTicket): LockHolder {

@@ -7,7 +7,6 @@ import {
   type Decoded,
   decodeWith,
   encodeWith,
-  listOf,
   mapped,
   recordOf,
   STRICT_FLAG,
@@ -16,12 +15,16 @@ import {
   U53,
   unknownCommand,
   variantOf,
-  versioned,
 } from '../../codecs/codecs.js'
 import { FieldReader } from '../../codecs/fields.js'
+import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
+import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import { BASE_LEVEL, isBaseLevel } from '../../replication/consensus/features.js'
 import type { LegacyView } from '../state/connections.js'
 import type { GatedLocks } from '../state/grant-gate.js'
+import { HeapViews, ViewedMap, ViewedSet } from '../state/heap-views.js'
+import { utf8Length } from '../state/size-limit.js'
+import { collect, eachOf, encodedView, type Work } from '../state/steps.js'
 import {
   EXPIRED_TICKETS,
   findExpired,
@@ -33,7 +36,6 @@ import {
   TicketBook,
   type TimedTicket,
 } from '../state/tickets.js'
-import { WaitQueue } from '../state/wait-queue.js'
 import type { LockKindCode } from './kind.js'
 import { LockKind } from './kind.js'
 
@@ -74,21 +76,21 @@ export interface LockOutput {
   ended(ticket: LockTicket): void
 }
 
-export interface LockState {
+export interface LockState<Entry = LockTicket> {
   readonly kind: LockKindCode
   readonly name: string
-  readonly holders: readonly LockTicket[]
-  readonly waiting: readonly LockTicket[]
+  readonly holders: readonly Entry[]
+  readonly waiting: readonly Entry[]
 }
 
 interface Lock {
   readonly kind: LockKindCode
   readonly name: string
   /** The holders, in the order of their grants. */
-  readonly holders: Set<LockTicket>
+  readonly holders: ViewedSet<LockTicket>
   /** True if the lock is held in shared mode. */
   isShared: boolean
-  readonly waiting: WaitQueue<LockTicket>
+  readonly waiting: ViewedSet<LockTicket>
 }
 
 const Flag = { SHARED: 1, MAY_WAIT: 2 } as const
@@ -108,12 +110,12 @@ const COMMAND = variantOf(
   unknownCommand,
 )
 
-const TICKET_FIELDS = { ...TIMED_TICKET_FIELDS, kind: LOCK_KIND, name: TEXT, isShared: STRICT_FLAG, fence: U53 }
-const STATE_FIELDS = { fence: U53, clock: U53, tickets: listOf(recordOf(TICKET_FIELDS)) }
-const SNAPSHOT = versioned(1, 'the locks', recordOf(STATE_FIELDS))
+/** A snapshot has its version, the head, and the list of tickets. */
+const HEAD = recordOf({ fence: U53, clock: U53 })
+const TICKET = recordOf({ ...TIMED_TICKET_FIELDS, kind: LOCK_KIND, name: TEXT, isShared: STRICT_FLAG, fence: U53 })
+const FIRST_VERSION = 1
+/** The snapshot format from feature level 4 on. It adds a list with the `expiresAt` of each ticket. */
 const TIMED_VERSION = 3
-/** The snapshot format from feature level 4 on. `deadlines` has the `expiresAt` of each ticket. */
-const TIMED_SNAPSHOT = versioned(TIMED_VERSION, 'the locks', recordOf({ ...STATE_FIELDS, deadlines: listOf(U53) }))
 
 export function acquireCommand({ number, kind, name, isShared, mayWait, pid, ttlMs, clock }: LockRequest): Uint8Array {
   const flags = (isShared ? Flag.SHARED : 0) | (mayWait ? Flag.MAY_WAIT : 0)
@@ -155,10 +157,14 @@ export class LockTable {
     recover: floor => this.prepareRestore(floor),
     tokens: { highest: () => Math.max(this.#fence, this.#clock), pending: () => this.#tickets.size, clamp: clampClock },
   }
-  readonly legacy: LegacyView = { snapshot: () => encodeWith(SNAPSHOT, this.#state), effect: () => 'same' }
+  readonly legacy: LegacyView = { snapshot: () => bytesOf(this.#openSnapshot(false)), effect: () => 'same' }
   readonly #output: LockOutput
-  readonly #locks = new Map<string, Lock>()
-  readonly #tickets = new TicketBook<LockTicket>()
+  #views = new HeapViews()
+  #locks = new ViewedMap<string, Lock>(this.#views)
+  #tickets = new TicketBook<LockTicket>()
+  #counts = { [LockKind.LOCK]: { holders: 0, waiting: 0 }, [LockKind.ELECTION]: { holders: 0, waiting: 0 } }
+  /** The total length of the names in all tickets. */
+  #nameBytes = 0
   #fence = 0
   /** The wall-clock time of the last command that carried one. */
   #clock = 0
@@ -174,21 +180,26 @@ export class LockTable {
     return this.#locks.size
   }
 
-  *states(): Generator<LockState> {
-    for (const { kind, name, holders, waiting } of this.#locks.values()) {
-      yield { kind, name, holders: [...holders], waiting: [...waiting] }
+  /** Lists all locks or all elections as they are at the first step. `describe` must not retain the ticket. */
+  *list<Entry>(wanted: LockKindCode, describe: (ticket: LockTicket) => Entry): Work<LockState<Entry>[]> {
+    const view = this.#views.open()
+    const entriesOf = (tickets: ViewedSet<LockTicket>): Work<Entry[]> =>
+      collect(tickets.values(view), ticket => describe(view.of(ticket)))
+    try {
+      const states: LockState<Entry>[] = []
+      for (const { kind, name, holders, waiting } of this.#locks.values(view)) {
+        if (kind !== wanted) yield
+        else states.push({ kind, name, holders: yield* entriesOf(holders), waiting: yield* entriesOf(waiting) })
+      }
+      return states
+    } finally {
+      view.close()
     }
   }
 
   /** The total number of holders and waiters of all locks, or of all elections. */
   count(wanted: LockKindCode): { readonly holders: number; readonly waiting: number } {
-    const sum = { holders: 0, waiting: 0 }
-    for (const { kind, holders, waiting } of this.#locks.values()) {
-      if (kind !== wanted) continue
-      sum.holders += holders.size
-      sum.waiting += waiting.size
-    }
-    return sum
+    return { ...this.#counts[wanted] }
   }
 
   state(kind: LockKindCode, name: string): LockState {
@@ -255,9 +266,7 @@ export class LockTable {
   /** Drops all holders and waiters without notifications. Later fencing tokens are above `floorMicros`. */
   prepareRestore(floorMicros: number): void {
     // rule: restore-drops-locks
-    this.#locks.clear()
-    // rule: restore-drops-tickets
-    this.#tickets.clear()
+    this.#adoptLocks(new LockTable(this.#output))
     // rule: restore-raises-tokens
     this.#fence = Math.max(this.#fence, floorMicros)
   }
@@ -270,7 +279,7 @@ export class LockTable {
     const known = this.find(owner, number)
     if (known !== undefined) return answerOf(known)
     const key = keyOf(kind, name)
-    const lock = this.#locks.get(key) ?? createLock(kind, name)
+    const lock = this.#locks.get(key) ?? createLock(kind, name, this.#views)
     // No object spread: it would take a third of the time of this method.
     const ticket: LockTicket = {
       owner,
@@ -289,17 +298,25 @@ export class LockTable {
     if (!isFree && !mayWait) return { state: 'busy' }
     this.#locks.set(key, lock)
     this.#tickets.add(ticket)
+    this.#count(ticket, 1)
     this.#output.updated?.(ticket)
     if (isFree) this.#grant(lock, ticket)
     else lock.waiting.add(ticket)
     return answerOf(ticket)
   }
 
+  #count({ kind, name, fence }: LockTicket, change: 1 | -1): void {
+    this.#counts[kind][fence === 0 ? 'waiting' : 'holders'] += change
+    this.#nameBytes += change * utf8Length(name)
+  }
+
   #grant(lock: Lock, ticket: LockTicket): void {
+    this.#counts[lock.kind].waiting--
+    this.#counts[lock.kind].holders++
     // Tokens follow the wall clock, so they keep increasing even after all nodes have lost their state.
     // rule: increasing-fencing-token
     this.#fence = Math.max(this.#fence + 1, this.#clock)
-    ticket.fence = this.#fence
+    this.#views.change(ticket).fence = this.#fence
     ticket.since = this.#clock
     this.#startTtl(ticket)
     lock.holders.add(ticket)
@@ -309,7 +326,7 @@ export class LockTable {
 
   #renew(ticket: LockTicket | undefined): LockAnswer {
     if (ticket === undefined || ticket.fence === 0) return { state: 'gone' }
-    ticket.renewals++
+    this.#views.change(ticket).renewals++
     this.#startTtl(ticket)
     return { state: 'held', fence: ticket.fence }
   }
@@ -324,8 +341,7 @@ export class LockTable {
     const freed = new Set<Lock>()
     for (const ticket of tickets) {
       const lock = this.#locks.get(keyOf(ticket.kind, ticket.name))!
-      lock.waiting.delete(ticket)
-      lock.holders.delete(ticket)
+      if (lock.waiting.delete(ticket) || lock.holders.delete(ticket)) this.#count(ticket, -1)
       this.#tickets.delete(ticket)
       this.#output.ended(ticket)
       freed.add(lock)
@@ -340,40 +356,85 @@ export class LockTable {
     }
   }
 
-  get #state(): { readonly fence: number; readonly clock: number; readonly tickets: LockTicket[] } {
-    const tickets = [...this.#locks.values()].flatMap(({ holders, waiting }) => [...holders, ...waiting])
-    return { fence: this.#fence, clock: this.#clock, tickets }
+  snapshot(): Uint8Array {
+    return bytesOf(this.openSnapshot())
   }
 
-  snapshot(): Uint8Array {
-    if (isBaseLevel(this.#level)) return this.legacy.snapshot()
-    const state = this.#state
-    return encodeWith(TIMED_SNAPSHOT, { ...state, deadlines: state.tickets.map(({ expiresAt }) => expiresAt ?? 0) })
+  restore(snapshot: Uint8Array): void {
+    restoreAtOnce(snapshot, input => this.restoreInSteps(input))
+  }
+
+  openSnapshot(): SnapshotView {
+    return this.#openSnapshot(!isBaseLevel(this.#level))
+  }
+
+  #openSnapshot(isTimed: boolean): SnapshotView {
+    const view = this.#views.open()
+    const locks = this.#locks
+    const head = { fence: this.#fence, clock: this.#clock }
+    const { size } = this.#tickets
+    function* tickets(): Generator<LockTicket> {
+      for (const { holders, waiting } of locks.values(view)) {
+        for (const ticket of holders.values(view)) yield view.of(ticket)
+        for (const ticket of waiting.values(view)) yield view.of(ticket)
+      }
+    }
+    const deadlineBytes = isTimed ? U32.minBytes + size * U53.minBytes : 0
+    const bytes = 2 * U32.minBytes + HEAD.minBytes + size * TICKET.minBytes + this.#nameBytes + deadlineBytes
+    return encodedView(bytes, view, function* (fields) {
+      fields.u32(isTimed ? TIMED_VERSION : FIRST_VERSION)
+      HEAD.write(fields, head)
+      fields.u32(size)
+      yield* eachOf(tickets(), ticket => TICKET.write(fields, ticket))
+      if (!isTimed) return
+      fields.u32(size)
+      yield* eachOf(tickets(), ({ expiresAt }) => fields.u53(expiresAt ?? 0))
+    })
   }
 
   /** Replaces the whole state without reporting grants: the caller must look up its own tickets afterwards. */
-  restore(snapshot: Uint8Array): void {
-    const isTimed = new FieldReader(snapshot).u32() === TIMED_VERSION
-    const { fence, clock, tickets, deadlines } = isTimed
-      ? decodeWith(TIMED_SNAPSHOT, snapshot)
-      : { ...decodeWith(SNAPSHOT, snapshot), deadlines: [] }
-    this.#fence = fence
-    this.#clock = clock
-    this.#locks.clear()
-    this.#tickets.clear()
-    for (const [i, saved] of tickets.entries()) {
-      const ticket: LockTicket = { ...saved, expiresAt: deadlines[i] ?? 0 }
-      const { kind, name } = ticket
-      const key = keyOf(kind, name)
-      const lock = this.#locks.get(key) ?? createLock(kind, name)
-      this.#locks.set(key, lock)
-      this.#tickets.add(ticket)
-      if (ticket.fence === 0) lock.waiting.add(ticket)
-      else {
-        lock.holders.add(ticket)
-        lock.isShared = ticket.isShared
-      }
+  *restoreInSteps(input: SnapshotInput): RestoreSteps {
+    const version = yield* input.one(U32.read)
+    if (version !== FIRST_VERSION && version !== TIMED_VERSION)
+      throw new RangeError(`the locks are of version ${version}, not ${FIRST_VERSION}`)
+    const { fence, clock } = yield* input.one(HEAD.read)
+    const next = new LockTable(this.#output)
+    const tickets: LockTicket[] = []
+    yield* input.list(TICKET.read, saved => tickets.push(next.#restoreTicket(Object.assign(saved, { expiresAt: 0 }))))
+    let index = 0
+    if (version === TIMED_VERSION) {
+      yield* input.list(U53.read, expiresAt => {
+        if (index < tickets.length) tickets[index++]!.expiresAt = expiresAt
+      })
     }
+    return () => {
+      this.#fence = fence
+      this.#clock = clock
+      this.#adoptLocks(next)
+    }
+  }
+
+  #restoreTicket(ticket: LockTicket): LockTicket {
+    const { kind, name } = ticket
+    const key = keyOf(kind, name)
+    const lock = this.#locks.get(key) ?? createLock(kind, name, this.#views)
+    this.#locks.set(key, lock)
+    this.#tickets.add(ticket)
+    this.#count(ticket, 1)
+    if (ticket.fence === 0) lock.waiting.add(ticket)
+    else {
+      lock.holders.add(ticket)
+      lock.isShared = ticket.isShared
+    }
+    return ticket
+  }
+
+  #adoptLocks(other: LockTable): void {
+    this.#views = other.#views
+    this.#locks = other.#locks
+    this.#tickets = other.#tickets
+    this.#counts = other.#counts
+    this.#nameBytes = other.#nameBytes
   }
 }
 
@@ -381,11 +442,11 @@ function keyOf(kind: LockKindCode, name: string): string {
   return `${kind}${name}`
 }
 
-function createLock(kind: LockKindCode, name: string): Lock {
-  return { kind, name, holders: new Set(), isShared: false, waiting: new WaitQueue() }
+function createLock(kind: LockKindCode, name: string, views: HeapViews): Lock {
+  return { kind, name, holders: new ViewedSet(views), isShared: false, waiting: new ViewedSet(views) }
 }
 
-/** True if compatible with the holders. Does not iterate them: that is slow in a Set with many deleted entries. */
+/** True if compatible with the holders. */
 function canHold({ holders, isShared }: Lock, ticket: LockTicket): boolean {
   if (holders.size === 0) return true
   // rule: only-shared-holders-coexist

@@ -1,44 +1,68 @@
-// The content of one job queue, and the order in which its jobs are delivered. state.ts moves jobs between these
-// collections, and snapshot.ts encodes them.
+// The content of one job queue, and the order in which its jobs are delivered. state.ts decides which jobs move, and
+// announces each change to the views first. No method visits all jobs: orders are split and appended as a whole.
 
-import { WaitQueue } from '../state/wait-queue.js'
-import { MinHeap } from './heap.js'
-import type { JobTicket, QueuedJob, RememberedId } from './records.js'
+import { ViewedSet } from '../state/heap-views.js'
+import { DeduplicationIds } from './deduplication.js'
+import type { JobRecords } from './job-records.js'
+import { QueueSizes } from './layout.js'
+import { JobOrder, type JobRow, mergeRows } from './order.js'
+import { asFresh, type JobTicket, type QueuedJob, type RememberedId, timeAfter } from './records.js'
 
 /** Expired deduplication ids of an idle queue are forgotten together, at multiples of this time. */
 const FORGET_MICROS = 10_000_000
 
 export class QueueContent {
   readonly name: string
-  /** Pending jobs that have been granted before. They are delivered first, oldest first. */
-  readonly #returned = new MinHeap<QueuedJob>((a, b) => a.id - b.id)
+  readonly taken: ViewedSet<JobTicket>
+  readonly waiting: ViewedSet<JobTicket>
+  /**
+   * Jobs that have been granted before, by id. A row's value is the time at which it is due. Those that are due at
+   * `dueUntil` are pending, and are delivered first.
+   */
+  returned: JobOrder
+  dueUntil: number
   /** The other pending jobs, in the order in which they became available. */
-  #fresh = new WaitQueue<QueuedJob>()
-  readonly delayed = new MinHeap<QueuedJob>((a, b) => a.at - b.at || a.id - b.id)
-  /** The dead letters, by job id. */
-  readonly dead = new Map<number, QueuedJob>()
-  readonly taken = new Set<JobTicket>()
-  readonly waiting = new WaitQueue<JobTicket>()
-  /** The job id for each deduplication id, whether the job exists or is only remembered. */
-  readonly jobIds = new Map<string, number>()
-  readonly remembered = new MinHeap<RememberedId>((a, b) => a.until - b.until || a.jobId - b.jobId)
+  fresh: JobOrder
+  /** The dead letters, by id. */
+  dead: JobOrder
+  ids: DeduplicationIds | undefined
+  /** The delayed jobs, ranked by their due time: those that are also in `returned`, and the others. */
+  #backingOff: JobOrder
+  #scheduled: JobOrder
+  #queuedSizes = new QueueSizes()
+  #deadSizes = new QueueSizes()
+  readonly #records: JobRecords
 
-  constructor(name: string) {
+  constructor(name: string, records: JobRecords, original?: QueueContent) {
     this.name = name
+    this.#records = records
+    this.taken = original?.taken ?? new ViewedSet(records.views)
+    this.waiting = original?.waiting ?? new ViewedSet(records.views)
+    this.returned = original?.returned.copy() ?? new JobOrder()
+    this.dueUntil = original?.dueUntil ?? 0
+    this.fresh = original?.fresh.copy() ?? new JobOrder()
+    this.dead = original?.dead.copy() ?? new JobOrder()
+    this.ids = original?.ids?.copy()
+    this.#backingOff = original ? original.#backingOff.copy() : new JobOrder()
+    this.#scheduled = original ? original.#scheduled.copy() : new JobOrder()
   }
 
-  get hasPending(): boolean {
-    return this.#returned.size + this.#fresh.size > 0
+  /** A copy of the orders, for reading. Its tickets and jobs must be read through a view. */
+  copy(): QueueContent {
+    return new QueueContent(this.name, this.#records, this)
   }
 
-  /** The number of jobs that are pending, delayed or in progress. */
-  get unfinished(): number {
-    return this.#returned.size + this.#fresh.size + this.delayed.size + this.taken.size
+  get pendingCount(): number {
+    return this.returned.size - this.#backingOff.size + this.fresh.size
+  }
+
+  get delayedCount(): number {
+    return this.#backingOff.size + this.#scheduled.size
   }
 
   /** True if the queue holds nothing except remembered deduplication ids. */
   get isIdle(): boolean {
-    return this.unfinished + this.dead.size + this.waiting.size === 0
+    return this.pendingCount + this.delayedCount + this.dead.size + this.taken.size + this.waiting.size === 0
   }
 
   /**
@@ -46,40 +70,133 @@ export class QueueContent {
    * stay delayed until the next `put` or `take`.
    */
   get wakeAt(): number {
-    const dueAt = this.waiting.size === 0 ? undefined : this.delayed.first?.at
-    const until = this.remembered.first?.until
-    if (until === undefined) return dueAt ?? 0
-    return Math.min(dueAt ?? Number.POSITIVE_INFINITY, Math.ceil(until / FORGET_MICROS) * FORGET_MICROS)
+    const forgetAt = Math.ceil((this.ids?.expiresAt ?? Number.POSITIVE_INFINITY) / FORGET_MICROS) * FORGET_MICROS
+    const at = this.waiting.size === 0 ? forgetAt : Math.min(this.#dueAt, forgetAt)
+    return Number.isFinite(at) ? at : 0
   }
 
-  /** Returns the pending jobs in delivery order. */
-  pending(): QueuedJob[] {
-    return [...this.#returned.sorted(), ...this.#fresh]
+  get #dueAt(): number {
+    const never = Number.POSITIVE_INFINITY
+    return Math.min(this.#backingOff.first?.rank ?? never, this.#scheduled.first?.rank ?? never)
   }
 
-  deadLetters(): QueuedJob[] {
-    return [...this.dead.values()].sort((a, b) => a.id - b.id)
+  /** The delayed jobs, earliest first. */
+  delayed(): Iterable<JobRow> {
+    return mergeRows([this.#backingOff.rows(), this.#scheduled.rows()])
   }
 
-  addPending(job: QueuedJob): void {
-    if (job.grants === 0) this.#fresh.add(job)
-    else this.#returned.add(job)
+  /** Counts a new job. The caller holds it until it passes it to `enqueue`, `addDead` or `remove`. */
+  register(job: QueuedJob): void {
+    this.#records.sizes.addJob(job, 1)
+    if (job.deduplication !== undefined) this.#ownIds().move(job, undefined, 'held')
+  }
+
+  /** Removes a job permanently, and starts the window of its deduplication id. */
+  remove(job: QueuedJob, time: number): void {
+    this.#records.sizes.addJob(job, -1)
+    if (job.deduplication === undefined) return
+    this.ids!.move(job, 'held', undefined)
+    // rule: remember-id-of-finished-job
+    const until = timeAfter(time, job.deduplication.windowMs)
+    this.remember({ id: job.deduplication.id, jobId: job.id, until })
+  }
+
+  remember(id: RememberedId): void {
+    this.#ownIds().remember(id)
+  }
+
+  #ownIds(): DeduplicationIds {
+    this.ids ??= new DeduplicationIds(this.name, this.#records)
+    return this.ids
+  }
+
+  /** A delayed job is due at `job.at`. */
+  enqueue(job: QueuedJob, isDelayed: boolean): void {
+    const { id, at, grants } = job
+    this.#records.put(job)
+    this.#queuedSizes.addJob(job, 1)
+    this.ids?.move(job, 'held', 'queued')
+    if (grants > 0) {
+      if (isDelayed && at <= this.dueUntil) this.#rewind()
+      if (isDelayed) this.#backingOff.add(at, id)
+      this.returned.add(0, id, isDelayed ? at : 0)
+    } else if (isDelayed) this.#scheduled.add(at, id)
+    else this.fresh.push(0, id)
+  }
+
+  /** Resets `dueUntil` for a backoff that began at an unknown service time. Pending jobs stay pending. */
+  #rewind(): void {
+    const rows = this.returned.rows()
+    this.returned = new JobOrder()
+    for (const { id, value } of rows) this.returned.push(0, id, value <= this.dueUntil ? 0 : value)
+    this.dueUntil = 0
+  }
+
+  /** Makes the jobs pending that are due at this time. Returns false if there are none. */
+  promote(time: number): boolean {
+    if (this.#dueAt > time) return false
+    this.dueUntil = Math.max(this.dueUntil, time)
+    this.#backingOff.takeUntil(time)
+    this.fresh.append(this.#scheduled.takeUntil(time))
+    return true
   }
 
   shiftPending(): QueuedJob | undefined {
-    const returned = this.#returned.shift()
-    if (returned !== undefined) return returned
-    for (const job of this.#fresh) {
-      this.#fresh.delete(job)
-      return job
-    }
-    return undefined
+    const isReturned = this.returned.size > this.#backingOff.size
+    const id = isReturned ? this.returned.shift(this.dueUntil) : this.fresh.shift()
+    if (id === undefined) return undefined
+    const job = this.#records.take(id, this.name)
+    this.#queuedSizes.addJob(job, -1)
+    this.ids?.move(job, 'queued', 'held')
+    return isReturned ? job : asFresh(job)
   }
 
-  /** Removes the pending and the delayed jobs, and returns them. */
-  drain(): readonly QueuedJob[] {
-    const jobs = [...this.#returned.drain(), ...this.#fresh, ...this.delayed.drain()]
-    this.#fresh = new WaitQueue()
-    return jobs
+  /** Removes the pending and the delayed jobs. */
+  clear(time: number): void {
+    for (const order of [this.returned, this.fresh, this.#scheduled]) this.#records.discardJobs(order)
+    this.returned = new JobOrder()
+    this.fresh = new JobOrder()
+    this.#scheduled = new JobOrder()
+    this.#backingOff = new JobOrder()
+    this.#records.sizes.add(this.#queuedSizes, -1)
+    this.#queuedSizes = new QueueSizes()
+    this.ids?.moveAll('queued', 'remembered', time)
+  }
+
+  addDead(job: QueuedJob): void {
+    this.#records.put(job)
+    this.#records.deadJobs++
+    this.#deadSizes.addJob(job, 1)
+    this.dead.add(0, job.id)
+    this.ids?.move(job, 'held', 'dead')
+  }
+
+  takeDead(id: number): QueuedJob | undefined {
+    if (!this.dead.delete(0, id)) return undefined
+    const job = this.#records.take(id, this.name)
+    this.#records.deadJobs--
+    this.#deadSizes.addJob(job, -1)
+    this.ids?.move(job, 'dead', 'held')
+    return job
+  }
+
+  requeueAllDead(): void {
+    this.#queuedSizes.add(this.#deadSizes, 1)
+    this.fresh.append(this.#takeAllDead())
+    this.ids?.moveAll('dead', 'queued')
+  }
+
+  removeAllDead(time: number): void {
+    this.#records.sizes.add(this.#deadSizes, -1)
+    this.#records.discardJobs(this.#takeAllDead())
+    this.ids?.moveAll('dead', 'remembered', time)
+  }
+
+  #takeAllDead(): JobOrder {
+    const { dead } = this
+    this.#records.deadJobs -= dead.size
+    this.dead = new JobOrder()
+    this.#deadSizes = new QueueSizes()
+    return dead
   }
 }

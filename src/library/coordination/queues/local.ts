@@ -1,10 +1,12 @@
 // Job queues on a copy of the state in this process. The coordination server serves its clients from this store, too.
 
+import { runInSteps } from '../common/background.js'
 import { clock, dateOf } from '../common/clock.js'
 import type { ScanTurn } from '../common/event-sink.js'
 import type { ServiceView } from '../common/store-access.js'
 import type { ServiceReplica } from '../service/service-replica.js'
 import type { StateCopy } from '../service/state-copy.js'
+import { collect, type Work } from '../state/steps.js'
 import type { JobTicket, QueuedJob } from './records.js'
 import { attemptsOf } from './records.js'
 import type { QueueAnswer, QueueTable } from './state.js'
@@ -34,7 +36,8 @@ export class LocalQueueStore implements QueueStore {
   async info(queue: string, turn?: ScanTurn): Promise<QueueInfo> {
     const table = await this.#copy.sync()
     await turn?.()
-    return queueInfoOf(table, queue, this.#replica)
+    const time = readClock(this.#replica)
+    return runInSteps(this.#replica.timers, table.listings.list(queue, time.now, describerAt(time)))
   }
 
   async deadLetters(
@@ -47,8 +50,12 @@ export class LocalQueueStore implements QueueStore {
     await turn?.()
     this.#replica.checkUpgraded('deadLetters')
     const time = readClock(this.#replica)
-    const dead = table.deadLetters(queue).filter(({ id }) => id > (after ?? 0))
-    return dead.slice(0, limit).map(job => ({ ...deadLetterInfoOf(job, time), value: job.value }))
+    const { timers } = this.#replica
+    const dead = await runInSteps(timers, table.listings.deadLetters(queue, after, limit))
+    return runInSteps(
+      timers,
+      collect(dead, job => Object.assign(deadLetterInfoOf(job, time), { value: job.value })),
+    )
   }
 }
 
@@ -57,20 +64,27 @@ function readClock(service: ServiceView): ServiceClockReading {
   return now === undefined ? { now: 0, offset: 0 } : { now, offset: clock(service.timers) - now }
 }
 
-export function queueInfoOf(table: QueueTable, name: string, service: ServiceView): QueueInfo {
+export function queueInfosOf(table: QueueTable, service: ServiceView): Work<(QueueInfo & { name: string })[]> {
   const time = readClock(service)
-  const { jobs, delayed, dead, taken, waiting } = table.state(name)
-  const takerOf = ({ owner: { nodeId }, pid, since }: JobTicket) => ({ nodeId, pid, since: dateOf(since) })
-  const due = delayed.filter(({ at }) => at <= time.now)
-  const pending = [...jobs, ...due]
-  // The order in which the state machine will deliver them: see `addPending` in content.ts.
-  const returned = pending.filter(({ grants }) => grants > 0).sort((a, b) => a.id - b.id)
+  return table.listings.listAll(time.now, describerAt(time))
+}
+
+type InfoDescriber = {
+  [List in keyof QueueInfo]: (item: List extends 'taken' | 'waiting' ? JobTicket : QueuedJob) => QueueInfo[List][number]
+}
+
+function describerAt(time: ServiceClockReading): InfoDescriber {
+  const takerOf: InfoDescriber['waiting'] = ({ owner: { nodeId }, pid, since }) => ({
+    nodeId,
+    pid,
+    since: dateOf(since),
+  })
   return {
-    jobs: [...returned, ...pending.filter(({ grants }) => grants === 0)].map(infoOf),
-    delayed: delayed.slice(due.length).map(job => ({ ...infoOf(job), dueAt: dateOf(job.at + time.offset) })),
-    taken: taken.map(ticket => ({ ...infoOf(ticket.job!), ...takerOf(ticket) })),
-    dead: dead.map(job => deadLetterInfoOf(job, time)),
-    waiting: waiting.map(takerOf),
+    jobs: infoOf,
+    delayed: job => ({ id: job.id, attempts: attemptsOf(job), dueAt: dateOf(job.at + time.offset) }),
+    taken: ticket => ({ ...infoOf(ticket.job!), ...takerOf(ticket) }),
+    dead: job => deadLetterInfoOf(job, time),
+    waiting: takerOf,
   }
 }
 
@@ -80,5 +94,5 @@ function infoOf(job: QueuedJob): JobInfo {
 
 function deadLetterInfoOf(job: QueuedJob, { offset }: ServiceClockReading): DeadLetterInfo {
   const lastError = job.lastError ?? 'not stored, because the queues were at their size limit'
-  return { ...infoOf(job), lastError, failedAt: dateOf(job.at + offset) }
+  return { id: job.id, attempts: attemptsOf(job), lastError, failedAt: dateOf(job.at + offset) }
 }

@@ -32,7 +32,7 @@ export interface QueuedJob {
   /** The job id. Ids are strictly increasing. */
   readonly id: number
   readonly queue: string
-  readonly value: Uint8Array
+  value: Uint8Array
   /** The number of grants so far. See `attemptsOf`. */
   grants: number
   /** Grants that never reached the application, because `take` was cancelled. */
@@ -88,6 +88,18 @@ export function newJob(
   deduplication?: Deduplication,
 ): QueuedJob {
   return { id, queue, value, grants: 0, unseen: 0, retry, deduplication, lastError: undefined, at: 0 }
+}
+
+/** Resets the attempts. The record of a requeued dead letter still has its earlier ones. */
+export function asFresh(job: QueuedJob): QueuedJob {
+  job.grants = 0
+  job.unseen = 0
+  return job
+}
+
+/** Limited to what a snapshot can store. */
+export function timeAfter(micros: number, ms: number): number {
+  return Math.min(micros + ms * MICROS_PER_MS, Number.MAX_SAFE_INTEGER)
 }
 
 export function attemptsOf({ grants, unseen }: QueuedJob): number {

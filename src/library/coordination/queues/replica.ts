@@ -4,9 +4,11 @@ import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { ValueOptions } from '../../core/values.js'
 import { valueFormatOf } from '../../core/values.js'
+import { BackgroundQueue } from '../common/background.js'
 import { clock } from '../common/clock.js'
 import { StoreReplica } from '../service/store-replica.js'
 import { TicketReplica } from '../service/ticket-replica.js'
+import { eachOf } from '../state/steps.js'
 import { JobQueue } from './api.js'
 import { expireJobsCommand, wakeQueuesCommand } from './commands.js'
 import type { QueueContent } from './content.js'
@@ -34,12 +36,14 @@ export class QueueReplica extends TicketReplica<JobTicket> {
   readonly replica: StoreReplica<QueueTable, QueueAnswer, QueueStore, LocalQueueStore, typeof QUEUE_WRITES>
   readonly service: Jobs
   readonly #wakeTimers: WakeTimers
+  readonly #cleanup: BackgroundQueue
 
   constructor(cluster: ClusterHandle) {
     super(cluster)
+    this.#cleanup = new BackgroundQueue(cluster.context.timers)
     this.replica = new StoreReplica(cluster, {
       service: 'queues',
-      createMachine: () => new QueueTable(this),
+      createMachine: () => new QueueTable(this, this.#cleanup),
       writes: QUEUE_WRITES,
       local: (copy): LocalQueueStore => new LocalQueueStore(copy, this.replica),
       remote: (connection): QueueStore =>
@@ -58,11 +62,13 @@ export class QueueReplica extends TicketReplica<JobTicket> {
 
   override replaced(): void {
     super.replaced()
-    this.#wakeTimers.reset(this.replica.machine.queues())
+    this.#wakeTimers.clear()
+    this.background.add(eachOf(this.replica.machine.queues(), queue => this.#wakeTimers.update(queue)))
   }
 
   override closed(error: Error, willRestart: boolean): void {
-    this.#wakeTimers.reset([])
+    this.#wakeTimers.clear()
+    this.#cleanup.clear()
     super.closed(error, willRestart)
   }
 

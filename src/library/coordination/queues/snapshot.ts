@@ -1,104 +1,158 @@
 // The two snapshot formats of job queues. Version 1 is written at feature level 1, and for older clients of a
-// coordination server; it has neither delayed jobs nor dead letters. Version 2 has everything.
+// coordination server: a head, and the lists of pending jobs and of tickets. Version 2 adds the lists of delayed jobs,
+// dead letters and remembered ids. layout.ts has the records.
 
-import {
-  BYTES,
-  decodeWith,
-  encodeWith,
-  listOf,
-  mapped,
-  optional,
-  recordOf,
-  TEXT,
-  U32,
-  U53,
-  versioned,
-} from '../../codecs/codecs.js'
-import { FieldReader } from '../../codecs/fields.js'
-import { TIMED_TICKET_FIELDS } from '../state/tickets.js'
-import { DEDUPLICATION, RETRY_POLICY } from './commands.js'
+import { recordOf, U32, U53 } from '../../codecs/codecs.js'
+import { type FieldReader, FieldWriter } from '../../codecs/fields.js'
+import type { SnapshotInput } from '../../codecs/snapshot-input.js'
+import { type SnapshotView, STEP_BYTES } from '../../codecs/snapshot-view.js'
+import { type Encoding, eachOf, encodedView } from '../state/steps.js'
 import type { QueueContent } from './content.js'
-import { type JobTicket, newJob, type QueuedJob, type RememberedId } from './records.js'
+import { type JobsView, ownJob } from './job-records.js'
+import { JOB_OPTIONS, REMEMBERED_ID, SAVED_JOB, TICKET_HEAD, UNTIMED_JOB } from './layout.js'
+import type { JobRow } from './order.js'
+import type { QueueSet } from './queue-set.js'
+import { asFresh, type JobTicket, newJob, type QueuedJob } from './records.js'
 
-export interface QueuesSnapshot {
+export interface QueuesHead {
   /** True for version 2. */
   readonly isTimed: boolean
   readonly lastId: number
   readonly clock: number
   /** The service time of the last command. */
   readonly time: number
-  readonly pending: readonly QueuedJob[]
-  readonly tickets: readonly JobTicket[]
-  readonly delayed: readonly QueuedJob[]
-  readonly dead: readonly QueuedJob[]
-  readonly remembered: readonly (RememberedId & { readonly queue: string })[]
 }
 
-const JOB_FIELDS = { id: U53, queue: TEXT, value: BYTES, grants: U32 }
-const JOB_V1 = mapped(recordOf(JOB_FIELDS), {
-  encode: (job: QueuedJob) => job,
-  decode: ({ id, queue, value, grants }): QueuedJob => Object.assign(newJob(id, queue, value), { grants }),
-})
-const TICKET_V1 = mapped(recordOf({ ...TIMED_TICKET_FIELDS, queue: TEXT, job: optional(JOB_V1) }), {
-  encode: (ticket: JobTicket) => ticket,
-  decode: (ticket): JobTicket => ({ ...ticket, expiresAt: 0 }),
-})
-const V1 = versioned(
-  1,
-  'the queues',
-  recordOf({ lastId: U53, clock: U53, pending: listOf(JOB_V1), tickets: listOf(TICKET_V1) }),
-)
+const HEAD = recordOf({ version: U32, lastId: U53, clock: U53 })
 
-const JOB = recordOf({
-  ...JOB_FIELDS,
-  unseen: U32,
-  retry: optional(RETRY_POLICY),
-  deduplication: optional(DEDUPLICATION),
-  lastError: optional(TEXT),
-  at: U53,
-})
-const V2 = versioned(
-  2,
-  'the queues',
-  recordOf({
-    lastId: U53,
-    clock: U53,
-    time: U53,
-    pending: listOf(JOB),
-    tickets: listOf(recordOf({ ...TIMED_TICKET_FIELDS, queue: TEXT, job: optional(JOB), expiresAt: U53 })),
-    delayed: listOf(JOB),
-    dead: listOf(JOB),
-    remembered: listOf(recordOf({ queue: TEXT, id: TEXT, jobId: U53, until: U53 })),
-  }),
-)
-
-export function encodeQueues(
-  queues: readonly QueueContent[],
-  { isTimed, lastId, clock, time }: Pick<QueuesSnapshot, 'isTimed' | 'lastId' | 'clock' | 'time'>,
-): Uint8Array {
-  const pending = queues.flatMap(storedOrder)
-  const tickets = queues.flatMap(({ taken, waiting }) => [...taken, ...waiting])
-  if (!isTimed) return encodeWith(V1, { lastId, clock, pending, tickets })
-  return encodeWith(V2, {
-    lastId,
-    clock,
-    time,
-    pending,
-    tickets,
-    delayed: queues.flatMap(({ delayed }) => delayed.sorted()),
-    dead: queues.flatMap(queue => queue.deadLetters()),
-    remembered: queues.flatMap(({ name, remembered }) => remembered.sorted().map(id => ({ queue: name, ...id }))),
-  })
+/** For version 1, the queues must contain nothing that needs version 2. */
+export function openQueuesSnapshot(set: QueueSet, head: QueuesHead): SnapshotView {
+  const { jobs, snapshotBytes } = set.records.sizes
+  const bytes = head.isTimed
+    ? U53.minBytes + 5 * U32.minBytes + snapshotBytes
+    : 2 * U32.minBytes + snapshotBytes - jobs * JOB_OPTIONS.minBytes - set.tickets.size * U53.minBytes
+  const view = set.records.openView()
+  return encodedView(HEAD.minBytes + bytes, view, fields => encode(set, head, view, fields))
 }
 
-/** Throws a RangeError for a malformed snapshot. */
-export function decodeQueues(bytes: Uint8Array): QueuesSnapshot {
-  if (new FieldReader(bytes).u32() !== 1) return { ...decodeWith(V2, bytes), isTimed: true }
-  return { ...decodeWith(V1, bytes), isTimed: false, time: 0, delayed: [], dead: [], remembered: [] }
+/** Encodes in one step. Version 1 omits what it cannot express, so its length is not known in advance. */
+export function encodeQueues(set: QueueSet, head: QueuesHead): Uint8Array {
+  const view = set.records.openView()
+  const fields = new FieldWriter()
+  for (const bytes of encode(set, head, view, fields)) if (bytes !== undefined) fields.raw(bytes)
+  view.close()
+  return fields.finish()
 }
 
-/** Readers of version 1 expect the returned jobs in reverse order. */
-function storedOrder(queue: QueueContent): readonly QueuedJob[] {
-  const jobs = queue.pending()
-  return [...jobs.filter(({ grants }) => grants > 0).reverse(), ...jobs.filter(({ grants }) => grants === 0)]
+function* encode({ queues }: QueueSet, head: QueuesHead, view: JobsView, fields: FieldWriter): Encoding {
+  const { isTimed } = head
+  const { heap } = view
+
+  function* list(countOf: (queue: QueueContent) => number, write: (queue: QueueContent) => Encoding): Encoding {
+    let count = 0
+    yield* eachOf(queues.values(heap), queue => {
+      count += countOf(heap.of(queue))
+    })
+    fields.u32(count)
+    for (const queue of count > 0 ? queues.values(heap) : []) {
+      if (countOf(heap.of(queue)) > 0) yield* write(heap.of(queue).copy())
+      yield
+    }
+  }
+
+  /** The value of a stored job is borrowed, so `read` is called again for each piece of a large one. */
+  function* writeJob(read: () => QueuedJob): Encoding {
+    const job = read()
+    const { length } = job.value
+    fields.u53(job.id)
+    fields.text(job.queue)
+    fields.u32(length)
+    if (length <= STEP_BYTES) fields.raw(job.value)
+    else for (let at = 0; at < length; at += STEP_BYTES) yield read().value.subarray(at, at + STEP_BYTES)
+    fields.u32(job.grants)
+    if (isTimed) JOB_OPTIONS.write(fields, job)
+    yield
+  }
+
+  function* writeJobs(rows: Iterable<JobRow>, name: string): Encoding {
+    for (const { id } of rows) yield* writeJob(() => view.job(id, name))
+  }
+
+  function* writePending({ name, returned, dueUntil, fresh }: QueueContent): Encoding {
+    // Readers of version 1 expect the returned jobs in reverse order.
+    for (const { id, value } of returned.reversed()) {
+      if (value > dueUntil) yield
+      else yield* writeJob(() => view.job(id, name))
+    }
+    for (const { id } of fresh.rows()) yield* writeJob(() => asFresh(view.job(id, name)))
+  }
+
+  function* writeTickets({ taken, waiting }: QueueContent): Encoding {
+    for (const tickets of [taken, waiting]) {
+      for (const ticket of tickets.values(heap)) {
+        const { job, expiresAt } = heap.of(ticket)
+        TICKET_HEAD.write(fields, heap.of(ticket))
+        fields.u32(job === undefined ? 0 : 1)
+        if (job !== undefined) yield* writeJob(() => job)
+        if (isTimed) fields.u53(expiresAt)
+        yield
+      }
+    }
+  }
+
+  function writeIds({ name, ids }: QueueContent): Encoding {
+    return eachOf(ids!.remembered(), ({ id: jobId, rank }) => {
+      const until = Math.min(rank, Number.MAX_SAFE_INTEGER)
+      REMEMBERED_ID.write(fields, { queue: name, id: view.deduplicationId(jobId), jobId, until })
+    })
+  }
+
+  HEAD.write(fields, { ...head, version: isTimed ? 2 : 1 })
+  if (isTimed) fields.u53(head.time)
+  yield* list(queue => queue.pendingCount, writePending)
+  yield* list(({ taken, waiting }) => taken.sizeIn(heap) + waiting.sizeIn(heap), writeTickets)
+  if (!isTimed) return
+  yield* list(
+    queue => queue.delayedCount,
+    queue => writeJobs(queue.delayed(), queue.name),
+  )
+  yield* list(
+    ({ dead }) => dead.size,
+    ({ dead, name }) => writeJobs(dead.rows(), name),
+  )
+  yield* list(({ ids }) => ids?.rememberedCount ?? 0, writeIds)
+}
+
+/** Fills an empty set. Throws a RangeError for a malformed snapshot. */
+export function* decodeQueues(input: SnapshotInput, set: QueueSet): Generator<void, QueuesHead> {
+  const { version, lastId, clock } = yield* input.one(HEAD.read)
+  if (version !== 1 && version !== 2) throw new RangeError(`the queues are of version ${version}, not 2`)
+  const isTimed = version === 2
+  const time = isTimed ? yield* input.one(U53.read) : 0
+  const readJob = isTimed ? SAVED_JOB.read : readUntimedJob
+  const readTicket = (fields: FieldReader): JobTicket =>
+    Object.assign(TICKET_HEAD.read(fields), {
+      job: fields.u32() === 0 ? undefined : readJob(fields),
+      expiresAt: isTimed ? fields.u53() : 0,
+    })
+  const register = (job: QueuedJob): QueueContent => {
+    const queue = set.change(job.queue)
+    queue.register(job)
+    return queue
+  }
+  yield* input.list(readJob, job => register(job).enqueue(job, false))
+  yield* input.list(readTicket, ticket =>
+    set.addTicket(ticket.job ? register(ownJob(ticket.job)) : set.change(ticket.queue), ticket),
+  )
+  if (isTimed) {
+    yield* input.list(readJob, job => register(job).enqueue(job, true))
+    yield* input.list(readJob, job => register(job).addDead(job))
+    yield* input.list(REMEMBERED_ID.read, id => set.change(id.queue).remember(id))
+  }
+  return { isTimed, lastId, clock, time }
+}
+
+function readUntimedJob(fields: FieldReader): QueuedJob {
+  const { id, queue, value, grants } = UNTIMED_JOB.read(fields)
+  return Object.assign(newJob(id, queue, value), { grants })
 }

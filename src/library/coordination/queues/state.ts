@@ -4,10 +4,13 @@
 // once or after a backoff, or becomes a dead letter. Jobs are opaque bytes, and the state machine reads no local clock.
 
 import { decodeWith } from '../../codecs/codecs.js'
+import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
+import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { isBaseLevel } from '../../replication/consensus/features.js'
 import type { LegacyView } from '../state/connections.js'
-import { STATE_BYTES_MAX, utf8Length } from '../state/size-limit.js'
-import { findExpired, type Owner, type Stake, TicketBook } from '../state/tickets.js'
+import { STATE_BYTES_MAX, stateSizeOf, utf8Length } from '../state/size-limit.js'
+import { AT_ONCE, type Background } from '../state/steps.js'
+import { findExpired, type Owner, type Stake } from '../state/tickets.js'
 import {
   type AddJobRequest,
   type JobCommand,
@@ -17,8 +20,10 @@ import {
   type TakeRequest,
   UNTIMED_QUEUE_COMMAND,
 } from './commands.js'
-import { QueueContent } from './content.js'
+import type { QueueContent } from './content.js'
+import { QueueSet } from './queue-set.js'
 import {
+  asFresh,
   type DeliveryEnd,
   deliveryEnd,
   type JobTicket,
@@ -27,10 +32,10 @@ import {
   newJob,
   PUT_BACK,
   type QueuedJob,
-  rememberedIdBytes,
   retryDelayMs,
+  timeAfter,
 } from './records.js'
-import { decodeQueues, encodeQueues } from './snapshot.js'
+import { decodeQueues, encodeQueues, openQueuesSnapshot, type QueuesHead } from './snapshot.js'
 
 export type QueueAnswer =
   | { readonly state: 'added' | 'duplicate'; readonly id: number }
@@ -47,35 +52,31 @@ export interface QueueOutput {
   settled?(queue: QueueContent): void
 }
 
-export interface QueueState {
-  readonly name: string
-  /** Pending jobs in delivery order. */
-  readonly jobs: readonly QueuedJob[]
-  /** The delayed jobs, earliest first. Some may already be due. */
-  readonly delayed: readonly QueuedJob[]
-  readonly dead: readonly QueuedJob[]
-  readonly taken: readonly JobTicket[]
-  /** Workers that wait for a job. */
-  readonly waiting: readonly JobTicket[]
-}
-
 const TIMED_OUT = deliveryEnd('abandoned', 'the worker held the job for longer than its ttlMs')
 export const DEPARTED = deliveryEnd('crashed', 'the worker exited or lost its connection to the cluster')
 
 export class QueueTable {
   readonly isBookkeeping = QUEUE_COMMAND.hasKind('take', 'return', 'renew', 'expire', 'end', 'wake')
-  readonly stored = { bytes: 0, growthOf: (bytes: Uint8Array): number => this.#growthOf(this.#decode(bytes)) }
+  readonly stored = stateSizeOf(
+    () => this.#set.records.sizes.bytes,
+    bytes => this.#growthOf(this.#decode(bytes)),
+  )
   /** The copies of older clients have only the pending jobs and the tickets, and count every grant as an attempt. */
-  readonly legacy: LegacyView = { snapshot: () => this.#encode(false), effect: () => this.#oldEffect() }
+  readonly legacy: LegacyView = {
+    snapshot: () => encodeQueues(this.#set, this.#head(false)),
+    effect: () => this.#oldEffect(),
+  }
   readonly #output: QueueOutput
-  readonly #queues = new Map<string, QueueContent>()
-  readonly #tickets = new TicketBook<JobTicket>()
+  readonly #background: Background
+  #set: QueueSet
   #lastId = 0
   /** The wall-clock time of the last command that carried one. */
   #clock = 0
   #isTimed = false
   /** True if the state was restored from a version 2 snapshot. It then keeps that format at any feature level. */
   #wasTimed = false
+  /** True if the state may contain what version 1 cannot express. */
+  #mayHaveOptions = false
   /** The service time; 0 while it is unknown. */
   #time = 0
   /** The service time of the last command. It stands in for `#time` when owners leave at an unknown time. */
@@ -85,70 +86,59 @@ export class QueueTable {
   /** How the last call changed the pending jobs. `other` means that the commands of older clients cannot express it. */
   #change: 'none' | 'appended' | 'other' = 'none'
 
-  constructor(output: QueueOutput) {
+  /** `background` frees the records of deleted jobs. */
+  constructor(output: QueueOutput, background = AT_ONCE) {
+    this.#background = background
+    this.#set = new QueueSet(background)
     this.#output = output
   }
 
   featureLevelChanged(level: number): void {
     this.#isTimed = !isBaseLevel(level)
+    this.#mayHaveOptions ||= this.#isTimed
   }
 
   advance(timeMicros: number): void {
     this.#time = timeMicros
   }
 
-  get names(): readonly string[] {
-    return [...this.queues()].filter(queue => !queue.isIdle).map(({ name }) => name)
+  get listings(): Pick<QueueSet, 'list' | 'listAll' | 'deadLetters'> {
+    return this.#set
   }
 
   queues(): Iterable<QueueContent> {
-    return this.#queues.values()
-  }
-
-  state(name: string): QueueState {
-    const queue = this.#queues.get(name) ?? new QueueContent(name)
-    const [jobs, delayed, dead] = [queue.pending(), queue.delayed.sorted(), queue.deadLetters()]
-    return { name, jobs, delayed, dead, taken: [...queue.taken], waiting: [...queue.waiting] }
-  }
-
-  /** Returns a queue's dead letters, ordered by id. */
-  deadLetters(name: string): readonly QueuedJob[] {
-    return this.#queues.get(name)?.deadLetters() ?? []
+    return this.#set.queues.values()
   }
 
   /** The number of jobs in all queues, including those that are delayed or in progress, but no dead letters. */
   get jobs(): number {
-    let jobs = 0
-    for (const { unfinished } of this.queues()) jobs += unfinished
-    return jobs
+    return this.#set.records.sizes.jobs - this.deadJobs
   }
 
   /** The number of dead letters in all queues. */
   get deadJobs(): number {
-    let jobs = 0
-    for (const { dead } of this.queues()) jobs += dead.size
-    return jobs
+    return this.#set.records.deadJobs
   }
 
   find(owner: Owner, number: number): JobTicket | undefined {
-    return this.#tickets.find(owner, number)
+    return this.#set.tickets.find(owner, number)
   }
 
   *held(): Generator<JobTicket> {
-    for (const { taken } of this.queues()) yield* taken
+    for (const ticket of this.#set.tickets.values()) if (ticket.job !== undefined) yield ticket
   }
 
   ticketsOf(owner: Owner): readonly JobTicket[] {
-    return this.#tickets.of([owner])
+    return this.#set.tickets.of([owner])
   }
 
   stakeOf(owner: Owner): Stake {
-    return this.#tickets.stakeOf(owner, ({ job }) => job !== undefined)
+    return this.#set.tickets.stakeOf(owner, ({ job }) => job !== undefined)
   }
 
   /** Cancels the requests that still wait, so that other workers get the jobs. The owner repeats them later. */
   commandAtAbsence(owner: Owner): Uint8Array | undefined {
-    const numbers = this.#tickets.of([owner]).flatMap(({ job, number }) => (job === undefined ? number : []))
+    const numbers = this.#set.tickets.of([owner]).flatMap(({ job, number }) => (job === undefined ? number : []))
     return numbers.length === 0 ? undefined : returnCommand(numbers, this.#clock)
   }
 
@@ -162,7 +152,7 @@ export class QueueTable {
     if ('clock' in command) this.#clock = command.clock
     switch (command.kind) {
       case 'put':
-        return this.#put(this.#getOrCreate(command.queue), command)
+        return this.#put(this.#set.change(command.queue), command)
       case 'add':
         return this.#add(command)
       case 'take':
@@ -172,24 +162,23 @@ export class QueueTable {
       case 'renew':
         return this.#renew(this.find(owner, command.number))
       case 'return':
-        return this.#endAll(this.#tickets.findAll(owner, command.numbers), () => PUT_BACK)
+        return this.#endAll(this.#set.tickets.findAll(owner, command.numbers), () => PUT_BACK)
       case 'end': {
         const ends = new Map(command.ends.map(end => [end.number, end]))
-        return this.#endAll(this.#tickets.findAll(owner, [...ends.keys()]), ({ number }) => ends.get(number)!)
+        return this.#endAll(this.#set.tickets.findAll(owner, [...ends.keys()]), ({ number }) => ends.get(number)!)
       }
       case 'expire': {
-        const granted = findExpired(this.#tickets, command).filter(({ job }) => job !== undefined)
+        const granted = findExpired(this.#set.tickets, command).filter(({ job }) => job !== undefined)
         return this.#endAll(granted, () => TIMED_OUT)
       }
       case 'wake':
         for (const name of command.queues) this.#settle(this.#upToDate(name))
         return { state: 'done' }
       case 'clear':
-        return this.#clear(this.#getOrCreate(command.queue))
+        return this.#clear(this.#set.change(command.queue))
       case 'requeueDead':
-        return this.#changeDead(command, (queue, job) => this.#revive(queue, job))
       case 'removeDead':
-        return this.#changeDead(command, (queue, job) => this.#remove(queue, job))
+        return this.#changeDead(command)
     }
   }
 
@@ -198,12 +187,12 @@ export class QueueTable {
     this.#last = undefined
     this.#change = 'none'
     // rule: requeue-jobs-of-departed
-    this.#endAll(this.#tickets.of(owners), () => DEPARTED)
+    this.#endAll(this.#set.tickets.of(owners), () => DEPARTED)
   }
 
   prepareRestore(floorMicros: number): void {
     // rule: restore-requeues-jobs
-    this.left(this.#tickets.owners)
+    this.left(this.#set.tickets.owners)
     // rule: restore-raises-job-ids
     this.#lastId = Math.max(this.#lastId, floorMicros)
   }
@@ -218,16 +207,16 @@ export class QueueTable {
     if (command.kind === 'put') return jobBytes(command)
     if (command.kind !== 'add') return 0
     const { queue, deduplication } = command
-    const content = this.#queues.get(queue)
+    const ids = this.#set.queues.get(queue)?.ids
     // If the id has expired, the command will add a job after all.
-    const mayHaveExpired = (content?.remembered.first?.until ?? Number.POSITIVE_INFINITY) <= this.#time
-    const isDuplicate = deduplication !== undefined && content?.jobIds.has(deduplication.id) && !mayHaveExpired
+    const mayHaveExpired = (ids?.expiresAt ?? Number.POSITIVE_INFINITY) <= this.#time
+    const isDuplicate = deduplication !== undefined && ids?.find(deduplication.id) !== undefined && !mayHaveExpired
     return isDuplicate ? 0 : jobBytes(command)
   }
 
   #add(request: AddJobRequest): QueueAnswer {
     const queue = this.#upToDate(request.queue)
-    const id = request.deduplication && queue.jobIds.get(request.deduplication.id)
+    const id = request.deduplication && queue.ids?.find(request.deduplication.id)
     // rule: duplicate-put-adds-nothing
     if (id === undefined) return this.#put(queue, request)
     this.#settle(queue)
@@ -240,9 +229,8 @@ export class QueueTable {
     // rule: increasing-job-id
     const id = Math.max(this.#lastId + 1, clock)
     this.#lastId = id
-    // Copy the value: the command may be a view of a larger buffer.
-    const job = newJob(id, queue.name, value.slice(), retry, deduplication)
-    this.#register(queue, job)
+    const job = newJob(id, queue.name, value, retry, deduplication)
+    queue.register(job)
     if (this.#change === 'none') this.#change = 'appended'
     this.#enqueue(queue, job, delayMs)
     this.#settle(queue)
@@ -255,22 +243,21 @@ export class QueueTable {
     const queue = this.#upToDate(name)
     // Workers that already wait get the jobs that have become due.
     this.#deliver(queue)
-    if (!queue.hasPending && !mayWait) {
+    if (queue.pendingCount === 0 && !mayWait) {
       this.#settle(queue)
       return { state: 'empty' }
     }
     const ticket = { owner, number, queue: name, pid, ttlMs, job: undefined, since: clock, renewals: 0, expiresAt: 0 }
-    this.#tickets.add(ticket)
+    this.#set.addTicket(queue, ticket)
     this.#output.updated?.(ticket)
-    queue.waiting.add(ticket)
     this.#settle(queue)
     return answerOf(ticket)
   }
 
   #acknowledge(ticket: JobTicket | undefined): QueueAnswer {
     if (ticket?.job === undefined) return { state: 'gone' }
-    const queue = this.#queues.get(ticket.queue)!
-    this.#remove(queue, ticket.job)
+    const queue = this.#set.change(ticket.queue)
+    queue.remove(ticket.job, this.#time)
     // rule: remove-acknowledged-job
     this.#end(queue, ticket)
     this.#settle(queue)
@@ -279,7 +266,7 @@ export class QueueTable {
 
   #renew(ticket: JobTicket | undefined): QueueAnswer {
     if (ticket?.job === undefined) return { state: 'gone' }
-    ticket.renewals++
+    this.#set.records.views.change(ticket).renewals++
     // rule: renewal-moves-job-deadline
     this.#startTtl(ticket)
     return { state: 'given' }
@@ -291,39 +278,37 @@ export class QueueTable {
   }
 
   #clear(queue: QueueContent): QueueAnswer {
-    for (const job of queue.drain()) this.#remove(queue, job)
+    queue.clear(this.#time)
     this.#settle(queue)
     return { state: 'done' }
   }
 
-  #changeDead(
-    { queue: name, ids }: JobCommand & { kind: 'requeueDead' | 'removeDead' },
-    change: (queue: QueueContent, job: QueuedJob) => void,
-  ): QueueAnswer {
+  #changeDead({ kind, queue: name, ids }: JobCommand & { kind: 'requeueDead' | 'removeDead' }): QueueAnswer {
     const queue = this.#upToDate(name)
-    const jobs = ids === undefined ? queue.deadLetters() : [...new Set(ids)].flatMap(id => queue.dead.get(id) ?? [])
-    for (const job of jobs) {
-      queue.dead.delete(job.id)
-      change(queue, job)
+    const before = queue.dead.size
+    const requeues = kind === 'requeueDead'
+    if (ids === undefined && requeues) queue.requeueAllDead()
+    else if (ids === undefined) queue.removeAllDead(this.#time)
+    for (const id of ids ?? []) {
+      const job = queue.takeDead(id)
+      if (job === undefined) continue
+      if (requeues) queue.enqueue(asFresh(job), false)
+      else queue.remove(job, this.#time)
     }
+    const count = before - queue.dead.size
+    if (requeues && count > 0) this.#change = 'other'
     this.#settle(queue)
-    return { state: 'changed', count: jobs.length }
-  }
-
-  #revive(queue: QueueContent, job: QueuedJob): void {
-    job.grants = 0
-    job.unseen = 0
-    queue.addPending(job)
-    this.#change = 'other'
+    return { state: 'changed', count }
   }
 
   /** Requeues all jobs before delivering any, so that a departing worker receives no new job. */
   #endAll(tickets: readonly JobTicket[], endOf: (ticket: JobTicket) => DeliveryEnd): QueueAnswer {
     const queues = new Set<QueueContent>()
-    for (const ticket of tickets) {
-      const queue = this.#queues.get(ticket.queue)!
+    for (const ticket of new Set(tickets)) {
+      const queue = this.#set.change(ticket.queue)
       this.#end(queue, ticket)
-      if (ticket.job !== undefined) this.#retry(queue, ticket.job, endOf(ticket))
+      // Views may still read the ticket's job.
+      if (ticket.job !== undefined) this.#retry(queue, { ...ticket.job }, endOf(ticket))
       queues.add(queue)
     }
     for (const queue of queues) this.#settle(queue)
@@ -331,9 +316,7 @@ export class QueueTable {
   }
 
   #end(queue: QueueContent, ticket: JobTicket): void {
-    queue.waiting.delete(ticket)
-    queue.taken.delete(ticket)
-    this.#tickets.delete(ticket)
+    this.#set.deleteTicket(queue, ticket)
     this.#output.ended(ticket)
   }
 
@@ -347,44 +330,27 @@ export class QueueTable {
     }
     job.at = this.#time || this.#lastTime
     // rule: keep-dead-letter
-    queue.dead.set(job.id, job)
+    queue.addDead(job)
     this.#change = 'other'
   }
 
   /** Stores the error text of an attempt. At the size limit the text is dropped, so that the delivery can still end. */
   #recordError(job: QueuedJob, error: string | undefined): void {
-    this.stored.bytes -= utf8Length(job.lastError ?? '')
-    const bytes = this.stored.bytes + utf8Length(error ?? '')
+    const { sizes } = this.#set.records
+    const bytes = this.stored.bytes - utf8Length(job.lastError ?? '') + utf8Length(error ?? '')
     // rule: job-errors-obey-size-limit
     const fits = bytes <= STATE_BYTES_MAX
+    sizes.addJob(job, -1)
     job.lastError = fits ? error : undefined
-    if (fits) this.stored.bytes = bytes
+    sizes.addJob(job, 1)
   }
 
   #enqueue(queue: QueueContent, job: QueuedJob, delayMs: number): void {
-    if (delayMs === 0) {
-      queue.addPending(job)
-      return
+    if (delayMs > 0) {
+      job.at = timeAfter(this.#time || this.#lastTime, delayMs)
+      this.#change = 'other'
     }
-    job.at = (this.#time || this.#lastTime) + delayMs * MICROS_PER_MS
-    queue.delayed.add(job)
-    this.#change = 'other'
-  }
-
-  #register(queue: QueueContent, job: QueuedJob): void {
-    this.stored.bytes += jobBytes(job)
-    if (job.deduplication !== undefined) queue.jobIds.set(job.deduplication.id, job.id)
-  }
-
-  /** Removes a job permanently, and starts the window of its deduplication id. */
-  #remove(queue: QueueContent, job: QueuedJob): void {
-    this.stored.bytes -= jobBytes(job)
-    if (job.deduplication === undefined) return
-    const { id, windowMs } = job.deduplication
-    // rule: remember-id-of-finished-job
-    const until = this.#time + windowMs * MICROS_PER_MS
-    queue.remembered.add({ id, jobId: job.id, until })
-    this.stored.bytes += rememberedIdBytes(queue.name, id)
+    queue.enqueue(job, delayMs > 0)
   }
 
   /**
@@ -393,28 +359,22 @@ export class QueueTable {
    * duplicate a `put`.
    */
   #upToDate(name: string): QueueContent {
-    const queue = this.#getOrCreate(name)
-    const { delayed, remembered } = queue
-    while (delayed.first !== undefined && /* rule: delayed-job-waits */ delayed.first.at <= this.#time) {
-      queue.addPending(delayed.shift()!)
-      this.#change = 'other'
-    }
-    while (remembered.first !== undefined && remembered.first.until <= this.#time) {
-      const { id } = remembered.shift()!
-      queue.jobIds.delete(id)
-      this.stored.bytes -= rememberedIdBytes(name, id)
-    }
+    const queue = this.#set.change(name)
+    // rule: delayed-job-waits
+    const dueUntil = this.#time
+    if (queue.promote(dueUntil)) this.#change = 'other'
+    queue.ids?.forgetUntil(this.#time)
     return queue
   }
 
   /** Delivers pending jobs to waiting workers, both in FIFO order. */
   #deliver(queue: QueueContent): void {
-    if (!queue.hasPending) return
+    if (queue.pendingCount === 0) return
     for (const ticket of queue.waiting) {
       const job = queue.shiftPending()
       if (job === undefined) break
       job.grants++
-      ticket.job = job
+      this.#set.records.views.change(ticket).job = job
       ticket.since = this.#clock
       this.#startTtl(ticket)
       queue.waiting.delete(ticket)
@@ -426,16 +386,8 @@ export class QueueTable {
   /** Called after every change of a queue: delivers pending jobs, and deletes the queue if it is unused. */
   #settle(queue: QueueContent): void {
     this.#deliver(queue)
-    if (queue.isIdle && queue.remembered.size === 0) this.#queues.delete(queue.name)
+    if (queue.isIdle && !queue.ids?.rememberedCount) this.#set.queues.delete(queue.name)
     this.#output.settled?.(queue)
-  }
-
-  #getOrCreate(name: string): QueueContent {
-    const known = this.#queues.get(name)
-    if (known !== undefined) return known
-    const queue = new QueueContent(name)
-    this.#queues.set(name, queue)
-    return queue
   }
 
   #oldEffect(): ReturnType<LegacyView['effect']> {
@@ -453,41 +405,34 @@ export class QueueTable {
   }
 
   snapshot(): Uint8Array {
-    return this.#encode(this.#isTimed || this.#wasTimed)
+    return bytesOf(this.openSnapshot())
   }
 
-  #encode(isTimed: boolean): Uint8Array {
-    return encodeQueues([...this.queues()], { isTimed, lastId: this.#lastId, clock: this.#clock, time: this.#lastTime })
+  restore(snapshot: Uint8Array): void {
+    restoreAtOnce(snapshot, input => this.restoreInSteps(input))
+  }
+
+  openSnapshot(): SnapshotView {
+    const isTimed = this.#isTimed || this.#wasTimed
+    if (!isTimed && this.#mayHaveOptions) return viewOf(this.legacy.snapshot())
+    return openQueuesSnapshot(this.#set, this.#head(isTimed))
+  }
+
+  #head(isTimed: boolean): QueuesHead {
+    return { isTimed, lastId: this.#lastId, clock: this.#clock, time: this.#lastTime }
   }
 
   /** Replaces the whole state without any output: the caller must look up its own tickets afterwards. */
-  restore(snapshot: Uint8Array): void {
-    const { isTimed, lastId, clock, time, pending, tickets, delayed, dead, remembered } = decodeQueues(snapshot)
-    this.#wasTimed = isTimed
-    this.#lastId = lastId
-    this.#clock = clock
-    this.#lastTime = time
-    this.#queues.clear()
-    this.#tickets.clear()
-    this.stored.bytes = 0
-    const register = (job: QueuedJob): QueueContent => {
-      const queue = this.#getOrCreate(job.queue)
-      this.#register(queue, job)
-      return queue
-    }
-    for (const job of pending) register(job).addPending(job)
-    for (const ticket of tickets) {
-      this.#tickets.add(ticket)
-      if (ticket.job === undefined) this.#getOrCreate(ticket.queue).waiting.add(ticket)
-      else register(ticket.job).taken.add(ticket)
-    }
-    for (const job of delayed) register(job).delayed.add(job)
-    for (const job of dead) register(job).dead.set(job.id, job)
-    for (const { queue: name, ...id } of remembered) {
-      const queue = this.#getOrCreate(name)
-      queue.jobIds.set(id.id, id.jobId)
-      queue.remembered.add(id)
-      this.stored.bytes += rememberedIdBytes(name, id.id)
+  *restoreInSteps(input: SnapshotInput): RestoreSteps {
+    const set = new QueueSet(this.#background)
+    const { isTimed, lastId, clock, time } = yield* decodeQueues(input, set)
+    return () => {
+      this.#set = set
+      this.#wasTimed = isTimed
+      this.#mayHaveOptions = this.#isTimed
+      this.#lastId = lastId
+      this.#clock = clock
+      this.#lastTime = time
     }
   }
 }

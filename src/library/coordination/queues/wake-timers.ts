@@ -51,11 +51,9 @@ export class WakeTimers {
     this.#watch.add(alarm, graceMs)
   }
 
-  /** Rebuilds the timers after the whole state was replaced or closed. */
-  reset(queues: Iterable<QueueContent>): void {
+  clear(): void {
     this.#alarms.clear()
     this.#watch.clear()
-    for (const queue of queues) this.update(queue)
   }
 
   /** Rearms alarms that are still set: a coordination server stamps the command, and its clock may lag its client's. */

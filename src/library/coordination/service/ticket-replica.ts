@@ -2,9 +2,11 @@
 // the status of the service. Out: notifications of each ticket's owner, and commands that expire those of hung holders.
 
 import type { ClusterHandle } from '../../core/handle.js'
+import { BackgroundQueue } from '../common/background.js'
 import { ExpiryWatch } from '../common/expiry.js'
 import type { StateListener } from '../common/store-access.js'
 import type { OwnedMachine } from '../state/connections.js'
+import { eachOf } from '../state/steps.js'
 import type { TimedTicket } from '../state/tickets.js'
 import type { ServiceReplica } from './service-replica.js'
 
@@ -21,11 +23,14 @@ export abstract class TicketReplica<Held extends TimedTicket> implements StateLi
   /** The claims of this process. */
   abstract readonly service: StateListener & { ticketChanged(number: number): void }
   readonly #expiry: ExpiryWatch<Held>
+  /** Starts the timers of a state that was replaced. */
+  protected readonly background: BackgroundQueue
 
   constructor({ context }: ClusterHandle) {
     const expire = (tickets: readonly Held[]): unknown =>
       this.replica.submitIfOpen(this.expireCommand(tickets)).catch(() => {})
     this.#expiry = new ExpiryWatch(expire, () => this.replica.now(), context.timers)
+    this.background = new BackgroundQueue(context.timers)
   }
 
   protected abstract expireCommand(tickets: readonly Held[]): Uint8Array
@@ -54,9 +59,12 @@ export abstract class TicketReplica<Held extends TimedTicket> implements StateLi
   replaced(): void {
     this.service.replaced()
     this.#expiry.clear()
-    for (const ticket of this.replica.machine.held()) {
-      if (!this.replica.isOwn(ticket)) this.#expiry.add(ticket, HOLDER_FIRST_MS)
-    }
+    this.background.clear()
+    this.background.add(
+      eachOf(this.replica.machine.held(), ticket => {
+        if (!this.replica.isOwn(ticket)) this.#expiry.add(ticket, HOLDER_FIRST_MS)
+      }),
+    )
     this.changed(undefined)
   }
 
@@ -66,6 +74,7 @@ export abstract class TicketReplica<Held extends TimedTicket> implements StateLi
 
   closed(error: Error, willRestart: boolean): void {
     this.#expiry.clear()
+    this.background.clear()
     this.service.closed(error, willRestart)
   }
 }

@@ -11,7 +11,7 @@
 // From level 4 on, a command may start with a time stamp (service-time.ts) or be a batch of commands, and the owners of
 // a replica that leaves may keep what they have (absences.ts).
 
-import { decodeWith, encodeWith, listOf, recordOf, U32, U53, VIEW } from '../../codecs/codecs.js'
+import { decodeWith, encodeWith, listOf, recordOf, U32, VIEW } from '../../codecs/codecs.js'
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { pooledBytes } from '../../codecs/pooled-bytes.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
@@ -23,6 +23,7 @@ import { ABSENCES_STATE, AbsentReplicas, NO_ABSENCES } from './absences.js'
 import { CLOCK_REPORTS, ClockOffsets } from './clock-offsets.js'
 import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
 import { encodeGateCommand, GATE_STATE, type GateCommand, type GatedLocks, GrantGate, OPEN_GATE } from './grant-gate.js'
+import { RetentionStarts } from './retention-starts.js'
 import { NO_TIME, stampedTime, TIME_STAMP, TIME_STATE, type TimeStamp, type TimeState } from './service-time.js'
 import { checkStateSize, STATE_BYTES_MAX, type StateSize } from './size-limit.js'
 import { type Owner, ownerKey, type Stake } from './tickets.js'
@@ -43,14 +44,12 @@ const EPOCH_STAMP_CONNECTION = 5
 const BATCH = listOf(VIEW)
 /** A snapshot that starts with this number has an extension. No list of replicas is that long. */
 const EXTENDED = 0xffff_fffe
-/** The replicated state of feature level 4, which followers do not get. */
+/** The replicated state of feature level 4, which followers do not get. The gate and the retentions precede it. */
 const EXTENSION = recordOf({
-  gate: GATE_STATE,
-  retained: listOf(recordOf({ id: U53, since: U53 })),
   time: TIME_STATE,
   absences: ABSENCES_STATE,
 })
-const NO_EXTENSION = { gate: OPEN_GATE, retained: [], time: NO_TIME, absences: NO_ABSENCES } as const
+const NO_EXTENSION = { time: NO_TIME, absences: NO_ABSENCES } as const
 /** The snapshot marker and extension of feature level 5, which follows the extension of level 4. */
 const CLOCKS_EXTENDED = 0xffff_fffd
 const CLOCKS_EXTENSION = recordOf({ epoch: U32, reports: CLOCK_REPORTS })
@@ -67,7 +66,7 @@ export interface OwnedMachine<Result> {
    * Replicas use this instead of `restore`. The current state may apply commands during the steps, and
    * `featureLevelChanged` may come as late as just before the new state is installed.
    */
-  restoreInSteps?(input: SnapshotInput): RestoreSteps
+  restoreInSteps?(input: SnapshotInput, starts?: RetentionStarts): RestoreSteps
   /** Prepares the state of a backup for a new cluster: all owners leave, and counters continue above `floorMicros`. */
   prepareRestore?(floorMicros: number): void
   /**
@@ -88,7 +87,7 @@ export interface OwnedMachine<Result> {
    * The start of each retention period in microseconds, by the id of the retained item, for state machines whose
    * snapshots lack it. It affects only local timers, so it may differ between replicas.
    */
-  readonly retainedSince?: Map<number, number>
+  readonly starts?: RetentionStarts
   /** The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
   featureLevelChanged?(level: number): void
   /**
@@ -551,15 +550,13 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   openSnapshot(): SnapshotView {
     const fields = new FieldWriter()
+    const parts: (Uint8Array | SnapshotView)[] = []
     if (!isBaseLevel(this.#level)) {
-      const retained = Array.from(this.#machine.retainedSince ?? [], ([id, since]) => ({ id, since }))
-      fields.u32(this.#level >= V0_2_LEVEL ? CLOCKS_EXTENDED : EXTENDED)
-      EXTENSION.write(fields, {
-        gate: this.gate?.state ?? OPEN_GATE,
-        retained,
-        time: this.#time,
-        absences: this.absences.state,
-      })
+      const head = new FieldWriter()
+      head.u32(this.#level >= V0_2_LEVEL ? CLOCKS_EXTENDED : EXTENDED)
+      GATE_STATE.write(head, this.gate?.state ?? OPEN_GATE)
+      parts.push(head.finish(), (this.#machine.starts ?? new RetentionStarts()).openSnapshot())
+      EXTENSION.write(fields, { time: this.#time, absences: this.absences.state })
     }
     if (this.#level >= V0_2_LEVEL)
       CLOCKS_EXTENSION.write(fields, { epoch: this.#timeEpoch, reports: this.offsets.reports })
@@ -567,7 +564,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       fields.text(replica)
       fields.list([...connections], connection => fields.u32(connection))
     })
-    return viewOf(fields.finish(), this.#machine.openSnapshot?.() ?? this.#machine.snapshot())
+    return viewOf(...parts, fields.finish(), this.#machine.openSnapshot?.() ?? this.#machine.snapshot())
   }
 
   restore(snapshot: Uint8Array): void {
@@ -577,9 +574,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   *restoreInSteps(input: SnapshotInput): RestoreSteps {
     const mark = yield* input.one(fields => fields.u32())
     const isExtended = mark === EXTENDED || mark === CLOCKS_EXTENDED
-    const { gate, retained, time, absences } = isExtended
-      ? yield* input.one(fields => EXTENSION.read(fields))
-      : NO_EXTENSION
+    const gate = isExtended ? yield* input.one(GATE_STATE.read) : OPEN_GATE
+    const starts = new RetentionStarts()
+    if (isExtended) yield* starts.decode(input)
+    const { time, absences } = isExtended ? yield* input.one(fields => EXTENSION.read(fields)) : NO_EXTENSION
     const { epoch, reports } =
       mark === CLOCKS_EXTENDED ? yield* input.one(fields => CLOCKS_EXTENSION.read(fields)) : { epoch: 0, reports: [] }
     const connections: [string, number[]][] = []
@@ -588,7 +586,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       (fields): [string, number[]] => [fields.text(), fields.list(4, () => fields.u32())],
       replica => connections.push(replica),
     )
-    const install = yield* this.#machine.restoreInSteps?.(input) ?? this.#restoreWhole(input)
+    const install = yield* this.#machine.restoreInSteps?.(input, starts) ?? this.#restoreWhole(input)
     return () => {
       install()
       this.#time = time
@@ -596,7 +594,6 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       this.offsets.reports = reports
       this.absences.state = absences
       this.#advance(time.micros)
-      for (const { id, since } of retained) this.#machine.retainedSince?.set(id, since)
       this.#connections.clear()
       for (const [replica, own] of connections) this.#connections.set(replica, new Set(own))
       if (this.gate !== undefined) this.gate.state = gate

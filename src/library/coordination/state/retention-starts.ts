@@ -1,18 +1,25 @@
-// Records when retention periods began, for state machines whose snapshots lack that (`retainedSince` in
+// Records when retention periods began, for state machines whose snapshots lack that (`starts` in
 // connections.ts). In: the start and end of each retention, the service time. Out: deadlines in service time. A
 // retention that begins at an unknown time, such as at a membership change, starts at the next time stamp.
 
+import { recordOf, U32, U53 } from '../../codecs/codecs.js'
+import type { SnapshotInput } from '../../codecs/snapshot-input.js'
+import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import { isBaseLevel } from '../../replication/consensus/features.js'
+import { HeapViews, ViewedMap } from './heap-views.js'
+import { eachOf, encodedView, stepsOf } from './steps.js'
 
 const MICROSECONDS_PER_MS = 1000
+const START = recordOf({ id: U53, since: U53 })
 
 export class RetentionStarts {
+  #views = new HeapViews()
   /**
    * The start of each retention in microseconds, by id: service time from feature level 4 on, wall-clock time before.
    */
-  readonly since = new Map<number, number>()
+  since = new ViewedMap<number, number>(this.#views)
   /** Retentions that may be missing from `since`, each with the time of day of its beginning, or 0. */
-  readonly #unstarted = new Map<number, number>()
+  #unstarted = new Map<number, number>()
   #isTimed = false
   /** The service time of the current change; 0 if it is not known. */
   #time = 0
@@ -30,7 +37,7 @@ export class RetentionStarts {
   begin(id: number, timeOfDay: number): void {
     // rule: retention-starts-in-service-time
     if (this.#time > 0) this.since.set(id, this.#time)
-    else this.#unstarted.set(id, timeOfDay)
+    else if (!this.since.has(id)) this.#unstarted.set(id, timeOfDay)
   }
 
   /** Starts a retention period. At feature level 1 it starts at `timeOfDay`, as older replicas expect. */
@@ -62,12 +69,30 @@ export class RetentionStarts {
     this.#unstarted.clear()
   }
 
-  /**
-   * Clears all retentions for a restore. The caller then calls `begin` for each one in the snapshot, and fills `since`.
-   */
-  reset(): void {
-    this.since.clear()
-    this.#unstarted.clear()
+  openSnapshot(): SnapshotView {
+    const { since } = this
+    const view = this.#views.open()
+    return encodedView(U32.minBytes + since.size * START.minBytes, view, fields => {
+      fields.u32(since.sizeIn(view))
+      return eachOf(since.entries(view), ([id, micros]) => START.write(fields, { id, since: micros }))
+    })
+  }
+
+  /** Fills a new object from a snapshot. The state machine then calls `begin` for each retention that it restores. */
+  decode(input: SnapshotInput): Generator<void, void> {
+    return input.list(START.read, ({ id, since }) => this.since.set(id, since))
+  }
+
+  /** A snapshot may have the starts of deleted items, because those are ended in the background. */
+  keepOnly(exists: (id: number) => boolean): Generator<void, void> {
+    return stepsOf(eachOf(this.since.entries(), ([id]) => exists(id) || this.end(id)))
+  }
+
+  /** Replaces all retentions by those of a restored state. */
+  reset(restored = new RetentionStarts()): void {
+    this.#views = restored.#views
+    this.since = restored.since
+    this.#unstarted = restored.#unstarted
     this.#time = 0
     this.#latest = 0
     this.#isRestored = this.#isTimed

@@ -49,3 +49,12 @@ export function utf8Length(text: string): number {
   }
   return bytes
 }
+
+export function stateSizeOf(bytes: () => number, growthOf: StateSize['growthOf']): StateSize {
+  return {
+    get bytes(): number {
+      return bytes()
+    },
+    growthOf,
+  }
+}

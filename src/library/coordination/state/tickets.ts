@@ -4,6 +4,7 @@
 // that release them. It does not know what the tickets are for.
 
 import { type Decoded, type FieldCodec, listOf, recordOf, U32, U53 } from '../../codecs/codecs.js'
+import { LargeMap } from './large-map.js'
 
 /** A replica, or a client connection of a coordination server (see connections.ts). */
 export interface Owner {
@@ -69,7 +70,7 @@ export function processOf(number: number): number | undefined {
 
 /** Tickets, indexed by owner and number. */
 export class TicketBook<Entry extends Ticket> {
-  readonly #byOwner = new Map<string, Map<number, Entry>>()
+  readonly #byOwner = new Map<string, LargeMap<number, Entry>>()
   #size = 0
 
   get size(): number {
@@ -87,10 +88,10 @@ export class TicketBook<Entry extends Ticket> {
 
   add(ticket: Entry): void {
     const key = ownerKey(ticket.owner)
-    const tickets = this.#byOwner.get(key)
-    if (!tickets?.has(ticket.number)) this.#size++
-    if (tickets === undefined) this.#byOwner.set(key, new Map([[ticket.number, ticket]]))
-    else tickets.set(ticket.number, ticket)
+    const tickets = this.#byOwner.get(key) ?? new LargeMap()
+    this.#byOwner.set(key, tickets)
+    if (!tickets.delete(ticket.number)) this.#size++
+    tickets.add(ticket.number, ticket)
   }
 
   delete({ owner, number }: Ticket): void {
@@ -120,8 +121,13 @@ export class TicketBook<Entry extends Ticket> {
 
   /** Every owner that has a ticket. Sorted, so that the order is the same after a restore. */
   get owners(): readonly Owner[] {
-    const owners = Array.from(this.#byOwner.values(), ([first]) => first![1].owner)
+    const owners = Array.from(this.#byOwner.values(), tickets => tickets.values().next().value!.owner)
     return owners.sort((a, b) => a.nodeId - b.nodeId || a.pid - b.pid)
+  }
+
+  /** All tickets, in no particular order. */
+  *values(): Generator<Entry, void> {
+    for (const tickets of this.#byOwner.values()) yield* tickets.values()
   }
 
   clear(): void {

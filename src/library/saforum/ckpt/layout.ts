@@ -2,6 +2,7 @@
 // sections may be large. Malformed input throws a RangeError. state.ts applies the commands.
 
 import {
+  BYTES,
   type Decoded,
   decodeWith,
   encodeWith,
@@ -49,32 +50,27 @@ const COMMAND = variantOf({
 })
 export const isCheckpointBookkeeping = COMMAND.hasKind('open', 'close', 'keep', 'activate', 'expire')
 
-const DEADLINE = recordOf({ number: U53, owner: OWNER, ttlMs: U53 })
-const SECTION = recordOf({
-  id: VIEW,
-  data: VIEW,
-  expirationTime: U64,
-  lastUpdate: U53,
-  deadline: optional(DEADLINE),
-})
-const CHECKPOINT = recordOf({
+export const SAVED_DEADLINE = recordOf({ number: U53, owner: OWNER, ttlMs: U53 })
+export const SAVED_OPENING = recordOf(TICKET_FIELDS)
+/** In a snapshot, a section's `size` bytes of data are between these two records. */
+export const SECTION_HEAD = recordOf({ id: BYTES, size: U32 })
+export const SECTION_TAIL = recordOf({ expirationTime: U64, lastUpdate: U53, deadline: optional(SAVED_DEADLINE) })
+/** The list of openings and the list of sections follow. */
+export const CHECKPOINT_HEAD = recordOf({
   id: U53,
   name: TEXT,
   attributes: ATTRIBUTES,
   isUnlinked: FLAG,
   activeReplica: optional(OWNER),
   generated: U53,
-  retention: optional(DEADLINE),
-  openings: listOf(recordOf(TICKET_FIELDS)),
-  sections: listOf(SECTION),
+  retention: optional(SAVED_DEADLINE),
 })
-const SNAPSHOT = versioned(1, 'the checkpoints', recordOf({ last: U53, checkpoints: listOf(CHECKPOINT) }))
+/** A snapshot starts with this record, and `checkpoints` checkpoints follow. */
+export const CHECKPOINTS_HEAD = versioned(1, 'the checkpoints', recordOf({ last: U53, checkpoints: U32 }))
 
 export type CheckpointAttributes = Decoded<typeof ATTRIBUTES>
 export type SectionPiece = Decoded<typeof PIECE>
-export type SavedDeadline = Decoded<typeof DEADLINE>
-export type SavedCheckpoint = Decoded<typeof CHECKPOINT>
-export type SavedCheckpoints = Decoded<typeof SNAPSHOT>
+export type SavedDeadline = Decoded<typeof SAVED_DEADLINE>
 export type CheckpointCommand = Decoded<typeof COMMAND>
 
 export function encodeCheckpointCommand(command: CheckpointCommand): Uint8Array {
@@ -83,12 +79,4 @@ export function encodeCheckpointCommand(command: CheckpointCommand): Uint8Array 
 
 export function decodeCheckpointCommand(bytes: Uint8Array): CheckpointCommand {
   return decodeWith(COMMAND, bytes)
-}
-
-export function encodeCheckpoints(state: SavedCheckpoints): Uint8Array {
-  return encodeWith(SNAPSHOT, state)
-}
-
-export function decodeCheckpoints(bytes: Uint8Array): SavedCheckpoints {
-  return decodeWith(SNAPSHOT, bytes)
 }

@@ -13,8 +13,9 @@ import type { SaClient } from '../common/client.js'
 import { reportExit, submitAs } from '../common/client-replica.js'
 import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
+import type { CheckpointDeadline } from './content.js'
 import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointCommand } from './layout.js'
-import { type CheckpointAnswer, type CheckpointDeadline, CheckpointTable } from './state.js'
+import { type CheckpointAnswer, CheckpointTable } from './state.js'
 
 const CHECKPOINT_STATE = new FeatureKey<CheckpointState>()
 
@@ -57,7 +58,7 @@ export class CheckpointState {
         this.#overdue.add(deadline, deadline.number, this.#isOwnOrServed(deadline) ? 0 : OWNER_FIRST_MS),
       ended: (deadline: CheckpointDeadline) => this.#overdue.delete(deadline),
     }
-    this.replica = new ServiceReplica(cluster, SERVICE, () => new CheckpointTable(output), {
+    this.replica = new ServiceReplica(cluster, SERVICE, () => new CheckpointTable(output, this.#overdue.background), {
       replaced: () => {},
       activeChanged: isActive => {
         this.#turn(isActive ? 'active' : 'interrupted')

@@ -2,8 +2,18 @@
 // write. Out: a refusal, in which case nothing has changed. The cost of a call depends on its bytes, not on the number
 // or size of the sections. Must not know: who writes, when sections expire.
 
+import type { FieldWriter } from '../../codecs/fields.js'
+import { type HeapView, type HeapViews, ViewedMap } from '../../coordination/state/heap-views.js'
 import { ITEM_BYTES } from '../../coordination/state/size-limit.js'
-import type { CheckpointAttributes, SectionPiece } from './layout.js'
+import type { Encoding } from '../../coordination/state/steps.js'
+import {
+  type CheckpointAttributes,
+  SAVED_DEADLINE,
+  type SavedDeadline,
+  SECTION_HEAD,
+  SECTION_TAIL,
+  type SectionPiece,
+} from './layout.js'
 
 /** The maximum size of one checkpoint, regardless of its attributes (spec: ais 2.8). */
 export const MAX_CHECKPOINT_BYTES = 64 * 1024 * 1024
@@ -14,11 +24,16 @@ export interface StoredSection {
   expirationTime: bigint
   /** The time of the last write, in microseconds since 1970. */
   lastUpdate: number
-  /** The number of the section's expiry deadline; 0 for none. */
-  deadline: number
+  deadline: SavedDeadline | undefined
   size: number
   /** The section's data, possibly with spare capacity. All bytes beyond `size` are zero. */
   bytes: Uint8Array
+}
+
+/** A size as the service's size limit counts it, and in a snapshot. */
+export interface CheckpointSizes {
+  bytes: number
+  snapshotBytes: number
 }
 
 export type SectionFault = 'invalid' | 'missing' | 'full'
@@ -36,14 +51,18 @@ const COUNTER_BYTES = 4
 
 export class CheckpointSections {
   readonly #limits: CheckpointAttributes
-  readonly #sections = new Map<string, StoredSection>()
-  readonly #total: { bytes: number }
+  readonly #sections: ViewedMap<string, StoredSection>
+  readonly #views: HeapViews
+  readonly #total: CheckpointSizes
+  readonly #own: CheckpointSizes = { bytes: 0, snapshotBytes: 0 }
   #memoryUsed = 0
   /** The counter for generated section ids. */
   generated = 0
 
-  /** `total` is the shared byte count of all checkpoints, which is used for the service's size limit. */
-  constructor(limits: CheckpointAttributes, total: { bytes: number }) {
+  /** `total` is the shared size of all checkpoints. */
+  constructor(limits: CheckpointAttributes, total: CheckpointSizes, views: HeapViews) {
+    this.#sections = new ViewedMap(views)
+    this.#views = views
     this.#total = total
     this.#limits = limits
   }
@@ -77,7 +96,7 @@ export class CheckpointSections {
     const short = id.subarray(Math.max(0, id.length - this.#limits.maxSectionIdSize))
     // After one more try than there are sections, either a free id was found or the counter has wrapped.
     for (let tries = 0; short.length > 0 && tries <= this.count; tries++) {
-      this.generated = (this.generated + 1) % 2 ** (8 * COUNTER_BYTES)
+      this.#views.change(this).generated = (this.generated + 1) % 2 ** (8 * COUNTER_BYTES)
       view.setUint32(GENERATED_ID_BYTES - COUNTER_BYTES, this.generated)
       if (this.find(short) === undefined) return short
     }
@@ -88,17 +107,39 @@ export class CheckpointSections {
     return this.#memoryUsed + bytes <= MAX_CHECKPOINT_BYTES
   }
 
-  /** Adds a section with a copy of the data. The id must not be in use. */
-  add(id: Uint8Array, data: Uint8Array, expirationTime: bigint, lastUpdate: number): StoredSection {
-    const bytes = data.slice()
-    const section = { id: id.slice(), expirationTime, lastUpdate, deadline: 0, size: bytes.length, bytes }
+  /** Adds a section, which takes ownership of `id` and `bytes`. The id must not be in use. */
+  add(id: Uint8Array, bytes: Uint8Array, expirationTime: bigint, lastUpdate: number): StoredSection {
+    const section = { id, expirationTime, lastUpdate, deadline: undefined, size: bytes.length, bytes }
     this.#sections.set(KEYS.decode(id), section)
-    this.#count(section.size, ITEM_BYTES + id.length)
+    this.#countSection(section, 1)
     return section
   }
 
   delete(section: StoredSection): void {
-    if (this.#sections.delete(KEYS.decode(section.id))) this.#count(-section.size, -ITEM_BYTES - section.id.length)
+    if (this.#sections.delete(KEYS.decode(section.id))) this.#countSection(section, -1)
+  }
+
+  setExpiry(section: StoredSection, expirationTime: bigint, deadline: SavedDeadline | undefined): void {
+    this.#countSection(this.#views.change(section), -1)
+    section.expirationTime = expirationTime
+    section.deadline = deadline
+    this.#countSection(section, 1)
+  }
+
+  /** Subtracts all sections from the total, because their checkpoint is deleted. */
+  release(): void {
+    this.#count(0, -this.#own.bytes, -this.#own.snapshotBytes)
+  }
+
+  *encode(fields: FieldWriter, view: HeapView): Encoding {
+    fields.u32(this.#sections.sizeIn(view))
+    for (const section of this.#sections.values(view)) {
+      const { id, size, bytes } = view.of(section)
+      SECTION_HEAD.write(fields, { id, size })
+      yield* view.bytes(bytes, size)
+      SECTION_TAIL.write(fields, view.of(section))
+      yield
+    }
   }
 
   /** How many bytes these pieces would add to the sections that exist. */
@@ -127,10 +168,10 @@ export class CheckpointSections {
       sizes.set(section, Math.max(size, end))
       sections.push(section)
     }
-    for (const [section, size] of sizes) this.#grow(section, size)
+    for (const [section, size] of sizes) this.#grow(this.#views.change(section), size)
     for (const [index, { offset, data }] of pieces.entries()) {
       const section = sections[index]!
-      section.bytes.set(data, offset)
+      this.#views.write(section.bytes, data, offset)
       section.lastUpdate = time
     }
     return undefined
@@ -143,15 +184,23 @@ export class CheckpointSections {
     const growth = data.length - section.size
     if (!this.hasRoom(growth)) return 'full'
     this.#count(growth)
-    section.bytes = data.slice()
+    this.#views.change(section).bytes = data.slice()
     section.size = data.length
     section.lastUpdate = time
     return undefined
   }
 
-  #count(dataBytes: number, otherBytes = 0): void {
+  #countSection({ id, size, deadline }: StoredSection, sign: 1 | -1): void {
+    const fieldBytes = SECTION_HEAD.minBytes + SECTION_TAIL.minBytes + (deadline ? SAVED_DEADLINE.minBytes : 0)
+    this.#count(sign * size, sign * (ITEM_BYTES + id.length + size), sign * (fieldBytes + id.length + size))
+  }
+
+  #count(dataBytes: number, bytes = dataBytes, snapshotBytes = dataBytes): void {
     this.#memoryUsed += dataBytes
-    this.#total.bytes += dataBytes + otherBytes
+    for (const sizes of [this.#own, this.#total]) {
+      sizes.bytes += bytes
+      sizes.snapshotBytes += snapshotBytes
+    }
   }
 
   /** Extends the section to `size`, filling it with zeros. */

@@ -15,15 +15,10 @@ import {
   type SaAisErrorT,
 } from '../common/ais.js'
 import { Handles, resultOf, type SaCallback, SaError, SaService, SaSession, within } from '../common/session.js'
+import type { SharedCheckpoint } from './content.js'
 import type { CheckpointRequest, CheckpointState } from './replica.js'
 import type { StoredSection } from './sections.js'
-import {
-  type CheckpointAnswer,
-  type CheckpointRefusal,
-  type CheckpointTable,
-  isUsable,
-  type SharedCheckpoint,
-} from './state.js'
+import { type CheckpointAnswer, type CheckpointRefusal, type CheckpointTable, isUsable } from './state.js'
 import {
   SA_CKPT_CHECKPOINT_WRITE,
   SA_CKPT_SECTION_VALID,

@@ -1,26 +1,49 @@
 // Runs the retention timers of one service in this process. In: items whose retention has begun or ended. Out: expiry
 // commands. An item without a deadline on the replicated service clock is timed from when it was added here.
 
+import { BackgroundQueue, runInSteps } from '../../coordination/common/background.js'
 import { type Expiring, ExpiryWatch } from '../../coordination/common/expiry.js'
 import type { ServiceReplica } from '../../coordination/service/service-replica.js'
 import type { OwnedMachine } from '../../coordination/state/connections.js'
+import { LargeMap } from '../../coordination/state/large-map.js'
 import type { RetentionStarts } from '../../coordination/state/retention-starts.js'
+import { eachOf, STEP_ITEMS } from '../../coordination/state/steps.js'
 
 interface RetainingMachine extends OwnedMachine<unknown> {
   readonly starts: RetentionStarts
 }
 
-interface Watched<Item> extends Expiring {
+class Watched<Item extends Expiring> implements Expiring {
   readonly item: Item
+  readonly ttlMs: number
+  readonly renewals = 0
   /** When the item was added, on this process's monotonic clock. */
   readonly addedAt: number
+  readonly #id: number
+  readonly #starts: RetentionStarts
+
+  constructor(item: Item, id: number, starts: RetentionStarts, addedAt: number) {
+    this.item = item
+    this.ttlMs = item.ttlMs
+    this.addedAt = addedAt
+    this.#id = id
+    this.#starts = starts
+  }
+
+  /** A getter, because the start of the retention time may become known only later. */
+  get expiresAt(): number | undefined {
+    // rule: retention-travels-with-state
+    return this.#starts.expiresAt(this.#id, this.ttlMs)
+  }
 }
 
 export class RetentionWatch<Item extends Expiring> {
+  /** Where the state machine reports the many items of a restore or a deletion. */
+  readonly background: BackgroundQueue
   readonly #replica: ServiceReplica<RetainingMachine, unknown>
   readonly #expireCommand: (items: readonly Item[]) => Uint8Array
   readonly #expiry: ExpiryWatch<Watched<Item>>
-  readonly #watched = new Map<Item, Watched<Item>>()
+  readonly #watched = new LargeMap<Item, Watched<Item>>()
   #caughtUp: Promise<void> | undefined
 
   constructor(
@@ -28,6 +51,7 @@ export class RetentionWatch<Item extends Expiring> {
     expireCommand: (items: readonly Item[]) => Uint8Array,
   ) {
     this.#replica = replica
+    this.background = new BackgroundQueue(replica.timers)
     this.#expireCommand = expireCommand
     this.#expiry = new ExpiryWatch(
       expired => replica.submitIfOpen(expireCommand(expired.map(({ item }) => item))).catch(() => {}),
@@ -39,18 +63,9 @@ export class RetentionWatch<Item extends Expiring> {
   /** `id`: the item's key in `RetentionStarts`. `graceMs`: how much longer this process waits than others. */
   add(item: Item, id: number, graceMs: number): void {
     const { machine, timers } = this.#replica
-    const watched = {
-      item,
-      ttlMs: item.ttlMs,
-      renewals: 0,
-      addedAt: timers.now(),
-      // A getter, because the start of the retention time may become known only later.
-      get expiresAt(): number | undefined {
-        // rule: retention-travels-with-state
-        return machine.starts.expiresAt(id, this.ttlMs)
-      },
-    }
-    this.#watched.set(item, watched)
+    const watched = new Watched(item, id, machine.starts, timers.now())
+    this.delete(item)
+    this.#watched.add(item, watched)
     this.#expiry.add(watched, graceMs)
   }
 
@@ -62,6 +77,7 @@ export class RetentionWatch<Item extends Expiring> {
   }
 
   clear(): void {
+    this.background.clear()
     this.#watched.clear()
     this.#expiry.clear()
     this.#caughtUp = undefined
@@ -92,9 +108,19 @@ export class RetentionWatch<Item extends Expiring> {
 
   async #deleteExpired(): Promise<void> {
     await this.#replica.sync()
-    const expired = [...this.#watched.keys()].filter(item => this.hasExpired(item))
-    // Ignore errors, because the expiry timer retries the command.
-    // rule: first-call-sees-nothing-expired
-    if (expired.length > 0) await this.#replica.submit(this.#expireCommand(expired)).catch(() => {})
+    await this.background.drained
+    const found: Item[] = []
+    const search = eachOf(this.#watched.values(), ({ item }) => this.hasExpired(item) && found.push(item))
+    await runInSteps(this.#replica.timers, search)
+    try {
+      for (let at = 0; at < found.length; at += STEP_ITEMS) {
+        // An item may have been renewed in the meantime.
+        const expired = found.slice(at, at + STEP_ITEMS).filter(item => this.hasExpired(item))
+        // rule: first-call-sees-nothing-expired
+        if (expired.length > 0) await this.#replica.submit(this.#expireCommand(expired))
+      }
+    } catch {
+      // The expiry timer retries the command.
+    }
   }
 }

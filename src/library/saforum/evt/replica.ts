@@ -58,14 +58,17 @@ export class EvtState {
 
   constructor(cluster: ClusterHandle) {
     const create = () =>
-      new ChannelTable({
-        published: event => this.#published(event),
-        forgotten: event => this.#forgotten(event),
-        closed: open => {
-          const user = this.replica.isOwn(open) ? this.#users.get(open.number) : undefined
-          if (user !== undefined) this.#doubt([user])
+      new ChannelTable(
+        {
+          published: event => this.#published(event),
+          forgotten: event => this.#forgotten(event),
+          closed: open => {
+            const user = this.replica.isOwn(open) ? this.#users.get(open.number) : undefined
+            if (user !== undefined) this.#doubt([user])
+          },
         },
-      })
+        this.#overdue.background,
+      )
     this.replica = new ServiceReplica(cluster, 'sa events', create, {
       replaced: () => this.#doubt(this.#users.values()),
       activeChanged: isActive => (isActive ? this.#resume() : this.#interrupt()),
@@ -131,9 +134,14 @@ export class EvtState {
     await this.#call(() => this.replica.sync())
   }
 
-  /** The channel's unexpired retained events, in publication order. */
-  *retained(channel: number): Iterable<ServiceEvent> {
-    for (const event of this.replica.machine.retained(channel)) if (!this.#overdue.hasExpired(event)) yield event
+  /** The channel's retained events, in publication order. Check each with `isCurrent`. */
+  retained(channel: number): Iterator<ServiceEvent, void> {
+    return this.replica.machine.retained(channel)[Symbol.iterator]()
+  }
+
+  /** True if the event is still retained, and has not expired. */
+  isCurrent(event: ServiceEvent): boolean {
+    return this.replica.machine.isRetained(event) && !this.#overdue.hasExpired(event)
   }
 
   #submit(command: Uint8Array): Promise<EvtAnswer> {
@@ -146,7 +154,11 @@ export class EvtState {
       if (!isOver) throw new SaError(SA_AIS_ERR_TRY_AGAIN)
     }
     try {
-      return await call()
+      const result = await call()
+      const { background } = this.#overdue
+      // The local users must have been notified of everything before the call.
+      if (!background.isIdle) await background.drained
+      return result
     } catch (error) {
       throw saErrorOf(error)
     }

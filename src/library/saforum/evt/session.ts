@@ -61,6 +61,9 @@ interface Delivery {
   readonly content: EventContent
 }
 
+/** After skipping this many retained events, a scan continues in the next turn of the event loop. */
+const SKIPPED_EVENTS_MAX = 20_000
+
 export const EVT_CHANNELS = new Handles<EvtChannel>()
 export const EVT_EVENTS = new Handles<EvtEvent>()
 
@@ -153,7 +156,7 @@ export class EvtSession extends SaSession {
   #deliverNext(): void {
     this.#scheduled.shift()
     const { channel, subscriptionId, id, content } = this.#queue.take()!
-    // Catch up only when the queue has drained, because it scans all retained events.
+    // Catch up only when the queue has drained, because a dropped event restarts the scan.
     if (this.#queue.length <= this.#retainedMax / 2) for (const each of this.#channels) each.catchUp()
     const { saEvtEventDeliverCallback: delivered } = this.callbacks
     delivered?.(subscriptionId, channel.addEvent({ channel, id, content }), content.data.length)
@@ -172,8 +175,9 @@ export class EvtChannel implements EvtChannelUser {
   readonly #events = new Set<bigint>()
   /** The ids of the retained events that this handle has already received. */
   readonly #seen = new Set<bigint>()
-  /** True if retained events may still be undelivered because the queue was full. */
-  #isBehind = false
+  /** The retained events that may still be undelivered, for example because the queue was full. */
+  #unscanned: Iterator<ServiceEvent, void> | undefined
+  #nextScan: NodeJS.Immediate | undefined
   #isLost = false
 
   constructor(session: EvtSession, { number, channel, name }: OpenedChannel, flags: SaEvtChannelOpenFlagsT) {
@@ -234,18 +238,25 @@ export class EvtChannel implements EvtChannelUser {
     session.subscriptionIds.add(this.#nameOf(id))
     session.client?.handles.add(bytes)
     this.subscriptions.set(id, filters)
-    this.#isBehind = true
+    this.#unscanned = this.session.state.retained(this.channel)
     this.catchUp()
   }
 
   /** Queues the retained events that this handle has not received, while there is room. */
   catchUp(): void {
-    if (!this.#isBehind) return
-    for (const event of this.session.state.retained(this.channel)) {
-      if (!this.session.hasRoomForRetained) return
-      this.published(event)
+    const { state } = this.session
+    if (this.#nextScan !== undefined || this.#isLost || this.subscriptions.size === 0) return
+    for (let skipped = 0; skipped < SKIPPED_EVENTS_MAX; ) {
+      if (this.#unscanned === undefined || !this.session.hasRoomForRetained) return
+      const { value: event, done } = this.#unscanned.next()
+      if (done) this.#unscanned = undefined
+      else if (this.#seen.has(event.id) || this.subscriptionFor(event) === undefined || !state.isCurrent(event)) skipped++
+      else this.published(event)
     }
-    this.#isBehind = false
+    this.#nextScan = setImmediate(() => {
+      this.#nextScan = undefined
+      this.catchUp()
+    })
   }
 
   unsubscribe(id: number): void {
@@ -285,7 +296,7 @@ export class EvtChannel implements EvtChannelUser {
   /** Marks an event as dropped, so that it is delivered later if it is still retained. */
   notDelivered(id: bigint): void {
     this.#seen.delete(id)
-    this.#isBehind = true
+    this.#unscanned = this.session.state.retained(this.channel)
   }
 
   ended(): void {

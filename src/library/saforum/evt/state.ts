@@ -2,19 +2,13 @@
 // 5.3 to 5.5). Inputs are commands in log order and departed owners; outputs are results and every published event, in
 // the same order on all nodes. It reads no local clock and does not know subscriptions.
 
-import {
-  decodeWith,
-  encodeWith,
-  listOf,
-  recordOf,
-  STRICT_FLAG,
-  TEXT,
-  U32,
-  U53,
-  versioned,
-} from '../../codecs/codecs.js'
+import { encodeWith, listOf, recordOf, STRICT_FLAG, TEXT, U32, U53, versioned } from '../../codecs/codecs.js'
+import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
+import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
+import { type HeapView, HeapViews, ViewedMap, ViewedSet } from '../../coordination/state/heap-views.js'
 import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, utf8Length } from '../../coordination/state/size-limit.js'
+import { AT_ONCE, type Background, eachOf, encodedView, type Work } from '../../coordination/state/steps.js'
 import { type Owner, type Stake, TICKET_FIELDS, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
 import {
   decodeEvtCommand,
@@ -46,10 +40,19 @@ export interface ChannelOutput {
 interface Channel {
   readonly id: number
   readonly name: string
-  readonly opens: Set<ChannelOpen>
-  /** The retained events, in publication order. */
-  readonly retained: Set<ServiceEvent>
+  isLinked: boolean
+  readonly opens: ViewedSet<ChannelOpen>
+  retained: EventList
 }
+
+/** The retained events of a channel, in publication order. They can be dropped together, in constant time. */
+interface EventList {
+  readonly events: ViewedSet<ServiceEvent>
+  bytes: number
+  isDropped: boolean
+}
+
+type RetainedEvents = ViewedMap<bigint, { readonly event: ServiceEvent; readonly list: EventList }>
 
 interface ChannelOpen extends Ticket {
   readonly channel: Channel
@@ -61,15 +64,17 @@ type CommandOf<Kind extends EvtCommand['kind']> = Extract<EvtCommand, { readonly
 const LAST_RESERVED_ID = 1000
 const MAX_EVENT_NUMBER = 2 ** 32 - 1
 
-const CHANNEL = recordOf({ id: U53, name: TEXT, isLinked: STRICT_FLAG, opens: listOf(recordOf(TICKET_FIELDS)) })
-const SNAPSHOT = versioned(
+const OPEN = recordOf(TICKET_FIELDS)
+/** That many `opens` follow. */
+const CHANNEL = recordOf({ id: U53, name: TEXT, isLinked: STRICT_FLAG, opens: U32 })
+/** A snapshot starts with this record. That many `channels` follow, and then the list of retained events. */
+const HEAD = versioned(
   1,
   'the event channels',
   recordOf({
     lastChannel: U53,
     numbers: listOf(recordOf({ nodeId: U32, number: U32 })),
-    channels: listOf(CHANNEL),
-    events: listOf(RETAINED_EVENT),
+    channels: U32,
   }),
 )
 
@@ -80,21 +85,30 @@ export class ChannelTable {
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
   /** The start of each event's retention time, keyed by `retentionIdOf`. */
   readonly starts = new RetentionStarts()
-  readonly retainedSince = this.starts.since
   readonly #output: ChannelOutput
-  readonly #channels = new Map<number, Channel>()
+  readonly #background: Background
+  #views = new HeapViews()
+  #channels = new ViewedMap<number, Channel>(this.#views)
   /** Channels that have not been unlinked. */
-  readonly #byName = new Map<string, Channel>()
-  readonly #opens = new TicketBook<ChannelOpen>()
-  readonly #retained = new Map<bigint, ServiceEvent>()
+  #byName = new ViewedMap<string, Channel>(this.#views)
+  #opens = new TicketBook<ChannelOpen>()
+  /** Includes the events of dropped lists, until they are removed in the background. */
+  #retained: RetainedEvents = new ViewedMap(this.#views)
+  #eventCount = 0
   /** The last event number of each node. It outlives the node's clients, so that ids are not reused. */
-  readonly #numbers = new Map<number, number>()
+  #numbers = new Map<number, number>()
   /** The position of each node in `#numbers`, which is the same on all replicas. */
-  readonly #positions = new Map<number, number>()
+  #positions = new Map<number, number>()
   #lastChannel = 0
 
-  constructor(output: ChannelOutput) {
+  constructor(output: ChannelOutput, background = AT_ONCE) {
     this.#output = output
+    this.#background = background
+  }
+
+  /** The number of retained events. */
+  get size(): number {
+    return this.#eventCount
   }
 
   hasOpen(owner: Owner, number: number): boolean {
@@ -103,14 +117,18 @@ export class ChannelTable {
 
   /** The channels that can be opened by name, with their numbers of open handles and retained events. */
   *named(): Generator<{ readonly name: string; readonly openings: number; readonly retained: number }> {
-    for (const { name, opens, retained } of this.#byName.values()) {
-      yield { name, openings: opens.size, retained: retained.size }
+    for (const { name, opens, retained } of this.#byName.existing()) {
+      yield { name, openings: opens.size, retained: retained.events.size }
     }
   }
 
   /** The channel's retained events, in publication order. */
   retained(channel: number): Iterable<ServiceEvent> {
-    return this.#channels.get(channel)?.retained ?? []
+    return this.#channels.get(channel)?.retained.events ?? []
+  }
+
+  isRetained(event: ServiceEvent): boolean {
+    return findEvent(this.#retained, event.id) === event
   }
 
   /** A unique key like the event's id, but small enough for a JavaScript number. */
@@ -179,13 +197,12 @@ export class ChannelTable {
   #create(name: string, clock: number): Channel {
     // Ids follow the wall clock, so they are not reused even after all nodes have lost their state.
     this.#lastChannel = Math.max(this.#lastChannel + 1, clock)
-    const channel = this.#add(this.#lastChannel, name)
-    this.#byName.set(name, channel)
-    return channel
+    return this.#add(this.#lastChannel, name, true)
   }
 
-  #add(id: number, name: string): Channel {
-    const channel = { id, name, opens: new Set<ChannelOpen>(), retained: new Set<ServiceEvent>() }
+  #add(id: number, name: string, isLinked: boolean): Channel {
+    const channel = { id, name, isLinked, opens: new ViewedSet<ChannelOpen>(this.#views), retained: this.#emptyList() }
+    if (isLinked) this.#byName.set(name, channel)
     this.#channels.set(id, channel)
     this.stored.bytes += channelSizeOf(channel)
     return channel
@@ -205,7 +222,7 @@ export class ChannelTable {
     }
     // A missing channel was unlinked. Recreate it for its remaining users, without making its name visible.
     for (const { number, channel, name } of lost) {
-      this.#attach(this.#channels.get(channel) ?? this.#add(channel, name), owner, number)
+      this.#attach(this.#channels.get(channel) ?? this.#add(channel, name, false), owner, number)
     }
     return { isDone: true, channel: 0, event: 0n }
   }
@@ -221,25 +238,26 @@ export class ChannelTable {
     const channel = this.#byName.get(name)
     if (channel === undefined) return NOT_FOUND
     this.#byName.delete(name)
-    for (const event of channel.retained) this.#forget(event)
+    this.#views.change(channel).isLinked = false
+    this.#forgetAll(channel)
     this.#reap(channel)
     return { isDone: true, channel: channel.id, event: 0n }
   }
 
   /** Deletes a channel that is unlinked and has no open handle. */
   #reap(channel: Channel): void {
-    if (channel.opens.size > 0 || this.#byName.get(channel.name) === channel) return
+    if (channel.opens.size > 0 || channel.isLinked) return
     this.#channels.delete(channel.id)
     this.stored.bytes -= channelSizeOf(channel)
-    for (const event of channel.retained) this.#forget(event)
+    this.#forgetAll(channel)
   }
 
   #publish({ channel: id, content }: CommandOf<'publish'>, owner: Owner): EvtAnswer {
     const channel = this.#channels.get(id)
     if (channel === undefined) return NOT_FOUND
     const event = eventOf(content, channel.id, owner, this.#nextNumber(owner))
-    if (event.retentionTime > 0n) this.#retain(channel, event)
-    this.#output.published(event)
+    if (event.retentionTime > 0n) this.#retain(channel, event, this.starts)
+    this.#report('published', event)
     return { isDone: true, channel: channel.id, event: event.id }
   }
 
@@ -247,7 +265,7 @@ export class ChannelTable {
     let number = this.#numbers.get(owner.nodeId) ?? LAST_RESERVED_ID
     // Numbers wrap at 32 bits. Skip those that retained events still use.
     do number = number === MAX_EVENT_NUMBER ? LAST_RESERVED_ID + 1 : number + 1
-    while (this.#retained.has(eventIdOf(owner, number)))
+    while (findEvent(this.#retained, eventIdOf(owner, number)) !== undefined)
     this.#setNumber(owner.nodeId, number)
     return number
   }
@@ -257,15 +275,27 @@ export class ChannelTable {
     this.#numbers.set(nodeId, number)
   }
 
-  #retain(channel: Channel, event: ServiceEvent): void {
-    channel.retained.add(event)
-    this.#retained.set(event.id, event)
-    this.stored.bytes += eventSizeOf(event)
-    if (event.ttlMs > 0) this.starts.begin(this.retentionIdOf(event), event.publishTime)
+  #emptyList(): EventList {
+    return { events: new ViewedSet(this.#views), bytes: 0, isDropped: false }
+  }
+
+  #count(list: EventList, events: number, bytes: number): void {
+    list.bytes += bytes
+    this.stored.bytes += bytes
+    this.#eventCount += events
+  }
+
+  #retain({ retained: list }: Channel, event: ServiceEvent, starts: RetentionStarts): void {
+    // After the numbers have wrapped, a dropped event may still have this id.
+    if (this.#retained.has(event.id)) this.#unindex(event)
+    list.events.add(event)
+    this.#retained.set(event.id, { event, list })
+    this.#count(list, 1, eventSizeOf(event))
+    if (event.ttlMs > 0) starts.begin(this.retentionIdOf(event), event.publishTime)
   }
 
   #clear({ channel, id }: CommandOf<'clear'>): EvtAnswer {
-    const event = this.#retained.get(id)
+    const event = findEvent(this.#retained, id)
     if (event?.channel !== channel) return NOT_FOUND
     this.#forget(event)
     return { isDone: true, channel, event: event.id }
@@ -273,58 +303,126 @@ export class ChannelTable {
 
   #expire(ids: readonly bigint[]): EvtAnswer {
     for (const id of ids) {
-      const event = this.#retained.get(id)
+      const event = findEvent(this.#retained, id)
       if (event !== undefined) this.#forget(event)
     }
     return { isDone: true, channel: 0, event: 0n }
   }
 
   #forget(event: ServiceEvent): void {
+    const { list } = this.#retained.get(event.id)!
+    list.events.delete(event)
+    this.#count(list, -1, -eventSizeOf(event))
+    this.#unindex(event)
+    this.#report('forgotten', event)
+  }
+
+  #forgetAll(channel: Channel): void {
+    const list = this.#views.change(channel.retained)
+    list.isDropped = true
+    channel.retained = this.#emptyList()
+    this.#count(list, -list.events.size, -list.bytes)
+    this.#background.add(
+      eachOf(list.events, event => {
+        if (this.#retained.get(event.id)?.list === list) this.#unindex(event)
+        this.#output.forgotten(event)
+      }),
+    )
+  }
+
+  #unindex(event: ServiceEvent): void {
     this.#retained.delete(event.id)
     this.starts.end(this.retentionIdOf(event))
-    this.stored.bytes -= eventSizeOf(event)
-    this.#channels.get(event.channel)?.retained.delete(event)
-    this.#output.forgotten(event)
+  }
+
+  /** Notifications keep their order, even while earlier ones are delivered in the background. */
+  #report(change: 'published' | 'forgotten', event: ServiceEvent): void {
+    if (this.#background.isIdle) this.#output[change](event)
+    else this.#background.add(eachOf([event], () => this.#output[change](event)))
   }
 
   snapshot(): Uint8Array {
-    return encodeWith(SNAPSHOT, {
-      lastChannel: this.#lastChannel,
-      numbers: [...this.#numbers].map(([nodeId, number]) => ({ nodeId, number })),
-      channels: [...this.#channels.values()].map(channel => ({
-        id: channel.id,
-        name: channel.name,
-        isLinked: this.#byName.get(channel.name) === channel,
-        opens: [...channel.opens],
-      })),
-      events: [...this.#retained.values()],
+    return bytesOf(this.openSnapshot())
+  }
+
+  restore(snapshot: Uint8Array): void {
+    restoreAtOnce(snapshot, input => this.restoreInSteps(input))
+  }
+
+  openSnapshot(): SnapshotView {
+    const view = this.#views.open()
+    const [channels, retained, eventCount] = [this.#channels, this.#retained, this.#eventCount]
+    const numbers = Array.from(this.#numbers, ([nodeId, number]) => ({ nodeId, number }))
+    const head = encodeWith(HEAD, { lastChannel: this.#lastChannel, numbers, channels: channels.size })
+    // The stored size counts ITEM_BYTES in place of the fixed fields of each channel and event.
+    const variableBytes = this.stored.bytes - (channels.size + eventCount) * ITEM_BYTES
+    const fixedBytes =
+      channels.size * CHANNEL.minBytes + this.#opens.size * OPEN.minBytes + eventCount * RETAINED_EVENT.minBytes
+    return encodedView(head.length + U32.minBytes + fixedBytes + variableBytes, view, function* (fields) {
+      yield head
+      for (const channel of channels.values(view)) {
+        CHANNEL.write(fields, { ...view.of(channel), opens: channel.opens.sizeIn(view) })
+        yield
+        yield* eachOf(channel.opens.values(view), open => OPEN.write(fields, open))
+      }
+      fields.u32(eventCount)
+      yield* eachOf(retained.values(view), ({ event, list }) => {
+        if (!view.of(list).isDropped) RETAINED_EVENT.write(fields, event)
+      })
     })
   }
 
-  /** Replaces the whole state and reports the retained events that were added or deleted. */
-  restore(snapshot: Uint8Array): void {
-    const { lastChannel, numbers, channels, events } = decodeWith(SNAPSHOT, snapshot)
-    const before = new Map(this.#retained)
-    for (const kept of [this.#channels, this.#byName, this.#opens, this.#retained, this.#numbers]) kept.clear()
-    this.#positions.clear()
-    this.starts.reset()
-    this.stored.bytes = 0
-    this.#lastChannel = lastChannel
-    for (const { nodeId, number } of numbers) this.#setNumber(nodeId, number)
-    for (const { id, name, isLinked, opens } of channels) {
-      const channel = this.#add(id, name)
-      if (isLinked) this.#byName.set(name, channel)
-      for (const { owner, number } of opens) this.#attach(channel, owner, number)
+  /** Replaces the whole state, and reports in the background the retained events that were added or deleted. */
+  *restoreInSteps(input: SnapshotInput, starts = new RetentionStarts()): RestoreSteps {
+    const { lastChannel, numbers, channels } = yield* input.one(HEAD.read)
+    const next = new ChannelTable(this.#output)
+    for (const { nodeId, number } of numbers) next.#setNumber(nodeId, number)
+    for (let i = 0; i < channels; i++) {
+      const { id, name, isLinked, opens } = yield* input.one(CHANNEL.read)
+      const channel = next.#add(id, name, isLinked)
+      yield* input.each(opens, OPEN.read, ({ owner, number }) => next.#attach(channel, owner, number))
     }
-    for (const event of events) {
-      const channel = this.#channels.get(event.channel)
-      const known = before.get(event.id)
+    yield* input.list(RETAINED_EVENT.read, event => {
+      const channel = next.#channels.get(event.channel)
+      const known = findEvent(this.#retained, event.id)
       // Keep the existing object, so that its expiry timer keeps running.
-      if (channel !== undefined) this.#retain(channel, known?.channel === event.channel ? known : event)
+      if (channel !== undefined) next.#retain(channel, known?.channel === event.channel ? known : event, starts)
+    })
+    yield* starts.keepOnly(id => {
+      const nodeId = numbers[Math.floor(id / (MAX_EVENT_NUMBER + 1))]?.nodeId ?? 0
+      return next.#retained.has(eventIdOf({ nodeId, pid: 0 }, id % (MAX_EVENT_NUMBER + 1)))
+    })
+    return () => {
+      const before = this.#retained
+      this.#views = next.#views
+      this.#channels = next.#channels
+      this.#byName = next.#byName
+      this.#opens = next.#opens
+      this.#retained = next.#retained
+      this.#eventCount = next.#eventCount
+      this.#numbers = next.#numbers
+      this.#positions = next.#positions
+      this.#lastChannel = lastChannel
+      this.stored.bytes = next.stored.bytes
+      this.starts.reset(starts)
+      this.#background.add(this.#reportDifference(before, this.#retained, this.#views.open()))
     }
-    for (const event of before.values()) if (this.#retained.get(event.id) !== event) this.#output.forgotten(event)
-    for (const event of this.#retained.values()) if (before.get(event.id) !== event) this.#output.published(event)
   }
+
+  *#reportDifference(before: RetainedEvents, after: RetainedEvents, view: HeapView): Work {
+    yield* eachOf(before.values(), ({ event, list }) => {
+      if (!list.isDropped && findEvent(after, event.id) !== event) this.#output.forgotten(event)
+    })
+    yield* eachOf(after.values(view), ({ event }) => {
+      if (findEvent(before, event.id) !== event) this.#output.published(event)
+    })
+    view.close()
+  }
+}
+
+function findEvent(retained: RetainedEvents, id: bigint): ServiceEvent | undefined {
+  const entry = retained.get(id)
+  return entry === undefined || entry.list.isDropped ? undefined : entry.event
 }
 
 function channelSizeOf({ name }: { readonly name: string }): number {

@@ -2,6 +2,7 @@
 // detection (spec: ais 7.3, 7.5). In: a request and the other locks. Out: a verdict, without side effects. Must not
 // know: how commands get here.
 
+import type { ViewedSet } from '../../coordination/state/heap-views.js'
 import type { Ticket } from '../../coordination/state/tickets.js'
 import type { WaitQueue } from '../../coordination/state/wait-queue.js'
 
@@ -21,7 +22,7 @@ export interface LckConnection {
 export interface LckOpen extends Ticket {
   readonly connection: LckConnection
   readonly resource: LckResource
-  readonly locks: Set<LckLock>
+  readonly locks: ViewedSet<LckLock>
   /** The exclusive lock that this handle holds or waits for. */
   exclusive: LckLock | undefined
 }
@@ -40,7 +41,7 @@ export interface LckLock extends Ticket {
 
 export interface LckResource {
   readonly name: string
-  readonly opens: Set<LckOpen>
+  readonly opens: ViewedSet<LckOpen>
   /** The granted locks, in grant order. */
   readonly holders: Set<LckLock>
   /** How many locks each connection holds. */

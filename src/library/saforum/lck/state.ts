@@ -2,8 +2,13 @@
 // waiting and orphaned locks. In: ordered commands, departed owners. Out: results; notifications of lock changes and of
 // blocking holders. Must not know: clocks, client handles and error codes.
 
-import { decodeWith, encodeWith, FLAG, listOf, recordOf, TEXT, U32, U53, U64, versioned } from '../../codecs/codecs.js'
+import { FLAG, recordOf, TEXT, U32, U53, U64, versioned } from '../../codecs/codecs.js'
+import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
+import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import type { GatedLocks } from '../../coordination/state/grant-gate.js'
+import { HeapViews, ViewedMap, ViewedSet } from '../../coordination/state/heap-views.js'
+import { utf8Length } from '../../coordination/state/size-limit.js'
+import { eachOf, encodedView, stepsOf } from '../../coordination/state/steps.js'
 import { OWNER, type Owner, type Stake, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
 import { isLockLckCommand, type LckLockRequest, type LckOpenRequest, readLckCommand } from './commands.js'
@@ -41,21 +46,26 @@ const LOCK = recordOf({
   signal: U64,
   order: U53,
 })
-const OPEN = recordOf({ owner: OWNER, number: U53, connection: U53, hasCallback: FLAG, locks: listOf(LOCK) })
-const RESOURCE = recordOf({ name: TEXT, sharedOrphans: U32, exclusiveOrphans: U32, opens: listOf(OPEN) })
-const SNAPSHOT = versioned(1, 'the locks', recordOf({ order: U53, resources: listOf(RESOURCE) }))
+// In a snapshot, each of these records ends with a count, and that many records of the previous kind follow it.
+const OPEN = recordOf({ owner: OWNER, number: U53, connection: U53, hasCallback: FLAG, locks: U32 })
+const RESOURCE = recordOf({ name: TEXT, sharedOrphans: U32, exclusiveOrphans: U32, opens: U32 })
+const SNAPSHOT = versioned(1, 'the locks', recordOf({ order: U53, resources: U32 }))
 
 export class LckTable {
   readonly gated: GatedLocks = { isRequest: isLockLckCommand, recover: () => this.#dropWaiting() }
   readonly #output: LckOutput
   readonly #limit: number
-  readonly #resources = new Map<string, LckResource>()
-  readonly #connections = new Map<string, LckConnection>()
-  readonly #opens = new TicketBook<LckOpen>()
-  readonly #locks = new TicketBook<LckLock>()
+  #views = new HeapViews()
+  #resources = new ViewedMap<string, LckResource>(this.#views)
+  #connections = new Map<string, LckConnection>()
+  #opens = new TicketBook<LckOpen>()
+  #locks = new TicketBook<LckLock>()
   /** The resources that have waiters. */
-  readonly #contended = new Set<LckResource>()
+  #contended = new Set<LckResource>()
   #count = 0
+  #waiting = 0
+  /** The size of the resources in a snapshot, without their handles. */
+  #resourceBytes = 0
   #order = 0
 
   constructor(output: LckOutput, limit = MAX_LCK_LOCKS) {
@@ -68,9 +78,14 @@ export class LckTable {
     return this.#count
   }
 
+  get counts(): { readonly holders: number; readonly waiting: number; readonly orphans: number } {
+    const { size } = this.#locks
+    return { holders: size - this.#waiting, waiting: this.#waiting, orphans: this.#count - size }
+  }
+
   /** The resources that are open or have orphaned locks. */
   get resources(): Iterable<LckResource> {
-    return this.#resources.values()
+    return this.#resources.existing()
   }
 
   resource(name: string): LckResource | undefined {
@@ -124,6 +139,7 @@ export class LckTable {
     for (const { isGranted, isOrphanable, isExclusive, open } of locks) {
       if (!isGranted || !isOrphanable) continue
       this.#count++
+      this.#views.change(open.resource)
       if (isExclusive) open.resource.exclusiveOrphans++
       else open.resource.sharedOrphans++
     }
@@ -138,7 +154,7 @@ export class LckTable {
   /** Prepares the state for a restore from backup: drops all locks, including orphans. */
   prepareRestore(): void {
     // rule: restore-drops-sa-locks
-    this.restore(encodeWith(SNAPSHOT, { order: this.#order, resources: [] }))
+    this.#adoptResources(new LckTable(this.#output))
   }
 
   /**
@@ -180,7 +196,7 @@ export class LckTable {
 
   #purge(resource: LckResource): LckAnswer {
     this.#count -= resource.sharedOrphans + resource.exclusiveOrphans
-    resource.sharedOrphans = 0
+    this.#views.change(resource).sharedOrphans = 0
     resource.exclusiveOrphans = 0
     this.#grantWaiting(resource)
     return 'done'
@@ -202,7 +218,9 @@ export class LckTable {
     for (const resource of freed) {
       this.#grantWaiting(resource)
       const hasOrphans = resource.sharedOrphans + resource.exclusiveOrphans > 0
-      if (resource.opens.size === 0 && !hasOrphans) this.#resources.delete(resource.name)
+      if (resource.opens.size > 0 || hasOrphans) continue
+      this.#resources.delete(resource.name)
+      this.#resourceBytes -= RESOURCE.minBytes + utf8Length(resource.name)
     }
     return 'done'
   }
@@ -211,7 +229,7 @@ export class LckTable {
     for (const lock of waiting) {
       if (!isCompatible(lock)) return
       this.#deleteLock(lock)
-      lock.isGranted = true
+      this.#views.change(lock).isGranted = true
       lock.order = ++this.#order
       this.#addLock(lock)
       this.#output.changed(lock)
@@ -221,7 +239,7 @@ export class LckTable {
   #addResource(name: string): LckResource {
     const resource: LckResource = {
       name,
-      opens: new Set(),
+      opens: new ViewedSet(this.#views),
       holders: new Set(),
       holding: new Map(),
       exclusive: undefined,
@@ -231,6 +249,7 @@ export class LckTable {
       exclusiveOrphans: 0,
     }
     this.#resources.set(name, resource)
+    this.#resourceBytes += RESOURCE.minBytes + utf8Length(name)
     return resource
   }
 
@@ -245,7 +264,14 @@ export class LckTable {
       locks: 0,
     }
     this.#connections.set(key, connection)
-    const open: LckOpen = { owner, number, connection, resource, locks: new Set(), exclusive: undefined }
+    const open: LckOpen = {
+      owner,
+      number,
+      connection,
+      resource,
+      locks: new ViewedSet(this.#views),
+      exclusive: undefined,
+    }
     this.#opens.add(open)
     connection.opens.add(open)
     resource.opens.add(open)
@@ -273,6 +299,7 @@ export class LckTable {
       resource.holding.set(connection, (resource.holding.get(connection) ?? 0) + 1)
       if (isExclusive) resource.exclusive = lock
     } else {
+      this.#waiting++
       connection.waiting.add(lock)
       resource.waiting.add(lock)
       this.#contended.add(resource)
@@ -295,6 +322,7 @@ export class LckTable {
       else resource.holding.set(connection, held)
       if (isExclusive) resource.exclusive = undefined
     } else {
+      this.#waiting--
       connection.waiting.delete(lock)
       resource.waiting.delete(lock)
       resource.waitingExclusive.delete(lock)
@@ -303,32 +331,68 @@ export class LckTable {
   }
 
   snapshot(): Uint8Array {
-    const resources = Array.from(this.#resources.values(), resource => ({
-      ...resource,
-      opens: Array.from(resource.opens, ({ owner, number, connection, locks }) => {
-        const { number: connected, hasCallback } = connection
-        return { owner, number, connection: connected, hasCallback, locks: [...locks] }
-      }),
-    }))
-    return encodeWith(SNAPSHOT, { order: this.#order, resources })
+    return bytesOf(this.openSnapshot())
+  }
+
+  restore(snapshot: Uint8Array): void {
+    restoreAtOnce(snapshot, input => this.restoreInSteps(input))
+  }
+
+  openSnapshot(): SnapshotView {
+    const view = this.#views.open()
+    const resources = this.#resources
+    const head = { order: this.#order, resources: resources.size }
+    const ticketBytes = this.#opens.size * OPEN.minBytes + this.#locks.size * LOCK.minBytes
+    return encodedView(SNAPSHOT.minBytes + this.#resourceBytes + ticketBytes, view, function* (fields) {
+      SNAPSHOT.write(fields, head)
+      for (const resource of resources.values(view)) {
+        RESOURCE.write(fields, { ...view.of(resource), opens: resource.opens.sizeIn(view) })
+        yield
+        for (const { owner, number, connection, locks } of resource.opens.values(view)) {
+          const { number: connected, hasCallback } = connection
+          OPEN.write(fields, { owner, number, connection: connected, hasCallback, locks: locks.sizeIn(view) })
+          yield
+          yield* eachOf(locks.values(view), lock => LOCK.write(fields, view.of(lock)))
+        }
+      }
+    })
   }
 
   /** Replaces the whole state without notifications. Callers must look up their own locks afterwards. */
-  restore(snapshot: Uint8Array): void {
-    const { order, resources } = decodeWith(SNAPSHOT, snapshot)
-    this.#order = order
-    this.#count = 0
-    const kept = [this.#resources, this.#connections, this.#opens, this.#locks, this.#contended]
-    for (const each of kept) each.clear()
-    for (const { name, sharedOrphans, exclusiveOrphans, opens } of resources) {
-      const resource = Object.assign(this.#addResource(name), { sharedOrphans, exclusiveOrphans })
-      this.#count += sharedOrphans + exclusiveOrphans
-      const locks = opens.flatMap(({ owner, number, connection, hasCallback, locks }) => {
-        const open = this.#addOpen(owner, number, resource, connection, hasCallback)
-        return locks.map(lock => ({ ...lock, owner, open }))
-      })
-      for (const lock of locks.sort((a, b) => a.order - b.order)) this.#addLock(lock)
+  *restoreInSteps(input: SnapshotInput): RestoreSteps {
+    const { order, resources } = yield* input.one(SNAPSHOT.read)
+    const next = new LckTable(this.#output)
+    for (let i = 0; i < resources; i++) yield* next.#restoreResource(input)
+    return () => {
+      this.#order = order
+      this.#adoptResources(next)
     }
+  }
+
+  *#restoreResource(input: SnapshotInput): Generator<void, void> {
+    const { name, sharedOrphans, exclusiveOrphans, opens } = yield* input.one(RESOURCE.read)
+    const resource = Object.assign(this.#addResource(name), { sharedOrphans, exclusiveOrphans })
+    this.#count += sharedOrphans + exclusiveOrphans
+    const restored: LckLock[] = []
+    for (let i = 0; i < opens; i++) {
+      const { owner, number, connection, hasCallback, locks } = yield* input.one(OPEN.read)
+      const open = this.#addOpen(owner, number, resource, connection, hasCallback)
+      yield* input.each(locks, LOCK.read, lock => restored.push(Object.assign(lock, { owner, open })))
+    }
+    restored.sort((a, b) => a.order - b.order)
+    yield* stepsOf(eachOf(restored, lock => this.#addLock(lock)))
+  }
+
+  #adoptResources(other: LckTable): void {
+    this.#views = other.#views
+    this.#resources = other.#resources
+    this.#connections = other.#connections
+    this.#opens = other.#opens
+    this.#locks = other.#locks
+    this.#contended = other.#contended
+    this.#count = other.#count
+    this.#waiting = other.#waiting
+    this.#resourceBytes = other.#resourceBytes
   }
 }
 

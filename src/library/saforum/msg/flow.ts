@@ -101,8 +101,4 @@ export class MsgFlow {
   forget(queue: MsgQueue): void {
     this.#gets.delete(queue.id)
   }
-
-  clear(): void {
-    this.#gets.clear()
-  }
 }

@@ -184,10 +184,8 @@ export class MsgGroups {
     return [...this.#groups.values()].map(writtenGroup)
   }
 
-  /** Replaces all groups. If the snapshot is invalid, throws before changing anything. */
-  restore(written: readonly WrittenGroup[], queues: ReadonlyMap<number, MsgQueue>): void {
-    const groups = written.map(group => restoredGroup(group, queues))
-    this.#groups.clear()
-    for (const group of groups) this.#groups.set(group.name, group)
+  /** Adds a group of a snapshot. Throws if it is invalid. */
+  restore(written: WrittenGroup, queues: ReadonlyMap<number, MsgQueue>): void {
+    this.#groups.set(written.name, restoredGroup(written, queues))
   }
 }

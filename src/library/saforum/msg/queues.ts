@@ -2,53 +2,16 @@
 // priority, FIFO within a priority; the usage of each area. The cost of an operation does not depend on the queue's
 // length. Must not know: clients, groups.
 
-import { FLAG, listOf, optional, recordOf, TEXT, U32, U53, U64 } from '../../codecs/codecs.js'
 import { ITEM_BYTES } from '../../coordination/state/size-limit.js'
 import type { Owner } from '../../coordination/state/tickets.js'
-import { OWNER } from '../../coordination/state/tickets.js'
-import { MSG_MESSAGE, type MsgAttributes, type MsgMessage } from './commands.js'
-
-/** A FIFO of messages, built from two stacks because `Array.shift` would move every element. */
-export class MessageLine {
-  /** The front of the queue in reverse order, so the oldest message is last. */
-  #front: MsgMessage[] = []
-  #back: MsgMessage[] = []
-
-  get length(): number {
-    return this.#front.length + this.#back.length
-  }
-
-  get first(): MsgMessage | undefined {
-    return this.#front.at(-1) ?? this.#back[0]
-  }
-
-  push(message: MsgMessage): void {
-    this.#back.push(message)
-  }
-
-  shift(): MsgMessage | undefined {
-    if (this.#front.length === 0) {
-      this.#front = this.#back.reverse()
-      this.#back = []
-    }
-    return this.#front.pop()
-  }
-
-  /** Puts a message at the front of the queue. */
-  unshift(message: MsgMessage): void {
-    this.#front.push(message)
-  }
-
-  all(): readonly MsgMessage[] {
-    return [...this.#front.toReversed(), ...this.#back]
-  }
-}
+import type { MsgAttributes, MsgMessage } from './commands.js'
+import { MessageLine } from './line.js'
 
 export interface MsgArea {
   /** The area's capacity in bytes. An area of size 0 accepts no message. */
   readonly size: number
   used: number
-  readonly messages: MessageLine
+  messages: MessageLine
   /** The usage in bytes at which the area counts as full. */
   reached: number
   /** The usage in bytes at which a full area counts as available again. */
@@ -88,28 +51,6 @@ const NANOSECONDS_PER_MS = 1_000_000n
 
 /** The bytes charged per message in addition to its data: its fixed fields, and a sender name of maximum length. */
 export const MESSAGE_OVERHEAD_BYTES = ITEM_BYTES + 256
-
-const AREA = recordOf({
-  size: U53,
-  messages: listOf(MSG_MESSAGE),
-  reached: U53,
-  available: U53,
-  isReached: FLAG,
-})
-export const MSG_QUEUE = recordOf({
-  id: U53,
-  name: TEXT,
-  isPersistent: FLAG,
-  retention: U64,
-  areas: listOf(AREA),
-  opener: optional(recordOf({ owner: OWNER, connection: U53, open: U53 })),
-  closeTime: U53,
-  isUnlinked: FLAG,
-  ttlMs: U53,
-  renewals: U32,
-  arrivals: U53,
-})
-type WrittenQueue = ReturnType<typeof MSG_QUEUE.read>
 
 export function createMsgQueue(id: number, name: string, { isPersistent, retention, sizes }: MsgAttributes): MsgQueue {
   const areas = sizes.map(size => ({
@@ -162,7 +103,7 @@ export function takeMessage({ areas }: MsgQueue): MsgMessage | undefined {
 
 export function emptyQueueAreas({ areas }: MsgQueue): void {
   for (const area of areas) {
-    while (area.messages.shift() !== undefined);
+    area.messages = new MessageLine()
     area.used = 0
   }
 }
@@ -191,17 +132,4 @@ export function reviewCapacity({ areas }: MsgQueue): readonly number[] {
     if (hasChanged) area.isReached = !isReached
     return hasChanged ? [priority] : []
   })
-}
-
-export function writtenQueue(queue: MsgQueue): WrittenQueue {
-  return { ...queue, areas: queue.areas.map(area => ({ ...area, messages: area.messages.all() })) }
-}
-
-export function restoredQueue(written: WrittenQueue): MsgQueue {
-  const areas = written.areas.map(area => {
-    const messages = new MessageLine()
-    for (const message of area.messages) messages.push(message)
-    return { ...area, messages, used: area.messages.reduce((sum, { data }) => sum + data.length, 0) }
-  })
-  return { ...written, areas }
 }

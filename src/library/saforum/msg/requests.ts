@@ -81,9 +81,4 @@ export class MsgRequests {
   written(): readonly MsgClient[] {
     return [...this.#clients.values()]
   }
-
-  clear(): void {
-    this.#clients.clear()
-    this.#slots.clear()
-  }
 }

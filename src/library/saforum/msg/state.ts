@@ -2,7 +2,8 @@
 // message or a reply. In: ordered commands, departed owners. Out: results and change notifications. The rules for one
 // queue are in queues.ts, those for groups in groups.ts. Must not know: clocks of this host, error codes.
 
-import { decodeWith, encodeWith, listOf, recordOf, U32, U53, versioned } from '../../codecs/codecs.js'
+import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
+import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { type Owner, ownerKey, type Stake } from '../../coordination/state/tickets.js'
 import {
@@ -25,16 +26,14 @@ import {
   emptyQueueAreas,
   firstMessage,
   MESSAGE_OVERHEAD_BYTES,
-  MSG_QUEUE,
   type MsgQueue,
   openMsgQueue,
-  restoredQueue,
   returnMessage,
   reviewCapacity,
   storedBytesOf,
-  writtenQueue,
 } from './queues.js'
 import { MSG_CLIENT, MSG_REQUEST, type MsgClient, type MsgRequest, MsgRequests } from './requests.js'
+import { decodeMsgQueue, MSG_HEAD, openMsgSnapshot } from './snapshot.js'
 
 export interface MsgOutput extends FlowOutput, GroupOutput {
   /** Called when a queue is opened, closed or deleted. */
@@ -48,37 +47,21 @@ interface Asking {
 
 type BodyOf<Kind extends MsgBody['kind']> = Extract<MsgBody, { readonly kind: Kind }>
 
-const SNAPSHOT = versioned(
-  1,
-  'the messages',
-  recordOf({
-    last: U53,
-    lastSlot: U32,
-    clock: U53,
-    queues: listOf(MSG_QUEUE),
-    groups: listOf(MSG_GROUP),
-    clients: listOf(MSG_CLIENT),
-    /** The waiting requests of each queue are in FIFO order. */
-    requests: listOf(MSG_REQUEST),
-  }),
-)
-
 export class MsgTable {
   readonly isBookkeeping = isMsgBookkeeping
   /** The total size of all queued messages. Queues and groups are not counted, because they have their own limits. */
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
   /** The start of each closed queue's retention time, keyed by queue id. */
   readonly starts = new RetentionStarts()
-  readonly retainedSince = this.starts.since
   /** The bytes that each queue contributes to `stored`. */
   readonly #storedBytes = new Map<MsgQueue, number>()
   readonly #output: MsgOutput
-  readonly #queues = new Map<number, MsgQueue>()
+  #queues = new Map<number, MsgQueue>()
   /** The queues by name, excluding unlinked ones. */
   readonly #names = new Map<string, MsgQueue>()
-  readonly #groups: MsgGroups
-  readonly #requests = new MsgRequests()
-  readonly #flow: MsgFlow
+  #groups: MsgGroups
+  #requests = new MsgRequests()
+  #flow: MsgFlow
   /** The last id given to a queue, a group, a message or an owner's epoch. */
   #last = 0
   /** The latest wall-clock time that any command has carried. */
@@ -426,37 +409,52 @@ export class MsgTable {
   }
 
   snapshot(): Uint8Array {
-    const clients = this.#requests.written()
-    return encodeWith(SNAPSHOT, {
-      last: this.#last,
-      lastSlot: this.#requests.lastSlot,
-      clock: this.#clock,
-      queues: [...this.#queues.values()].map(writtenQueue),
-      groups: this.#groups.written(),
-      clients,
-      requests: clients.flatMap(({ requests }) => [...requests.values()]),
-    })
+    return bytesOf(this.openSnapshot())
+  }
+
+  restore(snapshot: Uint8Array): void {
+    restoreAtOnce(snapshot, input => this.restoreInSteps(input))
+  }
+
+  openSnapshot(): SnapshotView {
+    const head = { last: this.#last, lastSlot: this.#requests.lastSlot, clock: this.#clock, queues: this.#queues.size }
+    return openMsgSnapshot(head, this.#queues.values(), this.#groups, this.#requests.written())
   }
 
   /** Replaces the whole state without notifications. Callers must look up their own requests afterwards. */
-  restore(snapshot: Uint8Array): void {
-    const { last, lastSlot, clock, clients, requests, ...written } = decodeWith(SNAPSHOT, snapshot)
-    const queues = new Map(written.queues.map(queue => [queue.id, restoredQueue(queue)]))
-    this.#groups.restore(written.groups, queues)
-    for (const map of [this.#queues, this.#names, this.#flow, this.#requests]) map.clear()
-    this.starts.reset()
-    this.#storedBytes.clear()
-    this.stored.bytes = 0
-    this.#last = last
-    this.#requests.lastSlot = lastSlot
-    this.#clock = clock
-    for (const queue of queues.values()) {
-      this.#queues.set(queue.id, queue)
-      this.#countStored(queue)
-      if (queue.ttlMs > 0) this.starts.begin(queue.id, 0)
-      if (!queue.isUnlinked) this.#names.set(queue.name, queue)
+  *restoreInSteps(input: SnapshotInput, starts = new RetentionStarts()): RestoreSteps {
+    const head = yield* input.one(MSG_HEAD.read)
+    const queues = new Map<number, MsgQueue>()
+    for (let i = 0; i < head.queues; i++) {
+      const queue = yield* decodeMsgQueue(input)
+      queues.set(queue.id, queue)
+      if (queue.ttlMs > 0) starts.begin(queue.id, 0)
     }
-    for (const { owner, epoch } of clients) this.#requests.addClient(owner, epoch)
-    for (const request of requests) this.#flow.add({ ...request })
+    const groups = new MsgGroups(this.#output)
+    const requests = new MsgRequests()
+    const flow = new MsgFlow(requests, this.#output, queue => this.#reviewCapacity(queue))
+    requests.lastSlot = head.lastSlot
+    yield* input.list(MSG_GROUP.read, group => groups.restore(group, queues))
+    yield* input.list(MSG_CLIENT.read, ({ owner, epoch }) => requests.addClient(owner, epoch))
+    yield* input.list(MSG_REQUEST.read, request => {
+      if (requests.client(request.owner) === undefined) throw new RangeError('a request has no client')
+      flow.add(request)
+    })
+    return () => {
+      this.#queues = queues
+      this.#groups = groups
+      this.#requests = requests
+      this.#flow = flow
+      this.#last = head.last
+      this.#clock = head.clock
+      this.starts.reset(starts)
+      this.#names.clear()
+      this.#storedBytes.clear()
+      this.stored.bytes = 0
+      for (const queue of queues.values()) {
+        this.#countStored(queue)
+        if (!queue.isUnlinked) this.#names.set(queue.name, queue)
+      }
+    }
   }
 }

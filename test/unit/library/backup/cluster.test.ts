@@ -18,6 +18,7 @@ import { MapTable } from '../../../../src/library/coordination/maps/state.js'
 import { QueueTable } from '../../../../src/library/coordination/queues/state.js'
 import { ConnectedMachine, type OwnedMachine } from '../../../../src/library/coordination/state/connections.js'
 import { SERVICE_NAMES, serviceReplica } from '../../../../src/library/services/services.js'
+import { queueState } from '../../../support/coordination/queue-state.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 import { codeBySection } from '../../../support/tools/page-code.js'
@@ -110,7 +111,10 @@ describe('a backup under load', { timeout: 120_000 }, () => {
       })
       await writing
       const entries = (await stateIn(path, 'maps', new MapTable(ignore))).entries('orders').size
-      const { jobs } = (await stateIn(path, 'queues', new QueueTable({ given: ignore, ended: ignore }))).state('jobs')
+      const { jobs } = queueState(
+        await stateIn(path, 'queues', new QueueTable({ given: ignore, ended: ignore })),
+        'jobs',
+      )
       assert.ok(jobs.length >= acknowledged)
       assert.ok([0, 1].includes(entries - jobs.length), `${entries} entries, ${jobs.length} jobs`)
       await closeAll()
@@ -206,7 +210,7 @@ describe('a cluster that is restored from a backup', { timeout: 120_000 }, () =>
     const isRefused = (service: string) =>
       log.some(line => line.startsWith(`running 3 error: The service '${service}'`) && line.includes('was restored'))
     await until('refusal', async () => {
-      assert.deepEqual((await (await serviceReplica(one, 'queues'))!.open()).state('jobs').jobs, [])
+      assert.deepEqual(queueState(await (await serviceReplica(one, 'queues'))!.open(), 'jobs').jobs, [])
       return SERVICE_NAMES.every(isRefused)
     })
     await assert.rejects(restored.ready({ waitMs: 0 }), /was restored from a backup/)

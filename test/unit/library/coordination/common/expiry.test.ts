@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
 import { ExpiryWatch } from '../../../../../src/library/coordination/common/expiry.js'
+import { STEP_ITEMS } from '../../../../../src/library/coordination/state/steps.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 
 /** Advances the mocked clock, and lists the expired items: '20 at 21'. */
 function watch(t: TestContext) {
@@ -42,6 +45,21 @@ describe('what has a time to live', () => {
     assert.deepEqual(pass(2500), [])
     item.renewals++
     assert.deepEqual(pass(10_000), ['5000 at 8000'])
+  })
+
+  it('is reported in bounded batches, each after the previous one was handled', async () => {
+    const batches: number[] = []
+    let isHandling = false
+    const overdue = new ExpiryWatch(async items => {
+      batches.push(isHandling ? Number.NaN : items.length)
+      isHandling = true
+      await pause(5)
+      for (const item of items) overdue.delete(item)
+      isHandling = false
+    })
+    for (let n = 0; n < 3 * STEP_ITEMS; n++) overdue.add({ ttlMs: 1, renewals: 0 }, -1)
+    await eventually(() => batches.length === 3)
+    assert.deepEqual(batches, [STEP_ITEMS, STEP_ITEMS, STEP_ITEMS])
   })
 
   it('comes again until it is gone', t => {

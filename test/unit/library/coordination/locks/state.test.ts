@@ -8,6 +8,7 @@ import {
   releaseCommand,
   renewCommand,
 } from '../../../../../src/library/coordination/locks/state.js'
+import { runAtOnce } from '../../../../../src/library/coordination/state/steps.js'
 
 const owner = (nodeId: number) => ({ nodeId, pid: 7 })
 
@@ -35,6 +36,10 @@ class Table {
     const names = (list: typeof holders) => list.map(({ owner: { nodeId }, number }) => `${nodeId}/${number}`).join(' ')
     return `${names(holders)} | ${names(waiting)}`
   }
+}
+
+function statesOf(table: LockTable): unknown {
+  return Object.values(LockKind).map(kind => runAtOnce(table.list(kind, ticket => ({ ...ticket }))))
 }
 
 describe('a lock', () => {
@@ -167,7 +172,7 @@ describe('a snapshot of the locks', () => {
     const copy = new Table()
     copy.ask(5, 5, 'z')
     copy.table.restore(locks.table.snapshot())
-    assert.deepEqual([...copy.table.states()], [...locks.table.states()])
+    assert.deepEqual(statesOf(copy.table), statesOf(locks.table))
     assert.deepEqual(copy.table.snapshot(), locks.table.snapshot())
     copy.told.length = 0
     copy.free(1, 1)
@@ -186,7 +191,7 @@ describe('a snapshot of the locks', () => {
     const copy = new Table()
     copy.table.restore(locks.table.snapshot())
     for (const { table } of [locks, copy]) table.left([owner(1)])
-    assert.deepEqual([...copy.table.states()], [...locks.table.states()])
+    assert.deepEqual(statesOf(copy.table), statesOf(locks.table))
   })
 
   it('of another version, or cut short, is refused and changes nothing', () => {

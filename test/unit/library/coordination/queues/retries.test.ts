@@ -25,6 +25,7 @@ import {
 import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
 import { STATE_BYTES_MAX } from '../../../../../src/library/coordination/state/size-limit.js'
 import { Prng } from '../../../../../src/sim/prng.js'
+import { queueNames, queueState } from '../../../../support/coordination/queue-state.js'
 import { IGNORED } from '../../../../support/coordination/served-machine.js'
 
 const START = 1_800_000_000_000_000
@@ -82,7 +83,7 @@ class Timed {
     return Array.from({ length: count }, () => {
       assert.notEqual(this.take(), undefined)
       this.end(outcome)
-      const [job] = this.table.state('q').delayed
+      const [job] = queueState(this.table, 'q').delayed
       const delayMs = job === undefined ? 0 : (job.at - START) / 1000 - this.ms
       this.ms += delayMs
       return delayMs
@@ -90,7 +91,7 @@ class Timed {
   }
 
   get dead(): string[] {
-    return this.table.deadLetters('q').map(job => `${job.value[0]} after ${attemptsOf(job)}: ${job.lastError}`)
+    return queueState(this.table, 'q').dead.map(job => `${job.value[0]} after ${attemptsOf(job)}: ${job.lastError}`)
   }
 }
 
@@ -123,7 +124,7 @@ describe('a delayed job', () => {
     const queue = new Timed()
     queue.put(1, { delayMs: 100 })
     queue.apply(clearQueueCommand('q'))
-    assert.deepEqual([queue.table.names, queue.table.stored.bytes], [[], 0])
+    assert.deepEqual([queueNames(queue.table), queue.table.stored.bytes], [[], 0])
   })
 })
 
@@ -155,7 +156,7 @@ describe('the backoff of a job', () => {
     const table = tableAt(4, queue.table.snapshot())
     table.advance(0)
     table.left([WORKER])
-    assert.equal(table.state('q').delayed[0]?.at, START + 10_000)
+    assert.equal(queueState(table, 'q').delayed[0]?.at, START + 10_000)
   })
 
   it('lets newer jobs pass, and then puts the job ahead of them', () => {
@@ -212,14 +213,17 @@ describe('dead letters', () => {
       assert.deepEqual([queue.take(), attemptsOf(queue.ticket!.job!)], [value, 1])
       queue.done()
     }
-    assert.deepEqual([queue.table.names, queue.table.stored.bytes], [[], 0])
+    assert.deepEqual([queueNames(queue.table), queue.table.stored.bytes], [[], 0])
   })
 
   it('do not take a full state past its limit', () => {
     const queue = new Timed()
     queue.put(1)
     queue.take()
-    queue.table.stored.bytes = STATE_BYTES_MAX - 3
+    const { stored } = queue.table
+    const { get } = Object.getOwnPropertyDescriptor(stored, 'bytes')!
+    const otherBytes = STATE_BYTES_MAX - 3 - stored.bytes
+    Object.defineProperty(stored, 'bytes', { get: () => otherBytes + get!() })
     queue.table.apply(endDeliveriesCommand([{ number: 1, ...deliveryEnd('rejected', 'four') }], 0), WORKER)
     assert.deepEqual([queue.dead, queue.table.stored.bytes], [['1 after 1: undefined'], STATE_BYTES_MAX - 3])
   })
@@ -238,7 +242,7 @@ describe('a deduplication id', () => {
     assert.deepEqual(queue.put(2, options), duplicate)
     queue.done()
     queue.ms = 1099
-    assert.deepEqual([queue.put(2, options), queue.take(), queue.table.names], [duplicate, undefined, []])
+    assert.deepEqual([queue.put(2, options), queue.take(), queueNames(queue.table)], [duplicate, undefined, []])
     queue.ms = 1100
     assert.deepEqual(queue.put(2, options), { state: 'added', id: 2 })
   })
@@ -283,7 +287,7 @@ describe('queues at feature level 1', () => {
     queue.take()
     const offline = tableAt(1, queue.table.snapshot())
     offline.prepareRestore(0)
-    const { dead, delayed } = tableAt(4, offline.snapshot()).state('q')
+    const { dead, delayed } = queueState(tableAt(4, offline.snapshot()), 'q')
     assert.deepEqual([dead.length, delayed.length], [1, 1])
   })
 })
@@ -340,7 +344,7 @@ describe('random commands', () => {
           [call(late), late.snapshot(), late.stored.bytes],
           [result, table.snapshot(), table.stored.bytes],
         )
-        assert.ok(table.stored.bytes + 60 + 80 * table.state('q').waiting.length >= table.snapshot().length)
+        assert.ok(table.stored.bytes + 60 + 80 * queueState(table, 'q').waiting.length >= table.snapshot().length)
         const effect = table.legacy.effect()
         if (effect === 'snapshot') old.restore(table.legacy.snapshot())
         else if (typeof effect !== 'string') for (const sent of effect) old.apply(sent.command, sent.owner)

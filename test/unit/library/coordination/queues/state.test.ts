@@ -10,6 +10,7 @@ import {
   takeCommand,
 } from '../../../../../src/library/coordination/queues/commands.js'
 import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
+import { queueNames, queueState } from '../../../../support/coordination/queue-state.js'
 
 const owner = (nodeId: number) => ({ nodeId, pid: 7 })
 
@@ -31,7 +32,7 @@ class Queues {
 
   /** The pending jobs, then the jobs in progress with their workers, then the waiting workers. */
   get content(): string {
-    const { jobs, taken, waiting } = this.table.state('q')
+    const { jobs, taken, waiting } = queueState(this.table, 'q')
     return [
       jobs.map(({ value }) => value[0]).join(' '),
       taken.map(({ owner: { nodeId }, job }) => `${nodeId}:${job!.value[0]}`).join(' '),
@@ -60,7 +61,7 @@ describe('a queue', () => {
     assert.equal(queues.table.apply(doneCommand(1), owner(2)).state, 'gone')
     assert.equal(queues.table.apply(doneCommand(1), owner(1)).state, 'done')
     assert.equal(queues.table.apply(doneCommand(1), owner(1)).state, 'gone')
-    assert.deepEqual(queues.table.names, [])
+    assert.deepEqual(queueNames(queues.table), [])
   })
 
   it('gets jobs back in their place, with a count of attempts', () => {

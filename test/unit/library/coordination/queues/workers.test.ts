@@ -11,6 +11,7 @@ import {
   directCommand,
 } from '../../../../../src/library/coordination/state/connections.js'
 import { createTestCluster, type TestCluster } from '../../../../../src/testing.js'
+import { queueState } from '../../../../support/coordination/queue-state.js'
 import { IGNORED } from '../../../../support/coordination/served-machine.js'
 
 describe('the worker of a queue', () => {
@@ -157,7 +158,7 @@ describe('an absent replica', () => {
     machine.membersChanged({ members: [healthy], left: [absent], joined: [] }, { left: [absent], joined: [] })
     machine.apply(put, healthy)
     assert.deepEqual(
-      table.state('q').taken.map(({ number }) => number),
+      queueState(table, 'q').taken.map(({ number }) => number),
       [1, 4],
     )
     assert.deepEqual(copy.snapshot(), table.snapshot())

@@ -18,12 +18,9 @@ import {
 import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
 import { restoredSnapshot } from '../../../../../src/library/coordination/state/connections.js'
 import { ITEM_BYTES, utf8Length } from '../../../../../src/library/coordination/state/size-limit.js'
+import type { CheckpointDeadline } from '../../../../../src/library/saforum/ckpt/content.js'
 import { type CheckpointCommand, encodeCheckpointCommand } from '../../../../../src/library/saforum/ckpt/layout.js'
-import {
-  type CheckpointDeadline,
-  CheckpointTable,
-  NEVER_EXPIRES,
-} from '../../../../../src/library/saforum/ckpt/state.js'
+import { CheckpointTable, NEVER_EXPIRES } from '../../../../../src/library/saforum/ckpt/state.js'
 import {
   clearEventCommand,
   openChannelCommand,
@@ -38,6 +35,7 @@ import {
 } from '../../../../../src/library/saforum/msg/commands.js'
 import { MsgTable } from '../../../../../src/library/saforum/msg/state.js'
 import { amfModel } from '../../../../support/availability/amf-models.js'
+import { queueState } from '../../../../support/coordination/queue-state.js'
 import { IGNORED, ServedMachine } from '../../../../support/coordination/served-machine.js'
 
 const NOW = 1_800_000_000_000_000
@@ -130,7 +128,7 @@ describe('queues', () => {
     const [restored, behind] = [queues.restored(2 * NOW), queues.restored(0)]
     queues.restartAll()
     for (const { table } of [queues, restored]) {
-      const { jobs, taken, waiting } = table.state('q')
+      const { jobs, taken, waiting } = queueState(table, 'q')
       assert.deepEqual(
         [jobs.map(({ id, grants }) => [id - NOW, grants]), taken, waiting],
         [
@@ -198,7 +196,7 @@ describe('checkpoints', () => {
     served.restartAll()
     for (const { table } of [served, restored]) {
       assert.deepEqual(
-        Array.from(deadlines.values(), each => table.retainedSince.get(each.number)),
+        Array.from(deadlines.values(), each => table.starts.since.get(each.number)),
         [NOW + 1000, NOW + 2000, undefined],
       )
       assert.deepEqual(
@@ -275,7 +273,7 @@ describe('SA Forum message queues', () => {
           [undefined, 0],
         ],
       )
-      assert.deepEqual([...table.retainedSince], [[b, NOW + 5]])
+      assert.deepEqual([...table.starts.since.entries()], [[b, NOW + 5]])
     }
   })
 })

@@ -16,7 +16,7 @@ describe('the start of a retention', () => {
     starts.begin(1, 10)
     starts.beginStored(2, 20)
     starts.beginStored(3, 0)
-    assert.deepEqual([[...starts.since], starts.expiresAt(2, 1)], [[[2, 20]], undefined])
+    assert.deepEqual([[...starts.since.entries()], starts.expiresAt(2, 1)], [[[2, 20]], undefined])
     starts.featureLevelChanged(V0_1_LEVEL)
     starts.advance(500)
     assert.deepEqual(
@@ -42,7 +42,7 @@ describe('the start of a retention', () => {
       [1900, 1050],
     )
     starts.end(1)
-    assert.deepEqual([...starts.since.keys()], [2])
+    assert.deepEqual([...starts.since.entries()], [[2, 50]])
   })
 
   it('is in the new cluster if a restore from a backup closed the handle', () => {

@@ -1,18 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CheckpointFlag } from '../../../../../src/library/saforum/ckpt/attributes.js'
+import type { CheckpointDeadline } from '../../../../../src/library/saforum/ckpt/content.js'
 import {
   type CheckpointAttributes,
   type CheckpointCommand,
   encodeCheckpointCommand,
 } from '../../../../../src/library/saforum/ckpt/layout.js'
 import { MAX_CHECKPOINT_BYTES } from '../../../../../src/library/saforum/ckpt/sections.js'
-import {
-  type CheckpointAnswer,
-  type CheckpointDeadline,
-  CheckpointTable,
-  NEVER_EXPIRES,
-} from '../../../../../src/library/saforum/ckpt/state.js'
+import { type CheckpointAnswer, CheckpointTable, NEVER_EXPIRES } from '../../../../../src/library/saforum/ckpt/state.js'
 import { randomFrom } from '../../../../support/testbed/faults.js'
 
 const NS_PER_MS = 1_000_000n

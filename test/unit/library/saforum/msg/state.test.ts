@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { decodeWith, listOf } from '../../../../../src/library/codecs/codecs.js'
+import { bytesOf } from '../../../../../src/library/codecs/snapshot-view.js'
 import {
   ANY_ROOM,
   encodeMsgCommand,
   MSG_LIMITS,
+  MSG_MESSAGE,
   type MsgAnswer,
   type MsgBody,
   type MsgHeader,
@@ -70,7 +73,11 @@ class Messages {
   /** The content of each queue, by name. */
   get content(): string {
     const bytes = (queue: string) =>
-      this.table.queue(queue)!.areas.flatMap(({ messages }) => messages.all().map(({ data }) => data[0]))
+      this.table
+        .queue(queue)!
+        .areas.flatMap(({ messages }) =>
+          decodeWith(listOf(MSG_MESSAGE), bytesOf(messages.openSnapshot())).map(({ data }) => data[0]),
+        )
     return [...this.table.queues].map(({ name }) => `${name}:${bytes(name).join()}`).join(' ')
   }
 }
