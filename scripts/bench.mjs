@@ -13,6 +13,7 @@ const OTHERS = [
   { name: 'simulated-nodes', what: 'large clusters in the simulator' },
   { name: 'cuts', what: 'one-way network failures, beside C' },
   { name: 'crowd', what: '200 clients of one daemon, some killed at random' },
+  { name: 'churn', what: 'whether memory and disk use level off while keys, jobs, locks and channels come and go' },
   { name: 'pulls', what: 'replicated state under pulled cables, kills and freezes' },
   { name: 'removals', what: 'locks and writes with remove_slow_nodes, beside CPU hogs' },
   { name: 'failover', what: 'failover time of a service, beside Pacemaker' },

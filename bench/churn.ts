@@ -1,0 +1,127 @@
+// Looks for leaks: three durable nodes on loopback create and delete keys, maps, jobs, queues, locks, watches and
+// channels with ever-new names (churn-node.ts). The exit status is 1 unless memory and disk use level off, which means
+// that the last quarter of the run needs no more than the quarter before it. Logs and histories take minutes to fill.
+
+import { type ChildProcess, fork } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import type { ChurnReading, ChurnSettings } from './churn-node.js'
+import { wholeNumber } from './command-line.js'
+import { readOptions } from './options.js'
+
+const MIB = 2 ** 20
+const SAMPLES_PER_QUARTER = 15
+const REPLY_TIMEOUT_MS = 60_000
+const SERVICES = ['maps', 'queues', 'locks', 'events']
+/** The growth of the median that counts as noise. Only RSS includes the engine's thread. */
+const MEMORY_NOISE_MIB = { heapUsed: 1, external: 4, rss: 16 } as const
+/** A log is not compacted before it has 16 MiB. */
+const UNCOMPACTED_MIB = 18
+/** Samples miss the peak of a log by up to this much. */
+const DISK_NOISE_MIB = 6
+
+interface Sample extends ChurnReading {
+  /** By service. */
+  readonly diskMib: readonly number[]
+}
+
+interface ChurnNode {
+  readonly settings: ChurnSettings
+  readonly child: ChildProcess
+  readonly samples: Sample[]
+}
+
+const options = readOptions({
+  minutes: { type: 'string', default: '30' },
+  'rounds-per-second': { type: 'string', default: '2' },
+  port: { type: 'string', default: '6290' },
+  directory: { type: 'string', default: tmpdir() },
+})
+const minutes = wholeNumber('minutes', options.minutes, 1)
+const roundsPerSecond = wholeNumber('rounds-per-second', options['rounds-per-second'], 1)
+const port = wholeNumber('port', options.port, 1, 65_535)
+const directory = mkdtempSync(join(options.directory, 'churn-'))
+
+function fail(reason: string): never {
+  console.error(reason)
+  process.exit(1)
+}
+
+function start(nodeId: number): ChurnNode {
+  const settings = { nodeId, port, roundsPerSecond, stateDir: join(directory, `${nodeId}`) }
+  mkdirSync(settings.stateDir)
+  const child = fork(new URL('./churn-node.js', import.meta.url), [JSON.stringify(settings)], { execArgv: ['--expose-gc'] })
+  child.on('exit', () => fail(`node ${nodeId} has exited`))
+  return { settings, child, samples: [] }
+}
+
+async function replyOf({ child, settings }: ChurnNode): Promise<ChurnReading> {
+  const signal = AbortSignal.timeout(REPLY_TIMEOUT_MS)
+  return (await once(child, 'message', { signal }).catch(() => fail(`node ${settings.nodeId} does not reply`)))[0]
+}
+
+async function sample(node: ChurnNode): Promise<Sample> {
+  const { stateDir } = node.settings
+  const files = readdirSync(stateDir, { recursive: true, encoding: 'utf8' })
+  const sizeOf = (file: string): number => statSync(join(stateDir, file), { throwIfNoEntry: false })?.size ?? 0
+  const diskMib = SERVICES.map(service => sum(files.filter(file => file.includes(service)).map(sizeOf)) / MIB)
+  node.child.send('sample')
+  node.samples.push({ ...(await replyOf(node)), diskMib })
+  return node.samples.at(-1)!
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0)
+}
+
+function problemsOf({ samples, settings }: ChurnNode): string[] {
+  const [earlier, last] = [samples.slice(0, -SAMPLES_PER_QUARTER), samples.slice(-SAMPLES_PER_QUARTER)]
+  const problems: string[] = []
+  const check = (what: string, before: number, after: number, limit: number): void => {
+    if (after > limit) problems.push(`${what} grew from ${before.toFixed(1)} to ${after.toFixed(1)} MiB`)
+  }
+  for (const kind of ['heapUsed', 'external', 'rss'] as const) {
+    const median = (part: Sample[]): number => part.map(({ memory }) => memory[kind] / MIB).sort((a, b) => a - b)[part.length >> 1]!
+    const before = median(earlier.slice(-SAMPLES_PER_QUARTER))
+    check(kind, before, median(last), before + MEMORY_NOISE_MIB[kind])
+  }
+  for (const [index, service] of SERVICES.entries()) {
+    const peak = (part: Sample[]): number => Math.max(...part.map(({ diskMib }) => diskMib[index]!))
+    if (peak(last) === 0) problems.push(`${service} has no files`)
+    check(`the directory of ${service}`, peak(earlier), peak(last), Math.max(UNCOMPACTED_MIB, peak(earlier) + DISK_NOISE_MIB))
+  }
+  const { rounds } = last.at(-1)!
+  if (rounds - earlier.at(-1)!.rounds <= rounds / 8) problems.push('the rate fell by more than half')
+  return problems.map(problem => `node ${settings.nodeId}: ${problem}`)
+}
+
+const nodes = [1, 2, 3].map(start)
+process.on('exit', () => {
+  for (const { child } of nodes) child.kill('SIGKILL')
+  rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
+})
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => fail('interrupted'))
+await Promise.all(nodes.map(replyOf))
+
+console.log('Rounds and CPU time of all nodes; memory and disk use of the largest, in MiB.')
+console.log(['minute', 'rounds', 'CPU s', 'heap', 'extern', 'RSS', ...SERVICES].join('\t'))
+const intervalMinutes = minutes / (4 * SAMPLES_PER_QUARTER)
+for (let n = 1; n <= 4 * SAMPLES_PER_QUARTER; n++) {
+  await pause(intervalMinutes * 60_000)
+  const samples = await Promise.all(nodes.map(sample))
+  const figures = [
+    n * intervalMinutes,
+    sum(samples.map(({ rounds }) => rounds)),
+    sum(samples.map(({ cpuMs }) => cpuMs / 1000)),
+    ...(['heapUsed', 'external', 'rss'] as const).map(kind => Math.max(...samples.map(({ memory }) => memory[kind] / MIB))),
+    ...SERVICES.map((_, index) => Math.max(...samples.map(({ diskMib }) => diskMib[index]!))),
+  ]
+  console.log(figures.map(figure => Number(figure.toFixed(1))).join('\t'))
+}
+const problems = nodes.flatMap(problemsOf)
+if (problems.length > 0) fail(problems.join('\n'))
+console.log('Memory and disk use level off.')
+process.exit(0)
