@@ -3,6 +3,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { startNode } from 'corosync-ts'
+import { RECENT_BYTES_MAX } from '../src/library/replication/consensus/recent-entries.js'
 
 export interface ChurnSettings {
   readonly nodeId: number
@@ -54,7 +55,9 @@ async function churnQueues(name: string): Promise<void> {
 
 async function churnLocks(name: string): Promise<void> {
   const leaders = await cluster.followLeader(name)
-  await forItems(name, async (lock, isOdd) => (await cluster.lock(isOdd ? lock : `${name}/shared`, { shared: !isOdd })).release())
+  await forItems(name, async (lock, isOdd) =>
+    (await cluster.lock(isOdd ? lock : `${name}/shared`, { shared: !isOdd })).release(),
+  )
   await (await cluster.elect(name)).resign()
   await leaders.stop()
 }
@@ -66,6 +69,25 @@ async function churnChannels(name: string): Promise<void> {
   await channel.close()
 }
 
+/** Fills each service's buffer of recent log entries, which would otherwise grow for most of the run. */
+async function warmUp(): Promise<void> {
+  const [lockBytes, locks] = [1000, 64]
+  const value = 'x'.repeat(lockBytes * locks)
+  const [map, queue, channel] = [cluster.map('warm'), cluster.queue('warm'), await cluster.channel('warm')]
+  for (let bytes = 0; bytes < RECENT_BYTES_MAX / nodes.length; bytes += value.length) {
+    await Promise.all([
+      map.set('key', value),
+      queue.put(value).then(() => queue.clear()),
+      channel.publish(value, { retainMs: 1 }),
+      ...Array.from({ length: locks }, async (_, n) =>
+        (await cluster.lock(`${nodeId}/${n}`.padEnd(lockBytes, '.'))).release(),
+      ),
+    ])
+  }
+  await channel.close()
+}
+
+await warmUp()
 let rounds = 0
 process.on('message', () => {
   // The second collection waits until the first has freed its buffers.
@@ -76,5 +98,11 @@ process.on('message', () => {
 process.send!('ready')
 for (; ; rounds++) {
   const name = `${nodeId}-${rounds}${PADDING}`
-  await Promise.all([pause(1000 / roundsPerSecond), churnMaps(name), churnQueues(name), churnLocks(name), churnChannels(name)])
+  await Promise.all([
+    pause(1000 / roundsPerSecond),
+    churnMaps(name),
+    churnQueues(name),
+    churnLocks(name),
+    churnChannels(name),
+  ])
 }

@@ -14,7 +14,7 @@ import { readOptions } from './options.js'
 
 const MIB = 2 ** 20
 const SAMPLES_PER_QUARTER = 15
-const REPLY_TIMEOUT_MS = 60_000
+const REPLY_TIMEOUT_MS = 300_000
 const SERVICES = ['maps', 'queues', 'locks', 'events']
 /** The growth of the median that counts as noise. Only RSS includes the engine's thread. */
 const MEMORY_NOISE_MIB = { heapUsed: 1, external: 4, rss: 16 } as const
@@ -53,7 +53,9 @@ function fail(reason: string): never {
 function start(nodeId: number): ChurnNode {
   const settings = { nodeId, port, roundsPerSecond, stateDir: join(directory, `${nodeId}`) }
   mkdirSync(settings.stateDir)
-  const child = fork(new URL('./churn-node.js', import.meta.url), [JSON.stringify(settings)], { execArgv: ['--expose-gc'] })
+  const child = fork(new URL('./churn-node.js', import.meta.url), [JSON.stringify(settings)], {
+    execArgv: ['--expose-gc'],
+  })
   child.on('exit', () => fail(`node ${nodeId} has exited`))
   return { settings, child, samples: [] }
 }
@@ -84,14 +86,20 @@ function problemsOf({ samples, settings }: ChurnNode): string[] {
     if (after > limit) problems.push(`${what} grew from ${before.toFixed(1)} to ${after.toFixed(1)} MiB`)
   }
   for (const kind of ['heapUsed', 'external', 'rss'] as const) {
-    const median = (part: Sample[]): number => part.map(({ memory }) => memory[kind] / MIB).sort((a, b) => a - b)[part.length >> 1]!
+    const median = (part: Sample[]): number =>
+      part.map(({ memory }) => memory[kind] / MIB).sort((a, b) => a - b)[part.length >> 1]!
     const before = median(earlier.slice(-SAMPLES_PER_QUARTER))
     check(kind, before, median(last), before + MEMORY_NOISE_MIB[kind])
   }
   for (const [index, service] of SERVICES.entries()) {
     const peak = (part: Sample[]): number => Math.max(...part.map(({ diskMib }) => diskMib[index]!))
     if (peak(last) === 0) problems.push(`${service} has no files`)
-    check(`the directory of ${service}`, peak(earlier), peak(last), Math.max(UNCOMPACTED_MIB, peak(earlier) + DISK_NOISE_MIB))
+    check(
+      `the directory of ${service}`,
+      peak(earlier),
+      peak(last),
+      Math.max(UNCOMPACTED_MIB, peak(earlier) + DISK_NOISE_MIB),
+    )
   }
   const { rounds } = last.at(-1)!
   if (rounds - earlier.at(-1)!.rounds <= rounds / 8) problems.push('the rate fell by more than half')
@@ -116,7 +124,9 @@ for (let n = 1; n <= 4 * SAMPLES_PER_QUARTER; n++) {
     n * intervalMinutes,
     sum(samples.map(({ rounds }) => rounds)),
     sum(samples.map(({ cpuMs }) => cpuMs / 1000)),
-    ...(['heapUsed', 'external', 'rss'] as const).map(kind => Math.max(...samples.map(({ memory }) => memory[kind] / MIB))),
+    ...(['heapUsed', 'external', 'rss'] as const).map(kind =>
+      Math.max(...samples.map(({ memory }) => memory[kind] / MIB)),
+    ),
     ...SERVICES.map((_, index) => Math.max(...samples.map(({ diskMib }) => diskMib[index]!))),
   ]
   console.log(figures.map(figure => Number(figure.toFixed(1))).join('\t'))

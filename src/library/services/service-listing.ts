@@ -5,7 +5,7 @@ import type { CallTable } from '../calls/session.js'
 import { defineCall } from '../coordination/calls/define.js'
 import { longResult } from '../coordination/calls/long-results.js'
 import { ConnectionShare } from '../coordination/calls/share.js'
-import { ServerCaller, withDates } from '../coordination/client/server-caller.js'
+import { ServerCaller } from '../coordination/client/server-caller.js'
 import { runInSteps } from '../coordination/common/background.js'
 import type { ScanTurn } from '../coordination/common/event-sink.js'
 import { LockKind } from '../coordination/locks/kind.js'
@@ -129,8 +129,8 @@ async function listIfServed(cluster: ClusterHandle, service: string): Promise<Se
 }
 
 async function listOnServer(server: ServerCaller, service: string): Promise<ServiceListing> {
-  const result = await server.list<ServiceListing & { queueItems: QueueItem[] }>('service.list', { service })
-  const { queueItems, ...listing } = withDates(result)
+  const result = await server.listWithDates<ServiceListing & { queueItems: QueueItem[] }>('service.list', { service })
+  const { queueItems, ...listing } = result
   for (const { queue, list, item } of queueItems) (listing.queues![queue]![list] as unknown as object[]).push(item)
   return listing
 }

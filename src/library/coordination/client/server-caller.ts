@@ -8,7 +8,9 @@ import { CallClient } from '../../calls/client.js'
 import type { CallMessage } from '../../calls/messages.js'
 import { ClusterError, ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { runInSteps } from '../common/background.js'
 import { completeResult, EXECUTING_CALLS_MAX, NO_ROOM_FOR_LIST } from '../common/call-protocol.js'
+import { eachOf } from '../state/steps.js'
 import { ServerWatchdog } from './server-watchdog.js'
 
 const LIST_RETRY_MS = 50
@@ -85,6 +87,15 @@ export class ServerCaller {
       }
       await new Promise<void>(resolve => this.#cluster.context.timers.after(LIST_RETRY_MS, resolve))
     }
+  }
+
+  /** Like `list`, followed by `withDates` in bounded steps. */
+  async listWithDates<Result extends object>(name: string, args: object = {}): Promise<Result> {
+    const result = await this.list<Result>(name, args)
+    for (const items of Object.values(result)) {
+      if (Array.isArray(items)) await runInSteps(this.#cluster.context.timers, eachOf(items, withDates))
+    }
+    return result
   }
 
   /** Closes the handles in a result that is no longer wanted. */

@@ -29,7 +29,7 @@ export class RemoteLockStore implements LockStore {
 
   async list(kind: LockKindCode): Promise<readonly LockInfo[]> {
     const call = kind === LockKind.LOCK ? 'lock.list' : 'election.list'
-    return withDates(await this.#connection.server.list<{ locks: readonly LockInfo[] }>(call)).locks
+    return (await this.#connection.server.listWithDates<{ locks: readonly LockInfo[] }>(call)).locks
   }
 
   async leader(name: string): Promise<Leader | undefined> {

@@ -1,7 +1,6 @@
 // Job queues on the coordination server (spec: coordination-calls 5). In: reads. Out: calls.
 
 import type { ThinConnection } from '../client/connection.js'
-import { withDates } from '../client/server-caller.js'
 import type { OwnJobTicket, QueueInfo, QueueStore, StoredDeadLetter } from './store.js'
 
 export class RemoteQueueStore implements QueueStore {
@@ -17,7 +16,7 @@ export class RemoteQueueStore implements QueueStore {
   }
 
   async info(queue: string): Promise<QueueInfo> {
-    return withDates(await this.#connection.server.list<QueueInfo>('queue.info', { queue }))
+    return this.#connection.server.listWithDates<QueueInfo>('queue.info', { queue })
   }
 
   async deadLetters(
@@ -26,11 +25,11 @@ export class RemoteQueueStore implements QueueStore {
     limit: number | undefined,
   ): Promise<readonly StoredDeadLetter[]> {
     const { server } = this.#connection
-    const { jobs } = await server.list<{ jobs: readonly StoredDeadLetter[] }>('queue.deadLetters', {
+    const { jobs } = await server.listWithDates<{ jobs: readonly StoredDeadLetter[] }>('queue.deadLetters', {
       queue,
       after,
       limit,
     })
-    return withDates(jobs)
+    return jobs
   }
 }

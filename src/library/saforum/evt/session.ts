@@ -250,7 +250,8 @@ export class EvtChannel implements EvtChannelUser {
       if (this.#unscanned === undefined || !this.session.hasRoomForRetained) return
       const { value: event, done } = this.#unscanned.next()
       if (done) this.#unscanned = undefined
-      else if (this.#seen.has(event.id) || this.subscriptionFor(event) === undefined || !state.isCurrent(event)) skipped++
+      else if (this.#seen.has(event.id) || this.subscriptionFor(event) === undefined || !state.isCurrent(event))
+        skipped++
       else this.published(event)
     }
     this.#nextScan = setImmediate(() => {
