@@ -37,10 +37,10 @@ function countsOf(replicas: Replicas): SharedCounts {
     counts.dead_letters = table.deadJobs
   })
   read<MapTable>('maps', table => {
-    counts.map_entries = entriesOf(table)
+    counts.map_entries = table.size
   })
   read<MapTable>('events', table => {
-    counts.retained_events = entriesOf(table)
+    counts.retained_events = table.size
   })
   read<LckTable>('sa locks', table => {
     const { holders, waiting, orphans } = table.counts
@@ -58,10 +58,6 @@ function countsOf(replicas: Replicas): SharedCounts {
     for (const { messages } of messageQueueInfosOf(table)) counts.messages += messages
   })
   return counts
-}
-
-function entriesOf(table: MapTable): number {
-  return table.names.reduce((sum, name) => sum + table.entries(name).size, 0)
 }
 
 export async function publishSharedCounts(cluster: Cluster, replicas: Replicas): Promise<void> {

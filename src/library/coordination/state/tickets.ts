@@ -129,11 +129,6 @@ export class TicketBook<Entry extends Ticket> {
   *values(): Generator<Entry, void> {
     for (const tickets of this.#byOwner.values()) yield* tickets.values()
   }
-
-  clear(): void {
-    this.#byOwner.clear()
-    this.#size = 0
-  }
 }
 
 /** The tickets of an expire command that still exist and have not been renewed since it was sent. */
