@@ -6,6 +6,7 @@
 export const REPLICA_SIGHTS = [
   'answered',
   'state given',
+  'catch-up cut short',
   'result lost',
   'synchronised',
   'declared gone',

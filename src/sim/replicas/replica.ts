@@ -23,6 +23,7 @@ export interface SimReplicaPlan {
   readonly chunkBytes: number
   readonly backlogBytes: number
   readonly stateBytes?: number
+  readonly stepBytes?: number | undefined
   readonly delivery?: SimDelivery
   readonly checker: CommitChecker
   /** The data directory. Without one, nothing is persisted. */
@@ -130,6 +131,8 @@ export class CommittingProgram implements BusProgram, CheckedReplica, ConsensusO
     const event = this.inbox.shift()
     if (event === undefined) return
     const group = this.#views ?? this.core
+    if (event.kind === 'uncertain' && this.core.transferPhase === 'catching up')
+      this.#checker.sights.add('catch-up cut short')
     switch (event.kind) {
       case 'members':
         group.membershipChanged(event.members, event.isOfRing)
@@ -154,6 +157,7 @@ export class CommittingProgram implements BusProgram, CheckedReplica, ConsensusO
 
   timeOut(): void {
     if (this.isStopped) return
+    this.core.tick()
     this.core.repliesTimedOut()
     this.#views?.confirmationsTimedOut()
   }

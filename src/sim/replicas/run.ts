@@ -30,6 +30,8 @@ const BACKLOG_BYTES = [20, 1000, 100_000] as const
 const CALM_RATE = 0.02
 const CALM_ROUNDS = 12
 const TURNS = 4
+/** Every other replica handles one entry of a backlog in each step. */
+const STEP_BYTES = 200
 /** The combinations of delivery modes that the processes use. The seed selects one. */
 const DELIVERIES: readonly (readonly SimDelivery[])[] = [['direct'], ['direct'], ['agreed'], ['safe', 'agreed']]
 /** The probability that a node is partitioned right after it acknowledges a command. */
@@ -185,6 +187,7 @@ class ReplicaHistory {
       if (program.isStopped) continue
       for (let i = 0; i < events; i++) program.handleNext()
       if (!this.#areHoldersDoomed && this.#prng.chance(0.5)) program.finishSnapshot()
+      if (program.core.hasSteps) program.core.step()
       this.#disks.write(program.directory)
       for (let bytes = program.take(); bytes !== undefined; bytes = program.take()) {
         this.#bus.send(host, program, bytes)
@@ -336,6 +339,7 @@ class ReplicaHistory {
         configured: this.#configured,
         voters: this.#voters,
         chunkBytes: this.#chunkBytes,
+        stepBytes: incarnation % 2 === 0 ? STEP_BYTES : undefined,
         backlogBytes: this.#prng.pick(BACKLOG_BYTES),
         delivery: this.#deliveries.length === 1 ? this.#deliveries[0]! : this.#prng.pick(this.#deliveries),
         checker: this.checker,

@@ -42,6 +42,21 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'include any stall': [['no record means no pause', set('gap-is-pause', '0')]],
     'include a suspend': [['a suspend goes unnoticed', set('suspend-is-pause', '0')]],
   }),
+  ...caughtIn('replication/majority/steps', {
+    'closes its view and leaves the old state': [
+      ['an aborted transfer keeps its view', skip('donor-closes-view')],
+      ['a restart applies uncommitted entries', set('replay-only-committed', 'log.point.length')],
+    ],
+    'replaces a stored state without loading it': [
+      ['a backlog is appended to the files of the old log', force('detached-log-is-not-written', true)],
+    ],
+    'gives no vote to a partial log': [
+      ['a partial log votes for its node', skip('partial-log-beside-sibling-abstains')],
+    ],
+    'slows writers': [['writers outrun a transfer', skip('writers-keep-pace')]],
+    'releases its view when too many': [['a hung disk keeps a view open', skip('disk-error-closes-views')]],
+    'stay intact for a transfer': [['a page is reused during a transfer', skip('shared-page-is-not-reused')]],
+  }),
   ...caughtIn('replication/storage/damage', {
     'never loses anything silently': [
       ['checksums are not compared', skip('block-checksum')],

@@ -3,8 +3,8 @@
 // of each release, which keep running while the others restart.
 
 import assert from 'node:assert/strict'
-import { appendFileSync, closeSync, openSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { appendFileSync, closeSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { SERVICE_NAMES } from '../../../src/library/services/services.js'
 import { READY } from '../daemon/single-daemon.js'
 import { readJournal, summaryOf, violationsOf } from '../deploys/journal.js'
@@ -68,10 +68,14 @@ export class UpgradeSite {
     await this.#first.call({ kind: 'fill', ...BALLAST })
   }
 
-  /** Restarts one host after the other. Every application writes in every mix of releases. */
-  async roll(version: Version): Promise<void> {
+  /**
+   * Restarts one host after the other. Every application writes in every mix of releases. With `losesMaps`, the first
+   * host receives the ballast from the other release, in a transfer of several chunks.
+   */
+  async roll(version: Version, losesMaps = false): Promise<void> {
     for (const host of this.#testbed.hosts) {
       await this.#stop(host)
+      if (losesMaps && host.index === 1) removeMaps(host)
       await this.#start(host, version)
       await this.#working()
     }
@@ -185,4 +189,11 @@ export class UpgradeSite {
       assert.equal(await each.stop('SIGTERM', STALL_MS), 0, each.stderr)
     }
   }
+}
+
+function removeMaps({ directory }: Host): void {
+  const names = readdirSync(directory, { recursive: true, encoding: 'utf8' })
+  const manifest = names.find(name => name.endsWith('/maps/manifest'))
+  assert.ok(manifest !== undefined, `no maps among ${names.join(' ')}`)
+  rmSync(join(directory, dirname(manifest)), { recursive: true })
 }

@@ -14,6 +14,8 @@ import { type OperatorOptions, type OperatorResult, operatorHistory } from '../.
 import { SimulatedFiles } from './simulated-files.js'
 
 const NAME = 'service'
+/** All but the shortest logs are loaded in steps. */
+const INLINE_BYTES = 1000
 /** Share of turns in which a pending write finishes; the seed chooses for each disk. */
 const SPEEDS = [1, 0.8, 0.5] as const
 /** The clock of the storage runs five times as fast as that of the replicas, which keeps histories short. */

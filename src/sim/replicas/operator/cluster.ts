@@ -169,12 +169,14 @@ export class OperatedCluster {
   /** Kills the replica, as SIGKILL does. */
   kill(node: OperatedNode, keepsDaemon = !this.plan.isEmbedded): void {
     this.tell(`the replica of node ${node.id} is killed`)
+    node.process?.steps?.hit('crash')
     node.disk?.crash(false)
     this.#remove(node, keepsDaemon)
   }
 
   cutPower(node: OperatedNode): void {
     this.tell(`node ${node.id} loses power`)
+    node.process?.steps?.hit('crash')
     node.disk?.crash(true)
     this.#remove(node, false)
   }

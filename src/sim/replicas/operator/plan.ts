@@ -24,9 +24,14 @@ export interface ClusterPlan {
   readonly commitsInMemory: boolean
   readonly quorum: QuorumKind | undefined
   readonly chunkBytes: number
+  /** If set, snapshots and backlogs are handled in steps of this size, a few in each turn. */
+  readonly stepBytes?: number
   /** The probability that a client makes a call in a turn. */
   readonly load: number
 }
+
+/** One entry, or a small part of a snapshot. */
+export const TINY_STEP_BYTES = 16
 
 const VOTER_COUNTS = [2, 3, 3, 3, 3, 4, 5] as const
 const FOLLOWING_VOTER_COUNTS = [2, 2, 2, 3] as const

@@ -9,7 +9,12 @@ import type { ServiceOptions } from '../../../library/replication/consensus/cont
 import { FEATURE_LEVEL } from '../../../library/replication/consensus/features.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
 import { type HandoverOptions, type HandoverSteps, handOver } from '../../../library/replication/handover.js'
-import type { ReplicaOutput, ReplicationAlgorithm, StateMachine } from '../../../library/replication/machine/types.js'
+import type {
+  ReplicaOutput,
+  ReplicationAlgorithm,
+  ServiceMachine,
+  StateMachine,
+} from '../../../library/replication/machine/types.js'
 import type { MajorityReplica, StateDirectory } from '../../../library/replication/majority/replica.js'
 import type { UpgradingReplica } from '../../../library/replication/upgrade/replica.js'
 import { routeMessage } from '../../../library/replication/upgrade/routing.js'
@@ -20,6 +25,7 @@ import type { SimHosts } from './hosts.js'
 import type { ClusterPlan } from './plan.js'
 import { SimPauses } from './quorum.js'
 import type { StateNode } from './state-tree.js'
+import { SimSteps } from './steps.js'
 
 export const TURNS_PER_SECOND = 100
 export const MS_PER_TURN = 1000 / TURNS_PER_SECOND
@@ -65,6 +71,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
   readonly pauses = new SimPauses()
   readonly hosts: SimHosts
   readonly replica: MajorityReplica<StateNode>
+  readonly steps: SimSteps | undefined
   state: StateNode
   readonly replaced: StateNode[] = []
   losses = 0
@@ -92,6 +99,8 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
     this.state = checker.tree.root
     this.#checker = checker
     this.#commitsInMemory = commitsInMemory
+    const stepBytes = isOld ? undefined : plan.stepBytes
+    if (stepBytes !== undefined) this.steps = new SimSteps(checker, directory, () => this.replica.activity)
     const { front, majority } = startUpgradingReplica({
       self: { nodeId, pid },
       incarnation,
@@ -102,6 +111,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
       output: this.#output,
       directory,
       chunkBytes: plan.chunkBytes,
+      stepBytes,
       service: isOld
         ? undefined
         : {
@@ -124,7 +134,14 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
     return this.#front.successor ?? this.#front
   }
 
-  get #machine(): StateMachine<StateNode> {
+  get #machine(): StateMachine<StateNode> & ServiceMachine {
+    const { steps } = this
+    const restore = (snapshot: Uint8Array): void => {
+      const state = this.#checker.tree.byId(Number(decoder.decode(snapshot)))
+      if (state === undefined) throw new Error('the snapshot is of another version')
+      this.replaced.push(this.state)
+      this.state = state
+    }
     const checker = this.#checker
     const names = (members: readonly { readonly nodeId: number }[]) => members.map(({ nodeId }) => nodeId).join(' ')
     return {
@@ -141,11 +158,11 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
       },
       isBookkeeping: command => decoder.decode(command) === BOOKKEEPING,
       snapshot: () => snapshotOf(this.state),
-      restore: snapshot => {
-        const state = checker.tree.byId(Number(decoder.decode(snapshot)))
-        if (state === undefined) throw new Error('the snapshot is of another version')
-        this.replaced.push(this.state)
-        this.state = state
+      ...(steps && { openSnapshot: () => steps.openView(snapshotOf(this.state)) }),
+      restore,
+      *restoreInSteps(input) {
+        const snapshot = yield* input.copy(input.remainingBytes)
+        return () => restore(snapshot)
       },
     }
   }
@@ -153,6 +170,8 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
   get #output(): ReplicaOutput {
     return {
       wake: () => {},
+      ...(this.steps && { runSteps: step => this.steps?.run(step) }),
+      diskTroubled: error => this.steps?.diskTroubled(error),
       changed: () => {},
       discarded: () => {},
       failed: error => {
@@ -218,6 +237,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
     if (event === undefined) return
     const front = this.#front
     if (event.kind === 'members' || event.kind === 'ring') this.hosts.areKnown = false
+    if (event.kind === 'uncertain' || event.kind === 'ring') this.steps?.hit('ring change')
     switch (event.kind) {
       case 'members':
         this.#changeMembers(event.members, event.isOfRing)
@@ -261,6 +281,7 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
   runTimers(): void {
     const front = this.#front
     const now = ++this.#turns
+    this.steps?.turn()
     this.#watchFlush()
     if (now % TURNS_PER_SECOND === 0) {
       this.pauses.refresh(() => {})

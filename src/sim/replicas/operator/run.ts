@@ -26,7 +26,7 @@ import {
 } from './operations.js'
 import { Operator, type Turns } from './operator.js'
 import { busySurvivor, pausedVoters } from './pauses.js'
-import { type ClusterPlan, planCluster, SETUPS, type Setup } from './plan.js'
+import { type ClusterPlan, planCluster, SETUPS, type Setup, TINY_STEP_BYTES } from './plan.js'
 import { powerCutAndAnyOrder, restoreAndAnyOrder } from './start-orders.js'
 
 const OPERATIONS_PER_HISTORY = 2
@@ -98,7 +98,8 @@ export function* operatorHistory(seed: number, options: OperatorOptions = {}): T
   const { tell = () => {}, script = operate, createDisk = modelDisk } = options
   const prng = new Prng(seed, 'operator')
   const setup = options.plan?.setup ?? SETUPS[seed % SETUPS.length]!
-  const plan = { ...planCluster(prng, setup), ...options.plan }
+  const hasTinySteps = script === operate && new Prng(seed, 'steps').chance(0.5)
+  const plan = { ...planCluster(prng, setup), ...(hasTinySteps && { stepBytes: TINY_STEP_BYTES }), ...options.plan }
   tell(
     `${setup}: ${plan.nodes.length} nodes, voters ${plan.voters.join(' ')}, on disk ${plan.onDisk.join(' ') || 'none'}`,
   )

@@ -1,0 +1,79 @@
+// The stepwise operations of one process, spread over turns. Input: the replica's requests for steps, snapshots and
+// images, and faults. Output: which fault has hit which operation, and a violation if a snapshot stays open.
+
+import { chunksOf, type SnapshotView, viewOf, viewOfChunks } from '../../../library/codecs/snapshot-view.js'
+import type { MajorityReplica, StateDirectory } from '../../../library/replication/majority/replica.js'
+import type { OperatorChecker } from './checker.js'
+
+type Activity = MajorityReplica<unknown>['activity']
+type ImageWrite = 'compacting' | 'writing a new log' | 'rewriting'
+type Fault = 'crash' | 'ring change' | 'disk error'
+
+/** Spaces make a snapshot long enough for several steps. */
+const PADDING = new Uint8Array(8).fill(0x20)
+const PADDING_STEPS = 6
+const STEPS_PER_TURN = 2
+
+export class SimSteps {
+  readonly #checker: OperatorChecker
+  readonly #activity: () => Activity
+  readonly #images = new Map<SnapshotView, ImageWrite>()
+  /** A disk error closes the views before it is reported. */
+  #imagesBefore: readonly ImageWrite[] = []
+  #hasDiskError = false
+  #openViews = 0
+  #step: (() => boolean) | undefined
+
+  constructor(checker: OperatorChecker, directory: StateDirectory | undefined, activity: () => Activity) {
+    this.#checker = checker
+    this.#activity = activity
+    if (directory !== undefined) this.#watchImages(directory)
+  }
+
+  #watchImages(directory: StateDirectory): void {
+    const startImage = directory.startImage.bind(directory)
+    let lastLog = 0
+    directory.startImage = (log, length) => {
+      const kind = log === lastLog ? 'compacting' : this.#hasDiskError ? 'rewriting' : 'writing a new log'
+      const finish = startImage(log, length)
+      lastLog = log
+      return ({ history, state }) => {
+        const view = viewOf(state)
+        this.#images.set(view, kind)
+        const release = (): void => {
+          view.close()
+          this.#images.delete(view)
+        }
+        finish({ history, state: viewOfChunks(view.byteLength, chunksOf(view), release) })
+      }
+    }
+  }
+
+  openView(snapshot: Uint8Array): SnapshotView {
+    const chunks = [snapshot, new Uint8Array(), ...Array.from({ length: PADDING_STEPS }, () => PADDING)]
+    this.#openViews++
+    return viewOfChunks(snapshot.length + PADDING_STEPS * PADDING.length, chunks.values(), () => this.#openViews--)
+  }
+
+  run(step: () => boolean): void {
+    this.#step = step
+  }
+
+  turn(): void {
+    for (let i = 0; i < STEPS_PER_TURN; i++) if (!this.#step?.()) this.#step = undefined
+    this.#imagesBefore = [...this.#images.values()]
+    const inUse = this.#images.size + (this.#activity() === 'sending' ? 1 : 0)
+    if (this.#openViews > inUse) this.#checker.violated('a snapshot stays open')
+  }
+
+  diskTroubled(error: Error | undefined): void {
+    this.#hasDiskError = error !== undefined
+    if (this.#hasDiskError) this.hit('disk error', this.#imagesBefore)
+  }
+
+  hit(fault: Fault, images: Iterable<ImageWrite> = this.#images.values()): void {
+    for (const operation of [this.#activity(), ...images]) {
+      if (operation !== undefined) this.#checker.sights.add(`${fault} while ${operation}`)
+    }
+  }
+}

@@ -1,0 +1,266 @@
+// Transfers, compaction and restarts in steps: replicas on the real storage code, on a ring that the test turns by hand.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { FieldReader } from '../../../../../src/library/codecs/fields.js'
+import type { RestoreSteps, SnapshotInput } from '../../../../../src/library/codecs/snapshot-input.js'
+import { bytesOf, chunksOf, type SnapshotView, viewOfChunks } from '../../../../../src/library/codecs/snapshot-view.js'
+import { FEATURE_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { EntryKind, readEntry } from '../../../../../src/library/replication/consensus/log.js'
+import { RECENT_BYTES_MAX, RecentEntries } from '../../../../../src/library/replication/consensus/recent-entries.js'
+import { MAX_BACKLOG_BYTES } from '../../../../../src/library/replication/consensus/transfer.js'
+import { MajorityReplica } from '../../../../../src/library/replication/majority/replica.js'
+import { ReplicaDirectory } from '../../../../../src/library/replication/storage/directory.js'
+import { SimulatedFiles } from '../../../../support/replication/simulated-files.js'
+import { open, SELF, settle, TERM } from '../../../../support/replication/stored-writer.js'
+
+const NODES = [1, 2, 3]
+const STATE_BYTES = 4000
+const STEP_BYTES = 100
+const TURNS_MAX = 5000
+
+/** The state is the number of commands. */
+class Counter {
+  count = 0
+  installs = 0
+  openViews = 0
+  readonly snapshot = (): Uint8Array => assert.fail('a whole snapshot')
+  readonly restore = (): void => assert.fail('a whole snapshot')
+
+  apply(): number {
+    return ++this.count
+  }
+
+  openSnapshot(): SnapshotView {
+    this.openViews++
+    return viewOfChunks(STATE_BYTES, chunksOf(Buffer.from(`${this.count}`.padEnd(STATE_BYTES))), () => this.openViews--)
+  }
+
+  *restoreInSteps(input: SnapshotInput): RestoreSteps {
+    const bytes = yield* input.copy(STATE_BYTES)
+    return () => {
+      this.count = Number(Buffer.from(bytes).toString())
+      this.installs++
+    }
+  }
+}
+
+interface Process {
+  readonly self: { readonly nodeId: number; readonly pid: number }
+  readonly machine: Counter
+  readonly replica: MajorityReplica<number>
+  readonly files: SimulatedFiles | undefined
+  step?: (() => boolean) | undefined
+}
+
+class Ring {
+  #members: readonly Process[] = []
+  #seq = 0
+
+  async create(nodeId: number, files?: SimulatedFiles): Promise<Process> {
+    const incarnation = ++this.#seq
+    const self = { nodeId, pid: incarnation }
+    const options = { name: 'state', self: { ...self, incarnation }, isSynced: true, inlineBytes: 0 }
+    const machine = new Counter()
+    const runSteps = (step: () => boolean): void => {
+      process.step = step
+    }
+    const replica = new MajorityReplica<number>({
+      self,
+      incarnation,
+      machine,
+      configured: NODES,
+      chunkBytes: STEP_BYTES,
+      stepBytes: STEP_BYTES,
+      service: { level: FEATURE_LEVEL },
+      directory: files && (await ReplicaDirectory.open(files, options)),
+      output: { wake() {}, changed() {}, discarded() {}, failed: assert.ifError, runSteps },
+    })
+    const process: Process = { self, machine, replica, files }
+    return process
+  }
+
+  restart({ self, files }: Process): Promise<Process> {
+    return this.create(self.nodeId, new SimulatedFiles(files!.contents))
+  }
+
+  form(...members: readonly Process[]): void {
+    const nodes = [...new Set(members.map(({ self }) => self.nodeId))]
+    const ring = { nodeId: nodes[0]!, seq: ++this.#seq }
+    for (const { replica, self } of this.#members) replica.uncertain([self.nodeId], false)
+    this.#members = members
+    for (const { replica } of members) {
+      replica.membershipChanged(members.map(({ self }) => self))
+      replica.ringChanged(ring, nodes)
+    }
+  }
+
+  send({ replica, self }: Process): boolean {
+    const bytes = replica.take()
+    for (const member of bytes === undefined ? [] : this.#members) member.replica.messageDelivered(self, bytes!.slice())
+    return bytes !== undefined
+  }
+
+  async until(isDone: () => boolean): Promise<void> {
+    for (let turn = 0; !isDone(); turn++) {
+      assert.ok(turn < TURNS_MAX, `never: ${isDone}`)
+      for (const member of this.#members) {
+        if (!member.step?.()) member.step = undefined
+        this.send(member)
+      }
+      await settle()
+    }
+  }
+
+  ready(): Promise<void> {
+    return this.until(() => this.#members.every(({ replica }) => replica.status.isReady))
+  }
+
+  write({ replica }: Process, count: number): Promise<void> {
+    for (let i = 0; i < count; i++) replica.submit(Uint8Array.of(1), () => {}, assert.ifError)
+    return this.until(() => replica.pending === 0)
+  }
+}
+
+/** Three replicas with 20 commands. */
+async function cluster(isDurable: boolean): Promise<[Ring, Process, Process, Process]> {
+  const ring = new Ring()
+  const create = (nodeId: number): Promise<Process> => ring.create(nodeId, isDurable ? new SimulatedFiles() : undefined)
+  const members = [await create(1), await create(2), await create(3)] as const
+  ring.form(...members)
+  await ring.ready()
+  await ring.write(members[0], 20)
+  return [ring, ...members]
+}
+
+/** Node 3 has restarted from a directory with 21 entries, and no other replica has the entries that it lacks. */
+async function staleReplica(): Promise<[Ring, Process, Process, Process]> {
+  const [ring, one, two, three] = await cluster(true)
+  await ring.write(one, 1)
+  const stale = await ring.restart(three)
+  await ring.write(one, 9)
+  const donor = await ring.create(1, new SimulatedFiles())
+  ring.form(donor, two, three)
+  await ring.ready()
+  ring.form(donor, two, stale)
+  await ring.until(() => stale.replica.activity === 'receiving')
+  return [ring, donor, two, stale]
+}
+
+describe('a state transfer', () => {
+  it('replaces a stored state without loading it, while writes commit', async () => {
+    const [ring, , two, stale] = await staleReplica()
+    await ring.write(two, 10)
+    assert.equal(stale.replica.activity, 'receiving')
+    await ring.ready()
+    assert.deepEqual([stale.machine.count, stale.machine.installs], [40, 1])
+  })
+
+  it('closes its view and leaves the old state when it is aborted', async () => {
+    const [ring, donor, two, stale] = await staleReplica()
+    await ring.write(two, 10)
+    assert.equal(donor.machine.openViews, 1)
+    ring.form(stale)
+    assert.equal(donor.machine.openViews, 0)
+    await ring.until(() => stale.replica.activity === undefined)
+    assert.equal(stale.machine.count, 20, 'the last entry is not known to be committed')
+  })
+
+  it('drops the backlog when the ring ends during the catch-up', async () => {
+    const [ring, donor, two, stale] = await staleReplica()
+    await ring.write(two, 10)
+    await ring.until(() => stale.replica.activity === 'catching up')
+    stale.step?.()
+    ring.form(stale)
+    await ring.until(() => stale.replica.activity === undefined)
+    assert.ok(stale.machine.count >= 30 && stale.machine.count < 40)
+    const restarted = await ring.restart(stale)
+    ring.form(donor, two, restarted)
+    await ring.ready()
+    assert.equal(restarted.machine.count, 40)
+  })
+
+  it('gives no vote to a partial log whose node has committed more', async () => {
+    const [ring, one, two, three] = await cluster(false)
+    const sibling = await ring.create(2)
+    ring.form(one, two, sibling)
+    await ring.until(() => sibling.replica.activity === 'receiving')
+    await ring.write(two, 10)
+    await ring.until(() => sibling.replica.activity === 'catching up')
+    ring.form(sibling, three)
+    await ring.until(() => three.replica.blockingReason?.kind === 'memory')
+  })
+
+  it('slows writers that would overflow the backlog, unless the donor stalls', async () => {
+    const [ring, one, two] = await cluster(false)
+    const empty = await ring.create(3)
+    ring.form(one, two, empty)
+    await ring.until(() => empty.replica.activity === 'receiving')
+    await ring.write(two, 2)
+    const command = new Uint8Array(100_000)
+    for (let bytes = 0; two.replica.pending === 0; bytes += command.length) {
+      assert.ok(bytes < MAX_BACKLOG_BYTES / 2)
+      two.replica.submit(command, () => {}, assert.ifError)
+      while (ring.send(two));
+    }
+    for (let second = 0; second < 2; second++) two.replica.confirmationsTimedOut()
+    while (ring.send(two));
+    assert.equal(two.replica.pending, 0)
+    await ring.ready()
+    assert.equal(empty.machine.count, two.machine.count)
+  })
+})
+
+describe('a restart', () => {
+  it('applies its log one step at a time, and is not active before the end', async () => {
+    const [ring, one, two, three] = await cluster(true)
+    const restarted = await ring.restart(three)
+    ring.form(one, two, restarted)
+    const counts = new Set<number>()
+    await ring.until(() => counts.add(restarted.machine.count) && restarted.replica.state === 'active')
+    assert.deepEqual([counts.size, restarted.machine.count], [21, 20])
+  })
+})
+
+describe('an image on a hung disk', () => {
+  it('releases its view when too many entries wait', async () => {
+    const files = new SimulatedFiles()
+    const { writer } = await open(files)
+    writer.begin()
+    await settle()
+    files.open = () => new Promise(() => {})
+    const machine = new Counter()
+    writer.directory.startImage(1, 0)({ history: new Uint8Array(), state: machine.openSnapshot() })
+    await settle()
+    assert.equal(machine.openViews, 1)
+    writer.directory.append({ entry: entryOf(1, new Uint8Array(MAX_BACKLOG_BYTES)), index: 1, committed: 0 })
+    assert.equal(machine.openViews, 0)
+  })
+})
+
+function entryOf(number: number, data: Uint8Array): ReturnType<typeof readEntry> {
+  return { kind: EntryKind.COMMAND, term: TERM, from: SELF, number, data, voters: [], members: [] }
+}
+
+describe('recent entries', () => {
+  it('stay intact for a transfer while newer ones replace them', () => {
+    const recent = new RecentEntries()
+    const data = new Uint8Array(100_000)
+    let index = 0
+    const add = (count: number): void => {
+      for (let i = 0; i < count; i++) recent.add(entryOf(++index, data), index, [index, 0])
+    }
+    add(30)
+    const view = recent.after(27)
+    add(RECENT_BYTES_MAX / data.length + 30)
+    const fields = new FieldReader(bytesOf(view))
+    assert.deepEqual(
+      fields.list(1, () => readEntry(fields).number),
+      [28, 29, 30],
+    )
+    assert.deepEqual(
+      [27, index - 1, index].map(length => recent.checksumAt(length)),
+      [undefined, [index, 0], undefined],
+    )
+  })
+})
