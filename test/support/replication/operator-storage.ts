@@ -10,6 +10,7 @@ import { createWithImage } from '../../../src/library/replication/storage/recove
 import type { Prng } from '../../../src/sim/prng.js'
 import { diskFaultHistory } from '../../../src/sim/replicas/operator/disk-faults.js'
 import type { DiskFault, NodeDisk, RestoredLog } from '../../../src/sim/replicas/operator/node-disk.js'
+import { TINY_STEP_BYTES } from '../../../src/sim/replicas/operator/plan.js'
 import { type OperatorOptions, type OperatorResult, operatorHistory } from '../../../src/sim/replicas/operator/run.js'
 import { SimulatedFiles } from './simulated-files.js'
 
@@ -64,7 +65,7 @@ class StorageDisk implements NodeDisk {
     if (restored !== undefined)
       await createWithImage(this.#files.mount(true), { name: NAME, directoryId: self }, restored)
     const timers = { now: () => this.#now, after: (ms: number, act: () => void) => this.#after(ms, act) }
-    const options = { timers, name: NAME, self, isSynced: true, replacesDamaged: true }
+    const options = { timers, name: NAME, self, isSynced: true, replacesDamaged: true, inlineBytes: INLINE_BYTES }
     const directory = await ReplicaDirectory.open(this.#files.mount(), options)
     const attach = directory.attach.bind(directory)
     directory.attach = (core, listener) => {
@@ -112,7 +113,11 @@ class StorageDisk implements NodeDisk {
 }
 
 export function runOnSickDisks(seed: number, tell?: OperatorOptions['tell']): Promise<OperatorResult> {
-  const plan = { setup: SICK_SETUPS[seed % SICK_SETUPS.length]!, onDisk: [1, 2, 3, 4, 5, 6, 7] }
+  const plan = {
+    setup: SICK_SETUPS[seed % SICK_SETUPS.length]!,
+    onDisk: [1, 2, 3, 4, 5, 6, 7],
+    stepBytes: TINY_STEP_BYTES,
+  }
   return runOnStorage(seed, { tell, plan, script: diskFaultHistory })
 }
 

@@ -53,7 +53,15 @@ export class Donor {
   }
 
   step(): void {
-    this.#isEncoding = this.#outgoing?.prepare(this.#chunkBytes) === false
+    try {
+      this.#isEncoding = this.#outgoing?.prepare(this.#chunkBytes) === false
+    } catch (error) {
+      // A broken view stops this replica, not its process.
+      const { output } = this.#context.options
+      this.close()
+      if (output.violated === undefined) throw error
+      output.violated(error as Error)
+    }
   }
 
   /** Releases the snapshot, because nothing more is sent in this term. */
@@ -172,7 +180,7 @@ export class Donor {
     const { stepBytes = STEP_BYTES } = this.#context.options
     if (outgoing.sentBytes - this.#deliveredBytes >= WINDOW_STEPS * stepBytes) return undefined
     this.step()
-    if (this.#isEncoding) return undefined
+    if (this.#isEncoding || this.#isClosed) return undefined
     const chunk = outgoing.take(this.#chunkBytes)
     if (outgoing.isSent) {
       this.#setOutgoing(undefined)

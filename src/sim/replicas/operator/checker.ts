@@ -28,7 +28,7 @@ export const OPERATOR_SIGHTS = [
   'loss reported',
   'forced recovery',
 ] as const
-export type OperatorSight = (typeof OPERATOR_SIGHTS)[number] | `disk ${DiskFault}`
+export type OperatorSight = (typeof OPERATOR_SIGHTS)[number] | `disk ${DiskFault}` | `${string} while ${string}`
 
 export const RECOVERED = 'recovered'
 

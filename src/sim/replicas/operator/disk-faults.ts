@@ -9,6 +9,15 @@ import type { Operator, Turns } from './operator.js'
 import { TURNS_PER_SECOND } from './process.js'
 
 const FAULTS: readonly DiskFault[] = ['full', 'failing', 'hung', 'slow']
+const STEPWISE = [
+  'loading',
+  'sending',
+  'receiving',
+  'catching up',
+  'restoring',
+  'writing a new log',
+  'rewriting',
+] as const
 
 export function setDiskFault({ cluster }: Operator, node: OperatedNode, fault: DiskFault | undefined): void {
   cluster.tell(`the disk of node ${node.id} is ${fault ?? 'healthy'}`)
@@ -19,7 +28,7 @@ export function setDiskFault({ cluster }: Operator, node: OperatedNode, fault: D
 /** A whole history. The plan must give all voters a directory. */
 export function* diskFaultHistory(operator: Operator): Turns {
   yield* operator.recover()
-  yield* operator.prng.pick([oneSickDisk, diskStorm])(operator)
+  yield* operator.prng.pick([oneSickDisk, diskStorm, faultsDuringSteps])(operator)
   yield* operator.recover()
 }
 
@@ -87,6 +96,36 @@ export function* diskStorm(operator: Operator): Turns {
     }
     for (const each of nodes) if (prng.chance(0.6)) cluster.start(each)
     if (node.process?.replica.state === 'active' && node.stopping === undefined) cluster.write(node)
+    yield* operator.pause()
+  }
+  for (const node of nodes) setDiskFault(operator, node, undefined)
+}
+
+/** A node returns under load, and a fault hits the first replica that is in the middle of a chosen operation. */
+function* faultsDuringSteps(operator: Operator): Turns {
+  const { cluster, prng } = operator
+  const { nodes } = cluster
+  excuseCrashes(operator)
+  for (let round = 0; round < 3; round++) {
+    const operation = prng.pick(STEPWISE)
+    const node = prng.pick(nodes)
+    if (operation === 'rewriting') setDiskFault(operator, node, 'full')
+    else cluster.kill(node)
+    yield* operator.wait(TURNS_PER_SECOND / 4)
+    for (const each of nodes) setDiskFault(operator, each, undefined)
+    for (const each of nodes) cluster.start(each)
+    let victim: OperatedNode | undefined
+    for (let turn = 0; turn < TURNS_PER_SECOND && victim === undefined; turn++) {
+      const writer = prng.pick(nodes)
+      if (writer.process?.replica.state === 'active' && prng.chance(0.3)) cluster.write(writer)
+      yield
+      victim = nodes.find(({ process }) => process?.steps?.has(operation) && prng.chance(0.5))
+    }
+    if (victim === undefined) continue
+    const roll = prng.float()
+    if (roll < 0.35) cluster.cutPower(victim)
+    else if (roll < 0.65) cluster.renewRing(victim)
+    else setDiskFault(operator, victim, 'failing')
     yield* operator.pause()
   }
   for (const node of nodes) setDiskFault(operator, node, undefined)

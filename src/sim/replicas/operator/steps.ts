@@ -66,6 +66,10 @@ export class SimSteps {
     if (this.#openViews > inUse) this.#checker.violated('a snapshot stays open')
   }
 
+  has(operation: Activity | ImageWrite): boolean {
+    return [this.#activity(), ...this.#images.values()].includes(operation)
+  }
+
   diskTroubled(error: Error | undefined): void {
     this.#hasDiskError = error !== undefined
     if (this.#hasDiskError) this.hit('disk error', this.#imagesBefore)
