@@ -7,6 +7,7 @@ import type { StateDecoder } from './state-decoder.js'
 
 /** A replica that cannot read its state must not stay in the group, where it may be the donor. */
 const READ_SECONDS_MAX = 30
+export const LOAD_FAILURE = 'its stored state cannot be loaded'
 
 export interface LoaderOwner {
   /** A read has completed. */
@@ -58,15 +59,15 @@ export class StateLoader {
         }
         this.#owner.settled()
       },
-      error => {
-        if (!this.#isDone) this.#owner.failed(error)
+      (error: Error) => {
+        if (!this.#isDone) this.#owner.failed(new Error(`${LOAD_FAILURE}: ${error.message}`, { cause: error }))
       },
     )
   }
 
   tick(): void {
     if (this.#readSeconds === undefined || ++this.#readSeconds !== READ_SECONDS_MAX) return
-    this.#owner.failed(new Error(`a read of its stored state has been pending for ${READ_SECONDS_MAX} s`))
+    this.#owner.failed(new Error(`${LOAD_FAILURE}: a read has been pending for ${READ_SECONDS_MAX} s`))
   }
 
   close(): void {

@@ -6,6 +6,7 @@ import type { HostReport } from '../../../base/wire/host-report.js'
 import type { ChangingList, NodeLists } from '../../../library/core/configured-nodes.js'
 import { FEATURE_LEVEL } from '../../../library/replication/consensus/features.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
+import { LOAD_FAILURE } from '../../../library/replication/machine/state-loader.js'
 import type { Prng } from '../../prng.js'
 import { type BusHost, SafeBus } from '../bus.js'
 import { CommitViolation } from '../checker.js'
@@ -62,6 +63,8 @@ export class OperatedNode {
   /** The turn until which a newly started node cannot reach the others. */
   aloneUntil = 0
   diskStalledUntil = 0
+  /** True once reads of the disk may have failed. The service then starts its replica again. */
+  hadDiskFault = false
   /** True while the node's ring is paused. It then stays on its old ring. */
   isPaused = false
 
@@ -370,6 +373,12 @@ export class OperatedCluster {
   }
 
   #failed(node: OperatedNode, { name, failure }: ServiceProcess): void {
+    if (node.hadDiskFault && failure?.startsWith(LOAD_FAILURE)) {
+      this.checker.sights.add('disk error while loading')
+      this.kill(node, true)
+      this.start(node)
+      return
+    }
     // An old-release non-voter may fail: the cluster raises its feature level without it, and the operator upgrades it
     // later. So may a voter that missed the creation of the state, at which an unknown version counts as level 4.
     const hadState = this.processes.some(({ replica }) => replica.status.stateId === (node.lastStateId ?? ''))

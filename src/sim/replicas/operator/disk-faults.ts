@@ -22,6 +22,7 @@ const STEPWISE = [
 export function setDiskFault({ cluster }: Operator, node: OperatedNode, fault: DiskFault | undefined): void {
   cluster.tell(`the disk of node ${node.id} is ${fault ?? 'healthy'}`)
   if (fault !== undefined) cluster.checker.sights.add(`disk ${fault}`)
+  node.hadDiskFault ||= fault === 'failing'
   node.disk?.setFault(fault)
 }
 

@@ -12,6 +12,8 @@ type Fault = 'crash' | 'ring change' | 'disk error'
 /** Spaces make a snapshot long enough for several steps. */
 const PADDING = new Uint8Array(8).fill(0x20)
 const PADDING_STEPS = 6
+/** Steps without output make the storage and the donor continue in a later turn. */
+const EMPTY_STEPS = Array.from({ length: 20 }, () => new Uint8Array())
 const STEPS_PER_TURN = 2
 
 export class SimSteps {
@@ -50,7 +52,7 @@ export class SimSteps {
   }
 
   openView(snapshot: Uint8Array): SnapshotView {
-    const chunks = [snapshot, new Uint8Array(), ...Array.from({ length: PADDING_STEPS }, () => PADDING)]
+    const chunks = [snapshot, ...EMPTY_STEPS, ...Array.from({ length: PADDING_STEPS }, () => PADDING)]
     this.#openViews++
     return viewOfChunks(snapshot.length + PADDING_STEPS * PADDING.length, chunks.values(), () => this.#openViews--)
   }

@@ -56,6 +56,7 @@ interface Process {
 class Ring {
   #members: readonly Process[] = []
   #seq = 0
+  readonly #failures: unknown[] = []
 
   async create(nodeId: number, files?: SimulatedFiles): Promise<Process> {
     const incarnation = ++this.#seq
@@ -74,7 +75,7 @@ class Ring {
       stepBytes: STEP_BYTES,
       service: { level: FEATURE_LEVEL },
       directory: files && (await ReplicaDirectory.open(files, options)),
-      output: { wake() {}, changed() {}, discarded() {}, failed: assert.ifError, runSteps },
+      output: { wake() {}, changed() {}, discarded() {}, failed: error => this.#failures.push(error), runSteps },
     })
     const process: Process = { self, machine, replica, files }
     return process
@@ -109,6 +110,7 @@ class Ring {
         this.send(member)
       }
       await settle()
+      assert.deepEqual(this.#failures, [])
     }
   }
 
