@@ -8,6 +8,7 @@
 // before. That copy therefore marks the last batch, and no single page holds both it and the batch. This follows
 // "Protocol-Aware Recovery for Consensus-Based Storage" (Alagappan et al., 2018).
 
+import { FieldWriter } from '../../codecs/fields.js'
 import type { StoredEntry } from '../consensus/journal.js'
 import { NO_TERM } from '../consensus/term.js'
 import { BlockKind, decodeBlock, PAGE_BYTES } from './blocks.js'
@@ -31,6 +32,8 @@ const FILLER = 0xa5
 const FIRST_FILE_BYTES = 32 << 10
 /** A file doubles in size, but by at most this much beyond what is needed, because the batch waits for that write. */
 const MAX_GROWTH_BYTES = 1 << 20
+/** The most bytes that `withTrailer` adds. */
+const TRAILER_BYTES_MAX = PAGE_BYTES + BATCH_ID_BYTES
 
 function roundUp(bytes: number, unit: number): number {
   return Math.ceil(bytes / unit) * unit
@@ -41,19 +44,22 @@ function trailerAt(end: number): number {
   return roundUp(end + 1, PAGE_BYTES)
 }
 
-/** The bytes from the start of a batch to the end of its second identifier. */
-function withTrailer(batch: Uint8Array, id: Uint8Array, end: number): Uint8Array {
-  const bytes = Buffer.allocUnsafe(batch.length + trailerAt(end) - end + BATCH_ID_BYTES)
-  bytes.set(batch)
-  bytes.fill(FILLER, batch.length)
-  bytes.set(id, bytes.length - BATCH_ID_BYTES)
-  return bytes
+/** Completes the batch of that size at the start of `buffer` up to the end of its second identifier. */
+function withTrailer(buffer: Uint8Array, batchBytes: number, end: number): Uint8Array {
+  const at = batchBytes + trailerAt(end) - end
+  return buffer
+    .fill(FILLER, batchBytes, at)
+    .copyWithin(at, 0, BATCH_ID_BYTES)
+    .subarray(0, at + BATCH_ID_BYTES)
 }
 
 export class LogWriter {
   readonly #file: StorageFile
   readonly #isSynced: boolean
   readonly #salt: number
+  /** Reused, because a buffer that outlives a write is freed only by a full garbage collection. */
+  readonly #block = new FieldWriter()
+  #buffer = new Uint8Array()
   #end = BATCH_ID_BYTES
   #fileBytes = FIRST_FILE_BYTES
 
@@ -90,25 +96,31 @@ export class LogWriter {
   /** Writes one batch, and returns its size. After an error the file must not be written again. */
   async append(entries: readonly StoredEntry[]): Promise<number> {
     const start = this.#end
-    const block = encodeEntries({ syncedBytes: this.#isSynced ? start : 0, entries })
+    const block = encodeEntries(this.#block, { syncedBytes: this.#isSynced ? start : 0, entries })
     // Aligned, so that an identifier is never split between sectors.
-    const batch = Buffer.allocUnsafe(BATCH_ID_BYTES + roundUp(block.length, BATCH_ID_BYTES))
-    batch.set(block, BATCH_ID_BYTES)
-    batch.fill(0, BATCH_ID_BYTES + block.length)
-    const end = start + batch.length
+    const batchBytes = BATCH_ID_BYTES + roundUp(block.length, BATCH_ID_BYTES)
+    const end = start + batchBytes
     if (this.#isSynced && trailerAt(end) >= this.#fileBytes) await this.#grow(trailerAt(end) + PAGE_BYTES)
     const { entry, index } = entries.at(-1)!
     const fileBytes = this.#isSynced ? this.#fileBytes : 0
     const id = encodeBatchId({ salt: this.#salt, start, end, fileBytes, term: entry.term, length: index })
+    const batch = this.#bufferOf(batchBytes + TRAILER_BYTES_MAX)
     batch.set(id)
-    await this.#file.write(this.#isSynced ? withTrailer(batch, id, end) : batch, start)
+    batch.set(block, BATCH_ID_BYTES)
+    batch.fill(0, BATCH_ID_BYTES + block.length, batchBytes)
+    await this.#file.write(this.#isSynced ? withTrailer(batch, batchBytes, end) : batch.subarray(0, batchBytes), start)
     this.#end = end
-    return batch.length
+    return batchBytes
+  }
+
+  #bufferOf(bytes: number): Uint8Array {
+    if (this.#buffer.length < bytes) this.#buffer = new Uint8Array(2 * bytes)
+    return this.#buffer.subarray(0, bytes)
   }
 
   async #grow(neededBytes: number): Promise<void> {
     const fileBytes = neededBytes + Math.min(this.#fileBytes, MAX_GROWTH_BYTES)
-    await this.#file.write(Buffer.alloc(fileBytes - this.#fileBytes, FILLER), this.#fileBytes)
+    await this.#file.write(this.#bufferOf(fileBytes - this.#fileBytes).fill(FILLER), this.#fileBytes)
     this.#fileBytes = fileBytes
   }
 
@@ -246,7 +258,10 @@ export async function persistLog(files: StorageFiles, log: LogEnd): Promise<void
   const hasTrailer = start.isSynced && start.version > 1
   const file = await files.open(name, true)
   try {
-    await file.write(hasTrailer ? withTrailer(part, part.subarray(0, BATCH_ID_BYTES), end) : part, from)
+    await file.write(
+      hasTrailer ? withTrailer(Buffer.concat([part], part.length + TRAILER_BYTES_MAX), part.length, end) : part,
+      from,
+    )
   } finally {
     await file.close()
   }

@@ -6,7 +6,15 @@ import type { LogBound, StoredEntry } from '../consensus/journal.js'
 import { type EntryKindCode, type LogEntry, writeEntry } from '../consensus/log.js'
 import { NO_REPLICA, type ReplicaId, readReplicaId, sameReplica, writeReplicaId } from '../consensus/replica-id.js'
 import { compareTerms, NO_TERM, readTerm, type Term, writeTerm } from '../consensus/term.js'
-import { type Block, BlockKind, type BlockKindCode, decodeBlock, encodeBlock, PAGE_BYTES } from './blocks.js'
+import {
+  type Block,
+  BlockKind,
+  type BlockKindCode,
+  decodeBlock,
+  encodeBlock,
+  encodeBlockWith,
+  PAGE_BYTES,
+} from './blocks.js'
 
 /** The minimum size of an entry: its fixed fields. */
 const ENTRY_LEAST_BYTES = 64
@@ -186,9 +194,8 @@ export function decodeBatchId(bytes: Uint8Array, at: number): BatchId | undefine
   })
 }
 
-export function encodeEntries({ syncedBytes, entries }: EntryBlock): Uint8Array {
-  let bytes = ENTRY_LEAST_BYTES
-  for (const { entry } of entries) bytes += ENTRY_LEAST_BYTES + entry.data.length
+/** Encodes the block in `buffer`, which loses its content. */
+export function encodeEntries(buffer: FieldWriter, { syncedBytes, entries }: EntryBlock): Uint8Array {
   const write = (fields: FieldWriter): void => {
     fields.u53(syncedBytes)
     fields.u53(entries[0]?.index ?? 0)
@@ -197,7 +204,7 @@ export function encodeEntries({ syncedBytes, entries }: EntryBlock): Uint8Array 
       writeEntry(fields, entry)
     })
   }
-  return encodeBlock(BlockKind.ENTRIES, write, bytes)
+  return encodeBlockWith(buffer, BlockKind.ENTRIES, write)
 }
 
 export function decodeEntries(content: Uint8Array): EntryBlock | undefined {
