@@ -24,7 +24,7 @@ export function wrongArgument(name: string, wanted: string, value: unknown): Typ
 }
 
 /** Converts `value` to a Uint8Array without copying binary data. A Uint8Array is returned unchanged. */
-export function bytesOf(name: string, value: unknown): Uint8Array {
+export function argumentBytes(name: string, value: unknown): Uint8Array {
   if (value instanceof Uint8Array) return value
   if (typeof value === 'string') return new TextEncoder().encode(value)
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength)

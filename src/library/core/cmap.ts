@@ -34,7 +34,7 @@ import {
 } from '../../engine/config/map.js'
 import { CMAP_HANDLES_MAX, PROGRAM_KEYS_MAX } from '../../engine/services/cmap/limits.js'
 import { readValue, typeNumber, valueLength, writeValue } from '../../engine/services/cmap/value-bytes.js'
-import { type Bytes, bytesOf, checkObject, checkText, checkWhole, checkWord, wrongArgument } from './arguments.js'
+import { argumentBytes, type Bytes, checkObject, checkText, checkWhole, checkWord, wrongArgument } from './arguments.js'
 import { ClusterError, callError } from './errors.js'
 import { EventStream, type Tracking } from './event-stream.js'
 import { LENIENT, type Strictness } from './ignored-input.js'
@@ -318,7 +318,7 @@ function typedValue(value: MapInput): MapValue {
   checkObject('value', value)
   checkWord('value.type', value.type, MAP_TYPES)
   const { type } = value
-  if (type === 'bin') return { type, value: bytesOf('value.value', value.value) }
+  if (type === 'bin') return { type, value: argumentBytes('value.value', value.value) }
   const wanted = type === 'str' ? 'string' : type === 'i64' || type === 'u64' ? 'bigint' : 'number'
   if (typeof value.value !== wanted)
     throw wrongArgument('value.value', `a ${wanted} for the type '${type}'`, value.value)

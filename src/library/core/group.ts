@@ -11,7 +11,7 @@ import {
   CPG_MAX_NAME_LENGTH,
   CPG_MEMBERS_MAX,
 } from '../../engine/services/cpg/types.js'
-import { type Bytes, bytesOf, checkBoolean, checkFunction, checkText, checkWord } from './arguments.js'
+import { argumentBytes, type Bytes, checkBoolean, checkFunction, checkText, checkWord } from './arguments.js'
 import { MAX_GROUP_MESSAGE_BYTES } from './assembly.js'
 import { invokeCallback, reportUncaught } from './callbacks.js'
 import type { EngineConnection } from './engine-connection.js'
@@ -155,7 +155,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
    * ends first and not all of its nodes are in the next one.
    */
   async send(data: Bytes, options?: SendOptions): Promise<void> {
-    const bytes = bytesOf('data', data)
+    const bytes = argumentBytes('data', data)
     if (options !== undefined) checkOptions(options, SEND_CHECKS, 'group.send', this.#strictness)
     if (this.#state !== 'joined') throw this.#endError ?? this.#notJoined()
     if (bytes.length > MAX_GROUP_MESSAGE_BYTES) {

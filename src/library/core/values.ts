@@ -2,7 +2,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { pooledCopy } from '../codecs/pooled-bytes.js'
-import { bytesOf, checkBoolean, checkText, isPromise, wrongArgument } from './arguments.js'
+import { argumentBytes, checkBoolean, checkText, isPromise, wrongArgument } from './arguments.js'
 import { ClusterError } from './errors.js'
 import { reportIgnored, type Strictness } from './ignored-input.js'
 import { findJsonLoss } from './json-loss.js'
@@ -36,7 +36,7 @@ export const JSON_VALUES: ValueFormat<unknown> = {
 
 export const BYTE_VALUES: ValueFormat<unknown> = {
   // The bytes are copied, because the application may modify its buffer later.
-  encode: value => pooledCopy(bytesOf('value', value)),
+  encode: value => pooledCopy(argumentBytes('value', value)),
   decode: bytes => new Uint8Array(bytes),
 }
 

@@ -8,7 +8,7 @@ import { KEY_BYTES_MAX, KEY_BYTES_MIN } from '../../engine/config/crypto.js'
 import { isLoopback, parseIp } from '../../engine/config/ip.js'
 import { weaknessOfKey } from '../../engine/config/key-strength.js'
 import type { Configuration } from '../../engine/config/types.js'
-import { ArgumentError, type Bytes, bytesOf, checkText, isPromise } from '../core/arguments.js'
+import { ArgumentError, argumentBytes, type Bytes, checkText, isPromise } from '../core/arguments.js'
 import { ClusterError } from '../core/errors.js'
 import type { Strictness } from '../core/ignored-input.js'
 import { checkOptions, unchecked } from '../core/options.js'
@@ -50,7 +50,7 @@ export function checkEncryption(value: unknown, strictness: Strictness): Encrypt
   if (!hasKey) throw new ArgumentError(`${USAGE}, but both key and keyFile are missing`)
   if (key === undefined || key === null) return { keyFile: keyFile! }
   if (typeof keyFile === 'string') throw new ArgumentError(`${USAGE}, but it has both key and keyFile`)
-  const { length } = bytesOf('encryption.key', key)
+  const { length } = argumentBytes('encryption.key', key)
   if (length >= GIVEN_BYTES_MIN && length <= KEY_BYTES_MAX) return { key }
   throw new ArgumentError(
     `encryption.key must have ${GIVEN_BYTES_MIN} to ${KEY_BYTES_MAX} bytes, not ${length}. Create one with: openssl rand -hex 32`,
@@ -84,7 +84,7 @@ export function encryptedDescription(
 
 /** Derives the ring key. Long text gives the same key as `totem.key`, and a long byte array the same as a key file. */
 export function ringKeyOf(key: Bytes): Uint8Array {
-  const bytes = bytesOf('encryption.key', key)
+  const bytes = argumentBytes('encryption.key', key)
   // corosync includes the terminating NUL of a key that is given as text.
   const whole = typeof key === 'string' ? Uint8Array.of(...bytes, 0) : new Uint8Array(bytes)
   if (whole.length >= KEY_BYTES_MIN) return whole
@@ -97,7 +97,7 @@ export function weakKeyWarning(key: Bytes): string | undefined {
     return 'encryption.key looks like a path, but is used as the secret itself. To read a file, pass encryption.keyFile'
   }
   if (weaknessOfKey(ringKeyOf(key)) !== undefined) return undefined
-  const weakness = weaknessOfKey(bytesOf('encryption.key', key))
+  const weakness = weaknessOfKey(argumentBytes('encryption.key', key))
   return weakness && `encryption.key is weak: ${weakness}. Create a new one with: openssl rand -hex 32`
 }
 

@@ -4,7 +4,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
-import { type Bytes, bytesOf, checkWord, wrongArgument } from '../core/arguments.js'
+import { argumentBytes, type Bytes, checkWord, wrongArgument } from '../core/arguments.js'
 import { FeatureKey } from '../core/context.js'
 import { ClosedError, ClusterError, callError } from '../core/errors.js'
 import { EventStream, STREAM_EVENTS_MAX } from '../core/event-stream.js'
@@ -292,7 +292,7 @@ export class OpenGroups implements AsyncIterable<OpenGroupEvent> {
   }
 
   async #send(data: Bytes, options: MulticastOptions, keys?: readonly string[]): Promise<void> {
-    const bytes = bytesOf('data', data)
+    const bytes = argumentBytes('data', data)
     checkOptions(options, MULTICAST_CHECKS, 'evs.multicast', this.#cluster.context)
     const { connection } = await this.#open()
     await connection.multicast(bytes, options.guarantee ?? 'agreed', keys)
@@ -322,7 +322,7 @@ export class OpenGroups implements AsyncIterable<OpenGroupEvent> {
 export function keysOf(groups: unknown): readonly string[] {
   if (!Array.isArray(groups)) throw wrongArgument('groups', 'an array', groups)
   return groups.map((group, index) => {
-    const bytes = bytesOf(`groups[${index}]`, group)
+    const bytes = argumentBytes(`groups[${index}]`, group)
     const key = groupKeyOf(bytes)
     if (key !== undefined) return key
     const limit = `names of open groups have at most ${EVS_KEY_BYTES} bytes, not ${bytes.length}`

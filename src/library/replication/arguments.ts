@@ -2,7 +2,7 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import {
-  bytesOf,
+  argumentBytes,
   checkAmount,
   checkBoolean,
   checkFunction,
@@ -96,7 +96,7 @@ export async function checkSnapshot(machine: StateMachine<unknown, GivenSnapshot
   } catch {
     return
   }
-  if (state !== undefined && state !== null) bytesOf('the result of snapshot', state)
+  if (state !== undefined && state !== null) argumentBytes('the result of snapshot', state)
 }
 
 /** Returns the number of nodes that must hold the state, or 0 if no quorum is required. */

@@ -3,7 +3,7 @@
 // states the guarantees, including those for partitions that merge.
 
 import { CsError } from '../../base/cs-errors.js'
-import { type Bytes, bytesOf, checkWhole, U32_MAX } from '../core/arguments.js'
+import { argumentBytes, type Bytes, checkWhole, U32_MAX } from '../core/arguments.js'
 import { FeatureKey } from '../core/context.js'
 import { callError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
@@ -187,7 +187,7 @@ export class Replica<Result> {
    */
   submit(command: Bytes, placed?: () => void): Promise<Result> {
     try {
-      const bytes = bytesOf('command', command)
+      const bytes = argumentBytes('command', command)
       return this.#drivers.write(driver => submitCommand(driver, bytes, placed), bytes.length)
     } catch (error) {
       return Promise.reject(error)

@@ -4,7 +4,7 @@
 
 import { constants } from 'node:os'
 import { CsError } from '../../base/cs-errors.js'
-import { bytesOf, wrongArgument } from '../core/arguments.js'
+import { argumentBytes, wrongArgument } from '../core/arguments.js'
 import { ClusterError } from '../core/errors.js'
 
 /** The environment variable that gives a child the process id of its supervisor. */
@@ -53,7 +53,7 @@ export function supervisorAnswer(message: unknown): SupervisorAnswer | undefined
 
 /** Validates the data's size and returns a copy, so that the caller may modify its buffer. */
 export function storedData(name: string, value: unknown): Uint8Array {
-  const data = bytesOf(name, value)
+  const data = argumentBytes(name, value)
   // Avoid `slice`, which does not copy a Buffer.
   if (data.length <= STORED_DATA_MAX) return new Uint8Array(data)
   throw new ClusterError(CsError.NO_MEMORY, `${name} has ${data.length} bytes, more than ${STORED_DATA_MAX}`)

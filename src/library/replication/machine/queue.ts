@@ -7,7 +7,7 @@ import { Fifo } from '../../../base/fifo.js'
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import type { RestoreSteps, SnapshotInput } from '../../codecs/snapshot-input.js'
 import { type SnapshotView, STEP_BYTES, viewOf } from '../../codecs/snapshot-view.js'
-import { type Bytes, bytesOf, isPromise } from '../../core/arguments.js'
+import { argumentBytes, type Bytes, isPromise } from '../../core/arguments.js'
 import { CommandOutdatedError } from '../../core/errors.js'
 import type { Member } from '../../core/events.js'
 import { CommandParts } from '../consensus/command-parts.js'
@@ -177,7 +177,7 @@ export class MachineQueue<Result> {
         this.#calls.call(call, () => {}, failed)
       } else {
         // The application may reuse its bytes.
-        const copy = (given: Bytes): void => finish(new Uint8Array(bytesOf('the result of snapshot', given)))
+        const copy = (given: Bytes): void => finish(new Uint8Array(argumentBytes('the result of snapshot', given)))
         this.#calls.call(() => this.#machine.snapshot(), copy, failed)
       }
     })

@@ -15,7 +15,7 @@
 // A command that is delivered while no member applies commands has no effect. Its submitter sees this and resends it.
 
 import { Fifo } from '../../../base/fifo.js'
-import { bytesOf, isPromise } from '../../core/arguments.js'
+import { argumentBytes, isPromise } from '../../core/arguments.js'
 import { NoQuorumError, ResultUnknownError } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, keyOf, sameMember, sameMemberList } from '../../core/members.js'
@@ -509,7 +509,7 @@ export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#calls.call(
       () => machine.snapshot(),
       given => {
-        const state = bytesOf('the result of snapshot', given)
+        const state = argumentBytes('the result of snapshot', given)
         this.#outgoing = new OutgoingState(counter, this.#history.encode(), new Uint8Array(state))
       },
       error => output.failed(error),

@@ -19,7 +19,7 @@ import {
 import { MirroredRecord } from './mirrored-record.js'
 import { MANIFEST, type Manifest, PROMISE, reaches } from './records.js'
 import { type SavedFiles, SavedLog } from './saved-log.js'
-import { readImage, readStateFile } from './state-file.js'
+import { readImage, readStateChunks } from './state-file.js'
 
 export interface FoundFiles {
   readonly saved: SavedReplica
@@ -108,7 +108,7 @@ function keptOf(batch: readonly StoredEntry[], { last }: ListedLog): readonly St
 /** These files stay until a new image is listed, which needs the state machine to have loaded or replaced their state. */
 function savedFiles(files: StorageFiles, state: number, logs: readonly ListedLog[]): SavedFiles {
   return {
-    state: () => readStateFile(files, state),
+    state: () => readStateChunks(files, state),
     async *batches() {
       for (const log of logs) for await (const batch of readBatches(files, log.name)) yield keptOf(batch, log)
     },

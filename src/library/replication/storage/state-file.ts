@@ -61,7 +61,7 @@ async function* encodeImage(length: number, { history, state }: ImageSource): As
 }
 
 /** Yields the chunks of the state. Throws Damage if the file is incomplete or damaged. */
-export function readStateFile(files: StorageFiles, number: number): AsyncGenerator<Uint8Array, StateStart> {
+export function readStateChunks(files: StorageFiles, number: number): AsyncGenerator<Uint8Array, StateStart> {
   const damage = (): Damage => new Damage(`${stateFile(number)} is damaged`)
   return readParts(files, stateFile(number), async function* (window) {
     const first = decodeBlock(await window.blockAt(0), 0)
@@ -98,7 +98,7 @@ export async function readImage(
 ): Promise<StateStart & ReplicaImage> {
   const chunks: Uint8Array[] = []
   let bytes = 0
-  const start = await eachPart(readStateFile(files, number), chunk => {
+  const start = await eachPart(readStateChunks(files, number), chunk => {
     bytes += chunk.length
     if (bytes <= inlineBytes) chunks.push(chunk)
     else chunks.length = 0

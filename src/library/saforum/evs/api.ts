@@ -2,7 +2,7 @@
 // cs_error_t, callbacks that the program dispatches. Each handle has groups of its own.
 
 import { CsError } from '../../../base/cs-errors.js'
-import { type Bytes, bytesOf } from '../../core/arguments.js'
+import { argumentBytes, type Bytes } from '../../core/arguments.js'
 import { EvsConnection, type EvsGuarantee, keysOf, type OpenGroupEvent } from '../../evs/api.js'
 import type { SaDispatchFlagsT } from '../common/ais.js'
 import { acquireCluster } from '../common/cluster.js'
@@ -181,7 +181,7 @@ async function multicast(
     const word = GUARANTEES[guarantee]
     if (word === undefined) throw new SaError(CsError.INVALID_PARAM)
     const keys = groups === undefined ? undefined : keysOf(groups)
-    await EVS.get(handle).connection.multicast(bytesOf('msg', msg), word, keys)
+    await EVS.get(handle).connection.multicast(argumentBytes('msg', msg), word, keys)
     return {}
   })
   // Clients written for corosync 1.x expect TRY_AGAIN, on which they wait and retry.
