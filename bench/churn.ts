@@ -1,6 +1,7 @@
 // Looks for leaks: three durable nodes on loopback create and delete keys, maps, jobs, queues, locks, watches and
 // channels with ever-new names (churn-node.ts). The exit status is 1 unless memory and disk use level off, which means
-// that the last quarter of the run needs no more than the quarter before it. Logs and histories take minutes to fill.
+// that the last quarter of the run needs no more than the quarter before it. A run of less than 15 minutes may
+// fail, because a quarter must include a compaction of the maps' log.
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -20,8 +21,6 @@ const SERVICES = ['maps', 'queues', 'locks', 'events']
 const MEMORY_NOISE_MIB = { heapUsed: 1, external: 4, rss: 16 } as const
 /** A log is not compacted before it has 16 MiB. */
 const UNCOMPACTED_MIB = 18
-/** Samples miss the peak of a log by up to this much. */
-const DISK_NOISE_MIB = 6
 
 interface Sample extends ChurnReading {
   /** By service. */
@@ -79,27 +78,30 @@ function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0)
 }
 
+function median(values: readonly number[]): number {
+  return values.toSorted((a, b) => a - b)[values.length >> 1]!
+}
+
 function problemsOf({ samples, settings }: ChurnNode): string[] {
-  const [earlier, last] = [samples.slice(0, -SAMPLES_PER_QUARTER), samples.slice(-SAMPLES_PER_QUARTER)]
+  const [earlier, last] = [
+    samples.slice(-2 * SAMPLES_PER_QUARTER, -SAMPLES_PER_QUARTER),
+    samples.slice(-SAMPLES_PER_QUARTER),
+  ]
   const problems: string[] = []
   const check = (what: string, before: number, after: number, limit: number): void => {
     if (after > limit) problems.push(`${what} grew from ${before.toFixed(1)} to ${after.toFixed(1)} MiB`)
   }
   for (const kind of ['heapUsed', 'external', 'rss'] as const) {
-    const median = (part: Sample[]): number =>
-      part.map(({ memory }) => memory[kind] / MIB).sort((a, b) => a - b)[part.length >> 1]!
-    const before = median(earlier.slice(-SAMPLES_PER_QUARTER))
-    check(kind, before, median(last), before + MEMORY_NOISE_MIB[kind])
+    const mibOf = ({ memory }: Sample): number => memory[kind] / MIB
+    const before = median(earlier.map(mibOf))
+    check(kind, before, median(last.map(mibOf)), before + MEMORY_NOISE_MIB[kind])
   }
+  // A directory grows until its log is compacted. That must take it below its earlier median.
   for (const [index, service] of SERVICES.entries()) {
-    const peak = (part: Sample[]): number => Math.max(...part.map(({ diskMib }) => diskMib[index]!))
-    if (peak(last) === 0) problems.push(`${service} has no files`)
-    check(
-      `the directory of ${service}`,
-      peak(earlier),
-      peak(last),
-      Math.max(UNCOMPACTED_MIB, peak(earlier) + DISK_NOISE_MIB),
-    )
+    const mibOf = ({ diskMib }: Sample): number => diskMib[index]!
+    const [before, least] = [median(earlier.map(mibOf)), Math.min(...last.map(mibOf))]
+    if (least === 0) problems.push(`${service} has no files`)
+    check(`the directory of ${service}`, before, least, Math.max(UNCOMPACTED_MIB, before))
   }
   const { rounds } = last.at(-1)!
   if (rounds - earlier.at(-1)!.rounds <= rounds / 8) problems.push('the rate fell by more than half')

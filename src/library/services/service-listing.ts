@@ -67,7 +67,7 @@ export interface ServiceListing {
 }
 
 function sizesOf(table: MapTable): Work<NonNullable<ServiceListing['maps']>> {
-  return collect(table.names, name => ({ name, entries: table.entries(name).size }))
+  return collect(table.sizes(), size => size)
 }
 
 const LISTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) => Work<ServiceListing>>> = {

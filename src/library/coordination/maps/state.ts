@@ -115,6 +115,11 @@ export class MapTable {
     return [...this.#store.names()]
   }
 
+  /** The state may change during the iteration. */
+  *sizes(): Generator<{ readonly name: string; readonly entries: number }, void> {
+    for (const name of this.#store.names()) yield { name, entries: this.entries(name).size }
+  }
+
   /** The number of entries in all maps. */
   get size(): number {
     return this.#store.totals.count
