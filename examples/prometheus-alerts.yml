@@ -81,3 +81,80 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write replicated state to disk."
           description: Its disk does not count toward a majority. /readyz on this node shows the error.
+
+      - alert: CorosyncNodeNotReady
+        expr: corosync_ready == 0 and corosync_ring_has_majority == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is in the cluster, but not ready."
+          description: Do not stop another node. /readyz on this node shows the reason.
+
+      # A server that was stopped has no series, like a host that never had one.
+      - alert: CorosyncServerDown
+        expr: |
+          corosync_services_up == 0
+          or (corosync_ready and max_over_time(corosync_services_up[1d]) unless corosync_services_up)
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The coordination server on {{ $labels.instance }} is not running, or does not respond.
+          description: This node does not store the state. Restart corosync-services.
+
+      # Remove this rule if the state is meant to be in memory only.
+      - alert: CorosyncStateInMemoryOnly
+        expr: count without (name) (corosync_replica_durable{name!~"replica:.*"} == 0 and corosync_replica_ready == 1)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The state on {{ $labels.instance }} is lost if all nodes stop.
+          description: corosync-services or cluster.serviceStatus() names the voter that has no directory.
+
+      - alert: CorosyncStateNearLimit
+        expr: |
+          sum without (name) (corosync_replica_state_bytes) > 0.8 * corosync_state_quota_bytes
+          or corosync_replica_state_bytes > 0.8 * corosync_replica_state_limit_bytes
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The state on {{ $labels.instance }} has reached 80 % of its quota or size limit.
+          description: Delete data, or raise the quota.
+
+      - alert: CorosyncVolumeNearlyFull
+        expr: sum without (name) (corosync_replica_state_bytes) >= 0.8 * corosync_state_volume_limit_bytes
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is running out of disk space to compact its state."
+          description: Delete data, remove other files, or enlarge the volume.
+
+      - alert: CorosyncWritesRefused
+        expr: sum without (name) (increase(corosync_replica_refused_writes_total[5m])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes that add data."
+          description: Its log names the quota or the volume. Deletes still work.
+
+      - alert: CorosyncDiskSlow
+        expr: histogram_quantile(0.99, sum without (name) (rate(corosync_replica_sync_seconds_bucket[5m]))) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk of {{ $labels.instance }} takes more than 0.5 s for 1 % of the writes.
+          description: Commits slow down if a majority needs this disk.
+
+      - alert: CorosyncCommitsSlow
+        expr: histogram_quantile(0.99, sum without (name) (rate(corosync_replica_commit_seconds_bucket[5m]))) > 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 1 % of the commands on {{ $labels.instance }} take more than 1 s to commit.
+          description: Compare the sync latency of the nodes, and see /explain.

@@ -64,6 +64,12 @@ await runNamed(
       usage: HISTORIES_USAGE,
     },
     {
+      name: 'full-volumes',
+      what: 'maps, queues and locks on small volumes, which another program may fill',
+      file: 'dist/test/support/coordination/volume-campaign.js',
+      usage: HISTORIES_USAGE,
+    },
+    {
       name: 'services',
       what: 'locks, maps and queues',
       file: 'dist/test/support/coordination/sharing-campaign.js',

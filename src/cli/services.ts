@@ -74,6 +74,7 @@ options of serve:
                         the availability manager also requires root, the server's user, or a uidgid entry
   --state-dir DIR       where to store the state (the daemon's state directory)
   --memory-only         keep the state in memory only
+  --quota SIZE          the most data that all services may store, such as 256MiB (no quota)
   --hand-over SECONDS   time limit for handing over the state on SIGTERM (${HAND_OVER_MS / MS_PER_S})
 
 options of restore:

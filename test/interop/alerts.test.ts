@@ -32,7 +32,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
 
   it('pass promtool check rules', async () => {
     const { isOk, output } = await promtool(['check', 'rules', '--lint-fatal', ALERT_RULES])
-    assert.ok(isOk && output.includes('7 rules found'), output)
+    assert.ok(isOk && output.includes('15 rules found'), output)
   })
 
   it('blame only the partitioned node, even beside a healthy cluster', async () => {
@@ -84,6 +84,39 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
         'CorosyncNodeSick node_id="2"',
         'CorosyncPathSick node_id="3"',
         'CorosyncLinkAvoided instance="b" node_id="3" link="1"',
+      )
+      .verify()
+  })
+
+  it('cover the limits of the state, slow disks, an unready node, a dead server and memory-only state', async () => {
+    const sized = (limit: string): string =>
+      `corosync_replica_state_bytes{name="maps"} 50\ncorosync_replica_state_bytes{name="queues"} 40\n${limit}`
+    const slow = (kind: string, count: number): string =>
+      `corosync_replica_${kind}_seconds_bucket{le="2.5"} 0\ncorosync_replica_${kind}_seconds_bucket{le="+Inf"} ${count}`
+    const timeline = new AlertTimeline()
+      .hold(6, { a: sized('corosync_state_quota_bytes 200'), e: 'corosync_services_up 1' })
+      .expect()
+    for (let minute = 0; minute < 17; minute++) {
+      timeline.hold(1, {
+        a: sized('corosync_state_quota_bytes 100'),
+        b: sized('corosync_state_volume_limit_bytes 100'),
+        c: `${slow('sync', minute)}\n${slow('commit', minute)}\ncorosync_replica_refused_writes_total ${minute}`,
+        d: 'corosync_ready 0\ncorosync_ring_has_majority 1\ncorosync_services_up 0',
+        e: 'corosync_ready 1',
+        f: 'corosync_replica_durable{name="maps"} 0\ncorosync_replica_ready{name="maps"} 1',
+      })
+    }
+    await timeline
+      .expect(
+        'CorosyncStateNearLimit instance="a"',
+        'CorosyncVolumeNearlyFull instance="b"',
+        'CorosyncDiskSlow instance="c"',
+        'CorosyncCommitsSlow instance="c"',
+        'CorosyncWritesRefused instance="c"',
+        'CorosyncNodeNotReady instance="d"',
+        'CorosyncServerDown instance="d"',
+        'CorosyncServerDown instance="e"',
+        'CorosyncStateInMemoryOnly instance="f"',
       )
       .verify()
   })
@@ -199,6 +232,7 @@ class Site {
       /^corosync_ready 1$/m,
       /^corosync_ring_members 3$/m,
       /^corosync_replica_durable\{name="maps"\} 1$/m,
+      /^corosync_state_volume_limit_bytes \d{8}$/m,
     )
   }
 }

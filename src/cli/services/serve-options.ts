@@ -2,6 +2,7 @@
 // Out: checked values, or a Failure that names the option.
 
 import { escapeControls } from '../../base/printable.js'
+import { QUOTA_BYTES_MIN } from '../../library/coordination/state/size-limit.js'
 import { userOrGroup } from '../../runtime/executive/host.js'
 import { getopt, wholeNumber } from '../getopt.js'
 import { Failure } from '../tool.js'
@@ -11,6 +12,8 @@ import { durationOption, SERVICES_PROGRAM, servicesFailure } from './options.js'
 export const SOCKET_MODE = '660'
 /** The largest valid group id: chown treats 0xffffffff as "no change". */
 const GID_MAX = 0xffff_fffe
+/** The default of `--quota`. Older releases ignore a variable, but would refuse the option after a rollback. */
+const QUOTA_VARIABLE = 'COROSYNC_SERVICES_QUOTA'
 
 export interface ServeOptions {
   readonly socket: string | undefined
@@ -21,6 +24,7 @@ export interface ServeOptions {
   /** The state directory. An empty string keeps the state in memory only. */
   readonly stateDir: string | undefined
   readonly handOverMs: number | undefined
+  readonly quotaBytes: number | undefined
 }
 
 /** `usage` follows the message of a syntax error. */
@@ -28,7 +32,7 @@ export function parseServeOptions(args: readonly string[], usage: string): Serve
   const commandLine = getopt(SERVICES_PROGRAM, args, {
     short: 'h',
     long: { help: 'h', 'memory-only': 'memory-only' },
-    longWithArgument: ['socket', 'mode', 'group', 'state-dir', 'hand-over'],
+    longWithArgument: ['socket', 'mode', 'group', 'state-dir', 'hand-over', 'quota'],
   })
   const options = new Map<string, string>()
   for (const { name, value } of commandLine.options) {
@@ -51,7 +55,20 @@ export function parseServeOptions(args: readonly string[], usage: string): Serve
     gid: groupIdOf(options.get('group')),
     stateDir: options.has('memory-only') ? '' : stateDir,
     handOverMs: durationOption(options, 'hand-over'),
+    quotaBytes:
+      quotaOf('--quota', options.get('quota')) ?? quotaOf(QUOTA_VARIABLE, process.env[QUOTA_VARIABLE] || undefined),
   }
+}
+
+/** As in GNU tools, M and MiB are powers of 1024, and MB is a power of 1000. 1.500 is refused as ambiguous. */
+function quotaOf(name: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined
+  const [, amount, prefix = ' ', unit] =
+    /^(\d+(?:\.\d\d?)?)\s*(?:([KMGT])(I?B?)|B)?$/.exec(text.trim().toUpperCase()) ?? []
+  const bytes = Math.floor(Number(amount) * (unit === 'B' ? 1000 : 1024) ** ' KMGT'.indexOf(prefix))
+  if (Number.isSafeInteger(bytes) && bytes >= QUOTA_BYTES_MIN) return bytes
+  const expected = `a size of at least ${QUOTA_BYTES_MIN >> 10}KiB, such as 256MiB`
+  throw servicesFailure(`${name} must be ${expected}, not '${escapeControls(text)}'`)
 }
 
 /** Returns why no server would start with these arguments, or undefined if they are valid. */

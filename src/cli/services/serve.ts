@@ -7,6 +7,7 @@ import { optimiseSooner } from '../../base/sys/jit.js'
 import { ServiceManager } from '../../daemon/service-manager.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
 import { LevelHold } from '../../library/coordination/replica/level-hold.js'
+import { spaceOf } from '../../library/coordination/replica/service-space.js'
 import { storageOf } from '../../library/coordination/replica/service-storage.js'
 import { CoordinationServer } from '../../library/coordination/server/server.js'
 import { AdministratorCheck } from '../../library/coordination/server/server-access.js'
@@ -30,6 +31,7 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
   if (path === undefined) throw new Failure(`${PROGRAM}: --socket is missing`)
   // This process is the server, so it holds the replicas itself.
   cluster.context.serverSocket = undefined
+  spaceOf(cluster).quotaBytes = options.quotaBytes
   optimiseSooner()
   const stopped = new AbortController()
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => stopped.abort())

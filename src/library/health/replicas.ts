@@ -1,12 +1,15 @@
 // Reads the replicas of one node for readiness and metrics. In: the replicas of this process, or the reply of the
 // coordination server. Out: one reading for each replica.
 
+import type { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
 import { existsSync } from 'node:fs'
-import type { ReplicaReading } from '../../runtime/observe/metrics.js'
+import { type Durations, type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
 import { askServerStatus } from '../coordination/client/server-requests.js'
+import { spaceOf } from '../coordination/replica/service-space.js'
 import type { ServiceStatus } from '../coordination/replica/service-status.js'
 import { storageOf } from '../coordination/replica/service-storage.js'
 import { loadedReplicas } from '../coordination/service/service-replica.js'
+import { STATE_BYTES_MAX } from '../coordination/state/size-limit.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { nodesInWords } from '../core/members.js'
@@ -37,9 +40,30 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
     const mustStore = storage.isResponsibleFor(name)
     const { stateId, featureLevel } = driver.status
     const level = stateId === undefined ? undefined : { current: featureLevel, supported: FEATURE_LEVEL }
-    return [{ ...readingOf(name, driver, { nodeId, mustVote, mustStore, failure: storage.failureOf(name) }), level }]
+    return [
+      {
+        ...readingOf(name, driver, { nodeId, mustVote, mustStore, failure: storage.failureOf(name) }),
+        level,
+        size: sizeOf(cluster, name),
+      },
+    ]
   })
   return readings.sort((a, b) => a.name.localeCompare(b.name))
+}
+
+function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size'] {
+  const { services, volume } = spaceOf(cluster)
+  const space = services.get(service)
+  if (space?.stored === undefined) return undefined
+  const { stored, refusals, quota } = space
+  const volumeBytes = Number.isFinite(volume.capacityBytes) ? volume.dataBytesMax : undefined
+  return {
+    bytes: stored.bytes,
+    limitBytes: STATE_BYTES_MAX,
+    refusedWrites: refusals,
+    quotaBytes: quota?.bytes,
+    volumeBytes,
+  }
 }
 
 /** The open replicas of `replicate` in this process. The prefix keeps their names apart from those of services. */
@@ -58,7 +82,7 @@ export async function serverReadings(socket: string | undefined): Promise<readon
     const status = await askServerStatus(socket, AbortSignal.timeout(REPLY_MS))
     return typeof status === 'object' ? (status.replicas ?? status.services.map(readingOfStatus)) : undefined
   } catch (error) {
-    return [{ name: 'corosync-services', notReadyReason: (error as Error).message, isDurable: false }]
+    return [{ name: SERVER_READING, notReadyReason: (error as Error).message, isDurable: false }]
   }
 }
 
@@ -66,7 +90,7 @@ export async function serverReadings(socket: string | undefined): Promise<readon
 export function absentServerReadings(socket: string | undefined): readonly ReplicaReading[] {
   if (socket === undefined || !existsSync(socket)) return []
   const notReadyReason = `cannot connect to ${socket}: restart the coordination server, or remove that file`
-  return [{ name: 'corosync-services', notReadyReason, isDurable: false }]
+  return [{ name: SERVER_READING, notReadyReason, isDurable: false }]
 }
 
 async function isConfiguredVoter(cluster: ClusterHandle): Promise<boolean> {
@@ -82,7 +106,11 @@ function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: Expec
   const diskError = expected.failure ?? driver.diskError?.message
   const notReadyReason =
     diskError === undefined ? whyBehind(driver, expected) : `this node cannot write the state to disk: ${diskError}`
-  return { name, notReadyReason, isDurable: driver.status.isDurable, diskError }
+  return { name, notReadyReason, isDurable: driver.status.isDurable, diskError, syncLatency: durationsOf(driver.syncLatency), commitLatency: durationsOf(driver.commitLatency) }
+}
+
+function durationsOf(histogram: IntervalHistogram | undefined): Durations | undefined {
+  return histogram && { counts: [...histogram.counts], sumMs: histogram.sumMs }
 }
 
 function whyBehind(driver: ReplicaDriver<unknown>, { nodeId, mustVote, mustStore }: Expectations): string | undefined {

@@ -3,6 +3,7 @@
 // admission.ts answers nodes that join.
 
 import { Disk } from '../../base/sys/disk.js'
+import { spaceOf } from '../coordination/replica/service-space.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { PeerControl } from '../core/peer-control.js'
@@ -241,8 +242,9 @@ export class MembershipDriver {
   #writerIn(folder: string): ListWriter {
     const { nodeId, context } = this.#cluster
     const effect = 'After a restart, it needs a running peer to get the list'
+    const { volume } = spaceOf(this.#cluster)
     const writer = new ListWriter(
-      known => writeListFile(folder, { nodeId, settings: this.#setup.settings, ...known }),
+      known => volume.writeBeside(() => writeListFile(folder, { nodeId, settings: this.#setup.settings, ...known })),
       reason => context.alert('error', `This node cannot store the node list: ${reason}. ${effect}.`),
     )
     const release = async (): Promise<void> => {

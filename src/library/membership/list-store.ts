@@ -2,13 +2,13 @@
 // that compute the next list. Out: committed lists. Reading the local copy does not count as a use of the service.
 
 import { encodeWith, recordOf, tryDecodeWith, U53, versioned } from '../codecs/codecs.js'
+import { NODE_LIST_MAP } from '../coordination/maps/commands.js'
 import type { VersionedValue } from '../coordination/maps/history.js'
 import { mapsOf } from '../coordination/maps/replica.js'
 import { CommandOutdatedError, ResultUnknownError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { LIST_RECORD, type NodeList } from './node-list.js'
 
-const NODE_LIST_MAP = 'corosync-ts/nodes'
 const KEY = 'list'
 /** `restoredAt` ties the entry to its cluster: a backup has the entry too, but may be restored on other nodes. */
 const ENTRY = versioned(1, 'the node list', recordOf({ restoredAt: U53, list: LIST_RECORD }))

@@ -1,11 +1,12 @@
-// The process group that shows which processes run a replica. It carries only heartbeats, so a process stays a member
-// even when it is busy or its replica is excluded. In: events of that group. Out: its members, and why others left.
+// The process group that shows which processes run a replica. It carries only heartbeats and rare notices, so a process
+// stays a member even when it is busy or its replica is excluded. In: events of that group. Out: its members, and why
+// others left.
 
 import { createHash } from 'node:crypto'
 import { textBytes, textLength } from '../../base/wire/text.js'
 import { CPG_MAX_NAME_LENGTH } from '../../engine/services/cpg/types.js'
 import { FieldReader, FieldWriter } from '../codecs/fields.js'
-import { AlreadyJoinedError, SlowConsumerError } from '../core/errors.js'
+import { AlreadyJoinedError, ClosedError, SlowConsumerError } from '../core/errors.js'
 import type { GroupEvent, Member } from '../core/events.js'
 import { type Group, NO_REJOIN } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
@@ -13,10 +14,15 @@ import type { Timer } from '../core/timers.js'
 
 /** The retransmission interval of a round trip. A C daemon may drop a message when its queue is full. */
 const RESEND_MS = 2000
+/** A message starts with the number of a round trip. A notice has the number 0. */
+const NUMBER_BYTES = 8
 
 export class ReplicaPresence {
   /** Called after each event of the group. */
   onEvent: (event: GroupEvent) => void = () => {}
+  onNotice: (from: Member, bytes: Uint8Array) => void = () => {}
+  /** Called after a change of the ring or the members. */
+  onMembers: (event: GroupEvent) => void = () => {}
   readonly #cluster: ClusterHandle
   readonly #name: string
   #group: Group | undefined
@@ -61,7 +67,8 @@ export class ReplicaPresence {
   readonly #onEvent = (event: GroupEvent): void => {
     if (event.type === 'message') {
       const isOwn = event.nodeId === this.#cluster.nodeId && event.pid === process.pid
-      if (isOwn) this.#endRoundTrips(true, new FieldReader(event.data).u53())
+      if (event.data.length > NUMBER_BYTES) this.onNotice(event, event.data.subarray(NUMBER_BYTES))
+      else if (isOwn) this.#endRoundTrips(true, new FieldReader(event.data).u53())
     } else if (event.type === 'ring') this.#nodes = event.members
     else {
       // Remove lost nodes now, because the ring event that reports them arrives later.
@@ -71,6 +78,13 @@ export class ReplicaPresence {
       this.#nodes = this.#nodes.filter(node => !isDown(node))
     }
     this.onEvent(event)
+    if (event.type !== 'message') this.onMembers(event)
+  }
+
+  /** Sends a notice to all members. Rejects if it cannot be sent. */
+  async notify(bytes: Uint8Array): Promise<void> {
+    if (this.#group === undefined) throw new ClosedError(`the group '${replicasGroup(this.#name)}'`)
+    await this.#group.send(Buffer.concat([new Uint8Array(NUMBER_BYTES), bytes]))
   }
 
   /**
@@ -85,7 +99,7 @@ export class ReplicaPresence {
   }
 
   #send(): void {
-    const fields = new FieldWriter(8)
+    const fields = new FieldWriter(NUMBER_BYTES)
     fields.u53(++this.#lastNumber)
     this.#resend?.cancel()
     this.#resend = this.#cluster.context.timers.after(RESEND_MS, () => this.#send()).unref()

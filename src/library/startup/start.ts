@@ -32,9 +32,19 @@ import { type HostMarker, hostReportOf, readMarker } from '../coordination/repli
 import { HostStorage } from '../coordination/replica/host-storage.js'
 import { allowedLevel, HOLD_KEY } from '../coordination/replica/level-hold.js'
 import { configuredFolderIn } from '../coordination/replica/service-directories.js'
+import { spaceOf } from '../coordination/replica/service-space.js'
 import { storageOf } from '../coordination/replica/service-storage.js'
 import { unusedGroups } from '../coordination/service/service-replica.js'
-import { checkAmount, checkBoolean, checkFunction, checkText, checkWord, wrongArgument } from '../core/arguments.js'
+import { QUOTA_BYTES_MIN } from '../coordination/state/size-limit.js'
+import {
+  checkAmount,
+  checkBoolean,
+  checkFunction,
+  checkText,
+  checkWhole,
+  checkWord,
+  wrongArgument,
+} from '../core/arguments.js'
 import { checkHandOver, HAND_OVER_MS } from '../core/departure.js'
 import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import { ClusterError, EngineError } from '../core/errors.js'
@@ -84,6 +94,11 @@ export interface StartOptions {
   readonly stateDir?: string
   /** Keeps the state of the built-in services in memory only, without a warning. */
   readonly memoryOnly?: boolean
+  /**
+   * The most data that the built-in services may store together. Writes that would add more are refused. The lowest
+   * setting of the running nodes applies to all. Default: no quota.
+   */
+  readonly quotaBytes?: number
   /** How long `close` and SIGTERM may take to hand replicated state over to other nodes (default: 8000 ms). */
   readonly handOverMs?: number
   /** Receives the engine's log lines. Without it nothing is logged. */
@@ -141,6 +156,7 @@ export async function launchNode(options: StartOptions, joined: KnownList | unde
     'end',
     handOverAtSignal(() => context.departure.handOverAtSignal(context.timers)),
   )
+  spaceOf(cluster).quotaBytes = options.quotaBytes ?? undefined
   const storage = storageOf(cluster)
   const startServices = async (): Promise<void> => {
     await holdServicesOnVoter(cluster)
@@ -298,6 +314,7 @@ export const NODE_CHECKS: OptionChecks<Omit<StartOptions, 'config'>> = {
   engine: (name, value) => checkWord(name, value, ['auto', 'native', 'dgram']),
   stateDir: checkText,
   memoryOnly: checkBoolean,
+  quotaBytes: (name, value) => checkWhole(name, value, QUOTA_BYTES_MIN, Number.MAX_SAFE_INTEGER),
   handOverMs: checkHandOver,
   log: checkFunction,
   logLevel: (name, value) => checkWord(name, value, LOG_LEVELS),

@@ -24,6 +24,28 @@ export interface ReplicaReading {
   readonly diskError?: string | undefined
   /** Set for a coordination service whose state this node has. */
   readonly level?: { readonly current: number; readonly supported: number } | undefined
+  /** Set for a coordination service that counts its data. */
+  readonly size?: SizeReading | undefined
+  readonly syncLatency?: Durations | undefined
+  readonly commitLatency?: Durations | undefined
+}
+
+/** The name of the only reading if the coordination server does not reply. */
+export const SERVER_READING = 'corosync-services'
+
+interface SizeReading {
+  readonly bytes: number
+  readonly limitBytes: number
+  readonly refusedWrites: number
+  /** The limits on all services together: the quota in effect, and what fits this node's volume. */
+  readonly quotaBytes: number | undefined
+  readonly volumeBytes: number | undefined
+}
+
+/** An IntervalHistogram as plain data. */
+export interface Durations {
+  readonly counts: readonly number[]
+  readonly sumMs: number
 }
 
 /** The ring as this node sees it now. */
@@ -100,16 +122,19 @@ class Writer {
     this.family(name, 'counter', help, [[{}, value]])
   }
 
-  /** `edges` and `sum` in ms; the metric is in seconds. */
-  histogram(name: string, help: string, edges: readonly number[], counts: readonly number[], sum: number): void {
-    this.text += `# HELP ${name} ${help}\n# TYPE ${name} histogram\n`
-    let below = 0
-    counts.forEach((count, i) => {
-      below += count
-      const edge = edges[i]
-      this.text += `${name}_bucket{le="${edge === undefined ? '+Inf' : edge / 1000}"} ${below}\n`
-    })
-    this.text += `${name}_sum ${numberText(sum / 1000)}\n${name}_count ${below}\n`
+  /** The metric is in seconds. */
+  histogram(name: string, help: string, series: readonly (readonly [Labels, Durations])[]): void {
+    if (series.length > 0) this.text += `# HELP ${name} ${help}\n# TYPE ${name} histogram\n`
+    for (const [labels, { counts, sumMs }] of series) {
+      let below = 0
+      counts.forEach((count, i) => {
+        below += count
+        const edge = INTERVAL_EDGES_MS[i]
+        this.text += `${name}_bucket${labelText({ ...labels, le: edge === undefined ? '+Inf' : edge / 1000 })} ${below}\n`
+      })
+      const own = labelText(labels)
+      this.text += `${name}_sum${own} ${numberText(sumMs / 1000)}\n${name}_count${own} ${below}\n`
+    }
   }
 }
 
@@ -130,6 +155,7 @@ function numberText(value: number): string {
 export function metricsText(health: HealthFacts, engine: EngineFacts | undefined, format: MetricsFormat): string {
   const out = new Writer(format)
   healthMetrics(out, health)
+  storageMetrics(out, health.replicas)
   if (engine !== undefined) engineMetrics(out, engine)
   return format === 'openmetrics' ? `${out.text}# EOF\n` : out.text
 }
@@ -185,6 +211,30 @@ function healthMetrics(out: Writer, { ring, hasMajority, isReady, replicas }: He
   )
 }
 
+function storageMetrics(out: Writer, replicas: readonly ReplicaReading[]): void {
+  const each = <Value>(read: (replica: ReplicaReading) => Value | undefined): [Labels, Value][] =>
+    replicas.flatMap((replica): [Labels, Value][] => {
+      const value = read(replica)
+      return value === undefined ? [] : [[{ name: replica.name }, value]]
+    })
+  const lowest = (samples: readonly Sample[]): Sample[] =>
+    samples.length === 0 ? [] : [[{}, Math.min(...samples.map(([, value]) => value))]]
+  const isUp = each(({ name }) => (name.startsWith('replica:') ? undefined : Number(name !== SERVER_READING)))
+  const gauges: readonly (readonly [string, string, readonly Sample[]])[] = [
+    ['services_up', '0 when the coordination server has died or does not respond.', lowest(isUp)],
+    ['replica_state_bytes', 'Data of the service, as its limits count it.', each(({ size }) => size?.bytes)],
+    ['replica_state_limit_bytes', 'Fixed limit on the data of the service.', each(({ size }) => size?.limitBytes)],
+    ['state_quota_bytes', 'Quota in effect for all services together.', lowest(each(({ size }) => size?.quotaBytes))],
+    ['state_volume_limit_bytes', "Data that fits this node's volume.", lowest(each(({ size }) => size?.volumeBytes))],
+  ]
+  for (const [name, help, samples] of gauges) out.family(`corosync_${name}`, 'gauge', help, samples)
+  const refused = each(({ size }) => size?.refusedWrites)
+  out.family('corosync_replica_refused_writes', 'counter', 'Writes refused by the quota or a full volume.', refused)
+  const [syncs, commits] = [each(one => one.syncLatency), each(one => one.commitLatency)]
+  out.histogram('corosync_replica_sync_seconds', 'Duration of writes that wait for the disk.', syncs)
+  out.histogram('corosync_replica_commit_seconds', 'Time from submitting a command to its result.', commits)
+}
+
 function engineMetrics(out: Writer, { node, main }: EngineFacts): void {
   ringMetrics(out, node)
   linkMetrics(out, node)
@@ -216,9 +266,7 @@ function engineMetrics(out: Writer, { node, main }: EngineFacts): void {
   out.histogram(
     'corosync_executive_delay_seconds',
     'Timer delay of the thread that runs the ring, measured three times per token timeout; up to 1 ms is normal.',
-    INTERVAL_EDGES_MS,
-    node.delay.counts,
-    node.delay.sumMs,
+    [[{}, node.delay]],
   )
   out.counter('corosync_executive_stalls', 'Stalls of the thread that runs the ring.', main.stalls)
   out.gauge('corosync_start_time_seconds', 'Start time of the process, since the epoch.', main.startedAt / 1000)
@@ -294,13 +342,7 @@ function ringMetrics(
     (forming?.lastingMs ?? 0) / 1000,
   )
   out.gauge('corosync_token_timeout_seconds', 'Token timeout.', token.timeoutMs / 1000)
-  out.histogram(
-    'corosync_token_interval_seconds',
-    'Time between two token visits.',
-    INTERVAL_EDGES_MS,
-    token.counts,
-    token.sumMs,
-  )
+  out.histogram('corosync_token_interval_seconds', 'Time between two token visits.', [[{}, token]])
   out.counter('corosync_messages_sent', 'Packets multicast.', totem.mcast_tx)
   out.counter('corosync_messages_received', 'Packets received.', totem.mcast_rx)
   out.counter(

@@ -269,6 +269,16 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'at an unknown time': [['an old time starts a retention', set('old-time-starts-no-retention', 'timeMicros > 0')]],
     'from a backup': [['open handles of a backup count the downtime', skip('restore-starts-retention-later')]],
   }),
+  ...caughtIn('coordination/full-volumes', {
+    'is the lowest setting': [['concurrent writers pass the quota', skip('quota-at-apply')]],
+    'keeps room to compact': [
+      ['data takes the room to compact', skip('keep-room-to-compact')],
+      ['the log fills the volume', skip('compact-before-space-ends')],
+      ['a burst fills the volume', set('bytes-in-flight', 'Infinity')],
+    ],
+    'another program has filled it': [['the reserve is not used', set('full-volume-uses-reserve', 'false')]],
+    'on one node of three': [['the smallest volume decides', set('majority-has-room', '2')]],
+  }),
   ...caughtIn('coordination/stop-of-all', {
     'the first grant waits for a missing node': [['the first grant does not wait', skip('first-grant-waits')]],
   }),

@@ -10,12 +10,14 @@ import {
   REST,
   recordOf,
   TEXT,
+  tryDecodeWith,
   U32,
   U53,
   unknownCommand,
   VIEW,
   variantOf,
 } from '../../codecs/codecs.js'
+import type { WriteKind } from '../state/size-limit.js'
 
 /** The precondition of a change: the entry's current version, 0 if it must be absent, or 'any' for none. */
 export type Expected = number | 'any'
@@ -82,6 +84,18 @@ export function decodeMapCommand(bytes: Uint8Array, isTimed: boolean): MapComman
   // rule: map-commands-begin-at-switch
   if (!isTimed) return decodeWith(FIRST_COMMAND, bytes)
   return decodeWith(COMMAND, bytes)
+}
+
+/** The map with the node list of embedded nodes. */
+export const NODE_LIST_MAP = 'corosync-ts/nodes'
+
+export function writeKindOf(bytes: Uint8Array): WriteKind | undefined {
+  const command = tryDecodeWith(COMMAND, bytes)
+  if (command === undefined || command.kind === 'clear' || command.kind === 'expire') return undefined
+  if (command.map === NODE_LIST_MAP) return 'essential'
+  if (command.kind === 'increment') return 'value'
+  const writes = command.kind === 'change' ? [command] : command.writes
+  return writes.some(({ flags }) => (flags & MapFlag.DELETE) === 0) ? 'value' : undefined
 }
 
 /** True if the command may make its sender the owner of an ephemeral entry. Throws a RangeError if it is malformed. */

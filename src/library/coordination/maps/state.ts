@@ -13,7 +13,7 @@ import { isBaseLevel } from '../../replication/consensus/features.js'
 import { STATE_BYTES_MAX } from '../state/size-limit.js'
 import { type Owner, ownerKey, type Stake } from '../state/tickets.js'
 import { CatchUpReport, type ChangeReport, copiedValue } from './catch-up.js'
-import { decodeMapCommand, isExpireCommand, type MapCommand, MapFlag, type MapWrite } from './commands.js'
+import { decodeMapCommand, isExpireCommand, type MapCommand, MapFlag, type MapWrite, writeKindOf } from './commands.js'
 import { COUNTER_BYTES_MAX, decodeCounter, encodeCounter } from './counter.js'
 import {
   copiedEntry,
@@ -74,6 +74,7 @@ export class MapTable {
   readonly stored = {
     bytes: 0,
     growthOf: (command: Uint8Array): number => this.#growthOf(command),
+    kindOf: writeKindOf,
     /** Limits the history of this replica, and returns its size. */
     limitHistory: (bytesMax: number): number => {
       this.#historyBytesMax = bytesMax

@@ -12,6 +12,7 @@ import {
   REST,
   recordOf,
   TEXT,
+  tryDecodeWith,
   U32,
   U53,
   unknownCommand,
@@ -124,6 +125,13 @@ export function endDeliveriesCommand(
   clock: number,
 ): Uint8Array {
   return encodeWith(QUEUE_COMMAND, { kind: 'end', clock, ends })
+}
+
+/** The same command without the error texts of failed attempts. */
+export function withoutErrorTexts(bytes: Uint8Array): Uint8Array {
+  const command = tryDecodeWith(QUEUE_COMMAND, bytes)
+  if (command?.kind !== 'end') return bytes
+  return encodeWith(QUEUE_COMMAND, { ...command, ends: command.ends.map(end => ({ ...end, error: undefined })) })
 }
 
 /** Sent by any replica. Delivers the delayed jobs that are due, and forgets expired deduplication ids. */

@@ -19,6 +19,7 @@ import {
   returnCommand,
   type TakeRequest,
   UNTIMED_QUEUE_COMMAND,
+  withoutErrorTexts,
 } from './commands.js'
 import type { QueueContent } from './content.js'
 import { QueueSet } from './queue-set.js'
@@ -57,10 +58,10 @@ export const DEPARTED = deliveryEnd('crashed', 'the worker exited or lost its co
 
 export class QueueTable {
   readonly isBookkeeping = QUEUE_COMMAND.hasKind('take', 'return', 'renew', 'expire', 'end', 'wake')
-  readonly stored = stateSizeOf(
+  readonly stored = Object.assign(stateSizeOf(
     () => this.#set.records.sizes.bytes,
     bytes => this.#growthOf(this.#decode(bytes)),
-  )
+  ), { withoutOptionalData: withoutErrorTexts })
   /** The copies of older clients have only the pending jobs and the tickets, and count every grant as an attempt. */
   readonly legacy: LegacyView = {
     snapshot: () => encodeQueues(this.#set, this.#head(false)),

@@ -17,9 +17,10 @@ import {
   syncReplica,
 } from '../../replication/commands.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
-import { isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { isBaseLevel, V0_1_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
+import type { ReplicaDirectory } from '../../replication/storage/directory.js'
 import { LeaseLength } from '../common/lease.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
 import { type ConnectedMachine, connectionCommand, directCommand } from '../state/connections.js'
@@ -33,6 +34,7 @@ import { LeaseMarker } from './lease-marker.js'
 import { LevelHold } from './level-hold.js'
 import { logBlockedLevel } from './level-log.js'
 import { RingPauses } from './ring-pauses.js'
+import { ServiceSpace } from './service-space.js'
 import { storageOf } from './service-storage.js'
 import { followQuorum, type ServiceVoters, serviceVoters } from './service-voters.js'
 import { TimeKeeper } from './time-keeper.js'
@@ -75,6 +77,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly #lease: LeaseLength
   readonly #hasLeases: boolean
   readonly #limit: { readonly max: number }
+  readonly #space: ServiceSpace
   readonly #batches: CommandBatches
   readonly #evictor: Evictor | undefined
   readonly #heartbeats: Heartbeats | undefined
@@ -131,7 +134,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         commitsInMemory,
         followsQuorum,
         pauses: followsQuorum ? RingPauses.of(cluster) : undefined,
-        maxLevel: () => hold.level,
+        // A switch of level needs a new image, and nothing is committed until that is written.
+        maxLevel: () => (directory?.space?.hasRoomForImage === false ? V0_1_LEVEL : hold.level),
         keepsAbsentOwners,
         stallSeconds,
         running,
@@ -168,18 +172,21 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         path: directory?.path,
         onEnd: error => {
           unfollow()
+          if (replica !== undefined) replica.#space.close()
           if (replica !== undefined) replica.#marker?.review()
           onEnd(error)
         },
       })
-      replica = new LocalReplica(cluster, service, machine, driver, voters)
+      replica = new LocalReplica(cluster, service, machine, driver, voters, directory)
       unfollow = await followQuorum(cluster, driver, voters)
       await driver.join()
+      replica.#space.review()
       keepGrants(cluster, machine.gate, driver, replica.#time?.wallClocks)
       logBlockedLevel(cluster, driver)
       return replica
     } catch (error) {
       unfollow()
+      if (replica !== undefined) replica.#space.close()
       await directory?.close()
       throw error
     }
@@ -191,15 +198,21 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     machine: ConnectedMachine<unknown>,
     driver: ReplicaDriver<unknown>,
     voters: ServiceVoters,
+    directory: ReplicaDirectory | undefined,
   ) {
     this.driver = driver
     this.#machine = machine
     this.#lease = LeaseLength.of(cluster)
     this.#hasLeases = isLockService(service) || service === 'queues'
     this.#limit = commandLimitOf(cluster)
+    const settle = (): Promise<unknown> | undefined =>
+      this.#time?.isReady === false ? this.#afterSettling(this.#time, async () => {}) : undefined
+    const { followsQuorum } = voters
+    this.#space = new ServiceSpace(cluster, { service, machine, driver, directory, followsQuorum, settle })
     this.#batches = new CommandBatches((batch, resolve, reject) => {
       // The service time is still known: it was when the commands were batched, in this same turn of the event loop.
-      submitWithCallbacks(driver, this.#time!.stamp(batch, this.#time!.clock.lowerBound()), resolve, reject)
+      const entry = this.#time!.stamp(this.#space.withQuota(batch), this.#time!.clock.lowerBound())
+      submitWithCallbacks(driver, entry, resolve, reject)
     })
     const self = { nodeId: cluster.nodeId, pid: process.pid }
     const configured = (): readonly number[] | undefined => voters.configured.lists?.voters
@@ -216,6 +229,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   }
 
   #review(): void {
+    this.#space.review()
     this.#marker?.review()
     this.#time?.review()
     this.#evictor?.review()
@@ -247,27 +261,43 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
 
   submit(command: CommandSource, placed?: () => void, connection?: number): Promise<Result> {
     const { algorithm, relayedCommands, isClosed } = this.driver
-    const pending = algorithm.pending - relayedCommands + this.#batches.hiddenCommands
+    const pending = algorithm.pending - relayedCommands + this.#batches.hiddenCommands + this.#space.admission.waiting
     const { max } = this.#limit
     if (this.#waiting >= max || (pending >= max && !isClosed)) {
       return Promise.reject(new QueueFullError(`${max} commands`))
     }
-    const send = (): Promise<unknown> => {
-      const own = typeof command === 'function' ? command(this.#machine.level) : command
-      if (connection !== undefined)
-        return relayCommand(this.driver, this.#nextEntry(connectionCommand(connection, 0, own)))
+    if (connection !== undefined) return this.relayFor(connection, 0, command) as Promise<Result>
+    const send = (own: Uint8Array): Promise<unknown> => {
       if (pending > 0 && placed === undefined && own.length <= BATCHED_BYTES_MAX && this.#canBatch) {
         return this.#batches.add(own)
       }
-      return submitCommand(this.driver, this.#nextEntry(directCommand(own)), placed, max)
+      return submitCommand(this.driver, this.#nextEntry(this.#space.withQuota(directCommand(own))), placed, max)
     }
     // The cast is safe: only the command that reports a closed connection has no result.
-    return this.#whenReady(send) as Promise<Result>
+    return this.#admit(command, send) as Promise<Result>
+  }
+
+  /** Submits a command for a client of the coordination server. `number` is the client's number for it, or 0. */
+  relayFor(connection: number, number: number, command: CommandSource): Promise<unknown> {
+    return this.#admit(command, own =>
+      relayCommand(this.driver, this.#nextEntry(this.#space.withQuota(connectionCommand(connection, number, own)))),
+    )
+  }
+
+  #admit(source: CommandSource, send: (command: Uint8Array) => Promise<unknown>): Promise<unknown> {
+    return this.#whenReady(() => {
+      const command = typeof source === 'function' ? source(this.#machine.level) : source
+      const space = this.#space
+      return space.stored === undefined
+        ? send(command)
+        : space.admission.submit(command, () => send(space.fitted(command)))
+    })
   }
 
   /** Submits a command of ../state/connections.ts that does not count against the limit of this process. */
   relay(command: Uint8Array): Promise<unknown> {
-    return this.#whenReady(() => relayCommand(this.driver, this.#nextEntry(command)))
+    const send = (): Promise<unknown> => relayCommand(this.driver, this.#nextEntry(command))
+    return this.#whenReady(() => this.#space.admission.submit(undefined, send))
   }
 
   get #canBatch(): boolean {
@@ -322,9 +352,11 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const calledAt = this.driver.timers.now()
     // Waiting commands are submitted before the read.
     if (time !== undefined && this.#waiting > 0) await this.#settleWithin(time)
-    this.#batches.flush()
-    // A client renews its lease by reading until it learns of level 4, so the other replicas must see such reads.
-    await (this.#hasLeases ? syncReplica : readReplica)(this.driver)
+    await this.#space.admission.submit(undefined, () => {
+      this.#batches.flush()
+      // A client renews its lease by reading until it learns of level 4, so the other replicas must see such reads.
+      return (this.#hasLeases ? syncReplica : readReplica)(this.driver)
+    })
     if (time === undefined || time.isReady || this.driver.algorithm.index === 0) return
     await this.#settleWithin(time, this.#lease.callSeconds - (this.driver.timers.now() - calledAt) / 1000)
   }

@@ -4,7 +4,7 @@
 
 import { ClosedError } from '../../core/errors.js'
 import type { Timers } from '../../core/timers.js'
-import { connectionCommand, connectionEndCommand, type MachineFollower } from '../state/connections.js'
+import { connectionEndCommand, type MachineFollower } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 import { grantsResumed } from './grant-keeper.js'
 import type { LocalReplica } from './local-replica.js'
@@ -61,7 +61,7 @@ export class ServedClients implements MachineFollower {
   async submit(connection: number, number: number, command: Uint8Array): Promise<unknown> {
     if (this.replica === undefined) throw new ClosedError(`the service of ${this.#service}`)
     try {
-      return await this.replica.relay(connectionCommand(connection, number, command))
+      return await this.replica.relayFor(connection, number, command)
     } catch (error) {
       // Delay the error while grants are paused, because clients of older releases retry a refused lock request at
       // once.

@@ -13,15 +13,19 @@ import type { StoredStateFacts } from '../../replication/consensus/context.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaDirectory } from '../../replication/storage/directory.js'
 import { openServiceDirectory } from '../../replication/storage/open.js'
+import { VolumeFiles } from '../../replication/storage/volume-files.js'
 import { isAbsence } from './host-marker.js'
 import { HostStorage } from './host-storage.js'
 import { serviceFolderName } from './service-directories.js'
+import { spaceOf } from './service-space.js'
 
 export const SERVICE_STORAGE = new FeatureKey<ServiceStorage>()
 
 /** How long to wait for a locked directory, which another process on this host may hold during a handover. */
 const BUSY_MS = 15_000
 const BUSY_RETRY_MS = 50
+/** The service whose directory has the reserve of all. */
+const RESERVE_SERVICE = 'maps'
 
 export function storageOf(cluster: ClusterHandle): ServiceStorage {
   return cluster.context.feature(SERVICE_STORAGE, () => new ServiceStorage(cluster))
@@ -126,7 +130,7 @@ export class ServiceStorage {
     if (!isVoter && this.#cluster.engine !== 'daemon' && (await disk.access(path).catch(isAbsence))) return undefined
     try {
       await this.#markHost()
-      const directory = await this.#openWhenFree(group, path, batchMs)
+      const directory = await this.#openWhenFree(service, group, path, batchMs)
       this.#failures.delete(service)
       this.#existing.add(serviceFolderName(service))
       this.#isOptional = false
@@ -165,12 +169,15 @@ export class ServiceStorage {
     await this.#marking
   }
 
-  async #openWhenFree(group: string, path: string, batchMs: number): Promise<ReplicaDirectory> {
+  async #openWhenFree(service: string, group: string, path: string, batchMs: number): Promise<ReplicaDirectory> {
     const cluster = this.#cluster
     const until = performance.now() + (cluster.engine === 'daemon' ? BUSY_MS : 0)
     for (;;) {
       try {
-        return await openServiceDirectory(cluster, group, path, { batchMs })
+        return await openServiceDirectory(cluster, group, path, {
+          batchMs,
+          onVolume: files => new VolumeFiles(files, spaceOf(cluster).volume, service === RESERVE_SERVICE),
+        })
       } catch (error) {
         if (!isBusy(error) || performance.now() >= until || cluster.context.departure.isClosed) throw error
       }

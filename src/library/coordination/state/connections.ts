@@ -25,7 +25,7 @@ import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
 import { encodeGateCommand, GATE_STATE, type GateCommand, type GatedLocks, GrantGate, OPEN_GATE } from './grant-gate.js'
 import { RetentionStarts } from './retention-starts.js'
 import { NO_TIME, stampedTime, TIME_STAMP, TIME_STATE, type TimeStamp, type TimeState } from './service-time.js'
-import { checkStateSize, STATE_BYTES_MAX, type StateSize } from './size-limit.js'
+import { checkStateSize, QUOTA, type Quota, STATE_BYTES_MAX, type StateSize } from './size-limit.js'
 import { type Owner, ownerKey, type Stake } from './tickets.js'
 
 /**
@@ -41,6 +41,8 @@ const CONTROL_CONNECTION = 3
 const BATCH_CONNECTION = 4
 /** A reserved connection number for a time stamp followed by its epoch and a command, from feature level 5 on. */
 const EPOCH_STAMP_CONNECTION = 5
+/** A reserved connection number for a quota followed by a command or a batch, from feature level 5 on. */
+const QUOTA_CONNECTION = 6
 const BATCH = listOf(VIEW)
 /** A snapshot that starts with this number has an extension. No list of replicas is that long. */
 const EXTENDED = 0xffff_fffe
@@ -204,6 +206,15 @@ export function controlCommand(command: ControlCommand): Uint8Array {
   return fields.finish()
 }
 
+/** Prefixes a command or a batch with the quota that all replicas apply to it. */
+export function quotaCommand(quota: Quota, command: Uint8Array): Uint8Array {
+  const fields = new FieldWriter(4 + QUOTA.minBytes + command.length)
+  fields.u32(QUOTA_CONNECTION)
+  QUOTA.write(fields, quota)
+  fields.raw(command)
+  return fields.finish()
+}
+
 /** Prefixes any of the commands above with a time stamp. */
 export function stampedCommand({ reading, timeOfDay }: TimeStamp, command: Uint8Array, epoch = 0): Uint8Array {
   const fields = new FieldWriter((epoch === 0 ? 4 : 8) + TIME_STAMP.minBytes + command.length)
@@ -246,6 +257,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   #level = BASE_LEVEL
   #time = NO_TIME
   #timeEpoch = 0
+  /** The quota of the command that is being applied. */
+  #quota: Quota | undefined
 
   /** `onReplaced`: the state has changed other than by a command or a departure, so followers need a snapshot. */
   constructor(
@@ -263,6 +276,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   get level(): number {
     return this.#level
+  }
+
+  get stored(): StateSize | undefined {
+    return this.#machine.stored
   }
 
   get time(): TimeState {
@@ -322,6 +339,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       if (connection === EPOCH_STAMP_CONNECTION) fields.u32()
       connection = fields.u32()
     }
+    if (connection === QUOTA_CONNECTION) {
+      QUOTA.read(fields)
+      connection = fields.u32()
+    }
     if (connection === GATE_CONNECTION || connection === CONTROL_CONNECTION) return true
     if (connection !== 0 && connection !== BATCH_CONNECTION) fields.u53()
     const commands = connection === BATCH_CONNECTION ? BATCH.read(fields) : [fields.rest()]
@@ -344,6 +365,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
         return undefined
       }
       if (stamp !== undefined) this.#stamp(stamp, replica, undefined)
+      this.#quota = connection === QUOTA_CONNECTION && this.#level >= V0_2_LEVEL ? QUOTA.read(fields) : undefined
+      if (this.#quota !== undefined) connection = fields.u32()
       // Only the sender of a batch looks at its result.
       if (connection === BATCH_CONNECTION) return this.#applyBatch(fields, replica) as Result
     }
@@ -459,7 +482,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   #admit(command: Uint8Array): Uint8Array {
     const { stored } = this.#machine
     // rule: size-limit
-    if (stored !== undefined) checkStateSize(stored, command, this.#limitBytes)
+    if (stored !== undefined) checkStateSize(stored, command, this.#limitBytes, this.#quota)
     return this.gate?.admit(command) ?? command
   }
 

@@ -1,42 +1,74 @@
-// The size limit of a service's state. A replica that joins receives the state in one transfer, so a write that would
-// make the state too large for that is refused. In: the size of a state, and a command. Out: an error.
+// The limits on the size of a service's state: the fixed one, which keeps it small enough for one transfer, and the
+// quota that a command may carry. In: the size of a state, and a command. Out: an error.
 
 import { CsError } from '../../../base/cs-errors.js'
+import { type Decoded, recordOf, U32, U53 } from '../../codecs/codecs.js'
 import { ClusterError } from '../../core/errors.js'
 
 const MIB = 2 ** 20
 /** A transfer has at most 1 GiB. The rest is for commands in flight; the largest one has 256 MiB. */
 export const STATE_BYTES_MAX = 768 * MIB
+/** A smaller quota is taken for a number that lacks its unit. */
+export const QUOTA_BYTES_MIN = 16 << 10
 /**
  * The overhead counted for each entry, job, section or event. It covers the fixed fields, and limits the item count.
  */
 export const ITEM_BYTES = 128
 /** No command adds more than this and its own length. The worst case is a write at the end of an empty checkpoint. */
-const AMPLIFICATION_BYTES_MAX = 65 * MIB
+export const AMPLIFICATION_BYTES_MAX = 65 * MIB
+
+/** `value`: it stores a value, even if that adds nothing. `essential`: no quota or full volume refuses it. */
+export type WriteKind = 'value' | 'essential'
+
+/** A limit on the data of all services, and the node from which it comes. */
+export interface NodeLimit {
+  readonly nodeId: number
+  readonly bytes: number
+}
+
+/** The quota that a command carries. `otherBytes` is the data of the other services, as its sender counted it. */
+export const QUOTA = recordOf({ bytes: U53, otherBytes: U53, nodeId: U32 })
+export type Quota = Decoded<typeof QUOTA>
 
 export interface StateSize {
   /** The size of the stored data. It depends only on the replicated state, and is at least its size in a snapshot. */
   readonly bytes: number
   /** An upper bound of what the command adds to `bytes`; at most 0 if it cannot add anything. */
   growthOf(command: Uint8Array): number
+  kindOf?(command: Uint8Array): WriteKind | undefined
+  /** Returns the command without data that `growthOf` does not count, and that it can do without. */
+  withoutOptionalData?(command: Uint8Array): Uint8Array
+  /** Bounds what only this replica keeps beside the data, and has in its snapshots. Returns the size of that. */
+  limitHistory?(bytesMax: number): number
 }
 
-/** Throws if the command could take the state past the limit. Commands that do not add data always pass. */
-export function checkStateSize(size: StateSize, command: Uint8Array, limitBytes: number): void {
+/** Throws if the command could take the state past a limit. Commands that do not add data always pass. */
+export function checkStateSize(size: StateSize, command: Uint8Array, limitBytes: number, quota?: Quota): void {
   const { bytes } = size
+  const lowest = quota === undefined ? limitBytes : Math.min(limitBytes, quota.bytes - quota.otherBytes)
   // Far from the limit, the command need not be decoded.
-  if (bytes + command.length + AMPLIFICATION_BYTES_MAX <= limitBytes) return
+  if (bytes + command.length + AMPLIFICATION_BYTES_MAX <= lowest) return
   const growth = size.growthOf(command)
   // rule: full-state-may-shrink
-  if (growth <= 0 || bytes + growth <= limitBytes) return
-  const limit = `the size limit of ${limitBytes / MIB} MiB for each service`
-  const error = new ClusterError(
-    CsError.NO_RESOURCES,
-    `the write would pass ${limit}: it adds ${growth} bytes to ${bytes}; delete data first`,
-  )
-  error.applied = 'no'
-  error.limit = limit
-  throw error
+  if (growth <= 0 || bytes + growth <= lowest) return
+  if (bytes + growth > limitBytes)
+    throw limitError(`the size limit of ${limitBytes / MIB} MiB for each service`, growth, bytes)
+  // rule: quota-at-apply
+  if (quota && size.kindOf?.(command) !== 'essential') throw quotaError(quota, growth, bytes + quota.otherBytes)
+}
+
+export function quotaError({ nodeId, bytes }: NodeLimit, growth: number, storedBytes: number): ClusterError {
+  return limitError(`the quota of ${bytes} bytes that node ${nodeId} sets`, growth, storedBytes)
+}
+
+export function volumeError({ nodeId, bytes }: NodeLimit, growth: number, storedBytes: number): ClusterError {
+  const limit = `the ${bytes} bytes of data that node ${nodeId} has the disk space to compact`
+  return limitError(limit, growth, storedBytes, 'delete data or free space')
+}
+
+function limitError(limit: string, growth: number, storedBytes: number, advice = 'delete data'): ClusterError {
+  const message = `the write would pass ${limit}: it adds ${growth} bytes to ${storedBytes}; ${advice} first`
+  return Object.assign(new ClusterError(CsError.NO_RESOURCES, message), { applied: 'no' as const, limit })
 }
 
 /** The length in UTF-8 of a string without lone surrogates. */

@@ -21,6 +21,7 @@ import { type FoundFiles, stillUnreadable } from './read-files.js'
 import type { Identity, Manifest } from './records.js'
 import { lacksIdentity, type Recovered, type RecoveryOptions, recover, writeIdentity } from './recovery.js'
 import { writeImage } from './state-file.js'
+import type { VolumeFiles } from './volume-files.js'
 
 /** The size limit of one batch of entries. */
 const BATCH_BYTES = 4 << 20
@@ -55,6 +56,8 @@ export interface DirectoryOptions extends RecoveryOptions, Pick<DiskWatchOptions
    * wait.
    */
   readonly batchMs?: number | undefined
+  /** The files, if they share their volume with those of other services. */
+  readonly space?: VolumeFiles | undefined
 }
 
 export interface DirectoryListener extends StallListener {
@@ -90,6 +93,7 @@ export async function lockDirectory(files: StorageFiles): Promise<void> {
 export class ReplicaDirectory implements ReplicaStorage {
   readonly directoryId: ReplicaId
   readonly watch: DiskWatch
+  readonly space: VolumeFiles | undefined
   readonly #identity: Identity
   readonly #files: StorageFiles
   /** True if writes are synced to disk before they are reported as stored. */
@@ -190,6 +194,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     const { files } = watch
     this.watch = watch
     this.#files = files
+    this.space = options.space
     this.isSynced = options.isSynced
     this.#batchMs = options.batchMs ?? 0
     this.#salt = options.self.incarnation
@@ -386,6 +391,8 @@ export class ReplicaDirectory implements ReplicaStorage {
     }
     this.#queue.splice(0, entries.length)
     this.#waitingBytes -= bytes
+    const delay = this.space?.roomForBatch(bytes)
+    if (delay !== undefined) await delay
     this.#loggedBytes += await writer.append(entries)
     this.#writtenLength = entries.at(-1)!.index
     if (this.#manifest.unreadable !== undefined && this.#isListed) {
@@ -393,10 +400,15 @@ export class ReplicaDirectory implements ReplicaStorage {
     }
     const isLong = this.#loggedBytes > Math.max(LEAST_LOG_BYTES, this.#imageBytes)
     const hasManyFiles = this.#logFiles.length > MAX_LOG_FILES && !this.#isRecovering
-    if ((isLong || hasManyFiles) && !this.#isRenewing && this.#isListed && !this.#isIdle) {
-      this.#isRenewing = true
-      this.#core?.renewImage()
-    }
+    if (isLong || hasManyFiles) this.compact()
+  }
+
+  /** Starts to replace the log with an image, unless that is in progress or would not fit. */
+  compact(): void {
+    if (this.#isRenewing || !this.#isListed || this.#isIdle || this.space?.hasRoomForImage === false) return
+    this.#isRenewing = true
+    this.space?.expectImage()
+    this.#core?.renewImage()
   }
 
   #report(): void {

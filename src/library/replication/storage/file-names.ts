@@ -3,6 +3,8 @@
 export const IDENTITY_FILE = 'replica'
 export const PROMISE_FILE = 'promise'
 export const MANIFEST_FILE = 'manifest'
+/** Occupies space for the time when the volume is full. */
+export const RESERVE_FILE = 'reserve'
 /** Exists while damaged files are being set aside. */
 export const REPLACING_FILE = 'replacing'
 /** The prefix of files that were set aside. */

@@ -9,6 +9,7 @@ import type { ImageSource } from '../consensus/journal.js'
 import { FIRST_WITNESS, type ReplicaId } from '../consensus/replica-id.js'
 import type { DirectoryOptions, ReplicaDirectory } from './directory.js'
 import { DirectoryFiles } from './files.js'
+import type { VolumeFiles } from './volume-files.js'
 
 /** The most bytes of a service's snapshot and entries that are restored in one step. */
 const INLINE_BYTES = 256 << 10
@@ -24,6 +25,11 @@ export interface DiskOptions {
    * failure of all nodes. Requires `directory`, and must be the same for all replicas of a state.
    */
   readonly fsync?: boolean
+}
+
+interface ServiceDirectoryOptions extends Pick<DirectoryOptions, 'batchMs'> {
+  /** Accounts for the files on the volume of the node. */
+  readonly onVolume?: (files: DirectoryFiles) => VolumeFiles
 }
 
 /** Opens the directory that the options name. Resolves with undefined for a memory-only replica. */
@@ -51,14 +57,14 @@ export function openServiceDirectory(
   cluster: ClusterHandle,
   name: string,
   path: string,
-  { batchMs }: { readonly batchMs?: number | undefined } = {},
+  options: ServiceDirectoryOptions = {},
 ): Promise<ReplicaDirectory> {
   return openDirectory(cluster, path, {
     name,
     isSynced: true,
     replacesDamaged: true,
     inlineBytes: INLINE_BYTES,
-    batchMs,
+    ...options,
   })
 }
 
@@ -83,13 +89,16 @@ export async function writeRestoredDirectory(
 async function openDirectory(
   cluster: ClusterHandle,
   path: string,
-  options: Omit<DirectoryOptions, 'self' | 'log'>,
+  { onVolume, ...options }: Omit<DirectoryOptions, 'self' | 'log'> & ServiceDirectoryOptions,
 ): Promise<ReplicaDirectory> {
   const { ReplicaDirectory } = await import('./directory.js')
   const isCancelled = (): boolean => cluster.context.departure.isClosed
   const self = newDirectoryId(cluster.nodeId)
   const log: DirectoryOptions['log'] = (level, message) => cluster.context.log(level, message)
-  return withFiles(path, files => ReplicaDirectory.open(files, { ...options, self, log, isCancelled }))
+  return withFiles(path, files => {
+    const space = onVolume?.(files)
+    return ReplicaDirectory.open(space ?? files, { ...options, self, log, isCancelled, space })
+  })
 }
 
 function newDirectoryId(nodeId: number): ReplicaId {

@@ -52,6 +52,9 @@ export interface Recovered extends FoundFiles {
   readonly directoryId: ReplicaId
 }
 
+/** A volume with less free space than this counts as full. */
+const FULL_BYTES = 2 << 20
+
 const EMPTY: Manifest = { state: 0, logs: [], closed: undefined, unreadable: undefined, isDamaged: false }
 
 /** Throws a ReplicaFilesError if the directory is damaged, of another state or node, or of a later release. */
@@ -107,8 +110,19 @@ async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Pro
   for (const name of names) {
     if (isTemporary(name) || (fileNumber(name) !== undefined && !listed.has(name))) await files.remove(name)
   }
+  await trimIfFull(files, found)
   report(files, found, options)
   return { ...found, directoryId: identity.directoryId }
+}
+
+/** Frees the preallocated end of the last log file, as a clean close does, if the volume has no room for a new one. */
+async function trimIfFull(files: StorageFiles, { manifest, length, unclosed }: FoundFiles): Promise<void> {
+  if (unclosed === undefined || unclosed.tail.kind === 'unreadable') return
+  const space = await files.space().catch(() => undefined)
+  if (!space?.totalBytes || space.freeBytes >= FULL_BYTES) return
+  await manifest.write({ ...manifest.found, closed: { length, committed: 0 } })
+  const file = await files.open(unclosed.log.name)
+  await file.truncate(unclosed.log.end).finally(() => file.close())
 }
 
 function report(

@@ -49,6 +49,7 @@ const COMMAND = variantOf({
   expire: [11, recordOf({ deadlines: listOf(U53) })],
 })
 export const isCheckpointBookkeeping = COMMAND.hasKind('open', 'close', 'keep', 'activate', 'expire')
+export const isCheckpointWrite = COMMAND.hasKind('create', 'write', 'overwrite')
 
 export const SAVED_DEADLINE = recordOf({ number: U53, owner: OWNER, ttlMs: U53 })
 export const SAVED_OPENING = recordOf(TICKET_FIELDS)

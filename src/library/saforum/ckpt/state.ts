@@ -23,6 +23,7 @@ import {
   type CheckpointCommand,
   decodeCheckpointCommand,
   isCheckpointBookkeeping,
+  isCheckpointWrite,
   type SavedDeadline,
 } from './layout.js'
 import { GENERATED_ID_BYTES, type SectionFault, type StoredSection } from './sections.js'
@@ -66,10 +67,10 @@ export function isUsable({ attributes, activeReplica }: SharedCheckpoint): boole
 
 export class CheckpointTable {
   readonly isBookkeeping = isCheckpointBookkeeping
-  readonly stored = stateSizeOf(
+  readonly stored = Object.assign(stateSizeOf(
     () => this.#content.sizes.bytes,
     command => this.#growthOf(command),
-  )
+  ), { kindOf: (command: Uint8Array): 'value' | undefined => (isCheckpointWrite(command) ? 'value' : undefined) })
   /** The start times of the deadlines, keyed by deadline number. */
   readonly starts = new RetentionStarts()
   readonly #output: CheckpointDeadlineOutput

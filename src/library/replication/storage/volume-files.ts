@@ -1,0 +1,253 @@
+// The files of one service on a shared volume (volume.ts). In: the calls of its directory. Out: the same calls, with
+// their sizes counted. A write that finds the volume full is repeated with space from the reserve. If the other nodes
+// have room, it fails instead, while this replica still has the room to write a new image later.
+
+import { fileNumber } from './file-names.js'
+import type { StorageFile, StorageFiles, StorageReader, StorageSpace } from './files.js'
+import { Reserve, sizeOfFile } from './reserve.js'
+import type { Volume, VolumeShare } from './volume.js'
+
+/** An empty log file, and the parts of an image that the size of the data does not cover. */
+const EMPTY_BYTES = 40 << 10
+const RELEASE_BYTES_MIN = 64 << 10
+/** A requested image that has not started after this time was dropped. */
+const IMAGE_START_MS = 2000
+const DELAY_POLL_MS = 5
+/** The time for the other nodes to report that their volumes have filled at the same moment. */
+export const SPACE_REPORT_MS = 250
+
+/** The replica that writes the files. */
+export interface VolumeUser {
+  readonly hasState: boolean
+  /** An upper bound of the size of a snapshot. Undefined for a service that does not count its data. */
+  readonly snapshotBytes: number | undefined
+  /** True if the data is far beyond what fits this volume. */
+  readonly isOverfull: boolean
+  /** True if the other nodes have the room to commit without this one. */
+  readonly isDispensable: boolean
+  compact(): void
+}
+
+function isImage(name: string): boolean {
+  return name.startsWith('state-')
+}
+
+export class VolumeFiles implements StorageFiles, VolumeShare {
+  readonly reserve: Reserve | undefined
+  user: VolumeUser | undefined
+  fileBytes = 0
+  readonly #files: StorageFiles
+  readonly #volume: Volume
+  /** The sizes of the state and log files. */
+  readonly #sizes = new Map<string, number>()
+  #openImage: string | undefined
+  #imageDueAt = Number.NEGATIVE_INFINITY
+  /** `compactedBytes` at the last request to compact, until the log grows. The same request would free nothing. */
+  #requestedBytes: number | undefined
+
+  constructor(files: StorageFiles, volume: Volume, keepsReserve: boolean) {
+    this.#files = files
+    this.#volume = volume
+    this.reserve = keepsReserve ? new Reserve(files) : undefined
+  }
+
+  get #imageSizes(): readonly number[] {
+    return [...this.#sizes].filter(([name]) => isImage(name)).map(([, bytes]) => bytes)
+  }
+
+  get compactedBytes(): number {
+    const counted = this.user?.hasState ? this.user.snapshotBytes : undefined
+    return EMPTY_BYTES + (counted ?? Math.max(0, ...this.#imageSizes))
+  }
+
+  get unwrittenBytes(): number | undefined {
+    if (this.#openImage !== undefined) return Math.max(0, this.compactedBytes - this.#sizeOf(this.#openImage))
+    return this.#volume.timers.now() < this.#imageDueAt ? this.compactedBytes : undefined
+  }
+
+  get isCompacting(): boolean {
+    return this.unwrittenBytes !== undefined || this.#imageSizes.length > 1
+  }
+
+  get mayCompact(): boolean {
+    return this.user?.hasState === true && !this.isCompacting && this.#requestedBytes !== this.compactedBytes
+  }
+
+  /** Before the state is loaded, only the files bound its size. */
+  get hasRoomForImage(): boolean {
+    const bytes = this.user?.hasState ? this.compactedBytes : this.fileBytes
+    return this.#volume.spareBytes + (this.unwrittenBytes ?? 0) >= bytes
+  }
+
+  compact(): void {
+    this.#requestedBytes = this.compactedBytes
+    this.user?.compact()
+  }
+
+  /** Counts the space of an image from now on, although its file is opened later. */
+  expectImage(): void {
+    this.#imageDueAt = this.#volume.timers.now() + IMAGE_START_MS
+  }
+
+  /** Call this before a batch is appended. Returns a promise if the batch must wait for an image. */
+  roomForBatch(bytes: number): Promise<void> | undefined {
+    this.#requestedBytes = undefined
+    this.#volume.review(bytes)
+    return this.#volume.mustDelay(bytes) ? this.#delay(bytes) : undefined
+  }
+
+  async #delay(bytes: number): Promise<void> {
+    while (this.#volume.mustDelay(bytes)) await this.#sleep(DELAY_POLL_MS)
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise(resolve => this.#volume.timers.after(ms, resolve))
+  }
+
+  #sizeOf(name: string): number {
+    return this.#sizes.get(name) ?? 0
+  }
+
+  #setSize(name: string, bytes: number): void {
+    if (fileNumber(name) === undefined) return
+    this.fileBytes += bytes - this.#sizeOf(name)
+    if (bytes === 0) this.#sizes.delete(name)
+    else this.#sizes.set(name, bytes)
+  }
+
+  async #readSizes(): Promise<void> {
+    this.#volume.delete(this)
+    // The recovery reports files that cannot be read.
+    for (const name of [...this.#sizes.keys(), ...(await this.list().catch(() => []))]) {
+      if (fileNumber(name) !== undefined) this.#setSize(name, await sizeOfFile(this.#files, name).catch(() => 0))
+    }
+    await this.reserve?.measure()
+    await this.#volume.add(this)
+  }
+
+  async open(name: string, isSynced?: boolean): Promise<StorageFile> {
+    const file = await this.#withReserve(0, 0, () => this.#files.open(name, isSynced))
+    if (isImage(name)) {
+      this.#openImage = name
+      this.#imageDueAt = Number.NEGATIVE_INFINITY
+    }
+    return {
+      write: (bytes, at) =>
+        at + bytes.length <= this.#sizeOf(name) ? file.write(bytes, at) : this.#extend(name, file, bytes, at),
+      sync: () => file.sync(),
+      truncate: length => file.truncate(length).then(() => this.#setSize(name, length)),
+      close: () => {
+        if (this.#openImage === name) this.#openImage = undefined
+        return file.close()
+      },
+    }
+  }
+
+  async #extend(name: string, file: StorageFile, bytes: Uint8Array, at: number): Promise<void> {
+    const volume = this.#volume
+    const growsLog = at > 0 && name.startsWith('log-')
+    // The last part of the reserve is for a restart, and for the image of a state that was emptied.
+    const keptBytes = growsLog ? volume.logReserveBytes / 4 : 0
+    const lacksRoom = (): boolean =>
+      growsLog
+        ? !volume.isCompacting && volume.freeBytes - bytes.length < this.compactedBytes + keptBytes
+        : at === 0 && isImage(name) && volume.freeBytes < this.compactedBytes
+    if (await this.#givesUp(lacksRoom)) {
+      const sizes = `${volume.freeBytes} bytes are free, and a snapshot needs ${this.compactedBytes}`
+      throw Object.assign(new Error(`ENOSPC: no space left on device to compact: ${sizes}`), { code: 'ENOSPC' })
+    }
+    // Other programs must not find the volume full because of the reserve.
+    if (volume.unreservedBytes < bytes.length + volume.logReserveBytes / 2 && this.user?.isOverfull === false) {
+      await volume.release(bytes.length + volume.logReserveBytes / 2, volume.logReserveBytes)
+    }
+    await this.#withReserve(bytes.length, keptBytes, async () => {
+      await file.write(bytes, at)
+      this.#setSize(name, at + bytes.length)
+    })
+  }
+
+  async #withReserve<T>(bytes: number, keptBytes: number, call: () => Promise<T>): Promise<T> {
+    const volume = this.#volume
+    for (;;) {
+      try {
+        return await volume.change(bytes, call)
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error
+        await volume.measure()
+        if (await this.#givesUp(() => this.user?.isOverfull === true)) throw error
+        const wanted = Math.max(bytes, RELEASE_BYTES_MIN)
+        // rule: full-volume-uses-reserve
+        const isReleased = await volume.release(wanted, keptBytes)
+        if (!isReleased) throw error
+      }
+    }
+  }
+
+  async #givesUp(lacksRoom: () => boolean): Promise<boolean> {
+    if (!lacksRoom() || !this.user?.isDispensable) return false
+    await this.#sleep(SPACE_REPORT_MS)
+    await this.#volume.measure()
+    return lacksRoom() && this.user?.isDispensable === true
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    await this.#files.rename(from, to)
+    this.#setSize(to, this.#sizeOf(from))
+    this.#setSize(from, 0)
+  }
+
+  remove(name: string): Promise<void> {
+    return this.#volume.change(this.#sizeOf(name), () => this.#files.remove(name).then(() => this.#setSize(name, 0)))
+  }
+
+  async lock(): Promise<boolean> {
+    const isLocked = await this.#files.lock()
+    if (isLocked) await this.#readSizes()
+    return isLocked
+  }
+
+  async reclaim(): Promise<boolean> {
+    const isNew = (await this.#files.reclaim?.()) ?? false
+    if (isNew) await this.#readSizes()
+    return isNew
+  }
+
+  async unlock(): Promise<void> {
+    this.#volume.delete(this)
+    // This waits for a change of the reserve that is in progress.
+    await this.reserve?.measure()
+    await this.#files.unlock()
+  }
+
+  get path(): string {
+    return this.#files.path
+  }
+
+  list(): Promise<readonly string[]> {
+    return this.#files.list()
+  }
+
+  read(name: string): Promise<Uint8Array> {
+    return this.#files.read(name)
+  }
+
+  openReader(name: string): Promise<StorageReader> {
+    return this.#files.openReader(name)
+  }
+
+  space(): Promise<StorageSpace> {
+    return this.#files.space()
+  }
+
+  syncNames(): Promise<void> {
+    return this.#files.syncNames()
+  }
+
+  abandon(): void {
+    this.#files.abandon?.()
+  }
+
+  onRemoved(callback: () => void): void {
+    this.#files.onRemoved?.(callback)
+  }
+}

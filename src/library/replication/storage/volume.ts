@@ -1,0 +1,212 @@
+// Shares one volume among the directories of a node's services, so that each can always be compacted. In: the sizes of
+// their files and states, and the free space. Out: how much data fits, requests to compact, and the size of the reserve.
+//
+// A compaction needs the old image, the log and the new image at once, so the data may take a third of the capacity.
+
+import type { Timer, Timers } from '../../core/timers.js'
+import type { StorageFiles } from './files.js'
+import type { Reserve } from './reserve.js'
+
+const MIB = 2 ** 20
+/** The empty logs of all services. */
+const FIXED_BYTES = MIB / 2
+/** The reserve has a part for log entries and, unless the volume is ample, a part for an image. */
+const LOG_RESERVE_BYTES_MAX = 8 * MIB
+const IMAGE_RESERVE_BYTES_MAX = 64 * MIB
+const AMPLE_BYTES = 4096 * MIB
+/** A log file grows by up to this much more than a batch needs. */
+const LOG_STEP_BYTES = MIB
+/** A compaction must free at least this much, and a sixteenth of the image. */
+const GARBAGE_BYTES_MIN = 64 << 10
+const SMALL_FILE_BYTES = 32 << 10
+const MEASURE_MS = 1000
+const AMPLE_MEASURE_MS = 5000
+
+/** A directory, as the volume sees it. */
+export interface VolumeShare extends Pick<StorageFiles, 'space'> {
+  /** The size of its state and log files, now and after a compaction. */
+  readonly fileBytes: number
+  readonly compactedBytes: number
+  /** What the image in progress has yet to write. Undefined without one. */
+  readonly unwrittenBytes: number | undefined
+  /** True from the start of an image until the files that it replaces are removed. */
+  readonly isCompacting: boolean
+  readonly mayCompact: boolean
+  readonly reserve: Reserve | undefined
+  compact(): void
+}
+
+export class Volume {
+  readonly timers: Timers
+  /** Called after each measurement. */
+  readonly listeners = new Set<() => void>()
+  /** The free space plus this node's files. Infinite while it is unknown. */
+  capacityBytes = Number.POSITIVE_INFINITY
+  #shares: readonly VolumeShare[] = []
+  #totalBytes = 0
+  #isStuck = false
+  /** The sizes of all changes of files that have started, and of those that have ended. */
+  #startedBytes = 0
+  #endedBytes = 0
+  #measuring: Promise<void> | undefined
+  #isRefilling = false
+  #timer: Timer | undefined
+
+  constructor(timers: Timers) {
+    this.timers = timers
+  }
+
+  /** Includes the reserve. */
+  get freeBytes(): number {
+    return Math.max(0, this.capacityBytes - this.#sum(share => share.fileBytes))
+  }
+
+  /** The free space that no image in progress needs. */
+  get spareBytes(): number {
+    return this.freeBytes - this.#sum(share => share.unwrittenBytes ?? 0)
+  }
+
+  /** The free space that other programs see. */
+  get unreservedBytes(): number {
+    return this.freeBytes - (this.reserve?.bytes ?? 0)
+  }
+
+  get isAmple(): boolean {
+    return this.freeBytes > AMPLE_BYTES
+  }
+
+  get isCompacting(): boolean {
+    return this.#shares.some(share => share.isCompacting)
+  }
+
+  get reserve(): Reserve | undefined {
+    return this.#shares.find(share => share.reserve !== undefined)?.reserve
+  }
+
+  get logReserveBytes(): number {
+    return Math.min(Math.floor(this.#totalBytes / 16), LOG_RESERVE_BYTES_MAX)
+  }
+
+  /** How much data all services together may store. 0 while the largest one cannot be compacted. */
+  get dataBytesMax(): number {
+    // Free space is low during a compaction, and returns after it.
+    this.#isStuck = this.freeBytes < this.#largestBytes && (this.#isStuck || !this.isCompacting)
+    return this.#isStuck ? 0 : Math.max(0, Math.floor((this.capacityBytes - this.logReserveBytes - FIXED_BYTES) / 3))
+  }
+
+  get #largestBytes(): number {
+    return Math.max(0, ...this.#shares.map(share => share.compactedBytes))
+  }
+
+  #sum(bytesOf: (share: VolumeShare) => number): number {
+    return this.#shares.reduce((sum, share) => sum + bytesOf(share), 0)
+  }
+
+  async add(share: VolumeShare): Promise<void> {
+    this.#shares = [...this.#shares, share]
+    this.capacityBytes += share.fileBytes
+    await this.measure()
+  }
+
+  delete(share: VolumeShare): void {
+    if (!this.#shares.includes(share)) return
+    this.#shares = this.#shares.filter(other => other !== share)
+    this.capacityBytes -= share.fileBytes + (share.reserve?.bytes ?? 0)
+    if (this.#shares.length === 0) this.#timer?.cancel()
+  }
+
+  /** Runs a call that allocates or frees up to `bytes`. A measurement meanwhile may or may not include them. */
+  async change<T>(bytes: number, call: () => Promise<T>): Promise<T> {
+    this.#startedBytes += bytes
+    try {
+      return await call()
+    } finally {
+      this.#endedBytes += bytes
+    }
+  }
+
+  /** Frees a part of the reserve. False if there is none left. */
+  release(bytes: number, keptBytes: number): Promise<boolean> {
+    return this.change(bytes, async () => (await this.reserve?.release(bytes, keptBytes)) ?? false)
+  }
+
+  /** Writes a small file beside the directories, with space from the reserve if necessary. */
+  writeBeside(write: () => Promise<void>): Promise<void> {
+    return write().catch(async (error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOSPC' || !(await this.release(SMALL_FILE_BYTES, 0))) throw error
+      return write()
+    })
+  }
+
+  /** Joins a measurement that is in progress. Never rejects: writes report a disk that fails. */
+  measure(): Promise<void> {
+    this.#measuring ??= this.#measure()
+      .catch(() => {})
+      .then(() => this.#measured())
+    return this.#measuring
+  }
+
+  async #measure(): Promise<void> {
+    const endedBytes = this.#endedBytes
+    await this.reserve?.measure()
+    const space = await this.#shares[0]?.space()
+    // Some FUSE file systems report no size.
+    if (!space?.totalBytes) return
+    this.#totalBytes = space.totalBytes
+    const measured = space.freeBytes + this.#sum(share => share.fileBytes + (share.reserve?.bytes ?? 0))
+    const error = this.#startedBytes - endedBytes
+    this.capacityBytes = Math.min(Math.max(this.capacityBytes, measured - error), measured + error)
+  }
+
+  #measured(): void {
+    this.#measuring = undefined
+    this.#timer?.cancel()
+    if (this.#shares.length === 0) return
+    const tick = (): void => void this.measure().then(() => this.#refill())
+    this.#timer = this.timers.after(this.isAmple ? AMPLE_MEASURE_MS : MEASURE_MS, tick).unref()
+    this.review(0)
+    for (const listener of this.listeners) listener()
+    if (!this.isAmple || this.#startedBytes > LOG_RESERVE_BYTES_MAX) this.#refill()
+  }
+
+  /** Compacts the directory with the most garbage, if space will be short after `bytes` more. */
+  review(bytes: number): void {
+    if (this.isAmple) return
+    const { spareBytes } = this
+    if (spareBytes - bytes > this.#largestBytes + this.capacityBytes / 6 + 2 * LOG_STEP_BYTES) return
+    const garbageOf = (share: VolumeShare): number => share.fileBytes - share.compactedBytes
+    const [best] = this.#shares
+      .filter(share => share.mayCompact && share.compactedBytes <= spareBytes)
+      .filter(share => garbageOf(share) >= Math.max(GARBAGE_BYTES_MIN, share.compactedBytes / 16))
+      .sort((a, b) => garbageOf(b) - garbageOf(a))
+    // rule: compact-before-space-ends
+    best?.compact()
+  }
+
+  /** True if a batch of this size could take the space that an image in progress needs. */
+  mustDelay(bytes: number): boolean {
+    if (this.isAmple || this.#shares.every(share => share.unwrittenBytes === undefined)) return false
+    return this.spareBytes < bytes + LOG_STEP_BYTES + this.capacityBytes / 8
+  }
+
+  async #refill(): Promise<void> {
+    if (this.#isRefilling) return
+    this.#isRefilling = true
+    for (let isDone = false; !isDone; ) isDone = !(await this.#resizeReserve())
+    this.#isRefilling = false
+  }
+
+  async #resizeReserve(): Promise<boolean> {
+    const { reserve, logReserveBytes, unreservedBytes } = this
+    if (reserve === undefined) return false
+    const imageBytes = this.isAmple ? 0 : Math.min(this.#largestBytes, IMAGE_RESERVE_BYTES_MAX)
+    const lackingBytes = logReserveBytes + imageBytes - reserve.bytes
+    if (lackingBytes < -logReserveBytes) return this.release(-lackingBytes, 0)
+    const isLow = reserve.bytes < logReserveBytes
+    if (this.isCompacting && (!isLow || this.mustDelay(MIB))) return false
+    // The reserve itself must not fill the volume.
+    const leftBytes = isLow ? FIXED_BYTES : this.capacityBytes / 8
+    const bytes = Math.floor(Math.min(lackingBytes, unreservedBytes - leftBytes, MIB))
+    return bytes >= GARBAGE_BYTES_MIN && this.change(bytes, () => reserve.grow(bytes))
+  }
+}

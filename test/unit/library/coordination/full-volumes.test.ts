@@ -1,0 +1,96 @@
+// The quota, and volumes that fill up, on a test cluster.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Cluster } from '../../../../src/library/cluster/cluster.js'
+import { NODE_LIST_MAP } from '../../../../src/library/coordination/maps/commands.js'
+import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
+import { isStored, onSmallVolumes, runVolumeHistory } from '../../../support/coordination/full-volumes.js'
+
+const AMPLE = [2 ** 20, 2 ** 20, 2 ** 20]
+
+function set(node: Cluster, key: unknown, bytes: number): Promise<unknown> {
+  return node.map('m', { bytes: true }).set(String(key), new Uint8Array(bytes))
+}
+
+/** Resolves with the number of writes that were not refused. */
+async function burst(count: number, write: (i: number) => Promise<unknown>): Promise<number> {
+  return (await Promise.all(Array.from({ length: count }, (_, i) => isStored(write(i))))).filter(Boolean).length
+}
+
+describe('a quota', () => {
+  it('is the lowest setting, exactly, for writers on all nodes', () =>
+    onSmallVolumes({ sizes: AMPLE, quotas: [undefined, 52_000, 90_000] }, async ({ cluster, lines }) => {
+      assert.equal(await cluster.advanceUntil(burst(30, i => set(cluster.nodes[i % 3]!, i, 10_000))), 5)
+      const message = /quota of 52000 bytes that node 2 sets: it adds \d+ bytes to 50\d\d\d;/
+      await assert.rejects(cluster.node(1).queue('q').put('x'.repeat(2000)), { applied: 'no', message })
+      await cluster.advance(2000)
+      for (const node of cluster.nodes) assert.equal([...(await node.map('m').keys())].length, 5)
+      assert.match(lines.join('\n'), /^1: The quota .* 52000 bytes. It is set on node 2, and overrides .* nodes 1 3/m)
+      const metrics = await cluster.node(1).health.metrics()
+      assert.match(
+        metrics,
+        /state_bytes\{name="maps"\} 50\d\d\d\n.*quota_bytes 52000\n.*writes_total\{name="queues"\} 1\n/s,
+      )
+      await Promise.all([cluster.node(1).map('m').clear(), set(cluster.node(1), 'after the clear', 50_000)])
+    }))
+
+  it('opens a larger state, lets it shrink, and is lifted with a warning', () => {
+    const quotas: (number | undefined)[] = []
+    return onSmallVolumes({ sizes: AMPLE, quotas }, async ({ cluster, lines }) => {
+      await cluster.advanceUntil(burst(5, i => set(cluster.node(1), i, 10_000)))
+      await cluster.node(1).queue('q').put('job', { maxAttempts: 1 })
+      quotas[0] = 20_000
+      const node = await cluster.restart(1)
+      await cluster.advance(2000)
+      assert.equal(await isStored(set(node, 'new', 1)), false)
+      await Promise.all([set(node, 0, 10_000), node.map('m').delete('1')])
+      await mapsOf(node).service.modify(NODE_LIST_MAP, 'list', () => ({ value: new Uint8Array(100) }), {})
+      await (await node.queue('q').take()).fail('a text that does not fit')
+      assert.deepEqual(
+        (await node.queue('q').deadLetters()).map(({ lastError }) => lastError),
+        ['not stored, because the queues were at their size limit'],
+      )
+      quotas[0] = undefined
+      await cluster.restart(1)
+      await cluster.advance(2000)
+      await set(cluster.node(2), 'new', 1)
+      assert.match(lines.join('\n'), /^2: .* no longer have a quota/m)
+    })
+  })
+})
+
+describe('a small volume', () => {
+  it('keeps room to compact under bursts of writes and overwrites', () =>
+    onSmallVolumes({ sizes: [6], imageWriteMs: () => 20 }, async ({ cluster, lines }) => {
+      const node = cluster.node(1)
+      const stored = await cluster.advanceUntil(burst(100, i => set(node, i, 60_000)))
+      await assert.rejects(cluster.advanceUntil(set(node, 'new', 60_000)), /\d+ bytes of data that node 1 has the disk/)
+      assert.equal(await cluster.advanceUntil(burst(100, i => set(node, i % stored, 60_000))), 100)
+      await cluster.advanceUntil(Promise.all([node.map('m').delete('0'), set(node, 'new', 60_000)]))
+      assert.doesNotMatch(lines.join('\n'), /cannot write/)
+    }))
+
+  it('can be emptied after another program has filled it', () =>
+    onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes }) => {
+      await cluster.advanceUntil(burst(20, i => set(cluster.node(1), i, 60_000)))
+      await cluster.advance(1100)
+      volumes[0]!.fill()
+      const node = await cluster.restart(1)
+      assert.equal(await cluster.advanceUntil(burst(40, i => set(node, 20 + i, 60_000))), 0)
+      await cluster.advanceUntil(node.map('m').clear())
+      await cluster.advanceUntil(set(node, 'new', 60_000))
+    }))
+
+  it('on one node of three refuses nothing, and is used again after a delete', () =>
+    onSmallVolumes({ sizes: [3, 32, 32] }, async ({ cluster }) => {
+      const node = cluster.node(1)
+      assert.equal(await cluster.advanceUntil(burst(50, i => set(node, i, 60_000))), 50)
+      await cluster.advanceUntil(node.map('m').clear())
+      await cluster.advanceUntil(node.ready({ waitMs: 20_000 }))
+    }))
+
+  it('keeps every acknowledged write in a random history', async () => {
+    assert.ok((await runVolumeHistory(1)) > 0)
+  })
+})
