@@ -12,6 +12,7 @@ export type { ServicesDescription } from './library/availability/manager/describ
 export type { AmfOverview } from './library/availability/manager/overview.js'
 export { BackupError } from './library/backup/file-system.js'
 export type { RestoreInfo } from './library/backup/restore.js'
+export type { StoppedNodeBackupInfo, StoppedNodeOptions } from './library/backup/stopped-node.js'
 export type { Cluster } from './library/cluster/cluster.js'
 export type { MemberStatus } from './library/cluster/cluster-membership.js'
 export {
@@ -137,6 +138,7 @@ export type { BackupInfo } from './library/services/backup.js'
 export { connect } from './library/startup/connect.js'
 export type { JoinClusterOptions } from './library/startup/join.js'
 export {
+  backupStoppedNodeLazily as backupStoppedNode,
   joinClusterLazily as joinCluster,
   restoreBackupLazily as restoreBackup,
   startNodeLazily as startNode,

@@ -2,6 +2,7 @@
 // the backup file or this node's state directory, and a summary line.
 
 import { mainFilePath } from '../engine/config/default-files.js'
+import type { BackupInfo } from '../library/backup/file.js'
 import { U32_MAX } from '../library/core/arguments.js'
 import { connect } from '../library/startup/connect.js'
 import type { StartOptions } from '../library/startup/start.js'
@@ -22,7 +23,10 @@ export async function backupCommand(
 ): Promise<void> {
   const wrong = (message: string): Failure => new Failure(`${PROGRAM}: ${message}\n${usage}`)
   // Accept -c too, because configuration errors mention that option of the daemon.
-  const known = command === 'restore' ? { short: 'hc:', longWithArgument: RESTORE_OPTIONS } : { short: 'h' }
+  const known =
+    command === 'restore'
+      ? { short: 'hc:', longWithArgument: RESTORE_OPTIONS }
+      : { short: 'h', longWithArgument: ['state-dir'] }
   const { options, operands } = getopt(PROGRAM, args, { ...known, long: { help: 'h' } })
   const values = new Map<string, string>()
   for (const { name, value } of options) {
@@ -36,17 +40,22 @@ export async function backupCommand(
   if (!path) throw wrong(`${command} needs the name of a file`)
   if (path === '-') throw wrong(`${command} needs a regular file, and cannot use standard input or output`)
   if (extra !== undefined) throw wrong(`unexpected argument: '${extra}'`)
-  terminal.out(command === 'backup' ? await backup(path) : await restore(path, values, wrong))
+  if (command === 'restore') return terminal.out(await restore(path, values, wrong))
+  const stateDir = values.get('state-dir')
+  const { bytes, services } = await (stateDir === undefined ? backup(path) : backupStopped(path, stateDir, terminal))
+  terminal.out(`wrote ${bytes} bytes to ${path}: ${services.join(', ')}`)
 }
 
-async function backup(path: string): Promise<string> {
+async function backup(path: string): Promise<BackupInfo> {
   const cluster = await connect()
-  try {
-    const { bytes, services } = await cluster.backup(path)
-    return `wrote ${bytes} bytes to ${path}: ${services.join(', ')}`
-  } finally {
-    await cluster.close()
-  }
+  return cluster.backup(path).finally(() => cluster.close())
+}
+
+async function backupStopped(path: string, stateDir: string, terminal: Terminal): Promise<BackupInfo> {
+  const { backupStoppedNode } = await import('../library/backup/stopped-node.js')
+  const info = await backupStoppedNode(path, { stateDir })
+  terminal.err(`${PROGRAM}: warning: ${info.warning}; its state is of ${info.takenAt.toISOString()}`)
+  return info
 }
 
 async function restore(

@@ -77,6 +77,9 @@ options of serve:
   --quota SIZE          the most data that all services may store, such as 256MiB (no quota)
   --hand-over SECONDS   time limit for handing over the state on SIGTERM (${HAND_OVER_MS / MS_PER_S})
 
+options of backup:
+  --state-dir DIR       read the files of a stopped node instead; they may lack the latest writes
+
 options of restore:
   -c, --config PATH     the corosync.conf that names the node and its state directory
   --state-dir DIR       the state directory, as for serve

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { eventually } from '../support/processes/eventually.js'
-import { checkBasics, checkOwnersDropped } from '../support/releases/content.js'
+import { checkBasics, checkContent, checkOwnersDropped } from '../support/releases/content.js'
 import { assertNothingSetAside } from '../support/releases/nodes.js'
 import { nodesOnCopy, testStoredState } from '../support/releases/read-state.js'
 import { loadRelease, THIS_BUILD } from '../support/releases/release.js'
@@ -19,6 +19,21 @@ describe('a cluster on the files of 0.1.0', { timeout: 300_000 }, () => {
   after(() => rmSync(folder, { recursive: true }))
 
   testStoredState(folder, () => loadRelease(THIS_BUILD))
+
+  it('restores a backup of the directory of one killed node', async t => {
+    const nodes = await nodesOnCopy(t, await loadRelease(THIS_BUILD), folder, {})
+    const { backupStoppedNode, restoreBackup } = nodes.release.library
+    const [path, stateDir] = [join(folder, 'stopped.backup'), join(folder, 'killed')]
+    await assert.rejects(backupStoppedNode(path, { stateDir }), /name one of its folders services-shop-1, /)
+    await backupStoppedNode(path, { stateDir: join(folder, 'level-1/services-shop-1') })
+    assert.equal((await backupStoppedNode(path, { stateDir: join(stateDir, 'services-shop-3') })).services.length, 9)
+    await restoreBackup(path, nodes.options(9, [9]))
+    const cluster = await nodes.start(9, [9])
+    for (const receipt of JSON.parse(readFileSync(join(folder, 'written.json'), 'utf8')).receipts) {
+      await checkContent(cluster, receipt)
+      await checkSaContent(nodes.release, cluster, receipt.name)
+    }
+  })
 
   it('continues from feature level 1, and leaves it when the third voter has a replica', async t => {
     const nodes = await nodesOnCopy(t, await loadRelease(THIS_BUILD), folder, { part: 'level-1' })

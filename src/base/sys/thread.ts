@@ -12,6 +12,7 @@ const RLIMIT_MEMLOCK = 8
 const MLOCK_ONFAULT = 1
 const F_SETLK = 6
 const F_OFD_SETLK = 37
+const F_RDLCK = 0
 const F_WRLCK = 1
 /** The kernel keeps fifteen bytes of a thread's name. */
 const THREAD_NAME_MAX = 15
@@ -82,9 +83,14 @@ export function lockOpenFile(fd: number): boolean {
   }
 }
 
-function setLock(fd: number, command: number): boolean {
+/** Takes a shared lock on a file that is open for reading. False if `lockFile` or `lockOpenFile` holds it. */
+export function shareFile(fd: number): boolean {
+  return setLock(fd, F_SETLK, F_RDLCK)
+}
+
+function setLock(fd: number, command: number, type = F_WRLCK): boolean {
   const lock = new NativeMemory(LAYOUT.flock.size)
-  lock.view.setInt16(LAYOUT.flock.type, F_WRLCK, true)
+  lock.view.setInt16(LAYOUT.flock.type, type, true)
   if (native().fcntl(fd, command, lock.pointer) === 0) return true
   const reason = errno()
   if (reason === Errno.EAGAIN || reason === Errno.EACCES) return false

@@ -6,106 +6,151 @@
 // Every version keeps the first three fields and the last, which distinguishes a damaged file from a newer one.
 
 import { createHash, randomBytes } from 'node:crypto'
-import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
+import { type DiskFile, disk } from '../../base/sys/disk.js'
 import { renameFile, syncDirectory } from '../../base/sys/durable-files.js'
 import { encodeWith, listOf, recordOf, TEXT, tryDecodeWith, U32, U53 } from '../codecs/codecs.js'
 import { FieldReader, FieldWriter } from '../codecs/fields.js'
-import type { ServiceSnapshot } from '../coordination/service/backup-snapshots.js'
+import { STEP_BYTES } from '../codecs/snapshot-view.js'
+import { dateOf } from '../coordination/common/clock.js'
+import type { SnapshotOrigin, SnapshotSink } from '../coordination/service/backup-snapshots.js'
 import { BackupError, withFileErrors } from './file-system.js'
 
 const MAGIC = Buffer.from('CSBACKUP')
 const VERSION = 1
 const HEADER_BYTES = 24
 const CHECKSUM_BYTES = 32
-/** The file is hashed in chunks of this size, so that a large file does not block the event loop. */
-const CHUNK_BYTES = 1 << 20
+/** The file is synced in parts of this size, because one long sync would delay the logs on the same disk. */
+const SYNC_BYTES = 8 << 20
 
 const INDEX = recordOf({
   takenAt: U53,
   services: listOf(recordOf({ service: TEXT, featureLevel: U32, restoredAt: U53, bytes: U53 })),
 })
 
+export interface BackupInfo {
+  readonly takenAt: Date
+  /** The size of the backup file, in bytes. */
+  readonly bytes: number
+  /** The names of the services in the file. */
+  readonly services: readonly string[]
+}
+
+type IndexEntry = SnapshotOrigin & { readonly bytes: number }
+
+/** Its chunks can be read once, while the file is open. */
+export type SavedSnapshot = IndexEntry & { readonly chunks: AsyncIterable<Uint8Array> }
+
+/** Passes the snapshots to the sink, and resolves with their time in microseconds since 1970. */
+type TakeSnapshots = (sink: SnapshotSink) => Promise<number>
+
 export interface BackupContent {
   /** When the backup was taken, in microseconds since 1970. */
   readonly takenAt: number
-  readonly snapshots: readonly ServiceSnapshot[]
+  readonly snapshots: readonly SavedSnapshot[]
 }
 
 /**
  * Writes a backup, and resolves when it is on disk. The file is created before `take` is called, so a wrong path fails
  * without taking any snapshots. After any error, an earlier file at `path` is unchanged.
  */
-export function writeBackupFile(
-  path: string,
-  take: () => Promise<BackupContent>,
-): Promise<BackupContent & { readonly bytes: number }> {
+export function writeBackupFile(path: string, take: TakeSnapshots): Promise<BackupInfo> {
   return withFileErrors(`cannot write the backup ${path}`, async () => {
-    const target = await realpath(path).catch(() => path)
-    if ((await stat(target).catch(() => undefined))?.isFile() === false) {
+    const target = await disk.realpath(path).catch(() => path)
+    if ((await disk.stat(target).catch(() => undefined))?.isFile === false) {
       throw new BackupError(CsError.INVALID_PARAM, `cannot write the backup ${path}: it is not a regular file`)
     }
     const unfinished = `${target}.new-${randomBytes(4).toString('hex')}`
-    const file = await open(unfinished, 'wx', 0o600)
+    const file = await disk.open(unfinished, 'wx+', 0o600)
     try {
-      const content = await take()
-      const bytes = await writeContent(file, content)
+      const info = await writeContent(file, path, take)
       await file.sync()
       await renameFile(unfinished, target)
       await syncDirectory(dirname(target))
-      return { ...content, bytes }
+      return info
     } finally {
-      await rm(unfinished, { force: true })
+      await disk.rm(unfinished, { force: true })
       await file.close()
     }
   })
 }
 
-async function writeContent(file: FileHandle, { takenAt, snapshots }: BackupContent): Promise<number> {
-  const services = snapshots.map(snapshot => ({ ...snapshot, bytes: snapshot.state.length }))
-  const index = encodeWith(INDEX, { takenAt, services })
-  const size = services.reduce((sum, { bytes }) => sum + bytes, HEADER_BYTES + index.length + CHECKSUM_BYTES)
+/** The sizes are known last, so the header follows the snapshots, and the checksum needs a second pass. */
+async function writeContent(file: DiskFile, path: string, take: TakeSnapshots): Promise<BackupInfo> {
+  const services: IndexEntry[] = []
+  let [start, end] = [0, 0]
+  const takenAt = await take({
+    start: names => {
+      start = encodeHeader(
+        0,
+        0,
+        names.map(service => ({ service, featureLevel: 0, restoredAt: 0, bytes: 0 })),
+      ).length
+      end = start
+    },
+    add: async ({ service, featureLevel, restoredAt }, chunks) => {
+      const first = end
+      for await (const chunk of chunks) {
+        await file.write(chunk, end)
+        if ((end % SYNC_BYTES) + chunk.length >= SYNC_BYTES) await file.datasync()
+        end += chunk.length
+      }
+      services.push({ service, featureLevel, restoredAt, bytes: end - first })
+    },
+  })
+  const bytes = end + CHECKSUM_BYTES
+  const header = encodeHeader(bytes, takenAt, services)
+  if (header.length !== start) throw invalid(path, 'was not written: the snapshots are not those that were requested')
+  await file.write(header, 0)
+  await file.write(await checksumOf(file, path, end), end)
+  return { takenAt: dateOf(takenAt), bytes, services: services.map(({ service }) => service) }
+}
+
+function encodeHeader(size: number, takenAt: number, services: readonly IndexEntry[]): Uint8Array {
   const header = new FieldWriter()
   header.raw(MAGIC)
   header.u32(VERSION)
   header.u53(size)
-  header.bytes(index)
-  const hash = createHash('sha256')
-  for (const part of [header.finish(), ...snapshots.map(({ state }) => state)]) {
-    for (let at = 0; at < part.length; at += CHUNK_BYTES) {
-      const chunk = part.subarray(at, at + CHUNK_BYTES)
-      hash.update(chunk)
-      await file.writeFile(chunk)
-    }
-  }
-  await file.writeFile(hash.digest())
-  return size
+  header.bytes(encodeWith(INDEX, { takenAt, services }))
+  return header.finish()
 }
 
-/** Rejects with BackupError if the file is unreadable, no backup, truncated, damaged, or of a newer version. */
-export function readBackupFile(path: string): Promise<BackupContent> {
+async function checksumOf(file: DiskFile, path: string, end: number): Promise<Buffer> {
+  const hash = createHash('sha256')
+  for await (const chunk of readChunks(file, path, 0, end)) hash.update(chunk)
+  return hash.digest()
+}
+
+async function* readChunks(file: DiskFile, path: string, start: number, end: number): AsyncGenerator<Uint8Array> {
+  for (let at = start; at < end; at += STEP_BYTES)
+    yield await readExactly(file, path, at, Math.min(STEP_BYTES, end - at))
+}
+
+async function readExactly(file: DiskFile, path: string, at: number, length: number): Promise<Uint8Array> {
+  const bytes = await withFileErrors(`cannot read the backup ${path}`, () => file.read(at, length))
+  if (bytes.length < length) throw invalid(path, 'was truncated while it was read')
+  return bytes
+}
+
+/**
+ * Verifies a backup, and keeps it open during `use`. Rejects with BackupError if the file is unreadable, no backup,
+ * truncated, damaged, or of a newer version.
+ */
+export function readBackupFile<T>(path: string, use: (content: BackupContent) => Promise<T>): Promise<T> {
   return withFileErrors(`cannot read the backup ${path}`, async () => {
-    if (!(await stat(path)).isFile()) throw invalid(path, 'is not a regular file')
-    const file = await open(path, 'r')
+    if (!(await disk.stat(path)).isFile) throw invalid(path, 'is not a regular file')
+    const file = await disk.open(path, 'r')
     try {
-      return await readContent(file, path)
+      return await use(await readContent(file, path))
     } finally {
       await file.close()
     }
   })
 }
 
-async function readContent(file: FileHandle, path: string): Promise<BackupContent> {
-  const read = async (at: number, length: number): Promise<Uint8Array> => {
-    const bytes = new Uint8Array(length)
-    for (let done = 0; done < length; ) {
-      const { bytesRead } = await file.read(bytes, done, Math.min(length - done, CHUNK_BYTES), at + done)
-      if (bytesRead === 0) throw invalid(path, 'was truncated while it was read')
-      done += bytesRead
-    }
-    return bytes
-  }
+async function readContent(file: DiskFile, path: string): Promise<BackupContent> {
+  const read = (at: number, length: number): Promise<Uint8Array> => readExactly(file, path, at, length)
   const { size } = await file.stat()
   const header = await read(0, Math.min(size, HEADER_BYTES))
   if (!MAGIC.subarray(0, size).equals(header.subarray(0, MAGIC.length))) throw invalid(path, 'is not a backup file')
@@ -115,10 +160,9 @@ async function readContent(file: FileHandle, path: string): Promise<BackupConten
   if (size < written) throw invalid(path, `is truncated: it has ${size} of ${written} bytes`)
 
   const end = size - CHECKSUM_BYTES
-  const hash = createHash('sha256')
-  for (let at = 0; at < end; at += CHUNK_BYTES) hash.update(await read(at, Math.min(CHUNK_BYTES, end - at)))
+  const checksum = await checksumOf(file, path, end)
   // rule: backup-checksum
-  if (!hash.digest().equals(await read(end, CHECKSUM_BYTES))) throw invalid(path, 'is damaged: its checksum is wrong')
+  if (!checksum.equals(await read(end, CHECKSUM_BYTES))) throw invalid(path, 'is damaged: its checksum is wrong')
   // rule: refuse-newer-backup
   if (version > VERSION) throw newerBackup(path, `it has version ${version}, and this release reads ${VERSION}`)
 
@@ -127,11 +171,10 @@ async function readContent(file: FileHandle, path: string): Promise<BackupConten
   if (index === undefined || index.services.reduce((sum, { bytes }) => sum + bytes, at) !== end) {
     throw invalid(path, 'is damaged: its index does not match its content')
   }
-  const snapshots: ServiceSnapshot[] = []
-  for (const { bytes, ...snapshot } of index.services) {
-    snapshots.push({ ...snapshot, state: await read(at, bytes) })
-    at += bytes
-  }
+  const snapshots = index.services.map(entry => {
+    at += entry.bytes
+    return { ...entry, chunks: readChunks(file, path, at - entry.bytes, at) }
+  })
   return { takenAt: index.takenAt, snapshots }
 }
 

@@ -1,16 +1,21 @@
 // The state machine of each service, without a cluster. In: the snapshot of a backup. Out: the snapshot from which a
 // restored cluster starts.
 
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { AmfManager } from '../availability/manager/manager.js'
+import { type SnapshotView, STEP_BYTES } from '../codecs/snapshot-view.js'
 import { LockTable } from '../coordination/locks/state.js'
 import { MapTable } from '../coordination/maps/state.js'
 import { QueueTable } from '../coordination/queues/state.js'
-import { ConnectedMachine, type OwnedMachine, restoredSnapshot } from '../coordination/state/connections.js'
+import { ConnectedMachine, type OwnedMachine } from '../coordination/state/connections.js'
+import { V0_1_LEVEL } from '../replication/consensus/features.js'
+import { StateDecoder } from '../replication/machine/state-decoder.js'
 import { CheckpointTable } from '../saforum/ckpt/state.js'
 import { ChannelTable } from '../saforum/evt/state.js'
 import { LckTable } from '../saforum/lck/state.js'
 import { MsgTable } from '../saforum/msg/state.js'
-import { type BackupOrigin, counterFloor } from './counter-floors.js'
+import { counterFloor } from './counter-floors.js'
+import type { SavedSnapshot } from './file.js'
 
 /** A no-op listener, because no client observes the state machines during a restore. */
 const ignore = (): void => {}
@@ -39,17 +44,34 @@ const MACHINES = new Map<string, () => OwnedMachine<unknown>>([
 
 export const RESTORED_SERVICES: readonly string[] = [...MACHINES.keys()]
 
+export function emptyMachine(service: string): ConnectedMachine<unknown> {
+  return new ConnectedMachine(MACHINES.get(service)!(), { applied: ignore, left: ignore }, ignore)
+}
+
 /**
  * Builds a service's state for a restored cluster. A service missing from the backup (`saved` is undefined) starts
  * empty. New tokens, versions and ids are above `restoredAt`. Throws a RangeError for an unreadable snapshot.
  */
-export function restoredState(
+export async function restoredState(
   service: string,
-  saved: Uint8Array | undefined,
+  saved: SavedSnapshot | undefined,
   restoredAt: number,
-  origin: BackupOrigin,
-): Uint8Array {
-  const create = MACHINES.get(service)!
-  const snapshot = saved ?? new ConnectedMachine(create(), { applied: ignore, left: ignore }, ignore).snapshot()
-  return restoredSnapshot(create(), snapshot, state => counterFloor(service, state, restoredAt, origin))
+  takenAt: number,
+): Promise<SnapshotView> {
+  const machine = emptyMachine(service)
+  machine.featureLevelChanged(V0_1_LEVEL)
+  if (saved !== undefined) await load(machine, saved)
+  machine.prepareRestore(
+    counterFloor(service, machine, restoredAt, { takenAt, featureLevel: saved?.featureLevel ?? 0 }),
+  )
+  return machine.openSnapshot()
+}
+
+async function load(machine: ConnectedMachine<unknown>, { bytes, chunks }: SavedSnapshot): Promise<void> {
+  const decoder = new StateDecoder(bytes, input => machine.restoreInSteps(input), STEP_BYTES)
+  for await (const chunk of chunks) {
+    for (decoder.push(chunk); decoder.hasSteps; await nextTurn()) decoder.step()
+  }
+  if (decoder.install === undefined) throw new RangeError('the snapshot is incomplete')
+  decoder.install()
 }

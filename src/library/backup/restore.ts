@@ -2,11 +2,12 @@
 // node's folder. Out: one directory for each service. They are written beside the folder, which one rename replaces,
 // so a restore that fails or is interrupted leaves no partial state.
 
-import { mkdir, mkdtemp, readdir, realpath, rename, rm, rmdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
+import { disk } from '../../base/sys/disk.js'
 import { commitRename, syncDirectory } from '../../base/sys/durable-files.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
+import type { SnapshotView } from '../codecs/snapshot-view.js'
 import { clock, dateOf } from '../coordination/common/clock.js'
 import { HOLD_KEY, HOLD_VARIABLE } from '../coordination/replica/level-hold.js'
 import { serviceFolderName } from '../coordination/replica/service-directories.js'
@@ -26,13 +27,22 @@ export interface RestoreInfo {
 }
 
 /** Restores the backup at `path` into `directory`. On failure it rejects with BackupError and has restored nothing. */
-export async function restoreNode(
+export function restoreNode(
   path: string,
   directory: string,
   nodeId: number,
   allowedLevel = FEATURE_LEVEL,
 ): Promise<RestoreInfo> {
-  const content = await readBackupFile(path)
+  return readBackupFile(path, content => restoreContent(path, content, directory, nodeId, allowedLevel))
+}
+
+async function restoreContent(
+  path: string,
+  content: BackupContent,
+  directory: string,
+  nodeId: number,
+  allowedLevel: number,
+): Promise<RestoreInfo> {
   // This timestamp is the new cluster id and the base of counter-floors.ts. The local clock may be behind that of the
   // node that took the backup.
   // rule: restore-floor
@@ -40,42 +50,44 @@ export async function restoreNode(
   await withFileErrors(`cannot restore into ${directory}`, async () => {
     // rule: restore-needs-empty-folder
     await checkEmpty(directory)
-    const states = restoredStates(path, content, restoredAt)
+    checkServices(path, content)
     const level = restoredLevel(path, content, allowedLevel)
     await replaceEmptyFolder(directory, async folder => {
-      for (const [service, state] of states) {
+      for (const service of RESTORED_SERVICES) {
+        const state = await stateOf(service, path, content, restoredAt)
         const identity = { name: `${SHARED_GROUP_PREFIX}${service}`, nodeId }
         await writeRestoredDirectory(
           join(folder, serviceFolderName(service)),
           identity,
           restoredImage(state, restoredAt, level),
-        )
+        ).finally(() => state.close())
       }
     })
-    for (const service of states.keys()) await commitRename(join(directory, serviceFolderName(service), IDENTITY_FILE))
+    for (const service of RESTORED_SERVICES)
+      await commitRename(join(directory, serviceFolderName(service), IDENTITY_FILE))
   })
   return { takenAt: dateOf(content.takenAt), directory }
 }
 
-function restoredStates(
-  path: string,
-  { snapshots, takenAt }: BackupContent,
-  floorMicros: number,
-): Map<string, Uint8Array> {
+function checkServices(path: string, { snapshots }: BackupContent): void {
   for (const { service, featureLevel } of snapshots) {
     if (!RESTORED_SERVICES.includes(service)) throw newerBackup(path, `it has the unknown service '${service}'`)
     if (featureLevel > FEATURE_LEVEL) throw newerBackup(path, `'${service}' has feature level ${featureLevel}`)
   }
-  const stateOf = (service: string): Uint8Array => {
-    try {
-      const { state, featureLevel = 0 } = snapshots.find(each => each.service === service) ?? {}
-      return restoredState(service, state, floorMicros, { takenAt, featureLevel })
-    } catch (error) {
-      const message = `${path} has a state of '${service}' that this release cannot read: ${(error as Error).message}`
-      throw new BackupError(CsError.MESSAGE_ERROR, message, { cause: error })
-    }
-  }
-  return new Map(RESTORED_SERVICES.map(service => [service, stateOf(service)]))
+}
+
+function stateOf(
+  service: string,
+  path: string,
+  { snapshots, takenAt }: BackupContent,
+  restoredAt: number,
+): Promise<SnapshotView> {
+  const saved = snapshots.find(each => each.service === service)
+  return restoredState(service, saved, restoredAt, takenAt).catch((error: Error) => {
+    if (error instanceof BackupError) throw error
+    const message = `${path} has a state of '${service}' that this release cannot read: ${error.message}`
+    throw new BackupError(CsError.MESSAGE_ERROR, message, { cause: error })
+  })
 }
 
 /** A restore does not end a hold: the state keeps its level until the first election, which may raise it. */
@@ -87,7 +99,7 @@ function restoredLevel(path: string, { snapshots }: BackupContent, allowedLevel:
 }
 
 async function checkEmpty(directory: string): Promise<void> {
-  const names = await readdir(directory).catch((error: NodeJS.ErrnoException) => {
+  const names = await disk.readdir(directory).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT') throw error
     return []
   })
@@ -101,17 +113,20 @@ async function checkEmpty(directory: string): Promise<void> {
  * meanwhile.
  */
 async function replaceEmptyFolder(directory: string, fill: (folder: string) => Promise<void>): Promise<void> {
-  const target = await realpath(directory).catch(() => directory)
-  const created = await mkdir(dirname(target), { recursive: true, mode: 0o700 })
-  const unfinished = await mkdtemp(`${target}.restoring-`)
+  const target = await disk.realpath(directory).catch(() => directory)
+  const created = await disk.mkdir(dirname(target), { recursive: true, mode: 0o700 })
+  const unfinished = await disk.mkdtemp(`${target}.restoring-`)
   try {
     await fill(unfinished)
     await syncDirectory(unfinished)
     // Windows does not rename onto an empty folder. If the folder remains, the rename reports that.
-    if (process.platform === 'win32') await rmdir(target).catch(() => {})
-    await rename(unfinished, target)
-  } finally {
-    await rm(unfinished, { recursive: true, force: true })
+    if (process.platform === 'win32') await disk.rmdir(target).catch(() => {})
+    await disk.rename(unfinished, target)
+  } catch (error) {
+    await disk.rm(unfinished, { recursive: true, force: true })
+    for (let at = dirname(target); at.length >= (created ?? target).length; at = dirname(at))
+      await disk.rmdir(at).catch(() => {})
+    throw error
   }
   for (let at = target; at.length >= (created ?? target).length; at = dirname(at)) await syncDirectory(dirname(at))
 }

@@ -1,8 +1,8 @@
 // Reads the replicas of one node for readiness and metrics. In: the replicas of this process, or the reply of the
 // coordination server. Out: one reading for each replica.
 
-import type { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
 import { existsSync } from 'node:fs'
+import type { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
 import { type Durations, type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
 import { askServerStatus } from '../coordination/client/server-requests.js'
 import { spaceOf } from '../coordination/replica/service-space.js'
@@ -106,7 +106,14 @@ function readingOf(name: string, driver: ReplicaDriver<unknown>, expected: Expec
   const diskError = expected.failure ?? driver.diskError?.message
   const notReadyReason =
     diskError === undefined ? whyBehind(driver, expected) : `this node cannot write the state to disk: ${diskError}`
-  return { name, notReadyReason, isDurable: driver.status.isDurable, diskError, syncLatency: durationsOf(driver.syncLatency), commitLatency: durationsOf(driver.commitLatency) }
+  return {
+    name,
+    notReadyReason,
+    isDurable: driver.status.isDurable,
+    diskError,
+    syncLatency: durationsOf(driver.syncLatency),
+    commitLatency: durationsOf(driver.commitLatency),
+  }
 }
 
 function durationsOf(histogram: IntervalHistogram | undefined): Durations | undefined {

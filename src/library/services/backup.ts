@@ -3,41 +3,45 @@
 // coordination server.
 
 import { CsError } from '../../base/cs-errors.js'
-import { writeBackupFile } from '../backup/file.js'
+import { type BackupInfo, writeBackupFile } from '../backup/file.js'
 import { checkBackupPath } from '../backup/file-system.js'
-import { clock, dateOf } from '../coordination/common/clock.js'
+import { clock } from '../coordination/common/clock.js'
 import { isServiceConfigured } from '../coordination/replica/service-voters.js'
 import { snapshotsFromServer } from '../coordination/server/server-backup.js'
-import { type ServiceSnapshot, snapshotServices } from '../coordination/service/backup-snapshots.js'
+import {
+  closeSnapshots,
+  pacedChunks,
+  type ServiceSnapshot,
+  snapshotServices,
+} from '../coordination/service/backup-snapshots.js'
 import type { AnyServiceReplica } from '../coordination/service/service-replica.js'
 import { ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { runningServices, SERVICE_NAMES, serviceReplica } from './services.js'
 
-export interface BackupInfo {
-  readonly takenAt: Date
-  /** The size of the backup file, in bytes. */
-  readonly bytes: number
-  /** The names of the services in the file. */
-  readonly services: readonly string[]
-}
+export type { BackupInfo }
 
 /** See `backup` of `Cluster`. */
 export async function takeBackup(cluster: ClusterHandle, path: string): Promise<BackupInfo> {
   checkBackupPath(path)
-  const { takenAt, snapshots, bytes } = await writeBackupFile(path, async () => ({
-    snapshots: await snapshotsOf(cluster),
-    takenAt: clock(),
-  }))
-  return { takenAt: dateOf(takenAt), bytes, services: snapshots.map(({ service }) => service) }
+  return writeBackupFile(path, async sink => {
+    const all: string[] = []
+    for (const name of SERVICE_NAMES) if (await isServiceConfigured(cluster, name)) all.push(name)
+    const { serverSocket } = cluster.context
+    if (serverSocket !== undefined && (await snapshotsFromServer(serverSocket, all, sink))) return clock()
+    const snapshots = await snapshotsOf(cluster, all)
+    const takenAt = clock()
+    try {
+      sink.start(snapshots.map(({ service }) => service))
+      for (const snapshot of snapshots) await sink.add(snapshot, pacedChunks(snapshot.state))
+    } finally {
+      closeSnapshots(snapshots)
+    }
+    return takenAt
+  })
 }
 
-async function snapshotsOf(cluster: ClusterHandle): Promise<readonly ServiceSnapshot[]> {
-  const all: string[] = []
-  for (const name of SERVICE_NAMES) if (await isServiceConfigured(cluster, name)) all.push(name)
-  const { serverSocket } = cluster.context
-  const served = serverSocket === undefined ? undefined : await snapshotsFromServer(serverSocket, all)
-  if (served !== undefined) return served
+async function snapshotsOf(cluster: ClusterHandle, all: readonly string[]): Promise<readonly ServiceSnapshot[]> {
   if (cluster.engine !== 'daemon') return snapshotServices(await replicasOf(cluster, all))
   return snapshotsOfUsed(cluster, all)
 }
@@ -57,7 +61,12 @@ async function snapshotsOfUsed(cluster: ClusterHandle, all: readonly string[]): 
     const snapshots = await snapshotServices(replicas)
     // A service may have started meanwhile. Servers with directories hold all services, but may still be loading some.
     const isDurable = [...replicas.values()].some(({ driver }) => driver?.status.isDurable)
-    const missing = (isDurable ? all : await runningServices(cluster)).filter(service => !replicas.has(service))
+    let missing: readonly string[] | undefined
+    try {
+      missing = (isDurable ? all : await runningServices(cluster)).filter(service => !replicas.has(service))
+    } finally {
+      if (missing?.length !== 0) closeSnapshots(snapshots)
+    }
     if (missing.length === 0) return snapshots
     wanted = [...wanted, ...missing]
   }

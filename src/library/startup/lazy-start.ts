@@ -2,6 +2,7 @@
 // of a daemon would pay for it in start time and memory.
 
 import type { RestoreInfo } from '../backup/restore.js'
+import type { StoppedNodeBackupInfo, StoppedNodeOptions } from '../backup/stopped-node.js'
 import type { Cluster } from '../cluster/cluster.js'
 import type { JoinClusterOptions } from './join.js'
 import type { StartOptions } from './start.js'
@@ -42,4 +43,16 @@ export async function joinClusterLazily(options: JoinClusterOptions): Promise<Cl
 export async function restoreBackupLazily(path: string, options: StartOptions): Promise<RestoreInfo> {
   const copy = copyOf(options)
   return (await import('./restore.js')).restoreBackup(path, copy)
+}
+
+/**
+ * Writes a backup from the state directory of one stopped node, without a majority and without changing that directory.
+ * The backup may lack the latest writes. Rejects with BackupError if the node is running, or its files are damaged.
+ */
+export async function backupStoppedNodeLazily(
+  path: string,
+  options: StoppedNodeOptions,
+): Promise<StoppedNodeBackupInfo> {
+  const copy = copyOf(options)
+  return (await import('../backup/stopped-node.js')).backupStoppedNode(path, copy)
 }

@@ -5,7 +5,6 @@ import assert from 'node:assert/strict'
 import { mock } from 'node:test'
 import type { Cluster } from '../../../src/library/cluster/cluster.js'
 import { spaceOf } from '../../../src/library/coordination/replica/service-space.js'
-import type { Timer } from '../../../src/library/core/timers.js'
 import { ReplicaDirectory } from '../../../src/library/replication/storage/directory.js'
 import type { StorageFiles } from '../../../src/library/replication/storage/files.js'
 import { VolumeFiles } from '../../../src/library/replication/storage/volume-files.js'
@@ -93,19 +92,12 @@ export async function onSmallVolumes(options: SiteOptions, run: (site: SmallSite
     const { volume } = spaceOf(nodes.get(nodeId)!)
     const delay = async (): Promise<void> => imageWriteMs && volume.timers.pause(imageWriteMs())
     const space = new VolumeFiles(volumes[nodeId - 1]!.mount(files, delay), volume, files.path === 'maps')
-    return open(space, { ...setup, space })
+    return open(space, { ...setup, space, timers: volume.timers })
   })
   const cluster = await createTestCluster({
     nodes: sizes.length,
     log: ({ message }, nodeId) => lines.push(`${nodeId}: ${message}`),
   })
-  // Directories retry after a disk error with the global timers.
-  const { timers } = cluster.node(1).context
-  const clearReal = clearTimeout
-  mock.method(globalThis, 'setTimeout', (act: () => void, ms: number) => timers.after(ms, act))
-  mock.method(globalThis, 'clearTimeout', (timer?: Timer | NodeJS.Timeout) =>
-    timer && 'cancel' in timer ? timer.cancel() : clearReal(timer),
-  )
   try {
     await run({ cluster, volumes, lines })
   } finally {

@@ -8,7 +8,6 @@ import {
   directCommand,
   gateCommand,
   type OwnedMachine,
-  restoredSnapshot,
   stampedCommand,
 } from '../../../src/library/coordination/state/connections.js'
 import type { GateCommand } from '../../../src/library/coordination/state/grant-gate.js'
@@ -86,7 +85,11 @@ export class ServedMachine<Machine extends OwnedMachine<unknown>> {
   /** A new cluster from a backup of this one. */
   restored(floorMicros: number): ServedMachine<Machine> {
     const next = new ServedMachine(this.#create)
-    next.connected.restore(restoredSnapshot(this.#create(), this.connected.snapshot(), () => floorMicros))
+    const offline = new ConnectedMachine(this.#create(), { applied: () => {}, left: () => {} }, () => {})
+    offline.featureLevelChanged(4)
+    offline.restore(this.connected.snapshot())
+    offline.prepareRestore(floorMicros)
+    next.connected.restore(offline.snapshot())
     return next
   }
 

@@ -279,6 +279,12 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'another program has filled it': [['the reserve is not used', set('full-volume-uses-reserve', 'false')]],
     'on one node of three': [['the smallest volume decides', set('majority-has-room', '2')]],
   }),
+  ...caughtIn('backup/stopped-node', {
+    'has the last write': [
+      ['a running node is backed up', skip('backup-needs-stopped-node')],
+      ['the last acknowledged write is missing', set('backup-has-whole-log', '0')],
+    ],
+  }),
   ...caughtIn('coordination/stop-of-all', {
     'the first grant waits for a missing node': [['the first grant does not wait', skip('first-grant-waits')]],
   }),

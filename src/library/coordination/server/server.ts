@@ -224,7 +224,7 @@ class ServedClient {
     else if (frame?.kind === 'open' && frame.service === FINALIZE_QUERY) this.#finalize()
     else if (frame?.kind === 'open') this.#open(frame)
     else if (frame?.kind === 'begin') this.#forceRecovery(frame)
-    else if (frame?.kind === 'backup') serveSnapshots(this.#socket, frame.services, name => this.#serviceOf(name))
+    else if (frame?.kind === 'backup') this.#backup(frame.services)
     else if (this.#replica === undefined || frame === undefined) this.drop('it sent an invalid request')
     else if (frame.kind === 'submit') {
       this.#submit(this.#replica, frame)
@@ -247,6 +247,12 @@ class ServedClient {
       this.#fail(0, error as Error)
     }
     this.#socket.end()
+  }
+
+  async #backup(services: readonly string[]): Promise<void> {
+    if (this.#isOpening) return this.drop('it sent a second request on one connection')
+    this.#isOpening = true
+    await serveSnapshots(this.#socket, services, name => this.#serviceOf(name))
   }
 
   async #finalize(): Promise<void> {

@@ -8,8 +8,9 @@
 // A service that has never had a command gets no marker, because the consensus core treats an unused state specially.
 // It must still be unused after the other snapshots were taken.
 
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
+import { chunksOf, type SnapshotView } from '../../codecs/snapshot-view.js'
 import {
   ClusterError,
   CommandOutdatedError,
@@ -29,17 +30,39 @@ const ATTEMPTS = 11
 /** The part of a pause in which the markers must be committed. The rest allows for clocks that run at other rates. */
 const USABLE_PART = 0.9
 
-export interface ServiceSnapshot {
+export interface SnapshotOrigin {
   readonly service: string
   readonly featureLevel: number
   /** The cluster id: when the state was last restored, in microseconds since 1970, or 0. */
   readonly restoredAt: number
-  readonly state: Uint8Array
+}
+
+export interface ServiceSnapshot extends SnapshotOrigin {
+  readonly state: SnapshotView
+}
+
+/** Receives the snapshots of a backup, one after the other. */
+export interface SnapshotSink {
+  start(services: readonly string[]): void
+  add(origin: SnapshotOrigin, chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<void>
+}
+
+/** Yields one chunk in each turn of the event loop, and closes the view after the last. */
+export async function* pacedChunks(view: SnapshotView): AsyncGenerator<Uint8Array> {
+  for (const chunk of chunksOf(view)) {
+    yield chunk
+    await nextTurn()
+  }
+  view.close()
+}
+
+export function closeSnapshots(snapshots: readonly ServiceSnapshot[]): void {
+  for (const { state } of snapshots) state.close()
 }
 
 /**
  * Starts the replicas if necessary. Rejects like `sync` of a replica, and with WaitTimeoutError if commits take longer
- * than the longest pause.
+ * than the longest pause. The caller must close the snapshots.
  */
 export async function snapshotServices(all: ReadonlyMap<string, AnyServiceReplica>): Promise<ServiceSnapshot[]> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
@@ -113,8 +136,15 @@ async function snapshotsAtMarkers(
   // All states are still at their markers, and stay there until this synchronous call returns.
   const snapshots = running.map(({ service, replica, driver }) => {
     const { featureLevel, restoredAt } = driver.status
-    return { service, featureLevel, restoredAt, state: replica.snapshot() }
+    return { service, featureLevel, restoredAt, state: replica.openSnapshot() }
+  })
+  const synced = await Promise.all(unused.map(syncService)).catch(error => {
+    closeSnapshots(snapshots)
+    throw error
   })
   // rule: unused-service-stays-unused
-  return (await Promise.all(unused.map(syncService))).every(isUnused) ? snapshots : undefined
+  const areUnused = synced.every(isUnused)
+  if (areUnused) return snapshots
+  closeSnapshots(snapshots)
+  return undefined
 }

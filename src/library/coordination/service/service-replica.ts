@@ -200,12 +200,6 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return unavailableStatus(service, this.lifecycle.failure?.message ?? 'the service is starting')
   }
 
-  /** The state of the replica in this process, with the connections of all servers. */
-  snapshot(): Uint8Array {
-    if (this.#connected === undefined) throw new ClosedError(`the service of ${this.#service}`)
-    return this.#connected.snapshot()
-  }
-
   /** A view of the state after the last applied command. The caller must close it. */
   openSnapshot(): SnapshotView {
     if (this.#connected === undefined) throw new ClosedError(`the service of ${this.#service}`)

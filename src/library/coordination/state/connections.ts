@@ -16,7 +16,7 @@ import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { pooledBytes } from '../../codecs/pooled-bytes.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
-import { BASE_LEVEL, isBaseLevel, V0_1_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { BASE_LEVEL, isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaId } from '../../replication/consensus/replica-id.js'
 import type { ReplicasChange, StateMachine } from '../../replication/machine/types.js'
 import { ABSENCES_STATE, AbsentReplicas, NO_ABSENCES } from './absences.js'
@@ -224,22 +224,6 @@ export function stampedCommand({ reading, timeOfDay }: TimeStamp, command: Uint8
   if (epoch !== 0) fields.u32(epoch)
   fields.raw(command)
   return fields.finish()
-}
-
-/**
- * Turns a snapshot of a ConnectedMachine from a backup into the first one of a new cluster. `machine` is an unused
- * state machine of the service. Throws a RangeError for a malformed snapshot.
- */
-export function restoredSnapshot(
-  machine: OwnedMachine<unknown>,
-  snapshot: Uint8Array,
-  floorOf: (state: ConnectedMachine<unknown>) => number,
-): Uint8Array {
-  const connected = new ConnectedMachine(machine, { applied: () => {}, left: () => {} }, () => {})
-  connected.featureLevelChanged(V0_1_LEVEL)
-  connected.restore(snapshot)
-  connected.prepareRestore(floorOf(connected))
-  return connected.snapshot()
 }
 
 export class ConnectedMachine<Result> implements StateMachine<Result | undefined> {

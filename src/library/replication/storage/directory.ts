@@ -409,6 +409,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#isRenewing = true
     this.space?.expectImage()
     this.#core?.renewImage()
+    this.#listener?.wake()
   }
 
   #report(): void {

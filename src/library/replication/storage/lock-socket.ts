@@ -82,11 +82,11 @@ export class LockSocket {
 }
 
 /** True if a process holds the lock. Removes the socket of one that has exited. Rejects if it cannot tell. */
-export async function hasListener(directory: string, disk: Disk): Promise<boolean> {
+export async function hasListener(directory: string, disk: Disk, removesDead = true): Promise<boolean> {
   for (const id of (await disk.readdir(join(directory, HOLDER)).catch(ignoreMissing)) ?? []) {
     // rule: listener-keeps-lock
     if (await withAddress(disk, directory, join(HOLDER, id), address => isListening(address, disk))) return true
-    await disk.unlink(join(directory, HOLDER, id)).catch(ignoreMissing)
+    if (removesDead) await disk.unlink(join(directory, HOLDER, id)).catch(ignoreMissing)
   }
   return false
 }

@@ -6,7 +6,7 @@ import { constants } from 'node:fs'
 import { join } from 'node:path'
 import type { Disk, DiskFile, DiskStats } from '../../../base/sys/disk.js'
 import { native } from '../../../base/sys/native.js'
-import { lockOpenFile } from '../../../base/sys/thread.js'
+import { lockOpenFile, shareFile } from '../../../base/sys/thread.js'
 import { hasListener, isLockFolder, LockSocket } from './lock-socket.js'
 
 export const LOCK_FILE = 'lock'
@@ -125,6 +125,21 @@ export class DirectoryLock {
   }
 }
 
+/** True if a process holds the lock. It changes no file. `directory` is a real path. */
+export async function isLocked(directory: string, disk: Disk): Promise<boolean> {
+  if (taken.has(directory) || (await hasListener(directory, disk, false))) return true
+  const path = join(directory, LOCK_FILE)
+  if (!(await disk.exists(path))) return false
+  const file = await openLockFile(path, disk, constants.O_RDONLY)
+  if (file === undefined) return true
+  try {
+    if (hasBinding()) return !shareFile(file.fd)
+    return exclusiveFlags() === 0 && (await file.stat()).size === NO_SOCKET_BYTES
+  } finally {
+    await file.close()
+  }
+}
+
 function hasBinding(): boolean {
   if (process.platform !== 'linux') return false
   try {
@@ -142,9 +157,13 @@ function exclusiveFlags(): number {
 }
 
 /** Resolves with undefined if the file is already open exclusively. */
-async function openLockFile(path: string, disk: Disk): Promise<DiskFile | undefined> {
+async function openLockFile(
+  path: string,
+  disk: Disk,
+  flags = constants.O_WRONLY | constants.O_CREAT,
+): Promise<DiskFile | undefined> {
   try {
-    return await disk.open(path, constants.O_WRONLY | constants.O_CREAT | exclusiveFlags(), 0o600)
+    return await disk.open(path, flags | exclusiveFlags(), 0o600)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'EAGAIN' || code === 'EBUSY') return undefined

@@ -97,11 +97,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   }
 
   async #delay(bytes: number): Promise<void> {
-    while (this.#volume.mustDelay(bytes)) await this.#sleep(DELAY_POLL_MS)
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return new Promise(resolve => this.#volume.timers.after(ms, resolve))
+    while (this.#volume.mustDelay(bytes)) await this.#volume.timers.pause(DELAY_POLL_MS)
   }
 
   #sizeOf(name: string): number {
@@ -185,7 +181,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
 
   async #givesUp(lacksRoom: () => boolean): Promise<boolean> {
     if (!lacksRoom() || !this.user?.isDispensable) return false
-    await this.#sleep(SPACE_REPORT_MS)
+    await this.#volume.timers.pause(SPACE_REPORT_MS)
     await this.#volume.measure()
     return lacksRoom() && this.user?.isDispensable === true
   }
@@ -244,6 +240,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   }
 
   abandon(): void {
+    this.#volume.delete(this)
     this.#files.abandon?.()
   }
 

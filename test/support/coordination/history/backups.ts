@@ -2,12 +2,13 @@
 
 import { SHARED_GROUP_PREFIX } from '../../../../src/engine/services/cpg/shared-groups.js'
 import type { BackupOrigin } from '../../../../src/library/backup/counter-floors.js'
-import { restoredState } from '../../../../src/library/backup/machines.js'
+import { bytesOf } from '../../../../src/library/codecs/snapshot-view.js'
 import { clock } from '../../../../src/library/coordination/common/clock.js'
 import { loadedReplicas } from '../../../../src/library/coordination/service/service-replica.js'
 import { restoredImage } from '../../../../src/library/replication/majority/restored.js'
 import { createWithImage } from '../../../../src/library/replication/storage/recovery.js'
 import { SimulatedFiles } from '../../replication/simulated-files.js'
+import { restoredState } from '../whole-backups.js'
 import type { Host } from './deployment.js'
 import type { Fixture } from './fixture.js'
 
@@ -18,7 +19,7 @@ export interface FixtureBackup extends BackupOrigin {
 export function backUp(fixture: Fixture, host: Host): Promise<FixtureBackup> {
   return fixture.on(host, async cluster => {
     const replica = loadedReplicas(cluster).get(fixture.stage.setup.services[0]!)!
-    return { state: replica.snapshot().slice(), takenAt: clock(), featureLevel: replica.level }
+    return { state: bytesOf(replica.openSnapshot()).slice(), takenAt: clock(), featureLevel: replica.level }
   })
 }
 

@@ -13,12 +13,12 @@ import {
   type StartOptions,
   startNode,
 } from '../../../../src/index.js'
-import { readBackupFile, writeBackupFile } from '../../../../src/library/backup/file.js'
 import { MapTable } from '../../../../src/library/coordination/maps/state.js'
 import { QueueTable } from '../../../../src/library/coordination/queues/state.js'
 import { ConnectedMachine, type OwnedMachine } from '../../../../src/library/coordination/state/connections.js'
 import { SERVICE_NAMES, serviceReplica } from '../../../../src/library/services/services.js'
 import { queueState } from '../../../support/coordination/queue-state.js'
+import { readBackupFile, writeBackupFile } from '../../../support/coordination/whole-backups.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 import { codeBySection } from '../../../support/tools/page-code.js'

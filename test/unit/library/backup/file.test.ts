@@ -7,10 +7,15 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { BackupError, restoreBackup } from '../../../../src/index.js'
-import { type BackupContent, readBackupFile, writeBackupFile } from '../../../../src/library/backup/file.js'
-import { RESTORED_SERVICES, restoredState } from '../../../../src/library/backup/machines.js'
-import type { ServiceSnapshot } from '../../../../src/library/coordination/service/backup-snapshots.js'
+import { RESTORED_SERVICES } from '../../../../src/library/backup/machines.js'
 import { SERVICE_NAMES } from '../../../../src/library/services/services.js'
+import {
+  type BackupContent,
+  readBackupFile,
+  restoredState,
+  type ServiceSnapshot,
+  writeBackupFile,
+} from '../../../support/coordination/whole-backups.js'
 
 const MAPS: ServiceSnapshot = {
   service: 'maps',

@@ -25,7 +25,7 @@ describe('a quota', () => {
       const message = /quota of 52000 bytes that node 2 sets: it adds \d+ bytes to 50\d\d\d;/
       await assert.rejects(cluster.node(1).queue('q').put('x'.repeat(2000)), { applied: 'no', message })
       await cluster.advance(2000)
-      for (const node of cluster.nodes) assert.equal([...(await node.map('m').keys())].length, 5)
+      for (const node of cluster.nodes) assert.equal([...(await node.map('m', { bytes: true }).entries())].length, 5)
       assert.match(lines.join('\n'), /^1: The quota .* 52000 bytes. It is set on node 2, and overrides .* nodes 1 3/m)
       const metrics = await cluster.node(1).health.metrics()
       assert.match(

@@ -48,7 +48,7 @@ describe('the availability manager on the coordination server', { timeout: 60_00
     const { shared, run, path, open } = await guardedServer(t)
     await assert.rejects(open('amf'), DENIED)
     await assert.rejects(forceQuorumOnServer(path, 'amf'), DENIED)
-    await assert.rejects(snapshotsFromServer(path, ['amf']), DENIED)
+    await assert.rejects(snapshotsFromServer(path, ['amf'], { start: () => {}, add: () => assert.fail() }), DENIED)
     const client = shared.program(1)
     client.context.serverSocket = path
     await assert.rejects(run((await serviceReplica(client, 'amf'))!.sync()), DENIED)

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { bytesOf, viewOf } from '../../../../../src/library/codecs/snapshot-view.js'
 import { BACKUP_PAUSE_MAX_MS } from '../../../../../src/library/coordination/replica/backup-pause.js'
 import { snapshotServices } from '../../../../../src/library/coordination/service/backup-snapshots.js'
 import type { AnyServiceReplica } from '../../../../../src/library/coordination/service/service-replica.js'
@@ -20,12 +21,12 @@ function fakeReplica(index: number, featureLevel = 4) {
     },
   }
   const driver = { algorithm, relayedCommands: 0, status: { featureLevel, restoredAt: 0 } }
-  return { algorithm, driver, sync: async () => {}, snapshot: () => Uint8Array.of(algorithm.index) }
+  return { algorithm, driver, sync: async () => {}, openSnapshot: () => viewOf(Uint8Array.of(algorithm.index)) }
 }
 
 async function statesOf(replicas: Record<string, ReturnType<typeof fakeReplica>>) {
   const snapshots = await snapshotServices(new Map(Object.entries(replicas as unknown as AnyServiceReplica[])))
-  return snapshots.map(({ state }) => state[0])
+  return snapshots.map(({ state }) => bytesOf(state)[0])
 }
 
 describe('the snapshots for a backup', () => {

@@ -16,7 +16,6 @@ import {
   takeCommand,
 } from '../../../../../src/library/coordination/queues/commands.js'
 import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
-import { restoredSnapshot } from '../../../../../src/library/coordination/state/connections.js'
 import { ITEM_BYTES, utf8Length } from '../../../../../src/library/coordination/state/size-limit.js'
 import type { CheckpointDeadline } from '../../../../../src/library/saforum/ckpt/content.js'
 import { type CheckpointCommand, encodeCheckpointCommand } from '../../../../../src/library/saforum/ckpt/layout.js'
@@ -100,7 +99,7 @@ describe('maps', () => {
     maps.apply(set('a', 1))
     const snapshot = maps.connected.snapshot()
     for (let length = 0; length < snapshot.length; length++) {
-      assert.throws(() => restoredSnapshot(create(), snapshot.subarray(0, length), () => 0), RangeError)
+      assert.throws(() => maps.connected.restore(snapshot.subarray(0, length)), RangeError)
     }
   })
 })

@@ -1,0 +1,142 @@
+// A backup from the directories of one node that is not running. In: its state directory, which is only read. Out: a
+// backup file with every entry of its logs, because a node that has crashed does not know which ones were acknowledged.
+
+import { join, resolve } from 'node:path'
+import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
+import { disk } from '../../base/sys/disk.js'
+import { clock } from '../coordination/common/clock.js'
+import { mayHoldLog } from '../coordination/replica/host-marker.js'
+import { serviceFolderName } from '../coordination/replica/service-directories.js'
+import { pacedChunks, type SnapshotSink } from '../coordination/service/backup-snapshots.js'
+import type { ConnectedMachine } from '../coordination/state/connections.js'
+import { checkText } from '../core/arguments.js'
+import { checkOptions } from '../core/options.js'
+import { FEATURE_LEVEL } from '../replication/consensus/features.js'
+import type { Replayed, StoredState } from '../replication/consensus/journal.js'
+import type { ReplicaLog } from '../replication/consensus/log.js'
+import { NO_REPLICA } from '../replication/consensus/replica-id.js'
+import { decodeHistory } from '../replication/consensus/stored-history.js'
+import { MachineQueue } from '../replication/machine/queue.js'
+import { Damage, parseFile } from '../replication/storage/damage.js'
+import { IDENTITY_FILE } from '../replication/storage/file-names.js'
+import { DirectoryFiles } from '../replication/storage/files.js'
+import { isLocked } from '../replication/storage/lock.js'
+import { readFiles } from '../replication/storage/read-files.js'
+import { decodeIdentity } from '../replication/storage/records.js'
+import { type BackupInfo, newerBackup, writeBackupFile } from './file.js'
+import { BackupError, checkBackupPath, withFileErrors } from './file-system.js'
+import { emptyMachine, RESTORED_SERVICES } from './machines.js'
+
+export interface StoppedNodeOptions {
+  /** The node's state directory or, if several nodes share that, its folder `services-CLUSTER-NODEID`. */
+  readonly stateDir: string
+}
+
+/** `takenAt` is the time of the last write that the node has stored. */
+export interface StoppedNodeBackupInfo extends BackupInfo {
+  /** What this backup may lack, as text for the operator. */
+  readonly warning: string
+}
+
+const WARNING =
+  'this backup is from one stopped node: it may lack the latest writes, may have some that were never acknowledged, ' +
+  'and its services may end at different moments'
+
+/** Documented in ../startup/lazy-start.ts. */
+export async function backupStoppedNode(path: string, options: StoppedNodeOptions): Promise<StoppedNodeBackupInfo> {
+  checkBackupPath(path)
+  checkOptions(options, { stateDir: checkText }, 'backupStoppedNode', { isStrict: true })
+  const { stateDir } = options
+  checkText('stateDir', stateDir)
+  const directories = await withFileErrors(`cannot back up ${stateDir}`, () => findDirectories(resolve(stateDir)))
+  const info = await writeBackupFile(path, async sink => {
+    await checkStopped(directories.values())
+    sink.start([...directories.keys()])
+    let lastWrite = 0
+    for (const [service, directory] of directories)
+      lastWrite = Math.max(lastWrite, await addService(sink, service, directory))
+    await checkStopped(directories.values())
+    return lastWrite || clock()
+  })
+  return { ...info, warning: WARNING }
+}
+
+/** The directories that have a state, by service. */
+async function findDirectories(folder: string): Promise<ReadonlyMap<string, string>> {
+  const nodes: string[] = []
+  for (const name of await disk.readdir(folder)) {
+    if (/^services-.*-\d+$/.test(name) && (await disk.stat(join(folder, name))).isDirectory) nodes.push(name)
+  }
+  if (nodes.length > 1) throw refused(CsError.INVALID_PARAM, folder, `name one of its folders ${nodes.join(', ')}`)
+  const directories = new Map<string, string>()
+  for (const service of RESTORED_SERVICES) {
+    const directory = join(folder, ...nodes, serviceFolderName(service))
+    if (await mayHoldLog(directory)) directories.set(service, await disk.realpath(directory))
+  }
+  if (directories.size === 0) throw refused(CsError.NOT_EXIST, folder, 'it has no stored state')
+  return directories
+}
+
+async function checkStopped(directories: Iterable<string>): Promise<void> {
+  for (const directory of directories) {
+    // rule: backup-needs-stopped-node
+    if (await isLocked(directory, disk)) throw refused(CsError.BUSY, directory, 'its node is running; stop it first')
+  }
+}
+
+/** Resolves with the time of day of the service's last command, or 0. */
+async function addService(sink: SnapshotSink, service: string, directory: string): Promise<number> {
+  const machine = emptyMachine(service)
+  const { features } = await load(directory, machine).catch(error => {
+    throw error instanceof BackupError ? error : refused(CsError.MESSAGE_ERROR, directory, error.message)
+  })
+  const view = machine.openSnapshot()
+  const origin = { service, featureLevel: machine.level, restoredAt: features.restoredAt }
+  await sink.add(origin, pacedChunks(view)).finally(() => view.close())
+  return machine.time.timeOfDay
+}
+
+async function load(directory: string, machine: ConnectedMachine<unknown>): Promise<ReplicaLog> {
+  const files = new DirectoryFiles(directory)
+  if ((await parseFile(files, IDENTITY_FILE, decodeIdentity)) === undefined) throw Damage.at(IDENTITY_FILE, 0)
+  const { image, deferred } = (await readFiles(files, 0)).saved
+  if (image === undefined || deferred === undefined) throw new Error('it has not received the state yet')
+  const log = decodeHistory(image.history)
+  const { features } = log
+  if (features.level > FEATURE_LEVEL) throw newerBackup(directory, `it has feature level ${features.level}`)
+  const { state } = deferred
+  async function* read(): AsyncGenerator<Uint8Array | readonly Replayed[], void> {
+    yield* state.read()
+    yield log
+      .commit(/* rule: backup-has-whole-log */ log.point.length)
+      .flatMap((each): Replayed[] => (features.risesAt(each.index) ? [features.levelOf(each.index), each] : [each]))
+  }
+  await replay({ ...state, read }, machine)
+  return log
+}
+
+function replay(state: StoredState, machine: ConnectedMachine<unknown>): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let next: NodeJS.Immediate | undefined
+    const failed = (error: unknown): void => {
+      queue.close()
+      reject(error)
+    }
+    const settled = (): void => {
+      clearImmediate(next)
+      next = setImmediate(() => {
+        queue.step()
+        if (queue.isIdle) resolve()
+        else if (queue.hasSteps) settled()
+      })
+    }
+    const owner = { takeWaiting: () => undefined, synced: () => {}, failed, settled }
+    const queue = new MachineQueue(machine, NO_REPLICA, owner, 0, true)
+    queue.load(state)
+    settled()
+  })
+}
+
+function refused(code: CsErrorCode, directory: string, reason: string): BackupError {
+  return new BackupError(code, `cannot back up ${directory}: ${reason}`)
+}

@@ -1,0 +1,47 @@
+// Backups with each state in one piece, for tests that make or inspect them.
+
+import { type BackupOrigin, counterFloor } from '../../../src/library/backup/counter-floors.js'
+import * as file from '../../../src/library/backup/file.js'
+import { emptyMachine } from '../../../src/library/backup/machines.js'
+import type { SnapshotOrigin } from '../../../src/library/coordination/service/backup-snapshots.js'
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
+
+export type ServiceSnapshot = SnapshotOrigin & { readonly state: Uint8Array }
+
+export interface BackupContent {
+  readonly takenAt: number
+  readonly snapshots: readonly ServiceSnapshot[]
+}
+
+export function writeBackupFile(path: string, take: () => Promise<BackupContent>): Promise<unknown> {
+  return file.writeBackupFile(path, async sink => {
+    const { takenAt, snapshots } = await take()
+    sink.start(snapshots.map(({ service }) => service))
+    for (const snapshot of snapshots) await sink.add(snapshot, [snapshot.state])
+    return takenAt
+  })
+}
+
+export function readBackupFile(path: string): Promise<BackupContent> {
+  return file.readBackupFile(path, async ({ takenAt, snapshots }) => {
+    const whole = snapshots.map(async ({ bytes: _, chunks, ...origin }) => {
+      const parts: Uint8Array[] = []
+      for await (const chunk of chunks) parts.push(chunk)
+      return { ...origin, state: new Uint8Array(Buffer.concat(parts)) }
+    })
+    return { takenAt, snapshots: await Promise.all(whole) }
+  })
+}
+
+export function restoredState(
+  service: string,
+  saved: Uint8Array | undefined,
+  restoredAt: number,
+  origin: BackupOrigin,
+): Uint8Array {
+  const machine = emptyMachine(service)
+  machine.featureLevelChanged(V0_1_LEVEL)
+  if (saved !== undefined) machine.restore(saved)
+  machine.prepareRestore(counterFloor(service, machine, restoredAt, origin))
+  return machine.snapshot()
+}

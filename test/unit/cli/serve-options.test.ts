@@ -1,0 +1,12 @@
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { parseServeOptions, type ServeOptions } from '../../../src/cli/services/serve-options.js'
+
+it('--quota takes a size with or without a unit, and refuses an ambiguous one', () => {
+  const quotaOf = (text: string): unknown => (parseServeOptions(['--quota', text], '') as ServeOptions).quotaBytes
+  for (const text of ['536870912', '512M', '512Mi', '512 mib\r', '0.5GiB']) assert.equal(quotaOf(text), 2 ** 29)
+  assert.equal(quotaOf('2GB'), 2e9)
+  for (const text of ['', '0', '256', '-1G', '1,5G', '1.500M', '80%', '99999T']) {
+    assert.throws(() => quotaOf(text), /--quota must be a size of at least 16KiB/)
+  }
+})

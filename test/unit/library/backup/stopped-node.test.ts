@@ -1,0 +1,37 @@
+// A backup from the files of one node.
+
+import assert from 'node:assert/strict'
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { backupStoppedNode, startNode } from '../../../../src/index.js'
+import { freeUdpPort } from '../../../support/processes/free-port.js'
+
+it('a backup of a crashed node has the last write, changes nothing, and refuses a running or damaged node', async t => {
+  const folder = fs.mkdtempSync(join(tmpdir(), 'corosync-stopped-'))
+  const [path, live, stateDir] = [join(folder, 'backup'), join(folder, 'live'), join(folder, 'crashed')]
+  fs.mkdirSync(live)
+  await assert.rejects(backupStoppedNode(path, { stateDir: live }), /it has no stored state/)
+  const config = {
+    nodeId: 1,
+    clusterName: 'shop',
+    port: await freeUdpPort(),
+    nodes: [{ nodeId: 1, address: '127.0.0.1' }],
+  }
+  const cluster = await startNode({ config, stateDir: live, engine: 'dgram' })
+  t.after(() => cluster.close().finally(() => fs.rmSync(folder, { recursive: true })))
+  await cluster.ready()
+  for (const value of ['x'.repeat(300_000), 'the last write']) await cluster.map('m').set(`${value.length}`, value)
+  const maps = join(stateDir, 'maps')
+  fs.cpSync(join(live, 'services-shop-1/maps'), maps, { recursive: true, filter: name => !name.endsWith('-holder') })
+  await assert.rejects(backupStoppedNode(path, { stateDir: live }), { code: 'CS_ERR_BUSY', message: /is running/ })
+
+  const times = (): number[] => ['.', ...fs.readdirSync(maps)].map(name => fs.statSync(join(maps, name)).mtimeMs)
+  const before = times()
+  assert.match((await backupStoppedNode(path, { stateDir })).warning, /may lack the latest writes/)
+  assert.ok(fs.readFileSync(path).includes('the last write'))
+  assert.deepEqual(times(), before)
+  fs.rmSync(join(maps, 'manifest'))
+  await assert.rejects(backupStoppedNode(path, { stateDir }), /cannot back up .*maps: manifest is missing/)
+})
