@@ -1,8 +1,9 @@
 // `corosync-services backup FILE` and `restore FILE` (docs/how-to/operations.md). In: the subcommand's arguments. Out:
 // the backup file or this node's state directory, and a summary line.
 
+import type { BackupInfo } from '../library/services/backup.js'
+import { backupStoppedNodeLazily } from '../library/startup/lazy-start.js'
 import { mainFilePath } from '../engine/config/default-files.js'
-import type { BackupInfo } from '../library/backup/file.js'
 import { U32_MAX } from '../library/core/arguments.js'
 import { connect } from '../library/startup/connect.js'
 import type { StartOptions } from '../library/startup/start.js'
@@ -26,7 +27,7 @@ export async function backupCommand(
   const known =
     command === 'restore'
       ? { short: 'hc:', longWithArgument: RESTORE_OPTIONS }
-      : { short: 'h', longWithArgument: ['state-dir'] }
+      : { short: 'h', longWithArgument: ['stopped-node'] }
   const { options, operands } = getopt(PROGRAM, args, { ...known, long: { help: 'h' } })
   const values = new Map<string, string>()
   for (const { name, value } of options) {
@@ -41,7 +42,7 @@ export async function backupCommand(
   if (path === '-') throw wrong(`${command} needs a regular file, and cannot use standard input or output`)
   if (extra !== undefined) throw wrong(`unexpected argument: '${extra}'`)
   if (command === 'restore') return terminal.out(await restore(path, values, wrong))
-  const stateDir = values.get('state-dir')
+  const stateDir = values.get('stopped-node')
   const { bytes, services } = await (stateDir === undefined ? backup(path) : backupStopped(path, stateDir, terminal))
   terminal.out(`wrote ${bytes} bytes to ${path}: ${services.join(', ')}`)
 }
@@ -52,8 +53,7 @@ async function backup(path: string): Promise<BackupInfo> {
 }
 
 async function backupStopped(path: string, stateDir: string, terminal: Terminal): Promise<BackupInfo> {
-  const { backupStoppedNode } = await import('../library/backup/stopped-node.js')
-  const info = await backupStoppedNode(path, { stateDir })
+  const info = await backupStoppedNodeLazily(path, { stateDir })
   terminal.err(`${PROGRAM}: warning: ${info.warning}; its state is of ${info.takenAt.toISOString()}`)
   return info
 }

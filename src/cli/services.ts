@@ -78,7 +78,7 @@ options of serve:
   --hand-over SECONDS   time limit for handing over the state on SIGTERM (${HAND_OVER_MS / MS_PER_S})
 
 options of backup:
-  --state-dir DIR       read the files of a stopped node instead; they may lack the latest writes
+  --stopped-node DIR    read the state directory of a stopped node instead; it may lack the latest writes
 
 options of restore:
   -c, --config PATH     the corosync.conf that names the node and its state directory

@@ -25,7 +25,7 @@ describe('a cluster on the files of 0.1.0', { timeout: 300_000 }, () => {
     const { backupStoppedNode, restoreBackup } = nodes.release.library
     const [path, stateDir] = [join(folder, 'stopped.backup'), join(folder, 'killed')]
     await assert.rejects(backupStoppedNode(path, { stateDir }), /name one of its folders services-shop-1, /)
-    await backupStoppedNode(path, { stateDir: join(folder, 'level-1/services-shop-1') })
+    await backupStoppedNode(path, { stateDir: join(folder, 'level-1/services-shop-2') })
     assert.equal((await backupStoppedNode(path, { stateDir: join(stateDir, 'services-shop-3') })).services.length, 9)
     await restoreBackup(path, nodes.options(9, [9]))
     const cluster = await nodes.start(9, [9])

@@ -412,6 +412,16 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#listener?.wake()
   }
 
+  /** The error of a failed compaction lasts until the next one, which an idle log would never start. */
+  #compactLater(): void {
+    const retry = (): void => {
+      if (!this.#isRecovering || this.#isIdle) return
+      this.compact()
+      if (!this.#isRenewing) this.#compactLater()
+    }
+    this.watch.timers.after(Math.min(RETRY_MS + this.#snapshotBytes / RETRY_BYTES_PER_MS, MAX_RETRY_MS), retry).unref()
+  }
+
   #report(): void {
     // rule: report-only-listed-log
     if (!this.#isListed || this.#isIdle) return
@@ -439,6 +449,7 @@ export class ReplicaDirectory implements ReplicaStorage {
       this.#isRecovering = true
       this.#isRenewing = false
       this.#loggedBytes = 0
+      this.#compactLater()
     } finally {
       this.#views.delete(turn)
     }
