@@ -1,11 +1,11 @@
 // `corosync-services backup FILE` and `restore FILE` (docs/how-to/operations.md). In: the subcommand's arguments. Out:
 // the backup file or this node's state directory, and a summary line.
 
-import type { BackupInfo } from '../library/services/backup.js'
-import { backupStoppedNodeLazily } from '../library/startup/lazy-start.js'
 import { mainFilePath } from '../engine/config/default-files.js'
 import { U32_MAX } from '../library/core/arguments.js'
+import type { BackupInfo } from '../library/services/backup.js'
 import { connect } from '../library/startup/connect.js'
+import { backupStoppedNodeLazily } from '../library/startup/lazy-start.js'
 import type { StartOptions } from '../library/startup/start.js'
 import { HOST_FILES } from '../runtime/executive/host.js'
 import { getopt, wholeNumber } from './getopt.js'

@@ -58,10 +58,13 @@ export const DEPARTED = deliveryEnd('crashed', 'the worker exited or lost its co
 
 export class QueueTable {
   readonly isBookkeeping = QUEUE_COMMAND.hasKind('take', 'return', 'renew', 'expire', 'end', 'wake')
-  readonly stored = Object.assign(stateSizeOf(
-    () => this.#set.records.sizes.bytes,
-    bytes => this.#growthOf(this.#decode(bytes)),
-  ), { withoutOptionalData: withoutErrorTexts })
+  readonly stored = Object.assign(
+    stateSizeOf(
+      () => this.#set.records.sizes.bytes,
+      bytes => this.#growthOf(this.#decode(bytes)),
+    ),
+    { withoutOptionalData: withoutErrorTexts },
+  )
   /** The copies of older clients have only the pending jobs and the tickets, and count every grant as an attempt. */
   readonly legacy: LegacyView = {
     snapshot: () => encodeQueues(this.#set, this.#head(false)),

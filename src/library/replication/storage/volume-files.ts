@@ -164,17 +164,20 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
 
   async #withReserve<T>(bytes: number, keptBytes: number, call: () => Promise<T>): Promise<T> {
     const volume = this.#volume
-    for (;;) {
+    try {
+      return await volume.change(bytes, call)
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error
+      volume.starvedWrites++
       try {
-        return await volume.change(bytes, call)
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error
         await volume.measure()
         if (await this.#givesUp(() => this.user?.isOverfull === true)) throw error
-        const wanted = Math.max(bytes, RELEASE_BYTES_MIN)
         // rule: full-volume-uses-reserve
-        const isReleased = await volume.release(wanted, keptBytes)
+        const isReleased = await volume.release(Math.max(bytes, RELEASE_BYTES_MIN), keptBytes)
         if (!isReleased) throw error
+        return await this.#withReserve(bytes, keptBytes, call)
+      } finally {
+        volume.starvedWrites--
       }
     }
   }

@@ -42,6 +42,8 @@ export class Volume {
   readonly listeners = new Set<() => void>()
   /** The free space plus this node's files. Infinite while it is unknown. */
   capacityBytes = Number.POSITIVE_INFINITY
+  /** The writes that have found the volume full, and are being repeated. The reserve must not take their space back. */
+  starvedWrites = 0
   #shares: readonly VolumeShare[] = []
   #totalBytes = 0
   #isStuck = false
@@ -198,7 +200,7 @@ export class Volume {
 
   async #resizeReserve(): Promise<boolean> {
     const { reserve, logReserveBytes, unreservedBytes } = this
-    if (reserve === undefined) return false
+    if (reserve === undefined || this.starvedWrites > 0) return false
     const imageBytes = this.isAmple ? 0 : Math.min(this.#largestBytes, IMAGE_RESERVE_BYTES_MAX)
     const lackingBytes = logReserveBytes + imageBytes - reserve.bytes
     if (lackingBytes < -logReserveBytes) return this.release(-lackingBytes, 0)

@@ -67,10 +67,13 @@ export function isUsable({ attributes, activeReplica }: SharedCheckpoint): boole
 
 export class CheckpointTable {
   readonly isBookkeeping = isCheckpointBookkeeping
-  readonly stored = Object.assign(stateSizeOf(
-    () => this.#content.sizes.bytes,
-    command => this.#growthOf(command),
-  ), { kindOf: (command: Uint8Array): 'value' | undefined => (isCheckpointWrite(command) ? 'value' : undefined) })
+  readonly stored = Object.assign(
+    stateSizeOf(
+      () => this.#content.sizes.bytes,
+      command => this.#growthOf(command),
+    ),
+    { kindOf: (command: Uint8Array): 'value' | undefined => (isCheckpointWrite(command) ? 'value' : undefined) },
+  )
   /** The start times of the deadlines, keyed by deadline number. */
   readonly starts = new RetentionStarts()
   readonly #output: CheckpointDeadlineOutput

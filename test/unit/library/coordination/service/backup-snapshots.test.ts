@@ -20,7 +20,13 @@ function fakeReplica(index: number, featureLevel = 4) {
       resolve()
     },
   }
-  const driver = { algorithm, relayedCommands: 0, status: { featureLevel, restoredAt: 0 } }
+  const driver = {
+    algorithm,
+    relayedCommands: 0,
+    timers: performance,
+    commitLatency: { add: () => {} },
+    status: { featureLevel, restoredAt: 0 },
+  }
   return { algorithm, driver, sync: async () => {}, openSnapshot: () => viewOf(Uint8Array.of(algorithm.index)) }
 }
 
