@@ -15,7 +15,7 @@ const OPTION_FIELDS = {
   at: U53,
 }
 export const UNTIMED_JOB = recordOf(JOB_FIELDS)
-/** What version 2 adds to a job. */
+/** The fields that version 2 adds to a job. */
 export const JOB_OPTIONS = recordOf(OPTION_FIELDS)
 export const SAVED_JOB = recordOf({ ...JOB_FIELDS, ...OPTION_FIELDS })
 /** An optional job follows and, in version 2, `expiresAt`. */
