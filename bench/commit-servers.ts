@@ -2,7 +2,8 @@
 // leader's address, and the processes, which the caller must stop.
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -67,19 +68,48 @@ export function etcdArguments(id: number, directory: string, clientUrl: string, 
   ]
 }
 
-export function startEtcd(directory: string, port: number): Servers {
+export interface EtcdServers extends Servers {
+  /** Removes a member and its data. The result adds it again, and resolves when it serves a linearizable read. */
+  remove(address: string): Promise<() => Promise<void>>
+}
+
+async function etcdctl(endpoints: readonly string[], ...args: string[]): Promise<string> {
+  const env = { ...process.env, ETCDCTL_API: '3' }
+  return (await promisify(execFile)('etcdctl', [...args, `--endpoints=${endpoints}`], { env })).stdout
+}
+
+export function startEtcd(directory: string, port: number): EtcdServers {
   const clients = IDS.map(id => `127.0.0.1:${port + id}`)
   const peers = IDS.map(id => `http://127.0.0.1:${port + 10 + id}`)
-  const processes = IDS.map((id, i) =>
-    launch(directory, 'etcd', [...etcdArguments(id, directory, `http://${clients[i]}`, peers), '--log-level', 'error']),
-  )
+  const start = (id: number, ...more: string[]): ChildProcess =>
+    launch(directory, 'etcd', [
+      ...etcdArguments(id, directory, `http://${clients[id - 1]}`, peers),
+      '--log-level',
+      'error',
+      ...more,
+    ])
+  const processes = IDS.map(id => start(id))
   return {
     processes,
     addresses: clients,
+    async remove(address) {
+      const i = clients.indexOf(address)
+      const id = IDS[i]!
+      // etcd refuses a change of members until they have been connected for some seconds.
+      const member = (...args: string[]) => until('etcd', () => etcdctl(clients.toSpliced(i, 1), 'member', ...args))
+      const line = (await member('list')).split('\n').find(each => each.includes(address))!
+      if (processes[i]!.kill('SIGKILL')) await once(processes[i]!, 'exit')
+      await member('remove', line.split(',')[0]!)
+      rmSync(`${directory}/${id}`, { recursive: true })
+      return async () => {
+        await member('add', `n${id}`, `--peer-urls=${peers[i]}`)
+        processes[i] = start(id, '--initial-cluster-state', 'existing')
+        await until('etcd', () => etcdctl([address], 'get', 'k0'))
+      }
+    },
     leader: () =>
       until('etcd', async () => {
-        const args = ['endpoint', 'status', '-w', 'json', `--endpoints=${clients}`]
-        const { stdout } = await promisify(execFile)('etcdctl', args, { env: { ...process.env, ETCDCTL_API: '3' } })
+        const stdout = await etcdctl(clients, 'endpoint', 'status', '-w', 'json')
         const all: { Endpoint: string; Status: { leader?: number; header: { member_id: number } } }[] =
           JSON.parse(stdout)
         if (all.length < IDS.length || all.some(({ Status }) => !Status.leader)) return undefined

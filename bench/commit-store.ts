@@ -4,6 +4,7 @@
 
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { GroupEvent } from '../src/index.js'
 import { replicate } from '../src/library/replication/replicate.js'
@@ -14,6 +15,9 @@ import { clockMs, median } from './readings.js'
 const KEYS = 100
 /** The number of writes in flight while filling a store. */
 const FILLING = 64
+/** etcd accepts at most 128 operations and 1.5 MiB in a transaction. */
+const BULK_ENTRIES = 100
+const BULKS_IN_FLIGHT = 4
 /** The pause between watched writes, so that each produces its own event. */
 const WATCHED_PAUSE_MS = 3
 /** Values older than this predate the watcher, and are ignored. */
@@ -33,6 +37,8 @@ export interface StoreOptions {
   readonly endpoints: readonly string[]
   /** The directory in which npm has installed the client libraries of the other systems. */
   readonly clients: string
+  /** For `shared`: measures the blocks of the event loop from the time at which the node is in the ring. */
+  readonly measuresBlocks?: boolean
 }
 
 export interface StoreLoad {
@@ -51,6 +57,16 @@ export interface StoreLoad {
 export interface StoreFill {
   readonly entries: number
   readonly bytes: number
+  readonly firstKey?: number
+  /** Stops early after this time. */
+  readonly limitSeconds?: number
+  /** Uses transactions of many writes. Only for etcd. */
+  readonly isBulk?: boolean
+}
+
+/** Asks for the longest block of the event loop so far. */
+export interface StoreBlocks {
+  readonly blocks: true
 }
 
 /** Between `begin` and `end`, the client records the age of each value on arrival. */
@@ -63,16 +79,18 @@ export interface StoreSubscription {
   readonly subscribe: 'begin' | 'end'
 }
 
-/** Each request returns a reading. For connecting and filling, the reading is the elapsed time. */
-export type StoreRequest = StoreOptions | StoreLoad | StoreFill | StoreWatch | StoreSubscription
+/** Each request returns a reading. For connecting, the reading is the elapsed time. */
+export type StoreRequest = StoreOptions | StoreLoad | StoreFill | StoreBlocks | StoreWatch | StoreSubscription
 
 export interface StoreReading {
   readonly medianMs: number
   readonly perSecond: number
+  readonly longestMs?: number
 }
 
 interface StoreClient extends Partial<Subscriber> {
   put(key: number, value: Uint8Array): Promise<unknown>
+  putAll?(keys: readonly number[], value: Uint8Array): Promise<unknown>
   /** Acquires and releases a lock that would also be released if its owner failed. */
   lock?(): Promise<unknown>
   /** Calls back with each new value of that key. */
@@ -113,10 +131,11 @@ const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<S
     }
   },
 
-  async shared({ nodeId, port, replica: { directory } }) {
+  async shared({ nodeId, port, replica: { directory }, measuresBlocks }) {
     const disk = directory === undefined ? {} : { stateDir: directory }
     const cluster = await startNode({ config: { nodeId, port, nodes: NODES }, logLevel: 'error', ...disk })
     while (cluster.members.length < NODES.length) await sleep(20)
+    if (measuresBlocks) loopDelay.enable()
     const map = cluster.map('bench', { bytes: true })
     // A read waits until this node has the current state.
     await map.has('k0')
@@ -143,6 +162,10 @@ const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<S
     const leaseId = await lease.grant()
     return {
       put: (key, value) => client.put(`k${key}`).value(Buffer.from(value)),
+      putAll: (keys, value) =>
+        client.kv.txn({
+          success: keys.map(key => ({ request_put: { key: Buffer.from(`k${key}`), value: Buffer.from(value) } })),
+        }),
       // All locks share one lease, which halves the work compared with the library's own lock.
       async lock() {
         const put = client.put('lock').value('').lease(leaseId)
@@ -247,7 +270,8 @@ async function measure(client: StoreClient, { kind, bytes, inFlight, seconds }: 
 }
 
 function readingOf(times: readonly number[], tookMs: number): StoreReading {
-  return { medianMs: median(times), perSecond: (times.length / tookMs) * 1000 }
+  const longestMs = times.reduce((longest, each) => Math.max(longest, each), 0)
+  return { medianMs: median(times), perSecond: (times.length / tookMs) * 1000, longestMs }
 }
 
 function rateOf(perSecond: number): StoreReading {
@@ -263,15 +287,25 @@ async function stamp(client: StoreClient, { seconds }: StoreLoad): Promise<Store
   return readingOf([], seconds * 1000)
 }
 
-async function fill(client: StoreClient, { entries, bytes }: StoreFill): Promise<void> {
+async function fill(client: StoreClient, request: StoreFill): Promise<StoreReading> {
+  const { entries, bytes, firstKey = 0, limitSeconds = Infinity, isBulk = false } = request
   const value = new Uint8Array(bytes).fill(0x61)
+  const began = performance.now()
   let next = 0
-  const write = async () => {
-    while (next < entries) await client.put(next++, value)
+  let longestMs = 0
+  const nextKey = (): number => firstKey + next++
+  async function write(): Promise<void> {
+    for (let now = began; next < entries && now < began + limitSeconds * 1000; now = performance.now()) {
+      if (isBulk) await client.putAll!(Array.from({ length: Math.min(BULK_ENTRIES, entries - next) }, nextKey), value)
+      else await client.put(nextKey(), value)
+      longestMs = Math.max(longestMs, performance.now() - now)
+    }
   }
-  await Promise.all(Array.from({ length: FILLING }, write))
+  await Promise.all(Array.from({ length: isBulk ? BULKS_IN_FLIGHT : FILLING }, write))
+  return { ...rateOf((next / (performance.now() - began)) * 1000), longestMs }
 }
 
+const loopDelay = monitorEventLoopDelay({ resolution: 5 })
 let store: StoreClient | undefined
 /** The ages of the values received while watching. */
 let ages: number[] | undefined
@@ -279,7 +313,8 @@ let ages: number[] | undefined
 async function perform(request: StoreRequest): Promise<StoreReading> {
   const began = performance.now()
   if ('system' in request) store = await CONNECT[request.system](request)
-  else if ('entries' in request) await fill(store!, request)
+  else if ('entries' in request) return fill(store!, request)
+  else if ('blocks' in request) return { ...rateOf(0), longestMs: loopDelay.max / 1e6 }
   else if ('subscribe' in request) return rateOf(await subscribe(store as Subscriber, request.subscribe))
   else if ('seconds' in request) {
     if (request.kind === 'stamp') return stamp(store!, request)

@@ -16,12 +16,12 @@ import { expectQuiet } from './quiet.js'
 import { loopbackBytes, median } from './readings.js'
 import { machine, recordTable } from './record.js'
 
-const clients = process.env.COROSYNC_BENCH_CLIENTS ?? ''
+export const clients = process.env.COROSYNC_BENCH_CLIENTS ?? ''
 const STORE = fileURLToPath(new URL('./commit-store.js', import.meta.url))
 /** The default data directory: in memory if /dev/shm exists. */
 const SCRATCH = existsSync('/dev/shm') ? '/dev/shm' : tmpdir()
 /** Unlike /tmp, this is on a disk on most systems. */
-const DISK = '/var/tmp'
+export const DISK = '/var/tmp'
 const TMPFS_MAGIC = 0x01021994
 
 export interface Contestant {
@@ -32,7 +32,7 @@ export interface Contestant {
 }
 
 /** Returns the reason why a system cannot be measured, or undefined if it can. */
-function blockerOf({ system, start }: Contestant): string | undefined {
+export function blockerOf({ system, start }: Contestant): string | undefined {
   if (start === undefined || system === 'ours' || system === 'shared') return undefined
   if (clients === '') return 'COROSYNC_BENCH_CLIENTS is not set'
   const missing = missingServer(system)
@@ -71,7 +71,7 @@ interface ContestReading extends StoreReading {
 
 let port = 21_000 + Math.floor(Math.random() * 4000)
 
-class Store {
+export class Store {
   readonly process = fork(STORE)
 
   call(request: StoreRequest): Promise<StoreReading> {
@@ -180,11 +180,18 @@ async function run(
   }
 }
 
-async function end(child: ChildProcess, signal: 'SIGTERM' | 'SIGKILL' = 'SIGKILL'): Promise<void> {
+export async function end(child: ChildProcess, signal: 'SIGTERM' | 'SIGKILL' = 'SIGKILL'): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return
   const ended = new Promise(resolve => child.once('exit', resolve))
   child.kill(signal)
   await ended
+}
+
+export function checkDirectory(directory: string, needsDisk: boolean): void {
+  if (!existsSync(directory)) refuse(`--directory: ${directory} does not exist`)
+  if (needsDisk && statfsSync(directory).type === TMPFS_MAGIC) {
+    refuse(`--directory: ${directory} is in memory, where a sync costs nothing`)
+  }
 }
 
 /**
@@ -212,10 +219,7 @@ export async function contest(
   const rounds = Number(options.rounds)
   const entries = options.entries === '' ? {} : { entries: wholeNumber('entries', options.entries, 1) }
   const loads = standardLoads.map(load => (load.entries === undefined ? load : { ...load, ...entries }))
-  if (!existsSync(options.directory)) refuse(`--directory: ${options.directory} does not exist`)
-  if (needsDisk && statfsSync(options.directory).type === TMPFS_MAGIC) {
-    refuse(`--directory: ${options.directory} is in memory, where a sync costs nothing`)
-  }
+  checkDirectory(options.directory, needsDisk)
   const blockers = new Map(contestants.map(contestant => [contestant, blockerOf(contestant)]))
   const present = contestants.filter(contestant => blockers.get(contestant) === undefined)
   const missing = contestants.flatMap(({ name }, i) => {

@@ -10,8 +10,12 @@ export function median(values: readonly number[]): number {
 
 /** The resident memory of a process, in megabytes. */
 export function residentMegabytes(pid: number): number {
-  const [, kilobytes = '0'] = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? []
-  return Number(kilobytes) / 1000
+  return memoryKibibytes(pid, 'VmRSS') / 1000
+}
+
+/** The resident memory of a process, or its peak. */
+export function memoryKibibytes(pid: number, field: 'VmRSS' | 'VmHWM'): number {
+  return Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0)
 }
 
 /** The CPU time used so far by the live threads of a process, in seconds. */

@@ -93,6 +93,14 @@ export const TABLES: readonly BenchTable[] = [
     places: ['durable'],
   },
   {
+    name: 'large-state',
+    what: 'pauses, memory and writes with a large map, beside etcd',
+    program: 'large-state',
+    quick: ['--divide', '200', '--seconds', '0.2'],
+    places: ['large-state'],
+    isLong: true,
+  },
+  {
     name: 'increments',
     what: 'increments of one key beside plain writes',
     program: 'increments',

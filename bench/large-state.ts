@@ -1,0 +1,202 @@
+// Measures what a large map costs the application that embeds a node, beside etcd on the same disk (see contest.ts for
+// prerequisites). `--only` and `--systems` select rows. `--write` records them in docs/reference/measurements.md, and
+// keeps the other rows.
+
+import { closeSync, fdatasyncSync, mkdirSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs'
+import { byName, choices, refuse, wholeNumber } from './command-line.js'
+import { type EtcdServers, startEtcd } from './commit-servers.js'
+import { blockerOf, checkDirectory, clients, DISK, end, Store } from './contest.js'
+import { readOptions } from './options.js'
+import { markdownTable } from './page.js'
+import { expectQuiet } from './quiet.js'
+import { median, memoryKibibytes } from './readings.js'
+import { isTrial, machine, recordedTable, recordTable } from './record.js'
+
+const SIZES = [
+  { name: '100k', entries: 100_000, bytes: 100 },
+  { name: '1m', entries: 1_000_000, bytes: 100 },
+  { name: '500mb', entries: 50_000, bytes: 10_000 },
+]
+const SYSTEMS = ['corosync-ts', 'etcd'] as const
+const COLUMNS = [
+  'state and system',
+  'longest block of the event loop, ms',
+  'longest write under load, ms',
+  'longest write during a transfer, ms',
+  'transfer, s',
+  'peak memory above an empty node, times the data',
+  '64 in flight, writes/s',
+  'one at a time, ms',
+  'bare `fdatasync`, ms',
+]
+/** Gives all keys the same, realistic length. */
+const FIRST_KEY = 1e13
+const KEY_BYTES = `k${FIRST_KEY}`.length
+const ETCD_OVERWRITE_SECONDS = 20
+const SYNCS = 300
+
+/** Three nodes, or three etcd servers and a client of their leader. */
+class Trio {
+  readonly #directory: string
+  readonly #port = 25_000 + Math.floor(Math.random() * 4000)
+  readonly #etcd: EtcdServers | undefined
+  readonly #stores: Store[] = []
+
+  constructor(directory: string, isEtcd: boolean) {
+    this.#directory = directory
+    this.#etcd = isEtcd ? startEtcd(directory, this.#port) : undefined
+  }
+
+  /** Returns the writer. */
+  async start(): Promise<Store> {
+    await Promise.all((this.#etcd ? [1] : [1, 2, 3]).map(nodeId => this.#begin(nodeId)))
+    return this.#stores[0]!
+  }
+
+  async #begin(nodeId: number): Promise<void> {
+    const directory = `${this.#directory}/node${nodeId}`
+    mkdirSync(directory)
+    const endpoints = this.#etcd ? [await this.#etcd.leader()] : []
+    const system = this.#etcd ? 'etcd' : 'shared'
+    const store = new Store()
+    this.#stores[nodeId - 1] = store
+    await store.call({
+      system,
+      nodeId,
+      port: this.#port,
+      replica: { directory },
+      endpoints,
+      clients,
+      measuresBlocks: true,
+    })
+  }
+
+  /** Stops a follower and deletes its data. The result starts it again, and waits until it has the state. */
+  async removeFollower(): Promise<() => Promise<void>> {
+    const leader = await this.#etcd?.leader()
+    if (this.#etcd) return this.#etcd.remove(this.#etcd.addresses.find(address => address !== leader)!)
+    await end(this.#stores[2]!.process, 'SIGTERM')
+    rmSync(`${this.#directory}/node3`, { recursive: true })
+    return () => this.#begin(3)
+  }
+
+  memoryBytes(field: 'VmRSS' | 'VmHWM'): number[] {
+    const nodes = this.#etcd?.processes ?? this.#stores.map(store => store.process)
+    return nodes.map(({ pid }) => memoryKibibytes(pid!, field) * 1024)
+  }
+
+  blocksMs(): Promise<number[]> {
+    return Promise.all(this.#stores.map(async store => (await store.call({ blocks: true })).longestMs!))
+  }
+
+  async stop(): Promise<void> {
+    const children = [...this.#stores.map(store => store.process), ...(this.#etcd?.processes ?? [])]
+    await Promise.all(children.map(child => end(child)))
+  }
+}
+
+function bareSyncMs(directory: string, bytes: number): number {
+  const fd = openSync(`${directory}/sync`, 'w')
+  const value = Buffer.alloc(bytes, 1)
+  writeSync(fd, Buffer.alloc(SYNCS * bytes))
+  const times = Array.from({ length: SYNCS }, (_, i) => {
+    const began = performance.now()
+    writeSync(fd, value, 0, bytes, i * bytes)
+    fdatasyncSync(fd)
+    return performance.now() - began
+  })
+  closeSync(fd)
+  return median(times)
+}
+
+async function longestWriteDuring(writer: Store, bytes: number, work: Promise<void>): Promise<number> {
+  let isDone = false
+  let longestMs = 0
+  async function write(): Promise<void> {
+    while (!isDone)
+      longestMs = Math.max(longestMs, (await writer.call({ bytes, inFlight: 1, seconds: 0.1 })).longestMs!)
+  }
+  await Promise.all([
+    write(),
+    work.finally(() => {
+      isDone = true
+    }),
+  ])
+  return longestMs
+}
+
+/** Returns the cells of a row. */
+async function measure(isEtcd: boolean, entries: number, bytes: number): Promise<string[]> {
+  const directory = mkdtempSync(`${options.directory}/corosync-large-`)
+  const syncMs = bareSyncMs(directory, bytes)
+  const trio = new Trio(directory, isEtcd)
+  try {
+    const writer = await trio.start()
+    const emptyBytes = median(trio.memoryBytes('VmRSS'))
+    const all = { entries, bytes, firstKey: FIRST_KEY }
+    const fill = await writer.call({ ...all, isBulk: isEtcd })
+    const load = await writer.call({ ...all, ...(isEtcd && { limitSeconds: ETCD_OVERWRITE_SECONDS }) })
+    const single = await writer.call({ bytes, inFlight: 1, seconds })
+    const [peaks, blocks] = [trio.memoryBytes('VmHWM'), await trio.blocksMs()]
+    const rejoin = await trio.removeFollower()
+    // The removal itself is not measured.
+    await writer.call({ entries: 1, bytes })
+    const began = performance.now()
+    const transferWriteMs = await longestWriteDuring(writer, bytes, rejoin())
+    const transferSeconds = (performance.now() - began) / 1000
+    peaks.push(...trio.memoryBytes('VmHWM'))
+    blocks.push(...(await trio.blocksMs()))
+    const megabytes = peaks.map(peak => Math.round((peak - emptyBytes) / 1e6))
+    console.error(`each node after the load, then after the transfer: ${megabytes} MB; ${blocks.map(Math.round)} ms`)
+    const peakMegabytes = Math.max(...megabytes)
+    return [
+      isEtcd ? '-' : Math.max(...blocks).toFixed(0),
+      Math.max(isEtcd ? 0 : fill.longestMs!, load.longestMs!).toFixed(0),
+      transferWriteMs.toFixed(0),
+      transferSeconds.toFixed(1),
+      `${((peakMegabytes * 1e6) / (entries * (KEY_BYTES + bytes))).toFixed(2)} (${peakMegabytes} MB)`,
+      load.perSecond.toFixed(0),
+      single.medianMs.toFixed(2),
+      syncMs.toFixed(2),
+    ]
+  } finally {
+    await trio.stop()
+    rmSync(directory, { recursive: true, force: true })
+  }
+}
+
+const options = readOptions({
+  only: { type: 'string', default: SIZES.map(({ name }) => name).join() },
+  systems: { type: 'string', default: SYSTEMS.join() },
+  /** Divides the number of entries, for a trial. */
+  divide: { type: 'string', default: '1' },
+  /** The duration of the writes one at a time. */
+  seconds: { type: 'string', default: '5' },
+  directory: { type: 'string', default: DISK },
+  write: { type: 'boolean', default: false },
+})
+const sizes = byName('only', options.only, SIZES)
+const systems = choices('systems', options.systems, SYSTEMS)
+const divisor = wholeNumber('divide', options.divide, 1)
+const seconds = Number(options.seconds)
+if (!(seconds > 0)) refuse(`--seconds: '${options.seconds}' is not a positive number`)
+if (options.write && divisor > 1 && !isTrial) refuse('--write records only the full sizes')
+checkDirectory(options.directory, true)
+const blocker = systems.includes('etcd') && blockerOf({ name: 'etcd', system: 'etcd', start: startEtcd })
+if (blocker) refuse(`${blocker}; --systems corosync-ts leaves etcd out`)
+await expectQuiet(options.write)
+
+const rows = new Map(
+  Array.from(options.write ? recordedTable('large-state') : [], ([title, cells]) => [title, [...cells.values()]]),
+)
+const table = (): string => markdownTable(COLUMNS, [...rows.values()])
+for (const size of sizes) {
+  for (const system of systems) {
+    const entries = Math.ceil(size.entries / divisor)
+    const title = `${entries} x ${size.bytes} B, ${system}`
+    console.error(`${process.uptime().toFixed(0)} s: ${title}`)
+    rows.set(title, [title, ...(await measure(system === 'etcd', entries, size.bytes))])
+    if (options.write) recordTable('large-state', 'one run for each row', table(), 'npm run bench large-state')
+  }
+}
+console.log(`${machine()}\n\n${table()}`)
