@@ -1,37 +1,49 @@
 // One page of a RecordTree: records in key order and without gaps, in a buffer that is little larger than they are.
-// A record is the length of its key, the key and the value. The offsets of the records grow down from the buffer's end.
+// The page starts with a prefix of all its keys. A record is the length of the rest of its key, that rest and the value.
+// The offsets of the records grow down from the buffer's end.
 // Released pages are reused, because a dropped buffer stays in memory until the next full garbage collection.
+
+import { pooledBytes } from './pooled-bytes.js'
 
 /** A key of at least this length has this byte and a u32 as its length. */
 const LONG_KEY = 255
-const OFFSET_BYTES = 2
+export const RECORD_OFFSET_BYTES = 2
+/** Bounds the growth of a page when a new key lacks its prefix. */
+const PREFIX_BYTES_MAX = 32
 const CAPACITY_STEP_MIN = 256
 const CAPACITY_STEP_MAX = 16 * 1024
 /** The limit on the released pages of all trees together. */
 const SPARE_BYTES_MAX = 4 * 2 ** 20
+const NO_BYTES = new Uint8Array()
 
 /** Released pages by capacity. */
 const spares = new Map<number, RecordPage[]>()
 let spareBytes = 0
 
-export function recordBytesOf(keyBytes: number, valueBytes: number): number {
+function recordBytesOf(keyBytes: number, valueBytes: number): number {
   return (keyBytes < LONG_KEY ? 1 : 5) + keyBytes + valueBytes
 }
 
-/** Compares `length` bytes from `start` on with a key. */
-export function compareKey(bytes: Uint8Array, start: number, length: number, key: Uint8Array): number {
-  const common = Math.min(length, key.length)
+/** Compares `length` bytes from `start` on with the bytes of a key from `keyStart` on. */
+export function compareKey(bytes: Uint8Array, start: number, length: number, key: Uint8Array, keyStart = 0): number {
+  const common = Math.min(length, key.length - keyStart)
   for (let i = 0; i < common; i++) {
-    const difference = bytes[start + i]! - key[i]!
+    const difference = bytes[start + i]! - key[keyStart + i]!
     if (difference !== 0) return difference
   }
-  return length - key.length
+  return length - (key.length - keyStart)
 }
 
-/** Rounds up by at most an eighth, so that there are few different capacities. */
+function commonBytes(a: Uint8Array, b: Uint8Array, limit: number): number {
+  let count = 0
+  while (count < limit && count < b.length && a[count] === b[count]) count++
+  return count
+}
+
+/** Rounds up by at most a sixteenth, so that there are few different capacities. */
 function capacityFor(usedBytes: number, count: number): number {
-  const bytes = usedBytes + count * OFFSET_BYTES
-  const step = Math.min(Math.max(CAPACITY_STEP_MIN, 0x1000_0000 >> Math.clz32(bytes | 1)), CAPACITY_STEP_MAX)
+  const bytes = usedBytes + count * RECORD_OFFSET_BYTES
+  const step = Math.min(Math.max(CAPACITY_STEP_MIN, 0x0800_0000 >> Math.clz32(bytes | 1)), CAPACITY_STEP_MAX)
   return (bytes + step - 1) & -step
 }
 
@@ -39,6 +51,7 @@ function capacityFor(usedBytes: number, count: number): number {
 export class RecordPage {
   count = 0
   usedBytes = 0
+  #prefixBytes = 0
   readonly #buffer: ArrayBuffer
   readonly #bytes: Uint8Array
   readonly #offsets: Uint16Array
@@ -72,13 +85,14 @@ export class RecordPage {
     }
     this.count = 0
     this.usedBytes = 0
+    this.#prefixBytes = 0
     spareBytes += capacity
     if (spares.get(capacity)?.push(this) === undefined) spares.set(capacity, [this])
   }
 
   /** Returns a page with the same records and room for more. It replaces this one. */
   grown(bytes: number, count: number): RecordPage {
-    const isEnough = this.usedBytes + bytes + (this.count + count) * OFFSET_BYTES <= this.capacity
+    const isEnough = this.usedBytes + bytes + (this.count + count) * RECORD_OFFSET_BYTES <= this.capacity
     return isEnough ? this : this.#moved(bytes, count)
   }
 
@@ -87,17 +101,78 @@ export class RecordPage {
     return 4 * capacityFor(this.usedBytes, this.count) > 3 * this.capacity ? this : this.#moved(0, 0)
   }
 
-  #moved(bytes: number, count: number): RecordPage {
-    const page = RecordPage.allocate(this.usedBytes + bytes, this.count + count).append(this, 0, this.count)
+  /** Returns a page with the same records and their longest prefix. It replaces this one. */
+  compressed(): RecordPage {
+    if (this.count < 2) return this
+    return this.#withPrefix(commonBytes(this.keyAt(0), this.keyAt(this.count - 1), PREFIX_BYTES_MAX))
+  }
+
+  /** Returns a page with the same records, whose prefix this key has. It replaces this one. */
+  admitting(key: Uint8Array): RecordPage {
+    return this.#withPrefix(commonBytes(this.#bytes, key, this.#prefixBytes))
+  }
+
+  /** About the size of the result of `merged`. */
+  mergedBytes(next: RecordPage): number {
+    const common = this.#commonPrefixBytes(next)
+    return (
+      this.usedBytes +
+      (this.#prefixBytes - common) * this.count +
+      next.usedBytes +
+      (next.#prefixBytes - common) * next.count
+    )
+  }
+
+  /** Returns a page that replaces both. */
+  merged(next: RecordPage): RecordPage {
+    const common = this.#commonPrefixBytes(next)
+    const right = next.#withPrefix(common)
+    const page = this.#withPrefix(common).grown(right.usedBytes, right.count).#append(right, 0, right.count)
+    right.release()
+    return page.shrunk()
+  }
+
+  #commonPrefixBytes(other: RecordPage): number {
+    return commonBytes(this.#bytes, other.#bytes, Math.min(this.#prefixBytes, other.#prefixBytes))
+  }
+
+  #withPrefix(prefixBytes: number): RecordPage {
+    const growth = this.#prefixBytes - prefixBytes
+    if (growth === 0) return this
+    let usedBytes = this.usedBytes - growth
+    for (let i = 0; i < this.count; i++) {
+      const length = this.#keyLength(this.#start(i))
+      usedBytes += recordBytesOf(length + growth, 0) - recordBytesOf(length, 0)
+    }
+    const page = RecordPage.allocate(usedBytes, this.count).#begin(this.keyAt(0), prefixBytes)
+    for (let i = 0; i < this.count; i++) {
+      page.insert(i)
+      page.write(i, this.keyAt(i), this.valueAt(i), NO_BYTES)
+    }
     this.release()
     return page
   }
 
-  slice(from: number, to: number): RecordPage {
-    return RecordPage.allocate(this.#start(to) - this.#start(from), to - from).append(this, from, to)
+  #begin(key: Uint8Array, prefixBytes: number): this {
+    for (let i = 0; i < prefixBytes; i++) this.#bytes[i] = key[i]!
+    this.usedBytes = this.#prefixBytes = prefixBytes
+    return this
   }
 
-  append(source: RecordPage, from: number, to: number): this {
+  #moved(bytes: number, count: number): RecordPage {
+    const page = this.slice(0, this.count, bytes, count)
+    this.release()
+    return page
+  }
+
+  slice(from: number, to: number, moreBytes = 0, moreRecords = 0): RecordPage {
+    const usedBytes = this.#prefixBytes + this.#start(to) - this.#start(from)
+    const page = RecordPage.allocate(usedBytes + moreBytes, to - from + moreRecords)
+    return page.#begin(this.#bytes, this.#prefixBytes).#append(this, from, to)
+  }
+
+  /** Both pages must have the same prefix. */
+  #append(source: RecordPage, from: number, to: number): this {
     const start = source.#start(from)
     const length = source.#start(to) - start
     const offsets = this.#offsets
@@ -107,6 +182,11 @@ export class RecordPage {
     return this
   }
 
+  /** The size of a record whose key has the prefix. */
+  sizeOf(key: Uint8Array, valueBytes: number): number {
+    return recordBytesOf(key.length - this.#prefixBytes, valueBytes)
+  }
+
   sizeAt(index: number): number {
     return this.#start(index + 1) - this.#start(index)
   }
@@ -114,7 +194,11 @@ export class RecordPage {
   keyAt(index: number): Uint8Array {
     const start = this.#start(index)
     const length = this.#keyLength(start)
-    return new Uint8Array(this.#buffer, start + recordBytesOf(length, 0) - length, length)
+    const prefixBytes = this.#prefixBytes
+    const at = start + recordBytesOf(length, 0) - length - prefixBytes
+    const key = pooledBytes(prefixBytes + length)
+    for (let i = 0; i < key.length; i++) key[i] = this.#bytes[i < prefixBytes ? i : at + i]!
+    return key
   }
 
   valueAt(index: number): Uint8Array {
@@ -125,10 +209,13 @@ export class RecordPage {
 
   /** Compares a record's key with `key`. With `isPrefix`, all keys that start with it are equal to it. */
   compareAt(index: number, key: Uint8Array, isPrefix: boolean): number {
-    const start = index === 0 ? 0 : this.#start(index)
+    const prefixBytes = this.#prefixBytes
+    const common = commonBytes(this.#bytes, key, prefixBytes)
+    if (common < prefixBytes) return common < key.length ? this.#bytes[common]! - key[common]! : isPrefix ? 0 : 1
+    const start = index === 0 ? common : this.#start(index)
     const length = this.#keyLength(start)
     const at = start + recordBytesOf(length, 0) - length
-    return compareKey(this.#bytes, at, isPrefix ? Math.min(length, key.length) : length, key)
+    return compareKey(this.#bytes, at, isPrefix ? Math.min(length, key.length - common) : length, key, common)
   }
 
   /** Inserts a record of no bytes, for `write` to replace. */
@@ -140,14 +227,15 @@ export class RecordPage {
   }
 
   write(index: number, key: Uint8Array, value: Uint8Array, tail: Uint8Array): void {
-    this.#resize(index, recordBytesOf(key.length, value.length + tail.length))
+    this.#resize(index, this.sizeOf(key, value.length + tail.length))
     const bytes = this.#bytes
     let at = this.#start(index)
-    bytes[at++] = Math.min(key.length, LONG_KEY)
-    if (key.length >= LONG_KEY) for (let shift = 0; shift < 32; shift += 8) bytes[at++] = key.length >>> shift
-    bytes.set(key, at)
-    bytes.set(value, at + key.length)
-    if (tail.length > 0) bytes.set(tail, at + key.length + value.length)
+    const length = key.length - this.#prefixBytes
+    bytes[at++] = Math.min(length, LONG_KEY)
+    if (length >= LONG_KEY) for (let shift = 0; shift < 32; shift += 8) bytes[at++] = length >>> shift
+    for (let i = this.#prefixBytes; i < key.length; i++) bytes[at++] = key[i]!
+    bytes.set(value, at)
+    if (tail.length > 0) bytes.set(tail, at + value.length)
   }
 
   remove(index: number): void {

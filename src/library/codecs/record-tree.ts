@@ -5,11 +5,11 @@
 // must not be an argument of that change.
 
 import { FieldPacker } from './packing.js'
-import { compareKey, RecordPage, recordBytesOf } from './record-page.js'
+import { compareKey, RECORD_OFFSET_BYTES, RecordPage } from './record-page.js'
 
 /** These bound the work of a change. A larger record has a page of its own. */
-const PAGE_BYTES_MAX = 16 * 1024
 const PAGE_RECORDS_MAX = 256
+const PAGE_BYTES_MAX = 16 * 1024
 const BRANCH_PAGES_MAX = 256
 /** Neighbours are merged if they fill at most this share of a page together. */
 const MERGED_SHARE = 0.75
@@ -56,12 +56,12 @@ export class RecordTree {
   set(key: Uint8Array, value: Uint8Array, tail = NO_BYTES): void {
     const exists = this.#seek(key, false)
     this.#beforeChange(key, exists)
-    const size = recordBytesOf(key.length, value.length + tail.length)
+    const valueBytes = value.length + tail.length
     const added = exists ? 0 : 1
     const place = this.#place
-    if (this.#size === 0) this.#root.branches.push([RecordPage.allocate(size, 1)])
-    const growth = size - (exists ? this.#page.sizeAt(place.index) : 0)
-    const hasSplit = this.#makeRoom(key, growth, added)
+    if (this.#size === 0) this.#root.branches.push([RecordPage.allocate(0, 1)])
+    const hasSplit = this.#makeRoom(key, valueBytes, added)
+    const growth = this.#growthOf(key, valueBytes, added)
     const page = this.#page.grown(growth, added)
     if (!exists) page.insert(++place.index)
     page.write(place.index, key, value, tail)
@@ -173,22 +173,29 @@ export class RecordTree {
     this.#place.page = page
   }
 
+  #growthOf(key: Uint8Array, valueBytes: number, added: number): number {
+    return this.#page.sizeOf(key, valueBytes) - (added === 1 ? 0 : this.#page.sizeAt(this.#place.index))
+  }
+
   /** Splits the key's page until the change fits its limits. Returns true if it has added a page. */
-  #makeRoom(key: Uint8Array, growth: number, added: number): boolean {
+  #makeRoom(key: Uint8Array, valueBytes: number, added: number): boolean {
     const place = this.#place
     const pages = this.#root.branches[place.branch]!
     for (let hasSplit = false; ; hasSplit = true) {
-      const page = this.#page
+      const page = this.#page.admitting(key)
+      this.#page = page
       const count = page.count + added
-      if (count === 1 || (count <= PAGE_RECORDS_MAX && page.usedBytes + growth <= PAGE_BYTES_MAX)) return hasSplit
+      const bytes = page.usedBytes + this.#growthOf(key, valueBytes, added) + count * RECORD_OFFSET_BYTES
+      if (count === 1 || (count <= PAGE_RECORDS_MAX && bytes <= PAGE_BYTES_MAX)) return hasSplit
       if (added === 1 && (place.index === -1 || place.index === page.count - 1)) {
+        this.#page = page.compressed()
         if (place.index !== -1) place.page++
         place.index = -1
-        pages.splice(place.page, 0, RecordPage.allocate(growth, 1))
+        pages.splice(place.page, 0, RecordPage.allocate(0, 1))
         return true
       }
       const half = page.count >> 1
-      pages.splice(place.page, 1, page.slice(0, half), page.slice(half, page.count))
+      pages.splice(place.page, 1, page.slice(0, half).compressed(), page.slice(half, page.count).compressed())
       page.release()
       this.#seek(key, false)
     }
@@ -216,9 +223,8 @@ function mergePages(pages: RecordPage[], index: number): boolean {
   const left = pages[index]!
   const right = pages[index + 1]
   if (right === undefined || left.count + right.count > MERGED_SHARE * PAGE_RECORDS_MAX) return false
-  if (left.usedBytes + right.usedBytes > MERGED_SHARE * PAGE_BYTES_MAX) return false
-  pages.splice(index, 2, left.grown(right.usedBytes, right.count).append(right, 0, right.count).shrunk())
-  right.release()
+  if (left.mergedBytes(right) > MERGED_SHARE * PAGE_BYTES_MAX) return false
+  pages.splice(index, 2, left.merged(right))
   return true
 }
 

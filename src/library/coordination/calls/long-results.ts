@@ -13,7 +13,7 @@ import { type Backlog, CONNECTION_UNREAD_BYTES_MAX, ConnectionShare } from './sh
 export const REPLY_PART_BYTES = 1 << 20
 /** The size counted for an item or event in addition to its key and value. */
 export const ITEM_OVERHEAD_BYTES = 256
-/** Listed items share their memory with the state, so only this fraction of their size counts. */
+/** Listed items share their memory with the state or with other lists, so only this fraction of their size counts. */
 const LISTED_SHARE = 1 / 16
 
 interface SizedItem {

@@ -3,6 +3,7 @@
 
 // biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
 
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { checkFunction, checkWhole } from '../../core/arguments.js'
 import { STRICT } from '../../core/ignored-input.js'
@@ -11,6 +12,7 @@ import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import { checkName, type ValueFormat } from '../../core/values.js'
 import { unlessAborted } from '../../core/wait-options.js'
 import { decodeMapValue } from './decoding.js'
+import { entryWork, SCAN_WORK_PER_STEP } from './entry-record.js'
 import type { VersionedValue } from './history.js'
 import {
   checkedTransaction,
@@ -109,7 +111,7 @@ export class SharedMap<Value> {
     this.#check('map.page', options, PAGE_CHECKS)
     const { prefix, after, limit, local } = options
     const { entries, next } = await this.#access.read(store => store.page(this.name, { prefix, after, limit, local }))
-    return { entries: this.#valuesOf(entries), next }
+    return { entries: await this.#valuesOf(entries), next }
   }
 
   /** Creates or replaces an entry, including its expiry. Resolves when the change is committed. */
@@ -256,9 +258,16 @@ export class SharedMap<Value> {
     checkOptions(options, checks, call, this.#maps.strictness)
   }
 
-  #valuesOf(entries: readonly KeyedValue[]): ReadonlyMap<string, Value> {
+  async #valuesOf(entries: readonly KeyedValue[]): Promise<ReadonlyMap<string, Value>> {
     const values = new Map<string, Value>()
-    for (const { key, value } of entries) values.set(key, this.#decode(key, value))
+    let work = 0
+    for (const entry of entries) {
+      values.set(entry.key, this.#decode(entry.key, entry.value))
+      work += entryWork(entry)
+      if (work < SCAN_WORK_PER_STEP) continue
+      work = 0
+      await nextTurn()
+    }
     return values
   }
 

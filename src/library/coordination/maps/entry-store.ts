@@ -7,6 +7,7 @@
 import { FieldPacker, FieldUnpacker } from '../../codecs/packing.js'
 import { RecordTree } from '../../codecs/record-tree.js'
 import { type Owner, ownerKey } from '../state/tickets.js'
+import { EntryCopies } from './entry-copies.js'
 import { EntryOwners, packOwner } from './entry-owners.js'
 import {
   EntryTotals,
@@ -45,6 +46,7 @@ const VALUE = new FieldPacker()
 
 export class EntryStore {
   readonly totals = new EntryTotals()
+  readonly copies = new EntryCopies()
   readonly owners = new EntryOwners()
   /** (map id, position) to an entry. Position 0 has the name of the map. */
   readonly #records = new RecordTree()

@@ -8,7 +8,13 @@ import type { ServiceReplica } from '../service/service-replica.js'
 import type { StateCopy } from '../service/state-copy.js'
 import { expireEntriesCommand } from './commands.js'
 import type { EntryExpiry } from './entry-expiry.js'
-import { copiedEntry, ENTRY_WORK_PER_STEP, entryWork, type PlacedEntry, type SharedEntry } from './entry-record.js'
+import {
+  ENTRY_WORK_PER_STEP,
+  entryWork,
+  type PlacedEntry,
+  SCAN_WORK_PER_STEP,
+  type SharedEntry,
+} from './entry-record.js'
 import type { VersionedValue } from './history.js'
 import type { MapAnswer, MapTable } from './state.js'
 import type { EntryReader, FoundEntry, MapStore, PageRequest, StoredPage } from './store.js'
@@ -17,8 +23,6 @@ import type { KeyedValue, MapTracking, MapWatchers, WatchRequest } from './watch
 const PAGE_ENTRIES_DEFAULT = 100
 /** A read deletes at most this many expired entries. Its command advances the service time, which hides the rest. */
 const READ_EXPIRES_MAX = ENTRY_WORK_PER_STEP
-/** Reading an entry is cheaper than changing it. */
-const SCAN_WORK_PER_STEP = 4 * ENTRY_WORK_PER_STEP
 
 type EntrySelector = (table: MapTable) => Iterable<SharedEntry | undefined>
 
@@ -46,6 +50,8 @@ export class MapReader {
   protected readonly replica: ServiceReplica<MapTable, MapAnswer>
   readonly #copy: StateCopy<MapTable, MapAnswer>
   readonly #expiry: EntryExpiry
+  /** Each client of a coordination server has its own `turn`, and builds one list at a time. */
+  readonly #lastScans = new WeakMap<ScanTurn, Promise<void>>()
 
   constructor(copy: StateCopy<MapTable, MapAnswer>, { replica, expiry }: LocalMapOwner) {
     this.#copy = copy
@@ -119,24 +125,35 @@ export class MapReader {
 
   /** Like `settled`, and returns the selected entries. */
   async #settledScan(request: ScanRequest, turn: ScanTurn | undefined): Promise<PlacedEntry[]> {
-    const table = await this.settled(() => [], request.mayBeStale, turn)
+    const table = await this.settled(() => [], request.mayBeStale)
     const now = this.replica.now() ?? 0
-    const entries = await this.#scan(table, request)
+    const entries = await this.#scanInTurn(table, request, turn)
     if (request.mayBeStale || !entries.some(entry => !outlives(entry, now))) return entries
     await this.#commitExpiry(table, () => entries)
-    return this.#scan(table, request)
+    return this.#scanInTurn(table, request, turn)
+  }
+
+  #scanInTurn(table: MapTable, request: ScanRequest, turn: ScanTurn | undefined): Promise<PlacedEntry[]> {
+    if (turn === undefined) return this.#scan(table, request)
+    const scan = Promise.resolve(this.#lastScans.get(turn))
+      .then(turn)
+      .then(() => this.#scan(table, request))
+    const ignore = (): void => {}
+    this.#lastScans.set(turn, scan.then(ignore, ignore))
+    return scan
   }
 
   /** Returns the entries that are visible at the call. A long scan takes several turns of the event loop. */
   async #scan(table: MapTable, { map, prefix, mayBeStale, limit, after }: ScanRequest): Promise<PlacedEntry[]> {
     const time = this.#readTime(table, mayBeStale)
-    const view = table.store.openMap(map, { prefix, first: after !== undefined && after > prefix ? after : prefix })
+    const { store } = table
+    const view = store.openMap(map, { prefix, first: after !== undefined && after > prefix ? after : prefix })
     const entries: PlacedEntry[] = []
     let work = 0
     try {
       for (const entry of prefix === '' && limit === undefined ? view.inOrder() : view.byKey()) {
         const isSelected = entry !== undefined && entry.key !== after && outlives(entry, time)
-        if (isSelected && entries.push(copiedEntry(entry)) === limit) break
+        if (isSelected && store.copies.append(entries, entry) === limit) break
         work += entryWork(entry)
         if (work < SCAN_WORK_PER_STEP) continue
         work = 0

@@ -141,7 +141,8 @@ export class MapTable {
     const values = (prefix = ''): readonly SharedEntry[] => {
       const view = this.#store.openMap(map, { prefix, first: prefix })
       const entries: PlacedEntry[] = []
-      for (const entry of prefix === '' ? view.inOrder() : view.byKey()) if (entry) entries.push(copiedEntry(entry))
+      for (const entry of prefix === '' ? view.inOrder() : view.byKey())
+        if (entry) this.#store.copies.append(entries, entry)
       view.close()
       return entries.sort((a, b) => a.position - b.position)
     }

@@ -8,8 +8,8 @@ import { ENTRY_LEAST_BYTES, type LogEntry, writeEntry } from './log.js'
 import type { Fingerprint } from './term.js'
 import { ENTRY_COST_BYTES } from './transfer.js'
 
-/** A replica that has missed more bytes gets a snapshot. This is half the backlog limit of a state machine or disk. */
-export const RECENT_BYTES_MAX = 32 << 20
+/** A replica that has missed more bytes gets a snapshot. Every busy service holds this much memory. */
+export const RECENT_BYTES_MAX = 8 << 20
 /** Pages double in size, because most logs stay almost empty. */
 const FIRST_PAGE_BYTES = 2 << 10
 const PAGE_BYTES_MAX = 1 << 20

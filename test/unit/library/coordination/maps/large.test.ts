@@ -107,6 +107,16 @@ describe('deletes of many entries', () => {
 })
 
 describe('a value that was read', () => {
+  it('is shared by long lists until it changes', () => {
+    const maps = new TimedMaps()
+    for (const key of ['a', 'b']) maps.set(key, 'x'.repeat(5000))
+    const first = maps.table.entries('m').values()
+    maps.set('b', 'y'.repeat(5000))
+    const second = maps.table.entries('m').values()
+    assert.equal(first[0]!.value, second[0]!.value)
+    assert.equal(String.fromCharCode(first[1]!.value[1]!, second[1]!.value[1]!), 'xy')
+  })
+
   it('does not change when its entry is overwritten', () => {
     const maps = new TimedMaps()
     maps.set('a', 1)
