@@ -88,6 +88,6 @@ export class TimedMaps {
   }
 
   watch(afterRevision?: number, prefix = ''): MapTracking<unknown> {
-    return this.watchers.open(this.table, { map: 'm', prefix, afterRevision, format: JSON_VALUES })
+    return this.watchers.open(this.table, { map: 'm', prefix, afterRevision, format: JSON_VALUES }).watch
   }
 }

@@ -27,7 +27,7 @@ import {
 } from '../maps/options.js'
 import { mapsOf } from '../maps/replica.js'
 import type { MapAnswer } from '../maps/state.js'
-import { entriesBefore, type KeyedValue, watchStartOf } from '../maps/watchers.js'
+import { type KeyedValue, visitEntriesBefore, watchStartOf } from '../maps/watchers.js'
 import type { SwapArguments } from '../maps/writes.js'
 import { MAP_WRITES } from '../maps/writes.js'
 import { CALL_VALUES, type CallValue, checkCallBytes, checkCallValue, defineCall } from './define.js'
@@ -77,7 +77,7 @@ async function watch(args: WatchArguments, { session, signal }: RunningCall): Pr
   const { replica, service } = mapsOf(session.cluster)
   const { turn } = ConnectionShare.of(session)
   const table = await replica.serve(store =>
-    store.settled(table => (entries ? table.entries(map).values(prefix) : []), false, turn),
+    store.settled((table, now) => (entries ? table.store.overdue(map, prefix, now) : []), false, turn),
   )
   signal.throwIfAborted()
   if (replica.driver === undefined || table !== replica.machine) throw new ClosedError('the service of maps')
@@ -90,7 +90,13 @@ async function watch(args: WatchArguments, { session, signal }: RunningCall): Pr
   if (requireQuorum) service.monitorQuorum()
   if (afterRevision !== undefined) passed?.(table.revisionOf(map))
   try {
-    return { handle, revision, ...(entries && entriesResult(session, entriesBefore(table, request, changes))) }
+    if (!entries) return { handle, revision }
+    const listed: KeyedValue[] = []
+    await ConnectionShare.of(session).holdTurns(
+      visitEntriesBefore(table, request, changes, entry => listed.push(entry)),
+    )
+    signal.throwIfAborted()
+    return { handle, revision, ...entriesResult(session, listed) }
   } catch (error) {
     session.remove(handle).close()
     throw error

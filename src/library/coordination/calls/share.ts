@@ -32,6 +32,7 @@ export class ConnectionShare {
   readonly #backlogs = new Map<Backlog, number>()
   #executing = 0
   #unreadBytes = 0
+  #building: Promise<void> | undefined
   #lastTurn: Promise<unknown> = Promise.resolve()
   #isClosed = false
 
@@ -64,9 +65,18 @@ export class ConnectionShare {
     }
   }
 
+  /** No other caller gets a turn until this list is built. */
+  holdTurns(list: Promise<void>): Promise<void> {
+    this.#building = list.catch(() => {})
+    return list
+  }
+
   /** Resolves for one caller in each turn of the event loop, as long as the client reads its replies. */
   readonly turn = async (): Promise<void> => {
-    this.#lastTurn = this.#lastTurn.then(() => nextTurn()).then(this.#drained)
+    this.#lastTurn = this.#lastTurn
+      .then(() => nextTurn())
+      .then(() => this.#building)
+      .then(this.#drained)
     await this.#lastTurn
     if (this.#isClosed) throw new ClosedError('the connection')
   }

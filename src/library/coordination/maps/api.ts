@@ -3,7 +3,6 @@
 
 // biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
 
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { checkFunction, checkWhole } from '../../core/arguments.js'
 import { STRICT } from '../../core/ignored-input.js'
@@ -12,7 +11,7 @@ import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import { checkName, type ValueFormat } from '../../core/values.js'
 import { unlessAborted } from '../../core/wait-options.js'
 import { decodeMapValue } from './decoding.js'
-import { entryWork, SCAN_WORK_PER_STEP } from './entry-record.js'
+import { visitEntries } from './entry-steps.js'
 import type { VersionedValue } from './history.js'
 import {
   checkedTransaction,
@@ -260,14 +259,7 @@ export class SharedMap<Value> {
 
   async #valuesOf(entries: readonly KeyedValue[]): Promise<ReadonlyMap<string, Value>> {
     const values = new Map<string, Value>()
-    let work = 0
-    for (const entry of entries) {
-      values.set(entry.key, this.#decode(entry.key, entry.value))
-      work += entryWork(entry)
-      if (work < SCAN_WORK_PER_STEP) continue
-      work = 0
-      await nextTurn()
-    }
+    await visitEntries(entries, ({ key, value }) => values.set(key, this.#decode(key, value)))
     return values
   }
 

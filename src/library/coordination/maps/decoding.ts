@@ -24,28 +24,55 @@ export interface WatchDecoding<Value> {
   readonly onUnreadable?: ((error: Error) => void) | undefined
 }
 
+interface KeyedBytes {
+  readonly key: string
+  readonly value: Uint8Array
+}
+
 /** The decoder of one watch. */
 export class WatchDecoder<Value> {
   /** The keys whose latest value cannot be decoded. */
   readonly unreadable = new Map<string, Error>()
   readonly #options: WatchDecoding<Value>
+  /** The keys that have changed during `load`. */
+  #changed: Set<string> | undefined
 
   constructor(options: WatchDecoding<Value>) {
     this.#options = options
   }
 
   /** The entries that can be decoded. */
-  entries(stored: readonly { readonly key: string; readonly value: Uint8Array }[]): ReadonlyMap<string, Value> {
+  entries(stored: readonly KeyedBytes[]): ReadonlyMap<string, Value> {
     const entries = new Map<string, Value>()
-    for (const { key, value } of stored) {
-      const decoded = this.latest(key, value)
-      if (decoded !== undefined) entries.set(key, decoded)
-    }
+    for (const entry of stored) this.#addTo(entries, entry)
     return entries
+  }
+
+  /** Like `entries`, for a scan during which changes may arrive. */
+  load(scan: (visit: (entry: KeyedBytes) => void) => Promise<void>): {
+    entries: ReadonlyMap<string, Value>
+    loaded: Promise<void>
+  } {
+    const entries = new Map<string, Value>()
+    this.#changed = new Set()
+    const loaded = scan(entry => this.#addTo(entries, entry)).finally(() => {
+      this.#changed = undefined
+    })
+    return { entries, loaded }
+  }
+
+  #addTo(entries: Map<string, Value>, { key, value }: KeyedBytes): void {
+    const decoded = this.#changed?.has(key) ? this.previous(value) : this.#decode(key, value)
+    if (decoded !== undefined) entries.set(key, decoded)
   }
 
   /** The new value of a key; undefined if it was deleted, or cannot be decoded. Updates `unreadable`. */
   latest(key: string, bytes: Uint8Array | undefined): Value | undefined {
+    this.#changed?.add(key)
+    return this.#decode(key, bytes)
+  }
+
+  #decode(key: string, bytes: Uint8Array | undefined): Value | undefined {
     const { format, map, onUnreadable } = this.#options
     this.unreadable.delete(key)
     try {

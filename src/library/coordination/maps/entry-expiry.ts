@@ -21,8 +21,9 @@ const OWNER_FIRST_MS = 1000
 const SWEEP_MS = 1000
 /** The shortest interval, so that entries expire in batches. */
 const TOGETHER_MS = 50
-/** One command is in flight at a time. It must delete more than concurrent writers add during a commit. */
+/** One command is in flight at a time. It deletes this much more than writers have added since the previous one. */
 const BATCH_WORK = 2 * ENTRY_WORK_PER_STEP
+const BATCH_ENTRIES_MAX = 5000
 const MICROS_PER_MS = 1000
 const NEVER = Number.POSITIVE_INFINITY
 
@@ -37,6 +38,8 @@ export class EntryExpiry {
   #timer: Timer | undefined
   #nextSweepMs = NEVER
   #earliestSweepMs = 0
+  /** The sum over all writes with a TTL. */
+  #writtenWork = 0
   /** A service time of the state, and when this host first saw it. */
   #seen = { micros: 0, atMs: 0 }
 
@@ -46,7 +49,7 @@ export class EntryExpiry {
 
   /** Creates a state machine whose entries this object expires. */
   createTable(options: { readonly observer?: MapObserver; readonly historyChanges?: number }): MapTable {
-    const table: MapTable = new MapTable(ttlMs => this.#wake(table.store, ttlMs), {
+    const table: MapTable = new MapTable(entry => this.#wake(table.store, entry), {
       ...options,
       localMs: () => this.#replica.timers.now(),
       restarted: replicas => this.#restarted(table.store, replicas),
@@ -65,10 +68,11 @@ export class EntryExpiry {
     this.#nextSweepMs = NEVER
   }
 
-  #wake(store: EntryStore, ttlMs: number | undefined): void {
+  #wake(store: EntryStore, entry: SharedEntry | undefined): void {
     this.#store = store
-    if (ttlMs === undefined) this.#tidy(store)
-    this.#sweepIn(ttlMs ?? 0)
+    if (entry === undefined) this.#tidy(store)
+    else this.#writtenWork += entryWork(entry)
+    this.#sweepIn(entry?.ttlMs ?? 0)
   }
 
   async #tidy(store: EntryStore): Promise<void> {
@@ -105,14 +109,17 @@ export class EntryExpiry {
   async #expireDue(store: EntryStore, kind: DeadlineClock): Promise<number> {
     let delayMs = NEVER
     let previous: IndexedDeadline | undefined
+    let written = this.#writtenWork
     while (store === this.#store) {
       const [now, unit] =
         kind === DeadlineClock.LOCAL ? [this.#replica.timers.now(), 1] : [this.#serviceTime(), MICROS_PER_MS]
       const due: SharedEntry[] = []
+      const workMax = BATCH_WORK + this.#writtenWork - written
+      written = this.#writtenWork
       let work = 0
       for (
         let next = store.deadlineAfter(kind, previous);
-        next && work < BATCH_WORK;
+        next && work < workMax && due.length < BATCH_ENTRIES_MAX;
         next = store.deadlineAfter(kind, next)
       ) {
         const leftMs = (next.deadline - now) / unit

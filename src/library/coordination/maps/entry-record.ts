@@ -40,8 +40,6 @@ export interface PendingChanges {
 const MICROS_PER_MS = 1000
 /** The work of one step, in the units of `entryWork`. It takes a few milliseconds. */
 export const ENTRY_WORK_PER_STEP = 500
-/** Reading an entry is cheaper than changing it. */
-export const SCAN_WORK_PER_STEP = 4 * ENTRY_WORK_PER_STEP
 const RecordFlag = { EPHEMERAL: 1, TTL: 2, LOCAL_DEADLINE: 4 } as const
 const KEY = new FieldPacker()
 const HEAD = new FieldPacker()

@@ -41,6 +41,8 @@ export interface IndexedDeadline {
 }
 
 const ALL_KEYS: KeyRange = { prefix: '', first: '' }
+/** Bounds the time of one search. */
+const OVERDUE_RECORDS_MAX = 10_000
 const NAME = new FieldPacker()
 const VALUE = new FieldPacker()
 
@@ -149,6 +151,17 @@ export class EntryStore {
   mayHaveExpired(micros: number): boolean {
     const first = this.deadlineAfter(DeadlineClock.SERVICE)
     return this.#pending.datings.length > 0 || (first !== undefined && first.deadline <= micros)
+  }
+
+  /** The entries with that prefix among the earliest deadlines up to this service time. */
+  *overdue(name: string, prefix: string, micros: number): EntryScan {
+    const mapId = this.mapNamed(name)?.id
+    let next = this.deadlineAfter(DeadlineClock.SERVICE)
+    for (let i = 0; i < OVERDUE_RECORDS_MAX && next !== undefined && next.deadline <= micros; i++) {
+      const entry = next.mapId === mapId ? this.at(mapId, next.position) : undefined
+      if (entry?.key.startsWith(prefix)) yield entry
+      next = this.deadlineAfter(DeadlineClock.SERVICE, next)
+    }
   }
 
   /** The lowest version that an ephemeral entry of this owner can have. */

@@ -1,20 +1,14 @@
 // Maps on a copy of the state in this process. The coordination server serves its clients from this store, too, and
 // passes `turn` to pace their scans. In: reads and watches. Out: entries that have not expired.
 
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { ClosedError, CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
 import type { ScanTurn } from '../common/event-sink.js'
 import type { ServiceReplica } from '../service/service-replica.js'
 import type { StateCopy } from '../service/state-copy.js'
 import { expireEntriesCommand } from './commands.js'
 import type { EntryExpiry } from './entry-expiry.js'
-import {
-  ENTRY_WORK_PER_STEP,
-  entryWork,
-  type PlacedEntry,
-  SCAN_WORK_PER_STEP,
-  type SharedEntry,
-} from './entry-record.js'
+import { ENTRY_WORK_PER_STEP, type PlacedEntry, type SharedEntry } from './entry-record.js'
+import { visitEntries } from './entry-steps.js'
 import type { VersionedValue } from './history.js'
 import type { MapAnswer, MapTable } from './state.js'
 import type { EntryReader, FoundEntry, MapStore, PageRequest, StoredPage } from './store.js'
@@ -22,9 +16,9 @@ import type { KeyedValue, MapTracking, MapWatchers, WatchRequest } from './watch
 
 const PAGE_ENTRIES_DEFAULT = 100
 /** A read deletes at most this many expired entries. Its command advances the service time, which hides the rest. */
-const READ_EXPIRES_MAX = ENTRY_WORK_PER_STEP
+const READ_EXPIRES_MAX = 4 * ENTRY_WORK_PER_STEP
 
-type EntrySelector = (table: MapTable) => Iterable<SharedEntry | undefined>
+type EntrySelector = (table: MapTable, nowMicros: number) => Iterable<SharedEntry | undefined>
 
 interface ScanRequest {
   readonly map: string
@@ -149,16 +143,11 @@ export class MapReader {
     const { store } = table
     const view = store.openMap(map, { prefix, first: after !== undefined && after > prefix ? after : prefix })
     const entries: PlacedEntry[] = []
-    let work = 0
     try {
-      for (const entry of prefix === '' && limit === undefined ? view.inOrder() : view.byKey()) {
-        const isSelected = entry !== undefined && entry.key !== after && outlives(entry, time)
-        if (isSelected && store.copies.append(entries, entry) === limit) break
-        work += entryWork(entry)
-        if (work < SCAN_WORK_PER_STEP) continue
-        work = 0
-        await nextTurn()
-      }
+      await visitEntries(
+        prefix === '' && limit === undefined ? view.inOrder() : view.byKey(),
+        entry => entry.key !== after && outlives(entry, time) && store.copies.append(entries, entry) === limit,
+      )
     } finally {
       view.close()
     }
@@ -174,7 +163,7 @@ export class MapReader {
   #commitExpiry(table: MapTable, select: EntrySelector): Promise<unknown> | undefined {
     const now = this.replica.now() ?? 0
     const overdue: SharedEntry[] = []
-    for (const entry of table.store.mayHaveExpired(now) ? select(table) : []) {
+    for (const entry of table.store.mayHaveExpired(now) ? select(table, now) : []) {
       if (entry === undefined || outlives(entry, now)) continue
       if (overdue.push(entry) === READ_EXPIRES_MAX) break
     }
@@ -207,13 +196,14 @@ export class LocalMapStore extends MapReader implements MapStore {
   }
 
   async watch<Value>(request: WatchRequest<Value>): Promise<MapTracking<Value>> {
-    const table = await this.settled(table => table.entries(request.map).values(request.prefix))
+    const table = await this.settled((table, now) => table.store.overdue(request.map, request.prefix, now))
     request.signal?.throwIfAborted()
     if (table !== this.replica.machine) throw new ClosedError('the service of maps')
     if (request.afterRevision !== undefined) this.replica.checkUpgraded('watch with afterRevision')
-    const watch = this.#watchers.open(table, request)
+    const { watch, loaded } = this.#watchers.open(table, request)
     // An outage may have started since the table was read.
     if (this.replica.restarter?.isRestarting) this.#watchers.suspend(table, this.replica.blockingReason ?? '')
+    await loaded
     return watch
   }
 

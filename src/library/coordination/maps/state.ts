@@ -42,8 +42,8 @@ export interface MapAnswer {
   readonly count?: number | undefined
 }
 
-/** Requests background work: with `ttlMs` for an entry that will expire, and without after a change of many entries. */
-export type MapOutput = (ttlMs?: number) => void
+/** Requests background work: for a new entry with a TTL, or after a change of many entries. */
+export type MapOutput = (entry?: SharedEntry) => void
 
 /** It gets the changes of each watched map in order, and may keep their values. */
 export interface MapObserver {
@@ -391,7 +391,7 @@ export class MapTable {
     this.#store.put(after, before)
     this.#store.tidy(TIDY_FACTOR * entryWork(after))
     this.legacy.written(after)
-    if (ttlMs !== 0) this.#wake(ttlMs)
+    if (ttlMs !== 0) this.#wake(after)
     return version
   }
 

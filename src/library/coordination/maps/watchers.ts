@@ -7,7 +7,8 @@ import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { CreateSink, EventSink } from '../common/event-sink.js'
 import type { ChangeListener, ChangeReport, EntryDifference, Resync } from './catch-up.js'
 import { WatchDecoder, type WatchDecoding } from './decoding.js'
-import { entryWork } from './entry-record.js'
+import { entryWork, type PlacedEntry } from './entry-record.js'
+import { visitEntries } from './entry-steps.js'
 import type { StoredChange, VersionedValue } from './history.js'
 import type { MapObserver, MapTable } from './state.js'
 import { WatchBacklog } from './watch-backlog.js'
@@ -83,20 +84,44 @@ export function watchStartOf(table: MapTable, { map, prefix, afterRevision }: Wa
   return { revision, changes: missed.filter(({ key }) => key.startsWith(prefix)) }
 }
 
-/** The watched entries as they were before these changes. */
-export function entriesBefore(
-  table: MapTable,
+/** Visits the watched entries as they were before these changes, which must be the table's latest. */
+export async function visitEntriesBefore(
+  { store }: MapTable,
   { map, prefix }: WatchedRange,
   changes: readonly StoredChange[],
-): readonly KeyedValue[] {
-  const current = table.entries(map).values(prefix)
-  if (changes.length === 0) return current
-  const stored = new Map<string, KeyedValue>(current.map(entry => [entry.key, entry]))
-  for (const { key, before } of changes.toReversed()) {
-    if (before === undefined) stored.delete(key)
-    else stored.set(key, { key, ...before })
+  visit: (entry: KeyedValue) => void,
+): Promise<void> {
+  const view = store.openMap(map, { prefix, first: prefix })
+  const current: PlacedEntry[] = []
+  try {
+    const scan = visitEntries(prefix === '' ? view.inOrder() : view.byKey(), entry =>
+      store.copies.append(current, entry),
+    )
+    if (scan !== undefined) await scan
+  } finally {
+    view.close()
   }
-  return [...stored.values()]
+  if (prefix !== '') current.sort((a, b) => a.position - b.position)
+  await visitEntries(undone(current, changes), visit)
+}
+
+/** Entries that the changes have deleted come last. */
+function* undone(current: readonly KeyedValue[], changes: readonly StoredChange[]): Generator<KeyedValue, void> {
+  const earlier = new Map<string, KeyedValue>()
+  const added = new Set<string>()
+  for (const { key, before } of changes.toReversed()) {
+    if (before !== undefined) earlier.set(key, { key, ...before })
+    else {
+      earlier.delete(key)
+      added.add(key)
+    }
+  }
+  for (const entry of current) {
+    if (added.has(entry.key)) continue
+    yield earlier.get(entry.key) ?? entry
+    earlier.delete(entry.key)
+  }
+  yield* earlier.values()
 }
 
 export class MapWatchers implements MapObserver {
@@ -135,18 +160,18 @@ export class MapWatchers implements MapObserver {
     return this.#all.some(({ request }) => request.requireQuorum === true)
   }
 
-  /** Opens a watch. Throws a RevisionUnavailableError. */
-  open<Value>(table: MapTable, request: WatchRequest<Value>): MapTracking<Value> {
+  /** Opens a watch, whose entries are complete when `loaded` resolves. Throws a RevisionUnavailableError. */
+  open<Value>(table: MapTable, request: WatchRequest<Value>): { watch: MapTracking<Value>; loaded: Promise<void> } {
     const { revision, changes } = watchStartOf(table, request)
     const decoder = new WatchDecoder(request)
-    const entries = decoder.entries(entriesBefore(table, request, changes))
+    const { entries, loaded } = decoder.load(visit => visitEntriesBefore(table, request, changes, visit))
     const { stream } = this.add(
       request,
       changes,
       (what, onStop) => new EventStream<EntryChange<Value>>(what, onStop),
       decoder,
     )
-    return Object.assign(stream, { entries, revision, unreadable: decoder.unreadable })
+    return { watch: Object.assign(stream, { entries, revision, unreadable: decoder.unreadable }), loaded }
   }
 
   /** Adds a watch that first reports these changes. */

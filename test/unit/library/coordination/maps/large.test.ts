@@ -6,6 +6,7 @@ import { clearCommand, expireEntriesCommand } from '../../../../../src/library/c
 import { ENTRY_WORK_PER_STEP } from '../../../../../src/library/coordination/maps/entry-record.js'
 import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import type { EntryChange, MapTracking } from '../../../../../src/library/coordination/maps/watchers.js'
+import { JSON_VALUES } from '../../../../../src/library/core/values.js'
 import { createTestCluster } from '../../../../../src/testing.js'
 import { ownerOn, TimedMaps } from '../../../../support/coordination/timed-maps.js'
 import { eventually } from '../../../../support/processes/eventually.js'
@@ -78,6 +79,7 @@ describe('deletes of many entries', () => {
       const maps = new TimedMaps(4, 10)
       for (const key of KEYS) maps.set(key, 1, { isEphemeral: true })
       const watch = maps.watch()
+      await eventually(() => watch.entries.size === MANY)
       const { mock } = t.mock.method(RecordCursor.prototype, 'next')
       cause(maps)
       assert.ok(mock.callCount() < 2 * ENTRY_WORK_PER_STEP)
@@ -103,6 +105,22 @@ describe('deletes of many entries', () => {
     assert.ok(mock.callCount() > 1)
     await map.clear()
     await eventually(() => replica.machine.store.allocatedBytes === 0)
+  })
+})
+
+describe('a watch of a large map', () => {
+  it('loads in steps the entries that precede its first change', async () => {
+    const maps = new TimedMaps()
+    for (const key of KEYS) maps.set(key, 1)
+    const request = { map: 'm', prefix: '', afterRevision: undefined, format: JSON_VALUES }
+    const { watch, loaded } = maps.watchers.open(maps.table, request)
+    assert.ok(watch.entries.size < MANY)
+    const last = KEYS.at(-1)!
+    maps.set(last, 0, { value: Buffer.from('{') })
+    maps.set('new', 2)
+    await loaded
+    assert.deepEqual([watch.entries.size, watch.entries.get(last), [...watch.unreadable.keys()]], [MANY, 1, [last]])
+    assert.equal((await changesOf(watch))[0]?.key, 'new')
   })
 })
 
