@@ -19,23 +19,37 @@ const BLOCKED_SAMPLES = 5
 const SAMPLE_MS = 20
 const IDLE_MS = 30_000
 
-/** The program of a thread. It is text, so that bundlers neither lose nor rewrite it. */
+/** The indexes of a thread's shared words. `CALLS` counts the calls that it has been given and has not begun. */
+const CALLS = 0
+const IS_IN_CALL = 1
+
+/**
+ * The program of a thread. It is text, so that bundlers neither lose nor rewrite it. It needs no event loop, and takes
+ * the most frequent call, a write on an idle thread, from shared memory instead of a message.
+ */
 const PROGRAM = `
 const fs = require('node:fs')
-const { parentPort, workerData: { bytes, isInCall } } = require('node:worker_threads')
-parentPort.on('message', ([data, name, ...args]) => {
-  let reply
-  Atomics.store(isInCall, 0, 1)
+const { parentPort, receiveMessageOnPort, workerData: { bytes, words, write } } = require('node:worker_threads')
+function call() {
+  const length = write[1]
+  write[1] = 0
+  if (length > 0) return fs.writeSync(write[0], bytes, 0, length, write[2])
+  const [data, name, ...args] = receiveMessageOnPort(parentPort).message
+  if (name === 'read' || name === 'write') args.splice(1, 0, data ?? bytes, 0)
+  return [(name === 'realpath' ? fs.realpathSync.native : fs[name + 'Sync'])(...args)]
+}
+for (let reply = []; ; ) {
+  parentPort.postMessage(reply)
+  while (Atomics.load(words, ${CALLS}) === 0) Atomics.wait(words, ${CALLS}, 0)
+  Atomics.sub(words, ${CALLS}, 1)
+  Atomics.store(words, ${IS_IN_CALL}, 1)
   try {
-    if (name === 'read' || name === 'write') args.splice(1, 0, data ?? bytes, 0)
-    reply = [(name === 'realpath' ? fs.realpathSync.native : fs[name + 'Sync'])(...args)]
+    reply = call()
   } catch ({ message, code, errno, syscall, path }) {
     reply = [undefined, { message, code, errno, syscall, path }]
   }
-  Atomics.store(isInCall, 0, 0)
-  parentPort.postMessage(reply)
-})
-parentPort.postMessage([])`
+  Atomics.store(words, ${IS_IN_CALL}, 0)
+}`
 
 export interface DiskCall {
   readonly volume: string
@@ -59,7 +73,9 @@ interface PendingCall {
 interface DiskThread {
   readonly worker: Worker
   readonly bytes: Uint8Array
-  readonly isInCall: Int32Array
+  readonly words: Int32Array
+  /** The descriptor, length and offset of the next call, if the length is not 0. */
+  readonly write: Float64Array
   isReady: boolean
   wasUsed: boolean
   /** The calls that the thread has been given, in order. They are all for one volume. */
@@ -112,9 +128,13 @@ class DiskThreads {
     if (this.#threads.length === 0) {
       for (const { reject } of this.#waiting.splice(0)) reject(new NoDiskThreadError('cannot start a disk thread'))
     }
+    let needsIdle = false
     this.#waiting = this.#waiting.filter(pending => {
-      const thread = this.#threadFor(pending.call)
+      const { call } = pending
+      const thread = this.#threadFor(call, needsIdle)
       if (thread !== undefined) begin(thread, pending)
+      // If later calls kept queueing on the threads, none would ever become idle for this one.
+      else needsIdle ||= this.#suits(call, this.#threads[0]) && this.#mayTakeThread(call)
       return thread === undefined
     })
     const isAwaited = this.#waiting.some(({ isAbandoned }) => !isAbandoned)
@@ -129,12 +149,13 @@ class DiskThreads {
     return this.#waiting.length > 0 || this.#threads.some(({ calls }) => calls.length > 1)
   }
 
-  #threadFor(call: DiskCall): DiskThread | undefined {
+  #threadFor(call: DiskCall, needsIdle: boolean): DiskThread | undefined {
     let best: DiskThread | undefined
     for (const thread of this.#threads) {
       const { isReady, calls } = thread
       if (!isReady || !this.#suits(call, thread) || (best !== undefined && calls.length >= best.calls.length)) continue
-      if (calls[0] === undefined ? this.#mayTakeThread(call) : mayQueue(call, calls[0].call)) best = thread
+      if (calls[0] === undefined ? this.#mayTakeThread(call) : !needsIdle && mayQueue(call, calls[0].call))
+        best = thread
     }
     return best
   }
@@ -176,7 +197,9 @@ class DiskThreads {
     const idleCheck = setInterval(() => this.#stopIfIdle(thread), IDLE_MS).unref()
     let cause: unknown
     thread.worker
-      .on('message', ([result, error]) => this.#finish(thread, result, error))
+      .on('message', reply =>
+        typeof reply === 'number' ? this.#finish(thread, reply, undefined) : this.#finish(thread, reply[0], reply[1]),
+      )
       .on('error', error => {
         cause = error
       })
@@ -200,6 +223,8 @@ class DiskThreads {
   #stopIfIdle(thread: DiskThread): void {
     const isIdle = thread.isReady && !thread.wasUsed && thread.calls.length === 0
     thread.wasUsed = false
+    // A shortage of descriptors or memory that prevented a start may be over.
+    this.#limit = THREADS_MAX
     if (!isIdle || thread === this.#threads[0] || this.#owners !== undefined) return
     this.#threads = this.#threads.filter(other => other !== thread)
     thread.worker.terminate()
@@ -222,7 +247,8 @@ class DiskThreads {
 function newThread(): DiskThread {
   const shared = {
     bytes: new Uint8Array(new SharedArrayBuffer(DISK_CALL_BYTES)),
-    isInCall: new Int32Array(new SharedArrayBuffer(4)),
+    words: new Int32Array(new SharedArrayBuffer(8)),
+    write: new Float64Array(new SharedArrayBuffer(24)),
   }
   const worker = new Worker(PROGRAM, {
     eval: true,
@@ -249,12 +275,19 @@ function begin(thread: DiskThread, pending: PendingCall): void {
   const { request, bytes } = pending.call
   const isQueued = thread.calls.push(pending) > 1
   thread.wasUsed = true
-  if (request[0] === 'write' && !isQueued && bytes !== undefined) thread.bytes.set(bytes)
-  thread.worker.postMessage([isQueued && bytes !== undefined ? new Uint8Array(bytes) : undefined, ...request])
+  const isShared = request[0] === 'write' && !isQueued && bytes !== undefined
+  if (isShared) thread.bytes.set(bytes)
+  if (isShared && bytes.length > 0 && typeof request[3] === 'number') {
+    thread.write[0] = request[1] as number
+    thread.write[1] = bytes.length
+    thread.write[2] = request[3]
+  } else thread.worker.postMessage([isQueued && bytes !== undefined ? new Uint8Array(bytes) : undefined, ...request])
+  Atomics.add(thread.words, CALLS, 1)
+  Atomics.notify(thread.words, CALLS)
 }
 
-function isBlocked({ isInCall }: DiskThread): boolean {
-  return Atomics.load(isInCall, 0) === 1
+function isBlocked({ words }: DiskThread): boolean {
+  return Atomics.load(words, IS_IN_CALL) === 1
 }
 
 export const diskThreads = new DiskThreads()

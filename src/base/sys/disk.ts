@@ -213,5 +213,7 @@ export class DiskFile {
   }
 }
 
-/** For backups, and for the checks of a start. */
+/** For backups. */
 export const disk = new Disk('')
+/** For markers and the checks of a start, which must not wait for a hung backup. */
+export const hostDisk = new Disk('host')

@@ -6,12 +6,14 @@ import { escapeControls } from '../../base/printable.js'
 import { optimiseSooner } from '../../base/sys/jit.js'
 import { ServiceManager } from '../../daemon/service-manager.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
+import { awaitFolder } from '../../library/coordination/replica/folder-wait.js'
 import { LevelHold } from '../../library/coordination/replica/level-hold.js'
 import { spaceOf } from '../../library/coordination/replica/service-space.js'
 import { storageOf } from '../../library/coordination/replica/service-storage.js'
 import { CoordinationServer } from '../../library/coordination/server/server.js'
 import { AdministratorCheck } from '../../library/coordination/server/server-access.js'
 import { loadedReplicas } from '../../library/coordination/service/service-replica.js'
+import { unlessAborted } from '../../library/core/wait-options.js'
 import { serviceReadings } from '../../library/health/replicas.js'
 import { serviceStatus } from '../../library/services/readiness.js'
 import { SERVER_CALLS } from '../../library/services/server-calls.js'
@@ -24,6 +26,13 @@ import { hasDaemonAgent, nodeFolderOf, useNodeFolder } from './state-directory.j
 const PROGRAM = 'corosync-services'
 /** How often the metrics are updated. */
 const PUBLISH_MS = 2000
+/** How long a start may continue after a signal. It may be waiting for a hung disk. */
+const LATE_START_MS = 4000
+
+async function laterCopyOf(cluster: Cluster, folder: string): Promise<Error | undefined> {
+  const { host } = storageOf(cluster)
+  return host && awaitFolder(cluster, folder, host.laterCopy(folder))
+}
 
 /** Runs the coordination server until it is stopped. The caller then closes the cluster, which hands over the state. */
 export async function serve(cluster: Cluster, options: ServeOptions, terminal: Terminal): Promise<void> {
@@ -35,6 +44,10 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
   optimiseSooner()
   const stopped = new AbortController()
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => stopped.abort())
+  const late = new AbortController()
+  stopped.signal.addEventListener('abort', () => {
+    setTimeout(() => late.abort(new Failure(`${PROGRAM}: stopped before the state was opened`)), LATE_START_MS).unref()
+  })
   let lost: Error | undefined
   cluster.once('end', error => {
     lost = error
@@ -46,8 +59,8 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
   cluster.context.isMemoryOnly = folder === undefined
   const except = (await hasDaemonAgent(cluster)) ? ['amf'] : []
   const problem =
-    (await useNodeFolder(cluster, folder, { chosen: options.stateDir, except })) ??
-    (folder && (await storageOf(cluster).host?.laterCopy(folder)))
+    (await unlessAborted(late.signal, useNodeFolder(cluster, folder, { chosen: options.stateDir, except }))) ??
+    (folder && (await unlessAborted(late.signal, laterCopyOf(cluster, folder))))
   if (problem) throw new Failure(`${PROGRAM}: ${problem.message}`)
   const log = (line: string): void => terminal.err(`${PROGRAM}: ${escapeControls(line)}`)
   const access = new AdministratorCheck({ cmap: cluster.cmap, log })
@@ -71,7 +84,7 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
     throw new Failure(`${PROGRAM}: cannot listen at ${path}: ${(error as Error).message}`)
   })
   try {
-    await holdServices(cluster)
+    await unlessAborted(late.signal, holdServices(cluster))
     terminal.out(`serves programs at ${path}`)
     new ServiceManager(process.env, process.pid).ready()
     while (!stopped.signal.aborted) {

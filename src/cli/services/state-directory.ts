@@ -3,6 +3,7 @@
 
 import { dirname } from 'node:path'
 import { folderProblem } from '../../library/coordination/replica/folder-check.js'
+import { awaitFolder } from '../../library/coordination/replica/folder-wait.js'
 import { mayHoldState } from '../../library/coordination/replica/host-marker.js'
 import { readHostReports } from '../../library/coordination/replica/host-reports.js'
 import { daemonFolderIn, isForbidden } from '../../library/coordination/replica/host-storage.js'
@@ -26,6 +27,11 @@ export async function nodeFolderOf(cluster: ClusterHandle, chosen?: string): Pro
   return stateDir === '' ? undefined : daemonFolderIn(cluster, stateDir)
 }
 
+interface NodeFolderOptions {
+  readonly chosen?: string | undefined
+  readonly except?: readonly string[]
+}
+
 /**
  * Makes the services of this process use the result of `nodeFolderOf`, and mark the host. Returns why they cannot,
  * unless the folder is a default in which this node has stored nothing: they then run in memory.
@@ -33,7 +39,7 @@ export async function nodeFolderOf(cluster: ClusterHandle, chosen?: string): Pro
 export async function useNodeFolder(
   cluster: ClusterHandle,
   folder: string | undefined,
-  { chosen, except = [] }: { readonly chosen?: string | undefined; readonly except?: readonly string[] } = {},
+  options: NodeFolderOptions = {},
 ): Promise<Error | undefined> {
   const storage = storageOf(cluster)
   await storage.findHost()
@@ -42,6 +48,15 @@ export async function useNodeFolder(
     storage.marksHost = true
     return undefined
   }
+  return awaitFolder(cluster, folder, checkAndUse(cluster, folder, options))
+}
+
+async function checkAndUse(
+  cluster: ClusterHandle,
+  folder: string,
+  { chosen, except = [] }: NodeFolderOptions,
+): Promise<Error | undefined> {
+  const storage = storageOf(cluster)
   const isMarked = storage.host?.folders.includes(folder) === true
   const mayHaveState = isMarked || (await mayHoldOwnState(cluster, folder))
   const problem = (await storage.host?.missingVolume(folder)) ?? (await folderProblem(folder))

@@ -8,6 +8,8 @@ import type { PeerControl } from './peer-control.js'
 import type { ServiceAccess } from './service-client.js'
 
 export interface EngineListener {
+  /** A node on this thread has stood still for its disk, while the thread kept running. */
+  held?(ms: number): void
   /** A ring was formed and its services are synchronized. */
   ringChanged(ring: RingIdentity, members: readonly number[]): void
   /** The node has stopped. `error` is undefined after `stop`. This is the last call. */

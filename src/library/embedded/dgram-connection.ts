@@ -1,11 +1,12 @@
 // The connection to a node that runs on this thread over node:dgram, used without Linux or the binding to the C
 // library. Assembles the node, the driver and the in-thread mailboxes.
 
+import { join } from 'node:path'
 import type { LogSink } from '../../base/log-types.js'
 import { createDeathNotice } from '../../runtime/executive/death-notice.js'
 import { DeathNoticeKeeper } from '../../runtime/executive/death-notice-keeper.js'
 import { NameLookups } from '../../runtime/executive/name-service.js'
-import { type ExecutiveSetup, openRingIdStore } from '../../runtime/executive/setup.js'
+import { type ExecutiveSetup, openRingIdStore, ringIdFileName } from '../../runtime/executive/setup.js'
 import { LogFilter } from '../../runtime/log/filter.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import { EngineRecorder } from '../../runtime/recorder/engine-recorder.js'
@@ -13,6 +14,7 @@ import type { EngineRecording } from '../../runtime/recorder/engine-recording.js
 import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import { EngineError } from '../core/errors.js'
 import { DgramDriver } from './dgram-driver.js'
+import { DgramRingId } from './dgram-ring-id.js'
 import { forgetSignal, leaveAtSignal } from './exit-signals.js'
 import { InlineMonitor } from './inline-monitor.js'
 import { createInlineNode } from './inline-node.js'
@@ -42,14 +44,17 @@ export function createDgramConnection(
     lookups.close()
     watch.close()
     await driver.close()
-    ringId.close()
+    await ringId.close()
     if (error === undefined) recording?.end('left')
     else recording?.end('failed', error.message)
     listener.ended(error)
     connection.ended()
   }
   const fail = (error: Error): Promise<void> => end(new EngineError(error.message, { cause: error }))
-  const ringId = openRingIdStore(setup)
+  const warn = (message: string): void => sink('warning', 'MAIN', message)
+  const { stateDir } = setup
+  const file = stateDir === undefined ? undefined : new DgramRingId(join(stateDir, ringIdFileName(setup)), warn)
+  const ringId = file ?? openRingIdStore(setup)
   let driver: DgramDriver
   try {
     driver = new DgramDriver({
@@ -58,6 +63,7 @@ export function createDgramConnection(
       log: sink,
       shutdownRequested: reason => leaveFor(reason),
       failed: fail,
+      held: ms => listener.held?.(ms),
     })
   } catch (error) {
     ringId.close()
@@ -92,7 +98,7 @@ export function createDgramConnection(
     node.prepareToLeave(performance.now())
     driver.wake()
     const until = performance.now() + DRAIN_MS
-    while (!node.drained && performance.now() < until && !over) {
+    while ((!node.drained || driver.isHeld) && performance.now() < until && !over) {
       await new Promise(resolve => setTimeout(resolve, DRAIN_LOOK_MS))
     }
     driver.leave()
@@ -118,6 +124,7 @@ export function createDgramConnection(
   transport.defineStats(node.cmap.stats)
   watch.defineStats()
   leaveAtSignal(stop)
-  driver.open(driven).catch(fail)
+  const opening = file?.read().then(() => driver.open(driven)) ?? driver.open(driven)
+  opening.catch(fail)
   return connection
 }

@@ -29,6 +29,10 @@ const READS_PER_TURN = 32
 const TIMER_MAX_MS = 0x7fffffff
 
 export interface DgramDriverOptions extends DriverOptions {
+  /** If `write` returns a promise, the node is held until it resolves: it gets no input or timers, and sends nothing. */
+  readonly ringId: { readonly sequence: number; write(sequence: number): Promise<void> | void }
+  /** Called before a held node continues. */
+  readonly held?: (ms: number) => void
   /** Called when the transport throws. The driver does nothing further. If omitted, the error is uncaught. */
   readonly failed?: (error: Error) => void
 }
@@ -64,6 +68,8 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
   #dropping = false
   #droppedLately = false
   #closed = false
+  #pendingWrites = 0
+  readonly #heldSends: (() => void)[] = []
 
   /** Throws TransportError for a transport or a setting that needs the native engine. */
   constructor(options: DgramDriverOptions) {
@@ -91,7 +97,10 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
     }
     this.output = {
       network: this,
-      persistRingSequence: seq => options.ringId.write(seq),
+      persistRingSequence: seq => {
+        const writing = options.ringId.write(seq)
+        if (writing !== undefined) this.#holdUntil(writing).catch(error => this.#fail(error))
+      },
       shutdownRequested: options.shutdownRequested,
       log,
     }
@@ -112,6 +121,26 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
     this.#node = node
     node.start(this.#clock(), this.#options.ringId.sequence)
     this.#turnSoon()
+  }
+
+  get isHeld(): boolean {
+    return this.#pendingWrites > 0
+  }
+
+  async #holdUntil(writing: Promise<void>): Promise<void> {
+    const since = this.#clock()
+    this.#pendingWrites++
+    await writing
+    this.#pendingWrites--
+    if (this.isHeld || this.#closed) return
+    this.#options.held?.(this.#clock() - since)
+    for (const send of this.#heldSends.splice(0)) send()
+    this.#turnSoon()
+  }
+
+  #sendLater(datagram: Uint8Array, send: (copy: Uint8Array) => void): void {
+    const copy = Buffer.from(datagram)
+    if (this.#heldSends.length < QUEUE_MAX) this.#heldSends.push(() => send(copy))
   }
 
   /** Lets the node multicast its leave message. */
@@ -158,7 +187,8 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
   }
 
   unicast(nodeId: number, buf: Uint8Array, off: number, len: number, isRepeat?: boolean): void {
-    this.transport.unicast(nodeId, buf, off, len, isRepeat)
+    if (this.isHeld) this.#sendLater(buf.subarray(off, off + len), copy => this.unicast(nodeId, copy, 0, len, isRepeat))
+    else this.transport.unicast(nodeId, buf, off, len, isRepeat)
   }
 
   joinReceived(nodeId: number): void {
@@ -166,7 +196,8 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
   }
 
   multicast(buf: Uint8Array, off: number, len: number): void {
-    this.transport.multicast(buf, off, len)
+    if (this.isHeld) this.#sendLater(buf.subarray(off, off + len), copy => this.multicast(copy, 0, len))
+    else this.transport.multicast(buf, off, len)
   }
 
   /** Discards the queued datagrams, and all further ones until the socket is found empty. */
@@ -236,34 +267,38 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
 
   #turn(): void {
     const node = this.#node
-    if (node === undefined) return
+    if (node === undefined || this.isHeld) return
     try {
       this.#read(node)
       this.#expire(node)
     } catch (error) {
-      this.#node = undefined
-      if (this.#options.failed === undefined) throw error
-      this.#options.failed(error as Error)
+      this.#fail(error as Error)
     }
     this.#arm()
+  }
+
+  #fail(error: Error): void {
+    this.#node = undefined
+    if (this.#options.failed === undefined) throw error
+    this.#options.failed(error)
   }
 
   #read(node: DrivenNode): void {
     const now = this.#clock()
     this.#mayHaveUnread = this.#queue.length >= READS_PER_TURN
-    for (this.#handing = 0; this.#handing < this.#queue.length; this.#handing++) {
+    for (this.#handing = 0; this.#handing < this.#queue.length && !this.isHeld; this.#handing++) {
       const { bytes, from } = this.#queue[this.#handing]!
       // Death notices bypass knet, because the process that sends them has no encryption key.
       if (isDeathNotice(bytes, 0, bytes.length)) node.receive(now, bytes, 0, bytes.length, from)
       else this.transport.receive(now, bytes, from)
     }
+    this.#queue = this.#queue.slice(this.#handing)
     this.#handing = -1
-    this.#queue = []
   }
 
   #expire(node: DrivenNode): void {
     if (!this.#closed) this.transport.expire(this.#clock())
-    for (let i = 0; i < EXPIRATIONS_PER_TURN && !this.#closed; i++) {
+    for (let i = 0; i < EXPIRATIONS_PER_TURN && !this.#closed && !this.isHeld; i++) {
       const now = this.#clock()
       if (node.nextDeadline() > now) break
       node.expire(now)
@@ -271,7 +306,7 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
   }
 
   #arm(): void {
-    if (this.#closed || this.#node === undefined || this.#turnPending) return
+    if (this.#closed || this.#node === undefined || this.#turnPending || this.isHeld) return
     const at = Math.min(this.#node.nextDeadline(), this.transport.nextDeadline())
     const wait = at - this.#clock()
     if (wait <= 0) {

@@ -4,7 +4,7 @@
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../base/cs-errors.js'
-import { Disk, disk } from '../../base/sys/disk.js'
+import { Disk, hostDisk } from '../../base/sys/disk.js'
 import { replaceDurably, syncDirectory } from '../../base/sys/durable-files.js'
 import { decodeWith, encodeWith, optional, recordOf, U32 } from '../codecs/codecs.js'
 import { ClusterError } from '../core/errors.js'
@@ -34,7 +34,7 @@ export async function writeListFile(folder: string, stored: StoredNode): Promise
 export async function readListFile(folder: string): Promise<StoredNode | undefined> {
   const path = join(folder, FILE_NAME)
   try {
-    const { format, settings, ...fields } = JSON.parse((await disk.readFile(path, 'utf8')).replace(/^\uFEFF/, ''))
+    const { format, settings, ...fields } = JSON.parse((await hostDisk.readFile(path, 'utf8')).replace(/^\uFEFF/, ''))
     if (format > FORMAT) throw new Error(`it has format ${format}, which needs a later release`)
     return { ...checkedContent(format, fields), settings: parseSettings(JSON.stringify(settings)) }
   } catch (error) {
@@ -61,6 +61,6 @@ function checkedContent(format: unknown, fields: Omit<StoredNode, 'settings'>): 
 export async function storedNodes(stateDir: string, nodeId: number | undefined): Promise<readonly StoredNode[]> {
   const isWanted = (name: string): boolean =>
     name.startsWith('services-') && name.endsWith(nodeId === undefined ? '' : `-${nodeId}`)
-  const names = (await disk.readdir(stateDir)).filter(isWanted)
+  const names = (await hostDisk.readdir(stateDir)).filter(isWanted)
   return (await Promise.all(names.map(name => readListFile(join(stateDir, name))))).flatMap(node => node ?? [])
 }

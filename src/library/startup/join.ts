@@ -7,6 +7,7 @@ import { CsError } from '../../base/cs-errors.js'
 import { KEY_BYTES_MAX } from '../../engine/config/crypto.js'
 import { parseIp } from '../../engine/config/ip.js'
 import type { Cluster } from '../cluster/cluster.js'
+import { awaitFolderAtStart } from '../coordination/replica/folder-wait.js'
 import { ArgumentError, checkBoolean, checkWhole } from '../core/arguments.js'
 import { ClusterError, EngineError, WaitTimeoutError } from '../core/errors.js'
 import { STRICT } from '../core/ignored-input.js'
@@ -139,7 +140,7 @@ async function findStored({
   if (!stateDir || memoryOnly === true) return undefined
   let found: readonly StoredNode[]
   try {
-    found = await storedNodes(stateDir, nodeId ?? undefined)
+    found = await awaitFolderAtStart(stateDir, storedNodes(stateDir, nodeId ?? undefined))
   } catch (error) {
     if (error instanceof ClusterError) throw error
     const advice = 'create the directory or mount its volume, or pass another stateDir'

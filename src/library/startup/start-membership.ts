@@ -2,6 +2,7 @@
 
 import type { Configuration } from '../../engine/config/index.js'
 import { engineControlOf } from '../cluster/cluster-membership.js'
+import { awaitFolderAtStart } from '../coordination/replica/folder-wait.js'
 import { haltListenerOf } from '../coordination/service/service-replica.js'
 import { U32_MAX } from '../core/arguments.js'
 import type { ClusterHandle } from '../core/handle.js'
@@ -45,7 +46,8 @@ export async function withMembership(
   }))
   const version = Math.min(Number(configVersion), Number.MAX_SAFE_INTEGER)
   const given = givenList(nodes, joined?.list.id.configVersion ?? version)
-  const file = joined === undefined && folder !== undefined ? await readListFile(folder) : undefined
+  const file =
+    joined === undefined && folder !== undefined ? await awaitFolderAtStart(folder, readListFile(folder)) : undefined
   let hasStarted = false
   let refusal: Error | undefined
   const stop = (error: Error): void => {

@@ -28,9 +28,11 @@ import { Cluster } from '../cluster/cluster.js'
 import { startHealth } from '../cluster/cluster-health.js'
 import { engineControlOf } from '../cluster/cluster-membership.js'
 import { folderProblem } from '../coordination/replica/folder-check.js'
+import { awaitFolderAtStart } from '../coordination/replica/folder-wait.js'
 import { type HostMarker, hostReportOf, readMarker } from '../coordination/replica/host-marker.js'
 import { HostStorage } from '../coordination/replica/host-storage.js'
 import { allowedLevel, HOLD_KEY } from '../coordination/replica/level-hold.js'
+import { RingPauses } from '../coordination/replica/ring-pauses.js'
 import { configuredFolderIn } from '../coordination/replica/service-directories.js'
 import { spaceOf } from '../coordination/replica/service-space.js'
 import { storageOf } from '../coordination/replica/service-storage.js'
@@ -138,7 +140,8 @@ export async function launchNode(options: StartOptions, joined: KnownList | unde
   configuredLevel(configuration)
   warnOfClearText(configuration, options, log)
   const folder = servicesFolder(configuration, options)
-  const marker = folder === undefined ? undefined : await readMarker(folder)
+  const warn = (message: string): void => log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
+  const marker = folder === undefined ? undefined : await awaitFolderAtStart(folder, readMarker(folder), warn)
   const setup = { ...setupOf(configuration, options), hostReport: hostReportOf(marker) }
   const start: Start = { setup, log, record: options.record }
   const starting = startEngine(start, options)
@@ -165,7 +168,8 @@ export async function launchNode(options: StartOptions, joined: KnownList | unde
   }
   const { config } = options
   try {
-    await chooseStorage(cluster, options, folder, marker)
+    const choosing = chooseStorage(cluster, options, folder, marker)
+    await (folder === undefined ? choosing : awaitFolderAtStart(folder, choosing, warn))
     if (typeof config === 'string') await startServices()
     else
       await withMembership(cluster, { description: config, configuration, folder: storage.path, joined }, startServices)
@@ -291,7 +295,11 @@ async function onRing(
   let connection: EngineConnection | undefined
   const cluster = new Cluster(listener => {
     try {
-      connection = attach({ ...listener, ended: error => listener.ended(error ?? engineControlOf(cluster).endReason) })
+      connection = attach({
+        ...listener,
+        held: ms => RingPauses.of(cluster).held(ms),
+        ended: error => listener.ended(error ?? engineControlOf(cluster).endReason),
+      })
       return connection
     } catch (error) {
       const { message } = error as Error

@@ -142,8 +142,11 @@ export function nodeConfig(setup: ExecutiveSetup): NodeConfig {
  */
 const SEQUENCE_PER_SECOND = 4
 
+export function ringIdFileName({ nodeId, legacyWire }: ExecutiveSetup): string {
+  return legacyWire?.ringIdFile ?? `ringid_${nodeId}`
+}
+
 export function openRingIdStore(setup: ExecutiveSetup): RingIdStore & { close(): void } {
-  const { stateDir, nodeId, legacyWire } = setup
-  if (stateDir !== undefined) return new RingIdFile(stateDir, legacyWire?.ringIdFile ?? `ringid_${nodeId}`)
+  if (setup.stateDir !== undefined) return new RingIdFile(setup.stateDir, ringIdFileName(setup))
   return { sequence: Math.floor(Date.now() / 1000) * SEQUENCE_PER_SECOND, write() {}, close() {} }
 }

@@ -4,7 +4,7 @@
 import { constants } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { csErrorOfErrno } from '../../../base/cs-errors.js'
-import { disk } from '../../../base/sys/disk.js'
+import { hostDisk } from '../../../base/sys/disk.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import { IDENTITY_FILE, isDataFile } from '../../replication/storage/file-names.js'
 
@@ -13,7 +13,7 @@ const { R_OK, W_OK, X_OK } = constants
 /** Returns why the folder cannot be used or created, or undefined if no problem is visible. */
 export async function folderProblem(folder: string): Promise<ReplicaFilesError | undefined> {
   try {
-    const entries = await disk.readdir(folder).catch(unlessMissing)
+    const entries = await hostDisk.readdir(folder).catch(unlessMissing)
     await checkWritable(folder)
     const names = (entries ?? []).filter(name => name !== 'lost+found')
     await Promise.all(names.map(name => checkDirectory(join(folder, name))))
@@ -26,16 +26,16 @@ export async function folderProblem(folder: string): Promise<ReplicaFilesError |
 
 /** Checks the path or, if it does not exist, the directory in which it would be created. */
 async function checkWritable(path: string): Promise<void> {
-  const isMissing = (await disk.stat(path).catch(unlessMissing)) === undefined
-  await (isMissing && dirname(path) !== path ? checkWritable(dirname(path)) : disk.access(path, W_OK | X_OK))
+  const isMissing = (await hostDisk.stat(path).catch(unlessMissing)) === undefined
+  await (isMissing && dirname(path) !== path ? checkWritable(dirname(path)) : hostDisk.access(path, W_OK | X_OK))
 }
 
 async function checkDirectory(directory: string): Promise<void> {
-  if (!(await disk.stat(directory).catch(unlessMissing))?.isDirectory) return
-  await disk.access(directory, R_OK | W_OK | X_OK)
+  if (!(await hostDisk.stat(directory).catch(unlessMissing))?.isDirectory) return
+  await hostDisk.access(directory, R_OK | W_OK | X_OK)
   // The process that is handing the directory over may remove a file meanwhile.
-  const files = (await disk.readdir(directory)).filter(isDataFile)
-  await Promise.all(files.map(name => disk.access(join(directory, name), R_OK).catch(unlessMissing)))
+  const files = (await hostDisk.readdir(directory)).filter(isDataFile)
+  await Promise.all(files.map(name => hostDisk.access(join(directory, name), R_OK).catch(unlessMissing)))
 }
 
 function unlessMissing(error: NodeJS.ErrnoException): undefined {
@@ -46,7 +46,7 @@ function unlessMissing(error: NodeJS.ErrnoException): undefined {
 export async function mountPointOf(path: string): Promise<string> {
   const parent = dirname(path)
   if (parent === path) return path
-  const [own, above] = await Promise.all([path, parent].map(each => disk.stat(each).catch(() => undefined)))
+  const [own, above] = await Promise.all([path, parent].map(each => hostDisk.stat(each).catch(() => undefined)))
   return own === undefined || own.dev === above?.dev ? mountPointOf(parent) : path
 }
 
@@ -54,8 +54,8 @@ export async function mountPointOf(path: string): Promise<string> {
 export async function areCopies(a: string, b: string): Promise<boolean> {
   const read = async (folder: string): Promise<{ file: string; identity: string }> => {
     const path = join(folder, 'maps', IDENTITY_FILE)
-    const { dev, ino } = await disk.stat(path)
-    return { file: `${dev} ${ino}`, identity: await disk.readFile(path, 'hex') }
+    const { dev, ino } = await hostDisk.stat(path)
+    return { file: `${dev} ${ino}`, identity: await hostDisk.readFile(path, 'hex') }
   }
   const [first, second] = await Promise.all([a, b].map(folder => read(folder).catch(() => undefined)))
   return first !== undefined && second !== undefined && first.file !== second.file && first.identity === second.identity

@@ -3,7 +3,7 @@
 // in that directory too. Out: what the host may have stored. An error of the file system never counts as "nothing".
 
 import { basename, dirname, join } from 'node:path'
-import { disk } from '../../../base/sys/disk.js'
+import { hostDisk } from '../../../base/sys/disk.js'
 import { replaceDurably } from '../../../base/sys/durable-files.js'
 import { PACKAGE_VERSION } from '../../../base/version.js'
 import { hostReportText } from '../../../base/wire/host-report.js'
@@ -26,7 +26,9 @@ export function markerPath(defaultFolder: string): string {
 /** Undefined if the host is not marked. A marker that cannot be read or parsed still marks it, but names no folder. */
 export async function readMarker(defaultFolder: string): Promise<HostMarker | undefined> {
   try {
-    const { folders, mounts, wasDurable } = JSON.parse((await disk.readFile(markerPath(defaultFolder), 'utf8')).trim())
+    const { folders, mounts, wasDurable } = JSON.parse(
+      (await hostDisk.readFile(markerPath(defaultFolder), 'utf8')).trim(),
+    )
     return { folders: (folders as unknown[]).map(String), mounts, wasDurable: wasDurable === true }
   } catch (error) {
     if (!isAbsence(error)) return { folders: [], wasDurable: false }
@@ -48,7 +50,7 @@ export function hostReportOf(marker: HostMarker | undefined): string {
 export async function writeMarker(defaultFolder: string, marker: HostMarker): Promise<string | undefined> {
   const path = markerPath(defaultFolder)
   try {
-    await replaceDurably(path, `${JSON.stringify(marker)}\n`)
+    await replaceDurably(path, `${JSON.stringify(marker)}\n`, hostDisk)
     return undefined
   } catch (error) {
     const risk = 'Without it, clients that start before the coordination servers can create an empty state.'
@@ -59,7 +61,7 @@ export async function writeMarker(defaultFolder: string, marker: HostMarker): Pr
 /** False only if the node's folder is known to have no state of any service. */
 export async function mayHoldState(folder: string): Promise<boolean> {
   try {
-    const names = (await disk.readdir(folder)).filter(name => name !== 'lost+found')
+    const names = (await hostDisk.readdir(folder)).filter(name => name !== 'lost+found')
     return (await Promise.all(names.map(name => mayHoldLog(join(folder, name))))).includes(true)
   } catch (error) {
     return mayHide(folder, error)
@@ -69,7 +71,7 @@ export async function mayHoldState(folder: string): Promise<boolean> {
 /** False only if the directory of one service is known to have no state. */
 export async function mayHoldLog(directory: string): Promise<boolean> {
   try {
-    return (await disk.readdir(directory)).some(
+    return (await hostDisk.readdir(directory)).some(
       name => fileNumber(name) !== undefined || name.startsWith(DAMAGED_PREFIX),
     )
   } catch (error) {
@@ -79,7 +81,7 @@ export async function mayHoldLog(directory: string): Promise<boolean> {
 
 /** True if a directory that could not be listed may exist. A dangling link may lead to a volume that is not mounted. */
 export async function mayHide(path: string, error: unknown): Promise<boolean> {
-  return !isAbsence(error) || (await disk.readlink(path).catch(() => undefined)) !== undefined
+  return !isAbsence(error) || (await hostDisk.readlink(path).catch(() => undefined)) !== undefined
 }
 
 export function isAbsence(error: unknown): boolean {

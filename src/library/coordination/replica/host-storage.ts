@@ -4,12 +4,13 @@
 import { constants } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { CsError } from '../../../base/cs-errors.js'
-import { disk } from '../../../base/sys/disk.js'
+import { hostDisk } from '../../../base/sys/disk.js'
 import { STATE_DIR_KEY } from '../../../base/wire/host-report.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
 import { areCopies, mountPointOf } from './folder-check.js'
+import { awaitFolder } from './folder-wait.js'
 import {
   type HostMarker,
   markerPath,
@@ -32,7 +33,7 @@ export async function daemonFolderIn(cluster: ClusterHandle, stateDir: string): 
 
 /** True if this user may not look into the directory. */
 export function isForbidden(directory: string): Promise<boolean> {
-  return disk.access(directory, constants.X_OK).then(
+  return hostDisk.access(directory, constants.X_OK).then(
     () => false,
     ({ code }: NodeJS.ErrnoException) => code === 'EACCES',
   )
@@ -63,6 +64,11 @@ export class HostStorage {
   /** The folders that the marker names. */
   get folders(): readonly string[] {
     return this.#marker?.folders ?? []
+  }
+
+  /** Logs if work on the marker or the folders hangs, and then rejects once the cluster is closed. */
+  watch<Result>(work: Promise<Result>): Promise<Result> {
+    return awaitFolder(this.#cluster, this.#defaultFolder, work)
   }
 
   async reread(): Promise<void> {
@@ -109,7 +115,7 @@ export class HostStorage {
     }
     const kept: string[] = []
     for (const known of this.folders) {
-      const names = await disk.readdir(known).catch(() => [])
+      const names = await hostDisk.readdir(known).catch(() => [])
       if (names.length === 0 && !(await this.#isOutOfReach(known))) {
         context.log('warning', `The state of this node was in ${known}, which is now empty.`)
         continue
@@ -124,7 +130,7 @@ export class HostStorage {
       const wasDurable = this.#marker?.wasDurable ?? false
       this.awaitsDurable = (await this.#write({ folders: Object.keys(mounts), mounts, wasDurable })) && !wasDurable
     } else if (this.folders.length > 0 && kept.length === 0) {
-      await disk
+      await hostDisk
         .unlink(markerPath(this.#defaultFolder))
         .catch(({ message }: Error) => context.log('warning', `Cannot remove the marker: ${message}.`))
       await this.reread()
@@ -151,7 +157,7 @@ export class HostStorage {
   /** True if the folder cannot be listed, although it may exist. */
   async #isOutOfReach(folder: string): Promise<boolean> {
     if ((await this.missingVolume(folder)) !== undefined) return true
-    return disk.readdir(folder).then(
+    return hostDisk.readdir(folder).then(
       () => false,
       error => mayHide(folder, error),
     )

@@ -71,6 +71,11 @@ export class RingPauses implements PauseSource {
     if (!this.#isChecking) this.#serveWaiting()
   }
 
+  /** The ring has waited for its disk. No clock of this thread shows that. */
+  held(ms: number): void {
+    if (this.#watchers > 0 && ms > this.#tokenMs) this.#paused(`This node waited ${Math.round(ms)} ms for its disk`)
+  }
+
   async #serveWaiting(): Promise<void> {
     this.#isChecking = true
     this.#timer?.cancel()

@@ -4,7 +4,7 @@
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
-import { disk } from '../../../base/sys/disk.js'
+import { hostDisk } from '../../../base/sys/disk.js'
 import { ConfiguredNodes } from '../../core/configured-nodes.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError, ReplicaFilesError } from '../../core/errors.js'
@@ -73,7 +73,7 @@ export class ServiceStorage {
     this.#except = except
     this.#isOptional = isOptional
     this.#lack = undefined
-    const names = await disk.readdir(path).catch(() => undefined)
+    const names = await hostDisk.readdir(path).catch(() => undefined)
     this.#existing = new Set(names)
     const others = names === undefined ? await foldersOfSameNode(path, this.#cluster.nodeId) : []
     if (others.length === 0) return
@@ -104,17 +104,19 @@ export class ServiceStorage {
   async findHost(): Promise<void> {
     if (!this.#cluster.context.sharesHostWithDaemon) return
     this.host ??= await HostStorage.besideDaemon(this.#cluster)
-    await this.host.reread()
+    await this.host.watch(this.host.reread())
   }
 
   async factsOf(service: string, hasDirectory: boolean): Promise<StoredStateFacts> {
-    const facts = this.host?.factsOf(service, hasDirectory ? this.#path : undefined)
-    return facts ?? { hasUnreadState: false, wasDurable: false }
+    const { host } = this
+    if (host === undefined) return { hasUnreadState: false, wasDurable: false }
+    const facts = host.factsOf(service, hasDirectory ? this.#path : undefined)
+    return host.watch(facts).catch(() => ({ hasUnreadState: true, wasDurable: true }))
   }
 
   /** Records in the host's marker that a state has become durable. */
   noteDurability(driver: ReplicaDriver<unknown> | undefined): void {
-    if (this.host?.awaitsDurable && driver?.status.isDurable) this.host.noteDurable()
+    if (this.host?.awaitsDurable && driver?.status.isDurable) this.host.watch(this.host.noteDurable()).catch(() => {})
   }
 
   /** Opens a service's directory, or rejects. Resolves with undefined if the service is meant to run without one. */
@@ -127,7 +129,8 @@ export class ServiceStorage {
     if (this.#cluster.context.departure.isClosed) return undefined
     // Skip the directory on a non-voter, except in a daemon, which a reload can make a voter, or if it already exists:
     // a former voter counts until its removal is committed.
-    if (!isVoter && this.#cluster.engine !== 'daemon' && (await disk.access(path).catch(isAbsence))) return undefined
+    if (!isVoter && this.#cluster.engine !== 'daemon' && (await hostDisk.access(path).catch(isAbsence)))
+      return undefined
     try {
       await this.#markHost()
       const directory = await this.#openWhenFree(service, group, path, batchMs)
@@ -163,9 +166,9 @@ export class ServiceStorage {
   async #markHost(): Promise<void> {
     const { host } = this
     if (!this.marksHost || host === undefined) return
-    const problem = this.#path === undefined ? undefined : await host.missingVolume(this.#path)
+    const problem = this.#path === undefined ? undefined : await host.watch(host.missingVolume(this.#path))
     if (problem !== undefined) throw problem
-    this.#marking ??= host.mark(this.#path)
+    this.#marking ??= host.watch(host.mark(this.#path))
     await this.#marking
   }
 
@@ -202,7 +205,7 @@ function isBusy(error: unknown): boolean {
 /** The folders that the same node id has under other cluster names. */
 async function foldersOfSameNode(path: string, nodeId: number): Promise<readonly string[]> {
   try {
-    const names = await disk.readdir(dirname(path))
+    const names = await hostDisk.readdir(dirname(path))
     return names.filter(name => name.startsWith('services-') && name.endsWith(`-${nodeId}`))
   } catch {
     // The error is reported when the directories are opened.

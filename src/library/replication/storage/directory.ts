@@ -48,7 +48,7 @@ export interface StoredCore {
   storageFailed(): void
 }
 
-export interface DirectoryOptions extends RecoveryOptions, Pick<DiskWatchOptions, 'timers'> {
+export interface DirectoryOptions extends RecoveryOptions, Pick<DiskWatchOptions, 'timers' | 'neighbours'> {
   /** While this returns true, `open` rejects instead of waiting for a stuck disk. */
   readonly isCancelled?: () => boolean
   /**

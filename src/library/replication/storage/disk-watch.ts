@@ -17,10 +17,14 @@ const ABANDON_MS = 4000
 /** The error ends when syncs have been fast for this long. */
 const RECOVERY_MS = 3000
 const WARNING_INTERVAL_MS = 60_000
+/** This many syncs of two ticks or more, with no fast one between, are logged. A busy event loop explains one tick. */
+const LONG_SYNCS = 5
 
 export interface DiskWatchOptions {
   readonly timers?: Pick<Timers, 'now' | 'after'> | undefined
   readonly log?: ((level: 'warning', message: string) => void) | undefined
+  /** The attached watches of the same volume. Each reports the errors of all, so that an idle replica knows of them. */
+  readonly neighbours?: Set<DiskWatch> | undefined
 }
 
 export interface StallListener {
@@ -38,20 +42,25 @@ export class DiskWatch {
   readonly #log: DiskWatchOptions['log']
   /** The pending calls, oldest first. Their times are readings of `#clock`, which only ticks advance. */
   readonly #calls = new Set<{ readonly since: number }>()
+  readonly #neighbours: Set<DiskWatch>
   #clock = 0
+  #longSyncs = 0
   #timer: Timer | undefined
   #slowMs = 0
   #lastSlowAt = 0
   #warnedAt = Number.NEGATIVE_INFINITY
+  /** The error of these files, and the one that the listener knows, which may be a neighbour's. */
   #error: Error | undefined
+  #reported: Error | undefined
   #listener: StallListener | undefined
   #probe: (() => void) | undefined
   #onStuck: (() => void) | undefined
 
-  constructor(files: StorageFiles, { timers = SYSTEM_TIMERS, log }: DiskWatchOptions) {
+  constructor(files: StorageFiles, { timers = SYSTEM_TIMERS, log, neighbours = new Set() }: DiskWatchOptions) {
     this.files = timedFiles(files, (call, isSync) => this.#time(call, isSync))
     this.timers = timers
     this.#log = log
+    this.#neighbours = neighbours
   }
 
   /** True while a slow call is pending. */
@@ -64,14 +73,28 @@ export class DiskWatch {
   attach(listener: StallListener, probe: () => void): void {
     this.#listener = listener
     this.#probe = probe
-    if (this.#error !== undefined) listener.diskStalled?.(this.#error)
+    this.#reported = undefined
+    this.#neighbours.add(this)
+    this.#report(this.#error)
+    // The error may date from the opening, and only probes end it.
+    if (this.#error !== undefined) this.#timer ??= this.#nextTick()
   }
 
   /** Stops the reports, and waits for the last work on the files unless the disk is stuck. */
   close(work: Promise<void>): Promise<void> {
     this.#listener = undefined
     this.#probe = undefined
+    this.#neighbours.delete(this)
+    this.#passOnError()
     return this.unlessStuck(work, () => true)
+  }
+
+  /** A neighbour takes over the error, and probes for its end. */
+  #passOnError(): void {
+    const [heir] = this.#neighbours
+    if (heir === undefined || this.#error === undefined) return
+    heir.#error ??= this.#error
+    heir.#timer ??= heir.#nextTick()
   }
 
   /** Resolves with undefined if the disk is stuck while `mayAbandon` is true. The work then continues unobserved. */
@@ -98,15 +121,17 @@ export class DiskWatch {
     this.#calls.add(call)
     this.#timer ??= this.#nextTick()
     const completed = (): void => {
-      if (isSync) this.#synced(this.timers.now() - startedAt)
+      if (isSync) this.#synced(this.timers.now() - startedAt, this.#clock - call.since)
       this.#calls.delete(call)
     }
     result.then(completed, () => this.#calls.delete(call))
     return result
   }
 
-  #synced(ms: number): void {
+  #synced(ms: number, tickedMs: number): void {
     this.syncLatency.add(ms)
+    if (ms < TICK_MS) this.#longSyncs = 0
+    else if (tickedMs >= 2 * TICK_MS && ++this.#longSyncs >= LONG_SYNCS) this.#warn(`syncs take ${Math.round(ms)} ms`)
     if (this.isBlocked) return
     this.#slowMs = 0
     if (this.#error !== undefined && this.#clock - this.#lastSlowAt >= RECOVERY_MS) this.#report(undefined)
@@ -130,19 +155,27 @@ export class DiskWatch {
     this.#slowMs += this.#clock - Math.max(oldest!.since, this.#lastSlowAt)
     this.#lastSlowAt = this.#clock
     const pending = `I/O has been pending for ${Math.floor(this.#slowMs / 1000)} s`
-    if (this.#slowMs >= WARNING_MS && this.timers.now() >= this.#warnedAt + WARNING_INTERVAL_MS) {
-      this.#warnedAt = this.timers.now()
-      this.#log?.('warning', `The disk of ${this.files.path} is slow: ${pending}.`)
-    }
+    if (this.#slowMs >= WARNING_MS) this.#warn(pending)
     if (this.#error === undefined && this.#slowMs >= (this.#listener?.stallMs ?? ERROR_MS)) {
       this.#report(new Error(`the disk hangs or is too slow: ${pending}`))
     }
     if (this.#slowMs >= ABANDON_MS) this.#onStuck?.()
   }
 
+  #warn(finding: string): void {
+    if (this.timers.now() < this.#warnedAt + WARNING_INTERVAL_MS) return
+    this.#warnedAt = this.timers.now()
+    this.#log?.('warning', `The disk of ${this.files.path} is slow: ${finding}.`)
+  }
+
   #report(error: Error | undefined): void {
     this.#error = error
-    this.#listener?.diskStalled?.(error)
+    const shared = [...this.#neighbours].map(watch => watch.#error).find(each => each !== undefined)
+    for (const watch of this.#neighbours) {
+      if ((watch.#reported === undefined) === (shared === undefined)) continue
+      watch.#reported = shared
+      watch.#listener?.diskStalled?.(shared)
+    }
   }
 }
 

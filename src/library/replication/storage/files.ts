@@ -60,7 +60,7 @@ const SYNC_BYTES = 8 << 20
 
 export class DirectoryFiles implements StorageFiles {
   path: string
-  readonly #disk: Disk
+  #disk: Disk
   #lock: DirectoryLock | undefined
   /** The file system on which the directory was first locked. */
   #device: number | undefined
@@ -83,10 +83,13 @@ export class DirectoryFiles implements StorageFiles {
       for (let at = this.path; at.length >= created.length; at = dirname(at))
         await syncDirectory(dirname(at), this.#disk)
     }
+    const parent = await this.#disk.stat(dirname(this.path))
     this.path = await this.#disk.realpath(this.path)
     const { dev } = await this.#disk.stat(this.path)
     // The original directory may return with its disk, and would then be an outdated copy.
     if (dev !== (this.#device ?? dev)) throw new Error(`${this.path} is on another file system now`)
+    // Directories such as /mnt/a and /mnt/b may be different disks, and must not wait for each other.
+    if (dev !== parent.dev) this.#disk = new Disk(this.path)
     const lock = await DirectoryLock.acquire(this.path, this.#disk)
     if (lock === undefined) return false
     this.#lock = lock

@@ -3,16 +3,19 @@
 
 import { randomInt } from 'node:crypto'
 import { CsError, csErrorOfErrno } from '../../../base/cs-errors.js'
+import { FeatureKey } from '../../core/context.js'
 import { ClusterError, ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { ImageSource } from '../consensus/journal.js'
 import { FIRST_WITNESS, type ReplicaId } from '../consensus/replica-id.js'
 import type { DirectoryOptions, ReplicaDirectory } from './directory.js'
+import type { DiskWatch } from './disk-watch.js'
 import { DirectoryFiles } from './files.js'
 import type { VolumeFiles } from './volume-files.js'
 
 /** The most bytes of a service's snapshot and entries that are restored in one step. */
 const INLINE_BYTES = 256 << 10
+const SERVICE_WATCHES = new FeatureKey<Set<DiskWatch>>()
 
 export interface DiskOptions {
   /**
@@ -61,6 +64,7 @@ export function openServiceDirectory(
 ): Promise<ReplicaDirectory> {
   return openDirectory(cluster, path, {
     name,
+    neighbours: cluster.context.feature(SERVICE_WATCHES, () => new Set()),
     isSynced: true,
     replacesDamaged: true,
     inlineBytes: INLINE_BYTES,

@@ -54,6 +54,13 @@ describe('disk I/O', () => {
     assert.deepEqual(run(MODULE, `${hang}; ${ROUND_TRIP}; ${end}`), [7, OUTPUT])
   })
 
+  it('lets no call starve behind a steady load of small ones', () => {
+    const load =
+      "let n = 0; const load = async () => { while (++n < 500) await disk.stat('.') }; load(); load(); load()"
+    const other = "await new Disk('other').stat('.'); console.log(n < 100); n = 500"
+    assert.deepEqual(run(BUNDLE, `${load}; ${other}`), [0, 'preloaded true\n'])
+  })
+
   it('uses the pool if no worker can start', () => {
     assert.deepEqual(run(BUNDLE, `delete globalThis.SharedArrayBuffer; ${ROUND_TRIP}`), [0, OUTPUT])
   })

@@ -36,6 +36,38 @@ describe('the node:dgram driver', () => {
     assert.equal(node.startedWith, 12)
   })
 
+  it('holds the input, timers and output of its node until the ring id is stored', async t => {
+    const port = await freeUdpPort()
+    const [a, b] = [new FakeNode(), new FakeNode()]
+    let stored = (): void => {}
+    const write = () =>
+      new Promise<void>(resolve => {
+        stored = resolve
+      })
+    const driver = await driverOf(a, {
+      transport: unicastTransport(1, addresses, port),
+      ringId: { sequence: 0, write },
+    })
+    const peer = await driverOf(b, { transport: unicastTransport(2, addresses, port) })
+    const sends = t.mock.method(driver.transport, 'unicast').mock
+    const got: number[] = []
+    const back: number[] = []
+    b.onReceive = (buf, off) => back.push(buf[off]!)
+    a.onReceive = (buf, off, len) => {
+      if (got.push(buf[off]!) === 1) driver.output.persistRingSequence(8)
+      const reused = new Uint8Array(buf)
+      driver.unicast(2, reused, off, len)
+      reused.fill(0)
+      a.deadline = 0
+    }
+    for (const byte of [1, 2, 3]) peer.unicast(1, Uint8Array.of(byte), 0, 1)
+    await eventually(() => driver.stats.receivedDatagrams === 3 && driver.isHeld)
+    assert.deepEqual([got, sends.callCount(), a.expirations], [[1], 0, 0])
+    stored()
+    await eventually(() => back.length === 3 && a.expirations > 0)
+    assert.deepEqual(back, [1, 2, 3])
+  })
+
   it('talks to the real loop, both ways, in order', async () => {
     const port = await freeUdpPort()
     const [a, b] = [new FakeNode(), new FakeNode()]

@@ -45,6 +45,13 @@ describe('the pauses of a ring', () => {
     assert.match(host.log.join(), /paused for 3001 ms/)
   })
 
+  it('include a long wait of the ring for its disk', async () => {
+    const { pauses, count } = await watched('none')
+    pauses.held(TOKEN_MS)
+    pauses.held(TOKEN_MS + 1)
+    assert.equal(await count(), 1)
+  })
+
   it('exclude a busy process, and delays from before the start', async () => {
     const { host, count } = await watched('readable', [60_000])
     host.stalledMs = 60_000

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { SYSTEM_TIMERS } from '../../../../../src/library/core/timers.js'
+import { DiskWatch } from '../../../../../src/library/replication/storage/disk-watch.js'
 import { Prng } from '../../../../../src/sim/prng.js'
 import { SimulatedFiles } from '../../../../support/replication/simulated-files.js'
 import { open, settle } from '../../../../support/replication/stored-writer.js'
@@ -13,7 +14,11 @@ function setUp(t: TestContext) {
   const files = new SimulatedFiles()
   const prng = new Prng(1, 'disk')
   const events: string[] = []
-  const options = { timers: { ...SYSTEM_TIMERS, now: () => Date.now() }, log: (level: string) => events.push(level) }
+  const options = {
+    neighbours: new Set<DiskWatch>(),
+    timers: { ...SYSTEM_TIMERS, now: () => Date.now() },
+    log: (level: string) => events.push(level),
+  }
   const pass = async (ms: number, syncMs: number, act = (): unknown => undefined): Promise<void> => {
     for (let at = 0; at < ms; at += STEP_MS) {
       act()
@@ -46,6 +51,28 @@ describe('a directory on a sick disk', () => {
       assert.deepEqual([events.at(-1), writer.storedLength], ['recovered', writer.log.point.length])
     })
   }
+
+  it('warns without an error if every sync takes 750 ms', async t => {
+    const { events, pass, start } = setUp(t)
+    const writer = await start()
+    // A call completes one step after its time has passed.
+    await pass(30_000, 750 - STEP_MS, () => writer.append('a'))
+    assert.deepEqual(events, ['warning'])
+  })
+
+  it('shares its error with an idle neighbour, which ends it after the directory has closed', async t => {
+    const { files, options, pass, start } = setUp(t)
+    const { directory } = (await start()).append('a')
+    const idle = new DiskWatch(files.mount(), options)
+    const reports: boolean[] = []
+    const probe = async () => (await idle.files.open('probe')).sync()
+    idle.attach({ diskStalled: error => reports.push(error !== undefined) }, probe)
+    await pass(11_000, HUNG)
+    await Promise.all([directory.close(), pass(5000, HUNG)])
+    assert.deepEqual(reports, [true])
+    await pass(10_000, 0)
+    assert.deepEqual(reports, [true, false])
+  })
 
   it('closes, but keeps its lock while a write may still complete', async t => {
     const { pass, start } = setUp(t)

@@ -1,0 +1,28 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { awaitFolder, awaitFolderAtStart } from '../../../../src/library/coordination/replica/folder-wait.js'
+import type { ClusterHandle } from '../../../../src/library/core/handle.js'
+
+const HUNG = new Promise<never>(() => {})
+
+describe('a folder whose disk hangs', () => {
+  it('is logged, and fails the start of a node', async t => {
+    t.mock.timers.enable({ apis: ['setInterval'] })
+    const lines: string[] = []
+    const start = awaitFolderAtStart('/state', HUNG, line => lines.push(line))
+    t.mock.timers.tick(30_000)
+    await assert.rejects(start, /\/state cannot be used: the disk hangs/)
+    assert.deepEqual(lines, ['The disk of /state is slow: I/O has been pending for 4 s.'])
+  })
+
+  it('is awaited by a running node until that closes', async t => {
+    t.mock.timers.enable({ apis: ['setInterval'] })
+    const context = { log: () => {}, departure: { isClosed: false } }
+    const work = awaitFolder({ context } as unknown as ClusterHandle, '/state', HUNG)
+    t.mock.timers.tick(60_000)
+    await Promise.race([work, new Promise(setImmediate)])
+    context.departure.isClosed = true
+    t.mock.timers.tick(1000)
+    await assert.rejects(work, /the disk hangs/)
+  })
+})
