@@ -34,7 +34,7 @@ export interface StoppedNodeOptions {
 
 /** `takenAt` is the time of the last write that the node has stored. */
 export interface StoppedNodeBackupInfo extends BackupInfo {
-  /** What this backup may lack, as text for the operator. */
+  /** The limitations of this backup, as text for the operator. */
   readonly warning: string
 }
 

@@ -39,7 +39,7 @@ const REVIEW_MS = 1000
 const MEASURED_MS = 200
 const MEASURE_WAIT_MS = 10
 
-/** What the services of one process share. */
+/** The state that the services of one process share. */
 interface NodeSpace {
   /** This node's setting. Set it before any service starts. */
   quotaBytes: number | undefined
@@ -124,7 +124,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     const reports = this.#reports.all
     const quotas = reports.flatMap(({ nodeId, quotaBytes: bytes }) => (bytes === undefined ? [] : [{ nodeId, bytes }]))
     this.quota = quotas.sort((a, b) => a.bytes - b.bytes)[0]
-    const { isDurable } = driver.status
+    const { isDurable, isReady } = driver.status
     const room =
       isDurable && reports.length > 0 ? this.#rooms[/* rule: majority-has-room */ this.#neededDisks - 1] : undefined
     this.room = room?.bytes === UNLIMITED ? undefined : room
@@ -135,8 +135,9 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     const isBounded = directory !== undefined || isDurable || this.quota !== undefined
     this.windowBytes = isBounded ? Math.max(share, WINDOW_BYTES_MIN) : UNLIMITED
     this.#limitHistory()
-    if (service === 'maps' && this.hasState)
-      log.quotaIs(this.quota?.bytes, reports, voters, machine.level >= V0_2_LEVEL)
+    // A new state has its level only once its first entry is committed.
+    const isExact = machine.level >= V0_2_LEVEL
+    if (service === 'maps' && (isExact || isReady)) log.quotaIs(this.quota?.bytes, reports, voters, isExact)
     this.#timer?.cancel()
     if (reports.length > 0 || log.isPending) this.#timer = this.#context.timers.after(REVIEW_MS, this.review).unref()
   }
@@ -146,7 +147,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     return (algorithm.voters ?? []).filter(voter => presence.members?.some(({ nodeId }) => nodeId === voter))
   }
 
-  /** Of two nodes that follow the cluster's quorum, one continues without the disk of the other. */
+  /** If two nodes follow the cluster's quorum, one continues without the disk of the other. */
   get #neededDisks(): number {
     const { voters = [] } = this.#options.driver.algorithm
     return this.#options.followsQuorum && voters.length === 2 ? 1 : majorityOf(voters)

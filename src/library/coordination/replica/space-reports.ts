@@ -36,7 +36,7 @@ export class SpaceReports {
   readonly #presence: ReplicaPresence
   readonly #self: Member
   readonly #reports = new Map<string, SpaceReport>()
-  /** What all members know. Undefined if a member may have missed it. */
+  /** The last report sent. Undefined if a member may have missed it. */
   #sent: Figures | undefined = NO_FIGURES
 
   constructor(presence: ReplicaPresence, self: Member, changed: (isReport: boolean) => void) {

@@ -33,7 +33,7 @@ interface Call {
 }
 
 export class WriteAdmission {
-  /** What the commands in flight may add to the data. */
+  /** The bytes that the commands in flight may add to the data. */
   growthBytes = 0
   readonly #rules: AdmissionRules
   readonly #calls = new Fifo<Call>()

@@ -27,7 +27,7 @@ export interface VolumeShare extends Pick<StorageFiles, 'space'> {
   /** The size of its state and log files, now and after a compaction. */
   readonly fileBytes: number
   readonly compactedBytes: number
-  /** What the image in progress has yet to write. Undefined without one. */
+  /** The bytes that the image in progress has yet to write. Undefined without one. */
   readonly unwrittenBytes: number | undefined
   /** True from the start of an image until the files that it replaces are removed. */
   readonly isCompacting: boolean
@@ -47,7 +47,7 @@ export class Volume {
   #shares: readonly VolumeShare[] = []
   #totalBytes = 0
   #isStuck = false
-  /** The sizes of all changes of files that have started, and of those that have ended. */
+  /** The sizes of all changes of files that have started, and of those that have completed. */
   #startedBytes = 0
   #endedBytes = 0
   #measuring: Promise<void> | undefined
