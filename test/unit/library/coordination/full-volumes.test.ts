@@ -72,10 +72,13 @@ describe('a small volume', () => {
     }))
 
   it('can be emptied after another program has filled it', () =>
-    onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes }) => {
+    onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes, lines }) => {
       await cluster.advanceUntil(burst(20, i => set(cluster.node(1), i, 60_000)))
       await cluster.advance(1100)
       volumes[0]!.fill()
+      // These deletes outgrow the log file before the free space is measured again.
+      await cluster.advanceUntil(burst(300, i => cluster.node(1).queue(`${i}`.padEnd(200)).clear()))
+      assert.doesNotMatch(lines.join('\n'), /cannot write/)
       const node = await cluster.restart(1)
       assert.equal(await cluster.advanceUntil(burst(40, i => set(node, 20 + i, 60_000))), 0)
       await cluster.advanceUntil(node.map('m').clear())
