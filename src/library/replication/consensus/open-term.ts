@@ -4,7 +4,7 @@
 import type { ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
 import { Donor } from './donor.js'
-import { isBaseLevel } from './features.js'
+import { isBaseLevel, V0_2_LEVEL } from './features.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
 import {
   type CatchUpMarker,
@@ -503,7 +503,7 @@ export class OpenTerm {
   readonly #reviewAgain = (): void => this.review()
 
   receive(chunk: TransferChunk): void {
-    this.pace.chunkDelivered(chunk)
+    this.pace.chunkDelivered(chunk, this.#context.memory.log.features.level < V0_2_LEVEL)
     this.#giving.chunkDelivered(chunk)
     this.#receiver?.receive(chunk)
   }

@@ -17,11 +17,12 @@ export class TransferPace {
     return this.#creditBytes > 0
   }
 
-  chunkDelivered({ offset, total, data }: StateChunk): void {
+  /** `hasFixedLimit`: the receiver may be of version 0.1.0, whose limit does not grow with the state. */
+  chunkDelivered({ offset, total, data }: StateChunk, hasFixedLimit: boolean): void {
     this.#hasProgressed = true
     if (this.#creditBytes === Number.POSITIVE_INFINITY) this.#creditBytes = MAX_BACKLOG_BYTES / 4
     if (data.length === 0 || offset + data.length >= total) this.release()
-    else this.#creditBytes += data.length * Math.max(1 / 4, MAX_BACKLOG_BYTES / 2 / total)
+    else this.#creditBytes += data.length * Math.max(hasFixedLimit ? 0 : 1 / 4, MAX_BACKLOG_BYTES / 2 / total)
   }
 
   commandDelivered(bytes: number): void {

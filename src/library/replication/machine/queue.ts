@@ -17,9 +17,10 @@ import { type CommittedEntry, EntryKind } from '../consensus/log.js'
 import type { LoggedMembersChange } from '../consensus/logged-members.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
 import { ENTRY_COST_BYTES, MAX_BACKLOG_BYTES } from '../consensus/transfer.js'
+import { backlogLimitOf } from '../consensus/transfer-pace.js'
 import { MachineCalls } from './calls.js'
 import { StateDecoder } from './state-decoder.js'
-import { StateLoader } from './state-loader.js'
+import { LOAD_FAILURE, StateLoader } from './state-loader.js'
 import type { GivenSnapshot, ServiceMachine, StateMachine } from './types.js'
 
 export interface MachineOwner<Result> {
@@ -50,6 +51,8 @@ export class MachineQueue<Result> {
   #workBytes = 0
   /** The number of queued calls of `restore`. */
   #restores = 0
+  /** The number of queued calls of `snapshot`. */
+  #snapshots = 0
   /** The entries that have queued behind a restore are not all applied yet. */
   #isBehind = false
   readonly #stepBytes: number
@@ -102,6 +105,11 @@ export class MachineQueue<Result> {
     return this.#restores > 0 || this.#isBehind || this.isLoading
   }
 
+  /** A received state is not installed yet, or its backlog is not applied, so its image cannot have started. */
+  get isInstalling(): boolean {
+    return this.isRestoring && this.#snapshots > 0 && !this.isLoading
+  }
+
   get isLoading(): boolean {
     return this.#stored !== undefined
   }
@@ -141,6 +149,13 @@ export class MachineQueue<Result> {
     // A backlog shrinks under any load, because each new entry pays for two.
     this.#creditBytes += 2 * (ENTRY_COST_BYTES + committed.entry.data.length)
     this.#isStoredNeeded ||= sameReplica(committed.entry.from, this.#self)
+    // At its next start the replica is so far behind that it gets a snapshot, for which writers keep pace.
+    if (
+      this.#stored !== undefined &&
+      this.#workBytes + ENTRY_COST_BYTES * this.#work.length > backlogLimitOf(this.#stored.byteLength)
+    ) {
+      this.#owner.failed(new Error(`${LOAD_FAILURE}: the disk cannot keep up with the commands`))
+    }
     // A state machine that hangs must not exhaust the memory.
     if (this.#workBytes > MAX_BACKLOG_BYTES && this.#calls.isBusy && this.#service === undefined) {
       this.#owner.failed(new Error('it is too slow: more than 64 MiB of commands are queued'))
@@ -167,7 +182,9 @@ export class MachineQueue<Result> {
     }
     const failed = (error: unknown): void => this.#owner.failed(error)
     const open = this.#service?.openSnapshot?.bind(this.#service)
+    this.#snapshots++
     this.inOrder(() => {
+      this.#snapshots--
       if (open !== undefined) {
         // A view that opens after `close` must still reach `finish`.
         const call = (): unknown => {

@@ -307,6 +307,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   get handover(): HandoverState {
     if (this.#isClosed) return 'done'
+    if (this.#options.directory !== undefined && this.#machine.isInstalling) return 'busy'
     const { handover, group } = this.#core
     // The core learns of a new member only when it is in a view.
     const isJoining = (member: Member): boolean =>
