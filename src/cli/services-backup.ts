@@ -54,7 +54,7 @@ async function backup(path: string): Promise<BackupInfo> {
 
 async function backupStopped(path: string, stateDir: string, terminal: Terminal): Promise<BackupInfo> {
   const info = await backupStoppedNodeLazily(path, { stateDir })
-  terminal.err(`${PROGRAM}: warning: ${info.warning}; its state is of ${info.takenAt.toISOString()}`)
+  terminal.err(`${PROGRAM}: warning: ${info.warning}`)
   return info
 }
 

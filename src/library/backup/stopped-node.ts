@@ -4,7 +4,7 @@
 import { join, resolve } from 'node:path'
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { disk } from '../../base/sys/disk.js'
-import { clock } from '../coordination/common/clock.js'
+import { clock, dateOf } from '../coordination/common/clock.js'
 import { mayHoldLog } from '../coordination/replica/host-marker.js'
 import { serviceFolderName } from '../coordination/replica/service-directories.js'
 import { pacedChunks, type SnapshotSink } from '../coordination/service/backup-snapshots.js'
@@ -49,16 +49,23 @@ export async function backupStoppedNode(path: string, options: StoppedNodeOption
   const { stateDir } = options
   checkText('stateDir', stateDir)
   const directories = await withFileErrors(`cannot back up ${stateDir}`, () => findDirectories(resolve(stateDir)))
+  const lastWrites = new Map<string, number>()
   const info = await writeBackupFile(path, async sink => {
     await checkStopped(directories.values())
     sink.start([...directories.keys()])
-    let lastWrite = 0
-    for (const [service, directory] of directories)
-      lastWrite = Math.max(lastWrite, await addService(sink, service, directory))
+    for (const [service, directory] of directories) lastWrites.set(service, await addService(sink, service, directory))
     await checkStopped(directories.values())
-    return lastWrite || clock()
+    return Math.max(...lastWrites.values()) || clock()
   })
-  return { ...info, warning: WARNING }
+  const times = [...lastWrites].flatMap(([service, time]) =>
+    time > 0 ? `${service} ${dateOf(time).toISOString()}` : [],
+  )
+  const absent = RESTORED_SERVICES.filter(service => !directories.has(service))
+  const parts = [WARNING]
+  if (times.length > 0) parts.push(`last writes: ${times.join(', ')}`)
+  if (absent.length > 0)
+    parts.push(`the node has no state of these services, so they restore empty: ${absent.join(', ')}`)
+  return { ...info, warning: parts.join('; ') }
 }
 
 /** The directories that have a state, by service. */
@@ -71,10 +78,20 @@ async function findDirectories(folder: string): Promise<ReadonlyMap<string, stri
   const directories = new Map<string, string>()
   for (const service of RESTORED_SERVICES) {
     const directory = join(folder, ...nodes, serviceFolderName(service))
-    if (await mayHoldLog(directory)) directories.set(service, await disk.realpath(directory))
+    if (await mayHaveState(directory)) directories.set(service, await disk.realpath(directory))
   }
   if (directories.size === 0) throw refused(CsError.NOT_EXIST, folder, 'it has no stored state')
   return directories
+}
+
+/** Also true if the files of a state are missing, so that `load` reports the damage. */
+async function mayHaveState(directory: string): Promise<boolean> {
+  if (await mayHoldLog(directory)) return true
+  if (!(await disk.exists(join(directory, IDENTITY_FILE)))) return false
+  return readFiles(new DirectoryFiles(directory), 0).then(
+    () => false,
+    () => true,
+  )
 }
 
 async function checkStopped(directories: Iterable<string>): Promise<void> {

@@ -83,6 +83,8 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   #limitBytes = UNLIMITED
   /** For a node that is not a voter, and so may not run the other services. */
   #reportedOtherBytes = 0
+  /** The size of a snapshot relative to the counted data. It is measured only if that would not fit. */
+  #snapshotRatio = 1
   #measuredAt = Number.NEGATIVE_INFINITY
   #timer: Timer | undefined
 
@@ -115,6 +117,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     const { service, driver, machine, directory } = this.#options
     const { quotaBytes, volume, log } = this.#node
     if (driver.isClosed || driver.presence.members === undefined) return
+    this.#measureSnapshot()
     const roomBytes = directory?.space === undefined ? UNLIMITED : volume.dataBytesMax
     this.#reports.publish({
       quotaBytes: this.stored && quotaBytes,
@@ -134,7 +137,6 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     const share = Math.min(this.#limitBytes / 16, FLIGHT_BYTES_MAX) / (driver.presence.members.length || 1)
     const isBounded = directory !== undefined || isDurable || this.quota !== undefined
     this.windowBytes = isBounded ? Math.max(share, WINDOW_BYTES_MIN) : UNLIMITED
-    this.#limitHistory()
     // A new state has its level only once its first entry is committed.
     const isExact = machine.level >= V0_2_LEVEL
     if (service === 'maps' && (isExact || isReady)) log.quotaIs(this.quota?.bytes, reports, voters, isExact)
@@ -185,6 +187,15 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   #limitHistory(): number {
     const { capacityBytes, freeBytes } = this.#node.volume
     return this.stored?.limitHistory?.(Math.floor(Math.min(capacityBytes * HISTORY_SHARE, freeBytes / 4))) ?? 0
+  }
+
+  #measureSnapshot(): void {
+    const counted = (this.stored?.bytes ?? 0) + this.#limitHistory()
+    this.#snapshotRatio = 1
+    if (!this.hasState || counted <= this.#node.volume.freeBytes) return
+    const view = this.#options.machine.openSnapshot()
+    view.close()
+    this.#snapshotRatio = Math.min(1, view.byteLength / counted)
   }
 
   // Commands.
@@ -270,7 +281,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   }
 
   get snapshotBytes(): number | undefined {
-    return this.stored && this.stored.bytes + this.#limitHistory()
+    return this.stored && Math.ceil((this.stored.bytes + this.#limitHistory()) * this.#snapshotRatio)
   }
 
   get isOverfull(): boolean {

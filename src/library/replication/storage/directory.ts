@@ -438,7 +438,9 @@ export class ReplicaDirectory implements ReplicaStorage {
     try {
       const bytes = await writeImage(this.#files, turn.number, turn.length, image)
       if (this.#isObsolete(turn)) return
-      this.#queue.push({ turn, bytes })
+      // Entries that have waited for the image need the space of the files that it replaces.
+      if (this.space !== undefined && this.#logFiles.at(-1) === turn.number) this.#queue.unshift({ turn, bytes })
+      else this.#queue.push({ turn, bytes })
       this.#write()
     } catch (error) {
       await this.#files.remove(name).catch(() => {})
@@ -449,7 +451,8 @@ export class ReplicaDirectory implements ReplicaStorage {
       this.#isRecovering = true
       this.#isRenewing = false
       this.#loggedBytes = 0
-      this.#compactLater()
+      // Each attempt adds a log file.
+      if (this.space !== undefined && this.#logFiles.length <= MAX_LOG_FILES) this.#compactLater()
     } finally {
       this.#views.delete(turn)
     }

@@ -40,6 +40,8 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   readonly #volume: Volume
   /** The sizes of the state and log files. */
   readonly #sizes = new Map<string, number>()
+  /** The files that were opened, and not removed since. A write may complete after the removal. */
+  readonly #opened = new Set<string>()
   #openImage: string | undefined
   #imageDueAt = Number.NEGATIVE_INFINITY
   /** `compactedBytes` at the last request to compact, until the log grows. The same request would free nothing. */
@@ -111,6 +113,10 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
     else this.#sizes.set(name, bytes)
   }
 
+  #resized(name: string, bytes: number): void {
+    if (this.#opened.has(name)) this.#setSize(name, bytes)
+  }
+
   async #readSizes(): Promise<void> {
     this.#volume.delete(this)
     // The recovery reports files that cannot be read.
@@ -123,15 +129,19 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
 
   async open(name: string, isSynced?: boolean): Promise<StorageFile> {
     const file = await this.#withReserve(0, 0, () => this.#files.open(name, isSynced))
+    this.#opened.add(name)
+    // A copy-on-write file system needs space for that, too.
+    const overwrite = (bytes: Uint8Array, at: number): Promise<void> =>
+      this.#withReserve(bytes.length, 0, () => file.write(bytes, at))
     if (isImage(name)) {
       this.#openImage = name
       this.#imageDueAt = Number.NEGATIVE_INFINITY
     }
     return {
       write: (bytes, at) =>
-        at + bytes.length <= this.#sizeOf(name) ? file.write(bytes, at) : this.#extend(name, file, bytes, at),
+        at + bytes.length <= this.#sizeOf(name) ? overwrite(bytes, at) : this.#extend(name, file, bytes, at),
       sync: () => file.sync(),
-      truncate: length => file.truncate(length).then(() => this.#setSize(name, length)),
+      truncate: length => file.truncate(length).then(() => this.#resized(name, length)),
       close: () => {
         if (this.#openImage === name) this.#openImage = undefined
         return file.close()
@@ -156,9 +166,10 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
     if (volume.unreservedBytes < bytes.length + volume.logReserveBytes / 2 && this.user?.isOverfull === false) {
       await volume.release(bytes.length + volume.logReserveBytes / 2, volume.logReserveBytes)
     }
-    await this.#withReserve(bytes.length, keptBytes, async () => {
+    const cannotFit = isImage(name) && volume.freeBytes + at < this.compactedBytes - EMPTY_BYTES
+    await this.#withReserve(bytes.length, cannotFit ? Number.POSITIVE_INFINITY : keptBytes, async () => {
       await file.write(bytes, at)
-      this.#setSize(name, at + bytes.length)
+      this.#resized(name, at + bytes.length)
     })
   }
 
@@ -196,6 +207,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   }
 
   remove(name: string): Promise<void> {
+    this.#opened.delete(name)
     return this.#volume.change(this.#sizeOf(name), () => this.#files.remove(name).then(() => this.#setSize(name, 0)))
   }
 

@@ -29,9 +29,12 @@ it('a backup of a crashed node has the last write, changes nothing, and refuses 
 
   const times = (): number[] => ['.', ...fs.readdirSync(maps)].map(name => fs.statSync(join(maps, name)).mtimeMs)
   const before = times()
-  assert.match((await backupStoppedNode(path, { stateDir })).warning, /may lack the latest writes/)
+  assert.match(
+    (await backupStoppedNode(path, { stateDir })).warning,
+    /may lack the latest writes.*maps 2.*restore empty: locks, queues/,
+  )
   assert.ok(fs.readFileSync(path).includes('the last write'))
   assert.deepEqual(times(), before)
-  fs.rmSync(join(maps, 'manifest'))
-  await assert.rejects(backupStoppedNode(path, { stateDir }), /cannot back up .*maps: manifest is missing/)
+  for (const name of fs.readdirSync(maps)) if (/^(state|log)-/.test(name)) fs.rmSync(join(maps, name))
+  await assert.rejects(backupStoppedNode(path, { stateDir }), /cannot back up .*maps: state-\d+ is missing/)
 })
