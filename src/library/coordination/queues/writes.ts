@@ -84,7 +84,8 @@ export const QUEUE_WRITES = {
 
   'queue.release'(sink: Sink, { ends }: { readonly ends: readonly (OfRequest & DeliveryEnd)[] }): Promise<QueueAnswer> {
     const now = clock(sink.service.timers)
-    const numbers = ends.map(({ number }) => number)
+    // Older replicas would requeue a job twice if its number were repeated.
+    const numbers = [...new Set(ends.map(({ number }) => number))]
     return sink.submit(level => (isBaseLevel(level) ? returnCommand(numbers, now) : endDeliveriesCommand(ends, now)))
   },
 }
