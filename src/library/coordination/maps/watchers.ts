@@ -219,8 +219,16 @@ export class MapWatchers implements MapObserver {
     }
   }
 
+  /** Each watch first gets the changes that were already applied: after a close, no error would tell of their loss. */
   end(error: Error): void {
-    for (const watcher of this.#all) watcher.end(error)
+    for (const watcher of this.#all) {
+      const delivered = this.backlog.delivered(watcher.request.map)
+      if (delivered === undefined) watcher.end(error)
+      else {
+        this.#remove(watcher)
+        delivered.then(() => watcher.end(error))
+      }
+    }
     for (const watchers of this.#suspended.values()) watchers.end(error)
   }
 

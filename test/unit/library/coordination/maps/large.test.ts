@@ -6,6 +6,7 @@ import { clearCommand, expireEntriesCommand } from '../../../../../src/library/c
 import { ENTRY_WORK_PER_STEP } from '../../../../../src/library/coordination/maps/entry-record.js'
 import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import type { EntryChange, MapTracking } from '../../../../../src/library/coordination/maps/watchers.js'
+import { ClosedError } from '../../../../../src/library/core/errors.js'
 import { JSON_VALUES } from '../../../../../src/library/core/values.js'
 import { createTestCluster } from '../../../../../src/testing.js'
 import { ownerOn, TimedMaps } from '../../../../support/coordination/timed-maps.js'
@@ -91,6 +92,19 @@ describe('deletes of many entries', () => {
       assert.deepEqual(keys, [[...KEYS, 'new'], ['new']])
     })
   }
+
+  it('reach a watch before a close ends it', async () => {
+    const maps = new TimedMaps(4, 10)
+    for (const key of KEYS) maps.set(key, 1)
+    const watch = maps.watch()
+    maps.apply(clearCommand('m'))
+    maps.set('before', 1)
+    maps.watchers.end(new ClosedError('the cluster'))
+    maps.set('after', 1)
+    const keys: string[] = []
+    for await (const { key } of watch) keys.push(key)
+    assert.deepEqual(keys, [...KEYS, 'before'])
+  })
 
   it('by their TTL take several commands, and all deletes free their memory', async t => {
     const cluster = await createTestCluster({ nodes: 1 })
