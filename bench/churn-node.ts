@@ -18,6 +18,8 @@ export interface ChurnReading {
   readonly memory: NodeJS.MemoryUsage
 }
 
+/** On a busy host, the default would cause membership changes, which fail calls. */
+const TOKEN_MS = 10_000
 const TTL_MS = 2000
 const ITEMS_PER_ROUND = 8
 /** Long names and values fill the bounded logs and histories early, and make a leak stand out. */
@@ -27,7 +29,7 @@ const VALUE = 'x'.repeat(2000)
 const { nodeId, port, stateDir, roundsPerSecond }: ChurnSettings = JSON.parse(process.argv[2]!)
 process.on('disconnect', () => process.exit())
 const nodes = [1, 2, 3].map(id => ({ nodeId: id, address: `127.0.0.${id}` }))
-const cluster = await startNode({ config: { nodeId, nodes, port }, stateDir })
+const cluster = await startNode({ config: { nodeId, nodes, port, token: TOKEN_MS }, stateDir })
 await cluster.ready()
 
 function forItems(name: string, use: (item: string, isOdd: boolean) => Promise<unknown>): Promise<unknown> {
@@ -35,7 +37,8 @@ function forItems(name: string, use: (item: string, isOdd: boolean) => Promise<u
 }
 
 async function churnMaps(name: string): Promise<void> {
-  const [own, shared] = [cluster.map(name), cluster.map('shared')]
+  // The history remembers up to 20 000 short map names, and would still be collecting them at the end of the run.
+  const [own, shared] = [cluster.map(name + PADDING), cluster.map('shared')]
   const watches = await Promise.all([own.watch(), shared.watch(name)])
   await forItems(name, (key, isOdd) => (isOdd ? own.set(key, VALUE) : shared.set(key, VALUE, { ttlMs: TTL_MS })))
   await Promise.all([own.clear(), shared.delete(`${name}/0`), shared.increment(name, 1, { ttlMs: TTL_MS })])

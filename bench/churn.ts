@@ -1,7 +1,7 @@
 // Looks for leaks: three durable nodes on loopback create and delete keys, maps, jobs, queues, locks, watches and
 // channels with ever-new names (churn-node.ts). The exit status is 1 unless memory and disk use level off, which means
-// that the last quarter of the run needs no more than the quarter before it. A run of less than 15 minutes may
-// fail, because a quarter must include a compaction of the maps' log.
+// that the last quarter of the run needs no more than the quarter before it. A run with too few rounds to show a
+// leak fails as inconclusive.
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -19,8 +19,12 @@ const REPLY_TIMEOUT_MS = 300_000
 const SERVICES = ['maps', 'queues', 'locks', 'events']
 /** The growth of the median that counts as noise. Only RSS includes the engine's thread. */
 const MEMORY_NOISE_MIB = { heapUsed: 1, external: 4, rss: 16 } as const
-/** A log is not compacted before it has 16 MiB. */
+/** A log is not compacted before it has 16 MiB. The image of the maps has a history of the same size. */
 const UNCOMPACTED_MIB = 18
+/** Per node. With fewer rounds, a leak of 500 bytes per item would pass as noise of the heap. */
+const QUARTER_ROUNDS_MIN = 100
+/** The rate depends on the load of the host, so a slowdown is judged by the CPU time of a round. */
+const CPU_GROWTH_MAX = 3
 
 interface Sample extends ChurnReading {
   /** By service. */
@@ -82,6 +86,10 @@ function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1]!
 }
 
+function growthOf(samples: readonly Sample[], counter: 'rounds' | 'cpuMs'): number {
+  return samples.at(-1)![counter] - samples[0]![counter]
+}
+
 function problemsOf({ samples, settings }: ChurnNode): string[] {
   const [earlier, last] = [
     samples.slice(-2 * SAMPLES_PER_QUARTER, -SAMPLES_PER_QUARTER),
@@ -96,15 +104,19 @@ function problemsOf({ samples, settings }: ChurnNode): string[] {
     const before = median(earlier.map(mibOf))
     check(kind, before, median(last.map(mibOf)), before + MEMORY_NOISE_MIB[kind])
   }
-  // A directory grows until its log is compacted. That must take it below its earlier median.
+  // A directory grows until its log is compacted. At a low rate, a quarter may have no compaction.
   for (const [index, service] of SERVICES.entries()) {
     const mibOf = ({ diskMib }: Sample): number => diskMib[index]!
     const [before, least] = [median(earlier.map(mibOf)), Math.min(...last.map(mibOf))]
     if (least === 0) problems.push(`${service} has no files`)
-    check(`the directory of ${service}`, before, least, Math.max(UNCOMPACTED_MIB, before))
+    const uncompacted = (service === 'maps' ? 2 : 1) * UNCOMPACTED_MIB
+    check(`the directory of ${service}`, before, least, Math.max(uncompacted, before))
   }
-  const { rounds } = last.at(-1)!
-  if (rounds - earlier.at(-1)!.rounds <= rounds / 8) problems.push('the rate fell by more than half')
+  const rounds = Math.min(growthOf(earlier, 'rounds'), growthOf(last, 'rounds'))
+  const costOf = (quarter: readonly Sample[]): number => growthOf(quarter, 'cpuMs') / growthOf(quarter, 'rounds')
+  const slowdown = costOf(last) / costOf(samples.slice(0, SAMPLES_PER_QUARTER))
+  if (rounds < QUARTER_ROUNDS_MIN) problems.push(`inconclusive: a quarter had only ${rounds} rounds`)
+  else if (slowdown > CPU_GROWTH_MAX) problems.push(`the CPU time of a round grew ${slowdown.toFixed(1)} times`)
   return problems.map(problem => `node ${settings.nodeId}: ${problem}`)
 }
 
@@ -114,16 +126,18 @@ process.on('exit', () => {
   rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
 })
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => fail('interrupted'))
+console.log('Warming up.')
 await Promise.all(nodes.map(replyOf))
 
 console.log('Rounds and CPU time of all nodes; memory and disk use of the largest, in MiB.')
 console.log(['minute', 'rounds', 'CPU s', 'heap', 'extern', 'RSS', ...SERVICES].join('\t'))
 const intervalMinutes = minutes / (4 * SAMPLES_PER_QUARTER)
+const startMs = performance.now()
 for (let n = 1; n <= 4 * SAMPLES_PER_QUARTER; n++) {
-  await pause(intervalMinutes * 60_000)
+  await pause(Math.max(0, startMs + n * intervalMinutes * 60_000 - performance.now()))
   const samples = await Promise.all(nodes.map(sample))
   const figures = [
-    n * intervalMinutes,
+    (performance.now() - startMs) / 60_000,
     sum(samples.map(({ rounds }) => rounds)),
     sum(samples.map(({ cpuMs }) => cpuMs / 1000)),
     ...(['heapUsed', 'external', 'rss'] as const).map(kind =>
