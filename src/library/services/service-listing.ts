@@ -6,7 +6,7 @@ import { defineCall } from '../coordination/calls/define.js'
 import { longResult } from '../coordination/calls/long-results.js'
 import { ConnectionShare } from '../coordination/calls/share.js'
 import { ServerCaller } from '../coordination/client/server-caller.js'
-import { runInSteps } from '../coordination/common/background.js'
+import { runInSteps, scanInTurn } from '../coordination/common/background.js'
 import type { ScanTurn } from '../coordination/common/event-sink.js'
 import { LockKind } from '../coordination/locks/kind.js'
 import { lockInfosOf } from '../coordination/locks/local.js'
@@ -146,11 +146,10 @@ async function listCopy(cluster: ClusterHandle, service: string, turn?: ScanTurn
     return known
   })
   if (table !== undefined && !replica.hasState) return undefined
-  await turn?.()
-  return {
+  return scanInTurn(turn, async () => ({
     ...(table && (await runInSteps(cluster.context.timers, LISTERS[service]!(table as never, cluster)))),
     uncertain,
-  }
+  }))
 }
 
 /** A queue may have millions of jobs, so its items travel in a list of their own, which is sent in parts. */

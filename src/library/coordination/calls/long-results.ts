@@ -27,9 +27,9 @@ export function sizeOfItem({ key, name, value }: SizedItem): number {
 }
 
 /** The size that a list counts against the limits. It is capped, so that a list of any length can be read. */
-export function listCharge(items: readonly object[]): number {
+export function listCharge(items: readonly object[], fraction = LISTED_SHARE): number {
   const bytes = items.reduce<number>((sum, item) => sum + sizeOfItem(item), 0)
-  return Math.min(Math.ceil(bytes * LISTED_SHARE), CONNECTION_UNREAD_BYTES_MAX / 2)
+  return Math.min(Math.ceil(bytes * fraction), CONNECTION_UNREAD_BYTES_MAX / 2)
 }
 
 class ListCursor<Item extends object> implements Backlog {
@@ -74,17 +74,18 @@ class ListCursor<Item extends object> implements Backlog {
   }
 }
 
-/** Returns the first part of these lists, with `more` if there are others. */
+/** Returns the first part of these lists, with `more` if there are others. Copies count at their full size. */
 export function longResult<Item extends object>(
   session: CallSession,
   lists: Readonly<Record<string, readonly Item[]>>,
   format: (item: Item) => object = item => item,
+  { areCopies = false } = {},
 ): CallMessage {
   const share = ConnectionShare.of(session)
   const cursor = new ListCursor(share, lists, format)
   const first = cursor.nextPart()
   if (cursor.isDone) return first
-  const bytes = Math.max(...Object.values(lists).map(listCharge))
+  const bytes = Math.max(...Object.values(lists).map(items => listCharge(items, areCopies ? 1 : LISTED_SHARE)))
   if (!share.hasRoomFor(bytes)) throw new ClusterError(CsError.TRY_AGAIN, NO_ROOM_FOR_LIST)
   share.charge(cursor, bytes)
   return { ...first, more: session.add(cursor) }

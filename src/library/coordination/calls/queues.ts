@@ -145,7 +145,7 @@ export const QUEUE_CALLS: CallTable = {
     async run({ queue, after, limit }, { session }) {
       const { turn } = ConnectionShare.of(session)
       const jobs = await queuesOf(session.cluster).replica.serve(store => store.deadLetters(queue, after, limit, turn))
-      return longResult(session, { jobs })
+      return longResult(session, { jobs }, undefined, { areCopies: true })
     },
   }),
   ...deadLetterCall('queue.requeueDeadLetters'),

@@ -3,6 +3,9 @@
 import { Fifo } from '../../../base/fifo.js'
 import type { Timers } from '../../core/timers.js'
 import { type Background, STEP_ITEMS, stepsOf, type Work } from '../state/steps.js'
+import type { ScanTurn } from './event-sink.js'
+
+const LAST_SCANS = new WeakMap<ScanTurn, Promise<void>>()
 
 /** The first step runs before this function returns. */
 export async function runInSteps<Result>(timers: Timers, work: Work<Result>): Promise<Result> {
@@ -10,6 +13,15 @@ export async function runInSteps<Result>(timers: Timers, work: Work<Result>): Pr
     const next = steps.next()
     if (next.done) return next.value
   }
+}
+
+/** Each client of a coordination server has its own `turn`, and builds one list at a time, which bounds its memory. */
+export function scanInTurn<Result>(turn: ScanTurn | undefined, scan: () => Promise<Result>): Promise<Result> {
+  if (turn === undefined) return scan()
+  const result = Promise.resolve(LAST_SCANS.get(turn)).then(turn).then(scan)
+  const ignore = (): void => {}
+  LAST_SCANS.set(turn, result.then(ignore, ignore))
+  return result
 }
 
 /** The work must not throw. */

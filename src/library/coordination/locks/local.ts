@@ -1,7 +1,7 @@
 // Locks on a copy of the state in this process. The coordination server serves its clients from this store, too.
 
 import type { Timer, Timers } from '../../core/timers.js'
-import { runInSteps } from '../common/background.js'
+import { runInSteps, scanInTurn } from '../common/background.js'
 import { dateOf } from '../common/clock.js'
 import type { ScanTurn } from '../common/event-sink.js'
 import type { StateCopy } from '../service/state-copy.js'
@@ -69,8 +69,7 @@ export class LocalLockStore implements LockStore {
 
   async list(kind: LockKindCode, turn?: ScanTurn): Promise<readonly LockInfo[]> {
     const table = await this.#copy.sync()
-    await turn?.()
-    return runInSteps(this.#replica.timers, lockInfosOf(table, kind))
+    return scanInTurn(turn, () => runInSteps(this.#replica.timers, lockInfosOf(table, kind)))
   }
 
   async leader(name: string): Promise<Leader | undefined> {

@@ -2,6 +2,7 @@
 // passes `turn` to pace their scans. In: reads and watches. Out: entries that have not expired.
 
 import { ClosedError, CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
+import { scanInTurn } from '../common/background.js'
 import type { ScanTurn } from '../common/event-sink.js'
 import type { ServiceReplica } from '../service/service-replica.js'
 import type { StateCopy } from '../service/state-copy.js'
@@ -44,8 +45,6 @@ export class MapReader {
   protected readonly replica: ServiceReplica<MapTable, MapAnswer>
   readonly #copy: StateCopy<MapTable, MapAnswer>
   readonly #expiry: EntryExpiry
-  /** Each client of a coordination server has its own `turn`, and builds one list at a time. */
-  readonly #lastScans = new WeakMap<ScanTurn, Promise<void>>()
 
   constructor(copy: StateCopy<MapTable, MapAnswer>, { replica, expiry }: LocalMapOwner) {
     this.#copy = copy
@@ -121,20 +120,10 @@ export class MapReader {
   async #settledScan(request: ScanRequest, turn: ScanTurn | undefined): Promise<PlacedEntry[]> {
     const table = await this.settled(() => [], request.mayBeStale)
     const now = this.replica.now() ?? 0
-    const entries = await this.#scanInTurn(table, request, turn)
+    const entries = await scanInTurn(turn, () => this.#scan(table, request))
     if (request.mayBeStale || !entries.some(entry => !outlives(entry, now))) return entries
     await this.#commitExpiry(table, () => entries)
-    return this.#scanInTurn(table, request, turn)
-  }
-
-  #scanInTurn(table: MapTable, request: ScanRequest, turn: ScanTurn | undefined): Promise<PlacedEntry[]> {
-    if (turn === undefined) return this.#scan(table, request)
-    const scan = Promise.resolve(this.#lastScans.get(turn))
-      .then(turn)
-      .then(() => this.#scan(table, request))
-    const ignore = (): void => {}
-    this.#lastScans.set(turn, scan.then(ignore, ignore))
-    return scan
+    return scanInTurn(turn, () => this.#scan(table, request))
   }
 
   /** Returns the entries that are visible at the call. A long scan takes several turns of the event loop. */

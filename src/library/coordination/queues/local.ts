@@ -1,6 +1,6 @@
 // Job queues on a copy of the state in this process. The coordination server serves its clients from this store, too.
 
-import { runInSteps } from '../common/background.js'
+import { runInSteps, scanInTurn } from '../common/background.js'
 import { clock, dateOf } from '../common/clock.js'
 import type { ScanTurn } from '../common/event-sink.js'
 import type { ServiceView } from '../common/store-access.js'
@@ -35,9 +35,10 @@ export class LocalQueueStore implements QueueStore {
 
   async info(queue: string, turn?: ScanTurn): Promise<QueueInfo> {
     const table = await this.#copy.sync()
-    await turn?.()
-    const time = readClock(this.#replica)
-    return runInSteps(this.#replica.timers, table.listings.list(queue, time.now, describerAt(time)))
+    return scanInTurn(turn, () => {
+      const time = readClock(this.#replica)
+      return runInSteps(this.#replica.timers, table.listings.list(queue, time.now, describerAt(time)))
+    })
   }
 
   async deadLetters(
@@ -47,11 +48,10 @@ export class LocalQueueStore implements QueueStore {
     turn?: ScanTurn,
   ): Promise<readonly StoredDeadLetter[]> {
     const table = await this.#copy.sync()
-    await turn?.()
     this.#replica.checkUpgraded('deadLetters')
     const time = readClock(this.#replica)
     const { timers } = this.#replica
-    const dead = await runInSteps(timers, table.listings.deadLetters(queue, after, limit))
+    const dead = await scanInTurn(turn, () => runInSteps(timers, table.listings.deadLetters(queue, after, limit)))
     return runInSteps(
       timers,
       collect(dead, job => Object.assign(deadLetterInfoOf(job, time), { value: job.value })),

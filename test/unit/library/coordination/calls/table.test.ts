@@ -232,6 +232,20 @@ describe('a demanding client', { timeout: 120_000 }, () => {
     await calls[EXECUTING_CALLS_MAX]
   })
 
+  it('is charged in full for unread dead letters, which are copies', async t => {
+    const { a, onAll } = await served(t)
+    await onAll(cluster => cluster.queue('q').info())
+    const bytes = 2 ** 20
+    for (const value of [new Uint8Array(bytes), 'y']) {
+      await a.call('queue.put', { queue: 'q', value, maxAttempts: 1 })
+      const { handle } = await a.call('queue.take', { queue: 'q' })
+      await a.call('job.fail', { handle })
+    }
+    const { mock } = t.mock.method(ConnectionShare.prototype, 'charge')
+    await a.call('queue.deadLetters', { queue: 'q' })
+    assert.ok(mock.calls.some(call => call.arguments[1] > bytes))
+  })
+
   it('is the one that loses its events when the server is at its limit', () => {
     const context = new ClusterContext()
     const dropped: number[] = []
