@@ -190,7 +190,7 @@ describe('the history', () => {
     const maps = new TimedMaps()
     const versions = Array.from({ length: 2 * HISTORY_CHANGES_MAX + 5 }, () => maps.increment('n').version)
     assert.equal(maps.table.changesAfter('m', versions.at(-HISTORY_CHANGES_MAX - 1)!)?.length, HISTORY_CHANGES_MAX)
-    assert.equal(maps.table.changesAfter('m', versions.at(-HISTORY_CHANGES_MAX - 2)!), undefined)
+    assert.equal(maps.table.changesAfter('m', versions.at(-HISTORY_CHANGES_MAX - 2)!)?.length, undefined)
     assert.equal(maps.table.changesAfter('m', 0), undefined)
   })
 
