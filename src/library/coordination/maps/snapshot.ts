@@ -18,7 +18,12 @@ const TIMED_FORMAT = 2
 const ENTRY_FIXED_BYTES = 40
 const DEADLINE_BYTES = 8
 /** Also bounds a step that finds only records to skip. */
-const CHUNK_RECORDS_MAX = 2000
+const CHUNK_RECORDS_MAX = 1000
+/**
+ * Large values are cheap to encode, so their chunks are larger. Otherwise writers overtake the view, which must then
+ * save the old values.
+ */
+const CHUNK_BYTES = 6 * STEP_BYTES
 
 /** The format is 1 if there is no `history`. */
 export function openMapsSnapshot(
@@ -39,7 +44,7 @@ export function openMapsSnapshot(
 }
 
 function* encodeEntries(entries: EntryScan, byteLength: number, isTimed: boolean): Generator<Uint8Array, void> {
-  const fields = new FieldWriter(Math.min(byteLength, 2 * STEP_BYTES))
+  const fields = new FieldWriter(Math.min(byteLength, CHUNK_BYTES + STEP_BYTES))
   let records = 0
   for (const entry of entries) {
     if (entry !== undefined) {
@@ -60,7 +65,7 @@ function* encodeEntries(entries: EntryScan, byteLength: number, isTimed: boolean
       fields.u32(entry.owner.nodeId)
       fields.u32(entry.owner.pid)
     }
-    if (++records < CHUNK_RECORDS_MAX && fields.length < STEP_BYTES) continue
+    if (++records < CHUNK_RECORDS_MAX && fields.length < CHUNK_BYTES) continue
     yield fields.finish()
     fields.reset()
     records = 0
