@@ -182,9 +182,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a departure deletes later entries of its owner', skip('returned-owner-keeps-new-entries')],
       ['the history hides that it lacks deletes', skip('mass-delete-leaves-gap')],
     ],
-    'by a clear reach a watch': [
-      ['a write overtakes the deletes of a clear', set('changes-wait-for-backlog', 'false')],
-    ],
+    'reach a watch in steps': [['a write overtakes the deletes of a clear', set('changes-wait-for-backlog', 'false')]],
     'when its entry is overwritten': [['a read returns the bytes of a page', set('reads-copy-values', 'entry.value')]],
   }),
   ...caughtIn('coordination/maps/revisions', {

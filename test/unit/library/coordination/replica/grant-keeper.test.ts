@@ -22,6 +22,8 @@ describe('the keeper of a durable lock service', () => {
           resolve(connected.apply(command, { nodeId: 1, pid: 1 })),
       },
       status: { isDurable: true },
+      timers: { now: () => 0 },
+      commitLatency: { add: () => {} },
       active: async () => {},
       flush: () => new Promise(resolve => flushes.push(resolve)),
     }

@@ -26,7 +26,7 @@ async function timeAfterLateStart(usedMs?: number, storedMicros = START_MICROS):
   }
   const time = { micros: storedMicros, timeOfDay: 0, isRunning: true }
   const machine = { level: V0_1_LEVEL, time, timeEpoch: 0, offsets: new ClockOffsets(), observers: new Set() }
-  const driver = { algorithm, timers, relayedCommands: 0 }
+  const driver = { algorithm, timers, relayedCommands: 0, commitLatency: { add: () => {} } }
   const keeper = new TimeKeeper({ machine, driver, self: SELF, configured: () => [1], warn: assert.fail } as never)
   keeper.settle()
   await setImmediate()
