@@ -1,7 +1,7 @@
 // One page of a RecordTree: records in key order and without gaps, in a buffer that is little larger than they are.
-// The page starts with a prefix of all its keys. A record is the length of the rest of its key, that rest and the value.
-// The offsets of the records grow down from the buffer's end.
-// Released pages are reused, because a dropped buffer stays in memory until the next full garbage collection.
+// The page starts with a prefix of all its keys. A record is the length of the rest of its key, that rest and the
+// value. The offsets of the records grow down from the buffer's end. Released pages are reused, because a dropped
+// buffer stays in memory until the next full garbage collection.
 
 import { pooledBytes } from './pooled-bytes.js'
 

@@ -29,7 +29,9 @@ const READS_PER_TURN = 32
 const TIMER_MAX_MS = 0x7fffffff
 
 export interface DgramDriverOptions extends DriverOptions {
-  /** If `write` returns a promise, the node is held until it resolves: it gets no input or timers, and sends nothing. */
+  /**
+   * If `write` returns a promise, the node is held until it resolves: it gets no input or timers, and sends nothing.
+   */
   readonly ringId: { readonly sequence: number; write(sequence: number): Promise<void> | void }
   /** Called before a held node continues. */
   readonly held?: (ms: number) => void

@@ -1,5 +1,6 @@
-// Seeded histories of a test cluster on small volumes: bursts of writes, overwrites, jobs and locks, while nodes restart
-// and another program fills the volumes. Only writes that store data may be refused, and a cleared state accepts them.
+// Seeded histories of a test cluster on small volumes: bursts of writes, overwrites, jobs and locks, while nodes
+// restart and another program fills the volumes. Only writes that store data may be refused, and a cleared state
+// accepts them.
 
 import assert from 'node:assert/strict'
 import { mock } from 'node:test'

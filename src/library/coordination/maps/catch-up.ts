@@ -1,5 +1,6 @@
 // What the watchers of a map have missed when a snapshot replaces the state. In: the entries before and after, and the
-// changes that the snapshot's history has. Out, in steps: those changes if they explain the new state, or else a resync.
+// changes that the snapshot's history has. Out, in steps: those changes if they explain the new state, or else a
+// resync.
 
 import { FieldPacker, FieldUnpacker } from '../../codecs/packing.js'
 import { RecordTree } from '../../codecs/record-tree.js'
@@ -114,7 +115,9 @@ export class CatchUpReport implements ChangeReport {
     for (const cursor = this.#differences.scan(); cursor.next(); ) yield new FieldUnpacker(cursor.value).text()
   }
 
-  /** True if the changes start from the old entries and cover every difference. Otherwise those are of another state. */
+  /**
+   * True if the changes start from the old entries and cover every difference. Otherwise those are of another state.
+   */
   *#isExplainedBy(changes: readonly StoredChange[]): Generator<number, boolean> {
     const changed = new Set<string>()
     for (const { key, before } of changes) {

@@ -136,7 +136,9 @@ export class MapTable {
     return this.#isTimed && this.#store.mayLackDeadlines
   }
 
-  /** A map's entries in insertion order. Like `find`, it returns copies, and includes expired entries not yet deleted. */
+  /**
+   * A map's entries in insertion order. Like `find`, it returns copies, and includes expired entries not yet deleted.
+   */
   entries(map: string): { readonly size: number; values(prefix?: string): readonly SharedEntry[] } {
     const values = (prefix = ''): readonly SharedEntry[] => {
       const view = this.#store.openMap(map, { prefix, first: prefix })

@@ -1,5 +1,6 @@
 // The jobs and deduplication ids of all queues, as records outside the heap. A record counts only while an order
-// (order.ts) has its job id, so deleted ones can be freed in the background. A job in progress is in its ticket instead.
+// (order.ts) has its job id, so deleted ones can be freed in the background. A job in progress is in its ticket
+// instead.
 
 import { FieldPacker, FieldUnpacker } from '../../codecs/packing.js'
 import { RecordTree } from '../../codecs/record-tree.js'

@@ -9,8 +9,8 @@ import { STATE_DIR_KEY } from '../../../base/wire/host-report.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
+import { awaitFolder } from '../../replication/storage/folder-wait.js'
 import { areCopies, mountPointOf } from './folder-check.js'
-import { awaitFolder } from './folder-wait.js'
 import {
   type HostMarker,
   markerPath,

@@ -1,5 +1,5 @@
-// A Map in several parts. One Map rehashes all its entries at once when it grows or shrinks, which blocks the event loop
-// for tens of milliseconds per million entries. The order of iteration is unspecified.
+// A Map in several parts. One Map rehashes all its entries at once when it grows or shrinks, which blocks the event
+// loop for tens of milliseconds per million entries. The order of iteration is unspecified.
 
 const PART_ENTRIES_MAX = 65_536
 

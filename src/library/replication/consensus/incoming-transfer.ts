@@ -1,5 +1,5 @@
-// The receiving side of a state transfer (transfer.ts). In: chunks. Out: the decoded history, and the bytes of the state
-// as they arrive. It changes nothing of the replica, so it can be dropped at any point.
+// The receiving side of a state transfer (transfer.ts). In: chunks. Out: the decoded history, and the bytes of the
+// state as they arrive. It changes nothing of the replica, so it can be dropped at any point.
 
 import { SnapshotInput } from '../../codecs/snapshot-input.js'
 import type { ConsensusOutput, StateReceiver } from './context.js'

@@ -1,6 +1,6 @@
-// Brings a replica that lacks the log into an open term. In: the chunks of one transfer, and the term's events since its
-// marker. Out: the new log and state, and READY. Nothing changes before the last chunk. The replica then catches up in
-// steps, and counts as a holder only afterwards, so it may stop at any prefix of the term's log.
+// Brings a replica that lacks the log into an open term. In: the chunks of one transfer, and the term's events since
+// its marker. Out: the new log and state, and READY. Nothing changes before the last chunk. The replica then catches up
+// in steps, and counts as a holder only afterwards, so it may stop at any prefix of the term's log.
 
 import { Fifo } from '../../../base/fifo.js'
 import { STEP_BYTES } from '../../codecs/snapshot-view.js'

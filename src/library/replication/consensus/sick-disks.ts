@@ -9,7 +9,7 @@ export class SickDisks {
   hasFailed = false
   /** Local writes take too long. */
   isStalled = false
-  /** What the members know of the local disk. Undefined if they may disagree. */
+  /** The state of the local disk as last reported. Undefined if the members may disagree. */
   #reported: boolean | undefined = false
   #members: readonly ReplicaAddress[] = []
 

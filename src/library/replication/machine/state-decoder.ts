@@ -1,5 +1,6 @@
 // Runs the decoder of a snapshot beside the current state. In: chunks, and calls of `step`. Out: a function that
-// installs the state. An error is kept until then, because a snapshot that is never installed must not stop the replica.
+// installs the state. An error is kept until then, because a snapshot that is never installed must not stop the
+// replica.
 
 import { Fifo } from '../../../base/fifo.js'
 import { type RestoreSteps, SnapshotInput } from '../../codecs/snapshot-input.js'

@@ -9,7 +9,9 @@ import type { StorageFile, StorageFiles, StorageReader } from './files.js'
 const TICK_MS = 250
 /** A late tick counts only this long, because the results of calls have waited for the event loop too. */
 const LATE_TICK_MS = 100
-/** A call is slow from this age on. The limits below apply to the total time of slow calls with no fast sync between. */
+/**
+ * A call is slow from this age on. The limits below apply to the total time of slow calls with no fast sync between.
+ */
 const SLOW_MS = 1000
 const WARNING_MS = 2000
 const ERROR_MS = 10_000

@@ -1,5 +1,5 @@
-// Reads a file of blocks from front to back, a part at a time. In: offsets. Out: the bytes of the block there. Each read
-// is a turn of the event loop, so the size of a part also bounds the work between two turns.
+// Reads a file of blocks from front to back, a part at a time. In: offsets. Out: the bytes of the block there. Each
+// read is a turn of the event loop, so the size of a part also bounds the work between two turns.
 
 import { BLOCK_HEADER_BYTES, blockEnd } from './blocks.js'
 import { readError } from './damage.js'

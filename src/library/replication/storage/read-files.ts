@@ -105,7 +105,9 @@ function keptOf(batch: readonly StoredEntry[], { last }: ListedLog): readonly St
   return batch.filter(({ index }) => index <= last)
 }
 
-/** These files stay until a new image is listed, which needs the state machine to have loaded or replaced their state. */
+/**
+ * These files stay until a new image is listed, which needs the state machine to have loaded or replaced their state.
+ */
 function savedFiles(files: StorageFiles, state: number, logs: readonly ListedLog[]): SavedFiles {
   return {
     state: () => readStateChunks(files, state),

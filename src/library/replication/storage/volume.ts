@@ -1,5 +1,6 @@
 // Shares one volume among the directories of a node's services, so that each can always be compacted. In: the sizes of
-// their files and states, and the free space. Out: how much data fits, requests to compact, and the size of the reserve.
+// their files and states, and the free space. Out: how much data fits, requests to compact, and the size of the
+// reserve.
 //
 // A compaction needs the old image, the log and the new image at once, so the data may take a third of the capacity.
 

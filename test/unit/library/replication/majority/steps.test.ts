@@ -1,4 +1,5 @@
-// Transfers, compaction and restarts in steps: replicas on the real storage code, on a ring that the test turns by hand.
+// Transfers, compaction and restarts in steps: replicas on the real storage code, on a ring that the test turns by
+// hand.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
