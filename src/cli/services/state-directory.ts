@@ -8,8 +8,8 @@ import { readHostReports } from '../../library/coordination/replica/host-reports
 import { daemonFolderIn, isForbidden } from '../../library/coordination/replica/host-storage.js'
 import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/service-directories.js'
 import { storageOf } from '../../library/coordination/replica/service-storage.js'
+import { awaitFolder } from '../../library/coordination/replica/storage-wait.js'
 import type { ClusterHandle } from '../../library/core/handle.js'
-import { awaitFolder } from '../../library/replication/storage/folder-wait.js'
 
 /** Overrides the daemon's state directory. If it is empty, state is kept in memory only. */
 export const STATE_DIR_VARIABLE = 'COROSYNC_SERVICES_STATE_DIR'

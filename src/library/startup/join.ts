@@ -7,6 +7,7 @@ import { CsError } from '../../base/cs-errors.js'
 import { KEY_BYTES_MAX } from '../../engine/config/crypto.js'
 import { parseIp } from '../../engine/config/ip.js'
 import type { Cluster } from '../cluster/cluster.js'
+import { awaitFolderAtStart } from '../coordination/replica/storage-wait.js'
 import { ArgumentError, checkBoolean, checkWhole } from '../core/arguments.js'
 import { ClusterError, EngineError, WaitTimeoutError } from '../core/errors.js'
 import { STRICT } from '../core/ignored-input.js'
@@ -18,7 +19,6 @@ import { localAddressTowards, requestJoin, type Welcome } from '../membership/jo
 import { type StoredNode, storedNodes } from '../membership/list-file.js'
 import { checkAddress, MEMBER_CHECKS, normalAddress } from '../membership/member-checks.js'
 import { compareLists, findNode, memberOf } from '../membership/node-list.js'
-import { awaitFolderAtStart } from '../replication/storage/folder-wait.js'
 import { launchNode, NODE_CHECKS, type StartOptions } from './start.js'
 
 const DEFAULT_PORT = 5405

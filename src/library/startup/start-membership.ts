@@ -2,6 +2,7 @@
 
 import type { Configuration } from '../../engine/config/index.js'
 import { engineControlOf } from '../cluster/cluster-membership.js'
+import { awaitFolderAtStart } from '../coordination/replica/storage-wait.js'
 import { haltListenerOf } from '../coordination/service/service-replica.js'
 import { U32_MAX } from '../core/arguments.js'
 import type { ClusterHandle } from '../core/handle.js'
@@ -12,7 +13,6 @@ import { readListFile } from '../membership/list-file.js'
 import { KNET_NODE_ID_MAX, normalAddress } from '../membership/member-checks.js'
 import { givenList } from '../membership/node-list.js'
 import { settingsOf } from '../membership/settings.js'
-import { awaitFolderAtStart } from '../replication/storage/folder-wait.js'
 
 export interface MembershipStart {
   readonly description: NodeDescription

@@ -9,7 +9,6 @@ import { STATE_DIR_KEY } from '../../../base/wire/host-report.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { StoredStateFacts } from '../../replication/consensus/context.js'
-import { awaitFolder } from '../../replication/storage/folder-wait.js'
 import { areCopies, mountPointOf } from './folder-check.js'
 import {
   type HostMarker,
@@ -22,6 +21,7 @@ import {
 } from './host-marker.js'
 import { readExtension } from './host-reports.js'
 import { DEFAULT_STATE_DIR, nodeDirectoryPath, serviceFolderName, storageNameOf } from './service-directories.js'
+import { awaitFolder } from './storage-wait.js'
 
 /** The folder of a daemon's node in this state directory. */
 export async function daemonFolderIn(cluster: ClusterHandle, stateDir: string): Promise<string> {

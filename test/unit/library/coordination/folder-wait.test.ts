@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { awaitFolder, awaitFolderAtStart } from '../../../../src/library/coordination/replica/storage-wait.js'
 import type { ClusterHandle } from '../../../../src/library/core/handle.js'
-import { awaitFolder, awaitFolderAtStart } from '../../../../src/library/replication/storage/folder-wait.js'
 
 const HUNG = new Promise<never>(() => {})
 
