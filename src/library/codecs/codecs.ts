@@ -219,7 +219,7 @@ export function versioned<Value>(version: number, subject: string, codec: FieldC
 
 /** Encodes a value. The result may be a view of a pooled block: copy it to retain it. */
 export function encodeWith<Value>(codec: FieldCodec<Value>, value: NoInfer<Value>): Uint8Array {
-  const fields = new FieldWriter()
+  const fields = FieldWriter.singleUse()
   codec.write(fields, value)
   return fields.finish()
 }

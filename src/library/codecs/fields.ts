@@ -2,7 +2,7 @@
 // past the end of its input, or finds an invalid number, returns zeros from then on and reports it through `isWhole`,
 // so a decoder needs only one check, after its last field.
 
-import { pooledBytes } from './pooled-bytes.js'
+import { bytesWithHeadroom, pooledBytes, withHeader } from './pooled-bytes.js'
 
 const DEFAULT_CAPACITY = 256
 const ENCODER = new TextEncoder()
@@ -18,9 +18,17 @@ const CHAR_CODES = Array.from({ length: SHORT_TEXT_BYTES_MAX + 1 }, (_, length) 
 export class FieldWriter {
   #bytes: Uint8Array
   #length = 0
+  #isSingleUse = false
 
   constructor(capacity = DEFAULT_CAPACITY) {
     this.#bytes = pooledBytes(capacity)
+  }
+
+  /** A writer that is never reset, so that headers can be added to a large result without a copy. */
+  static singleUse(): FieldWriter {
+    const fields = new FieldWriter()
+    fields.#isSingleUse = true
+    return fields
   }
 
   get length(): number {
@@ -97,6 +105,13 @@ export class FieldWriter {
     return this.#length === this.#bytes.length ? this.#bytes : this.#bytes.subarray(0, this.#length)
   }
 
+  /** The encoded bytes, followed by `body`. */
+  finishWith(body: Uint8Array): Uint8Array {
+    const bytes = withHeader(this.#length, body)
+    bytes.set(this.finish())
+    return bytes
+  }
+
   #putU32(at: number, value: number): void {
     const bytes = this.#bytes
     bytes[at] = value
@@ -109,7 +124,9 @@ export class FieldWriter {
     const at = this.#length
     this.#length += bytes
     if (this.#length > this.#bytes.length) {
-      const larger = new Uint8Array(2 * this.#length)
+      // A large value is usually followed by only a few fields.
+      const capacity = Math.max(2 * this.#bytes.length, this.#length + DEFAULT_CAPACITY)
+      const larger = this.#isSingleUse ? bytesWithHeadroom(capacity) : new Uint8Array(capacity)
       larger.set(this.#bytes.subarray(0, at))
       this.#bytes = larger
     }

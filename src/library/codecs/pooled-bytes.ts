@@ -7,6 +7,13 @@ const BLOCK_BYTES = 64 * 1024
 const PIECE_BYTES_MAX = 4 * 1024
 /** The approximate size of a message's headers. Retaining this much extra memory is cheaper than a copy. */
 const HEADER_BYTES = 64
+/** Enough for the headers that all layers put in front of a command. */
+const HEADROOM_BYTES = 128
+
+class HeadroomBuffer extends ArrayBuffer {
+  /** No array covers the bytes before this offset. */
+  headroomBytes = HEADROOM_BYTES
+}
 
 let block = new ArrayBuffer(BLOCK_BYTES)
 let used = 0
@@ -26,6 +33,24 @@ export function pooledBytes(length: number): Uint8Array {
   const piece = new Uint8Array(block, used, length)
   used += length
   return piece
+}
+
+/** Like `pooledBytes`, for bytes that are written only once. `withHeader` can extend a large array without a copy. */
+export function bytesWithHeadroom(length: number): Uint8Array {
+  if (length <= PIECE_BYTES_MAX) return pooledBytes(length)
+  return new Uint8Array(new HeadroomBuffer(HEADROOM_BYTES + length), HEADROOM_BYTES)
+}
+
+/** Returns `headerBytes` zeros, followed by `body`. The first caller gets the body's headroom, and others a copy. */
+export function withHeader(headerBytes: number, body: Uint8Array): Uint8Array {
+  const buffer = body.length > PIECE_BYTES_MAX ? body.buffer : undefined
+  if (buffer instanceof HeadroomBuffer && body.byteOffset === buffer.headroomBytes && headerBytes <= body.byteOffset) {
+    buffer.headroomBytes -= headerBytes
+    return new Uint8Array(buffer, buffer.headroomBytes, headerBytes + body.length)
+  }
+  const bytes = bytesWithHeadroom(headerBytes + body.length)
+  bytes.set(body, headerBytes)
+  return bytes
 }
 
 export function pooledCopy(bytes: Uint8Array): Uint8Array {

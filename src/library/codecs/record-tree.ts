@@ -7,9 +7,12 @@
 import { FieldPacker } from './packing.js'
 import { compareKey, RECORD_OFFSET_BYTES, RecordPage } from './record-page.js'
 
-/** These bound the work of a change. A larger record has a page of its own. */
+/** These bound the work of a change. A record that fits no page has one of its own. */
 const PAGE_RECORDS_MAX = 256
 const PAGE_BYTES_MAX = 16 * 1024
+/** A few large records share a larger page, because each page costs about 600 bytes and time in each collection. */
+const LARGE_PAGE_RECORDS_MAX = 8
+const LARGE_PAGE_BYTES_MAX = 60 * 1024
 const BRANCH_PAGES_MAX = 256
 /** Neighbours are merged if they fill at most this share of a page together. */
 const MERGED_SHARE = 0.75
@@ -186,7 +189,8 @@ export class RecordTree {
       this.#page = page
       const count = page.count + added
       const bytes = page.usedBytes + this.#growthOf(key, valueBytes, added) + count * RECORD_OFFSET_BYTES
-      if (count === 1 || (count <= PAGE_RECORDS_MAX && bytes <= PAGE_BYTES_MAX)) return hasSplit
+      const bytesMax = count <= LARGE_PAGE_RECORDS_MAX ? LARGE_PAGE_BYTES_MAX : PAGE_BYTES_MAX
+      if (count === 1 || (count <= PAGE_RECORDS_MAX && bytes <= bytesMax)) return hasSplit
       if (added === 1 && (place.index === -1 || place.index === page.count - 1)) {
         this.#page = page.compressed()
         if (place.index !== -1) place.page++

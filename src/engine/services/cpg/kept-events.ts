@@ -9,8 +9,8 @@ import type { CpgListener, CpgPartialType } from './types.js'
 const FIELDS = 7
 const FIRST_RECORDS = 256
 const FIRST_BYTES = 1 << 16
-/** When the queue becomes empty, a payload buffer larger than this is released. */
-const KEPT_BYTES = 1 << 20
+/** When the queue becomes empty, a payload buffer larger than this is released. A state transfer fits. */
+const KEPT_BYTES = 2 << 20
 
 /** The record kinds other than message fragments, which use the CpgPartial values 1 to 3. */
 const WHOLE = 0

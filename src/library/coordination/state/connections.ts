@@ -13,7 +13,7 @@
 
 import { decodeWith, encodeWith, listOf, recordOf, U32, VIEW } from '../../codecs/codecs.js'
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { pooledBytes } from '../../codecs/pooled-bytes.js'
+import { withHeader } from '../../codecs/pooled-bytes.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { BASE_LEVEL, isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
@@ -158,9 +158,7 @@ export interface MachineFollower {
 
 /** A command of the replica itself. */
 export function directCommand(command: Uint8Array): Uint8Array {
-  const bytes = pooledBytes(4 + command.length)
-  bytes.set(command, 4)
-  return bytes
+  return withHeader(4, command)
 }
 
 /** Commands of the replica itself. The result is a list with the result or the `BatchFailure` of each. */
@@ -181,11 +179,10 @@ export class BatchFailure {
 }
 
 export function connectionCommand(connection: number, number: number, command: Uint8Array): Uint8Array {
-  const fields = new FieldWriter(12 + command.length)
+  const fields = new FieldWriter(12)
   fields.u32(connection)
   fields.u53(number)
-  fields.raw(command)
-  return fields.finish()
+  return fields.finishWith(command)
 }
 
 export function connectionEndCommand(connection: number): Uint8Array {
@@ -208,22 +205,20 @@ export function controlCommand(command: ControlCommand): Uint8Array {
 
 /** Prefixes a command or a batch with the quota that all replicas apply to it. */
 export function quotaCommand(quota: Quota, command: Uint8Array): Uint8Array {
-  const fields = new FieldWriter(4 + QUOTA.minBytes + command.length)
+  const fields = new FieldWriter(4 + QUOTA.minBytes)
   fields.u32(QUOTA_CONNECTION)
   QUOTA.write(fields, quota)
-  fields.raw(command)
-  return fields.finish()
+  return fields.finishWith(command)
 }
 
 /** Prefixes any of the commands above with a time stamp. */
 export function stampedCommand({ reading, timeOfDay }: TimeStamp, command: Uint8Array, epoch = 0): Uint8Array {
-  const fields = new FieldWriter((epoch === 0 ? 4 : 8) + TIME_STAMP.minBytes + command.length)
+  const fields = new FieldWriter((epoch === 0 ? 4 : 8) + TIME_STAMP.minBytes)
   fields.u32(epoch === 0 ? STAMP_CONNECTION : EPOCH_STAMP_CONNECTION)
   fields.u53(reading)
   fields.u53(timeOfDay)
   if (epoch !== 0) fields.u32(epoch)
-  fields.raw(command)
-  return fields.finish()
+  return fields.finishWith(command)
 }
 
 export class ConnectedMachine<Result> implements StateMachine<Result | undefined> {

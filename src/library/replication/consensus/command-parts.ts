@@ -3,7 +3,7 @@
 // first parts in the snapshot. In: the entries of each replica, in order. Out: whole commands.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { pooledBytes } from '../../codecs/pooled-bytes.js'
+import { withHeader } from '../../codecs/pooled-bytes.js'
 import { type ReplicaId, replicaNumber } from './replica-id.js'
 
 /** The maximum size of a part. Unprivileged clients cannot send much larger messages to a daemon. */
@@ -36,9 +36,8 @@ export function atBaseLevel(entry: Uint8Array): Uint8Array {
 }
 
 function entryOf(part: number, bytes: Uint8Array): Uint8Array {
-  const entry = pooledBytes(1 + bytes.length)
+  const entry = withHeader(1, bytes)
   entry[0] = part
-  entry.set(bytes, 1)
   return entry
 }
 

@@ -297,7 +297,7 @@ export type AnyGroupMessage =
   | CatchUpMarker
 
 function capacityOf(message: AnyGroupMessage): number | undefined {
-  if (message.type === GroupMessage.COMMAND) return COMMAND_BYTES + message.data.length
+  if (message.type === GroupMessage.COMMAND) return COMMAND_BYTES
   if (message.type === GroupMessage.CHUNK) return CHUNK_BYTES + message.data.length
   return undefined
 }
@@ -343,8 +343,7 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       break
     case GroupMessage.COMMAND:
       fields.u53(message.number)
-      fields.raw(message.data)
-      break
+      return fields.finishWith(message.data)
     case GroupMessage.SYNC:
       fields.u53(message.number)
       break
