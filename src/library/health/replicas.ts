@@ -35,8 +35,11 @@ export async function serviceReadings(cluster: ClusterHandle): Promise<readonly 
   const { nodeId } = cluster
   const mustVote = await isConfiguredVoter(cluster)
   const storage = storageOf(cluster)
-  const readings = [...loadedReplicas(cluster)].flatMap(([name, { driver, status }]) => {
-    if (driver === undefined) return status === undefined ? [] : [readingOfStatus(status)]
+  const readings = [...loadedReplicas(cluster)].flatMap(([name, { driver, status }]): ReplicaReading[] => {
+    if (driver === undefined) {
+      const diskError = storage.stallOf(name)?.message ?? storage.failureOf(name)
+      return status === undefined ? [] : [{ ...readingOfStatus(status), diskError }]
+    }
     const mustStore = storage.isResponsibleFor(name)
     const { stateId, featureLevel } = driver.status
     const level = stateId === undefined ? undefined : { current: featureLevel, supported: FEATURE_LEVEL }

@@ -19,6 +19,8 @@ const PAGE_BYTES = 4096
 class SmallVolume {
   /** The bytes of another program. */
   foreignBytes = 0
+  /** The other program takes freed space of at least this size at once. */
+  takenBytesMin = Number.POSITIVE_INFINITY
   readonly #totalBytes: number
   readonly #sizes = new Map<string, number>()
 
@@ -40,7 +42,9 @@ class SmallVolume {
     const resize = (name: string, length: number): void => {
       const bytes = Math.ceil(length / PAGE_BYTES) * PAGE_BYTES
       if (bytes - sizeOf(name) > this.freeBytes) throw Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' })
+      const freedBytes = sizeOf(name) - bytes
       this.#sizes.set(`${files.path}/${name}`, bytes)
+      if (freedBytes >= this.takenBytesMin) this.fill()
     }
     const own: Partial<StorageFiles> = {
       space: async () => ({ freeBytes: this.freeBytes, totalBytes: this.#totalBytes }),

@@ -275,6 +275,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a burst fills the volume', set('bytes-in-flight', 'Infinity')],
     ],
     'another program has filled it': [['the reserve is not used', set('full-volume-uses-reserve', 'false')]],
+    'takes the space of a compaction': [
+      ['an image takes the whole reserve', set('compaction-spares-contested-reserve', 'false')],
+    ],
+    'last space for a clear': [['deletes take the whole reserve', skip('last-space-is-for-clear')]],
     'on one node of three': [['the smallest volume decides', set('majority-has-room', '2')]],
   }),
   ...caughtIn('backup/stopped-node', {

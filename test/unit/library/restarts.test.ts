@@ -15,6 +15,7 @@ import {
   WaitTimeoutError,
 } from '../../../src/index.js'
 import { nodeDirectoryPath } from '../../../src/library/coordination/replica/service-directories.js'
+import { ReplicaDirectory } from '../../../src/library/replication/storage/directory.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
@@ -146,6 +147,27 @@ describe('embedded nodes with a state directory', { timeout: 120_000 }, () => {
     await start(1, { stateDir })
     assert.ok((await two!.lock('printer')).fence > fence)
     assert.deepEqual(warnings, [])
+  })
+
+  it('refuse calls and name the disk while it hangs at the start, and serve once it works', async t => {
+    const { start, stateDir, warnings } = await site(t, 1)
+    await (await start(1, { stateDir })).close()
+    const { open } = ReplicaDirectory
+    let hangs = true
+    t.mock.method(ReplicaDirectory, 'open', async (...[files, options]: Parameters<typeof open>) => {
+      options.onOpeningStalled?.(new Error('the disk hangs'))
+      await eventually(() => !hangs)
+      return open(files, options)
+    })
+    const node = await start(1, { stateDir })
+    const message = /maps cannot be used yet: the disk hangs/
+    await assert.rejects(node.map('carts').set('bob', 1), { name: 'ReplicaFilesError', applied: 'no', message })
+    await assert.rejects(node.ready({ waitMs: 0 }), message)
+    assert.match(warnings.join(), message)
+    assert.match(await node.health.metrics(), /disk_error\{name="maps"\} 1/)
+    hangs = false
+    await node.ready(WAIT)
+    assert.equal(await node.map('carts').get('bob'), undefined)
   })
 
   it('warn about a missing one only when a service is used', async t => {

@@ -139,6 +139,10 @@ export const QUEUE_CALLS: CallTable = {
     required: QUEUE,
     run: (args, { session }) => QUEUE_WRITES['queue.clear'](sink(session), args),
   }),
+  ...defineCall<InQueue>('queue.forgetDeduplicationIds', {
+    required: QUEUE,
+    run: (args, { session }) => QUEUE_WRITES['queue.forgetDeduplicationIds'](sink(session), args),
+  }),
   ...defineCall<InQueue & DeadLetterOptions>('queue.deadLetters', {
     required: QUEUE,
     optional: DEAD_LETTER_CHECKS,

@@ -80,13 +80,13 @@ export class ClientFeed implements StateFollower {
   }
 
   applied(owner: Owner, number: number, command: Uint8Array): void {
-    const { self } = this.#options
+    const { self, replica, level } = this.#options
     const isOwn = owner.nodeId === self.nodeId && owner.pid === self.pid
     if (this.#mustSkip()) {
       if (isOwn) this.reply({ kind: 'failed', number, error: new ResultUnknownError('yes') })
       return
     }
-    const effect = this.#legacy?.effect() ?? 'same'
+    const effect = this.#legacy?.effect() ?? (replica.machine.legacy?.isUnknownAt?.(level) ? 'snapshot' : 'same')
     if (typeof effect !== 'string') this.#sendCommands(effect, isOwn ? number : 0)
     else {
       const substitute = isOwn ? this.#legacy?.substitute?.() : undefined

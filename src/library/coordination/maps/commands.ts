@@ -95,7 +95,7 @@ export function writeKindOf(bytes: Uint8Array): WriteKind | undefined {
   if (command.map === NODE_LIST_MAP) return 'essential'
   if (command.kind === 'increment') return 'value'
   const writes = command.kind === 'change' ? [command] : command.writes
-  return writes.some(({ flags }) => (flags & MapFlag.DELETE) === 0) ? 'value' : undefined
+  return writes.some(({ flags }) => (flags & MapFlag.DELETE) === 0) ? 'value' : 'removal'
 }
 
 /** True if the command may make its sender the owner of an ephemeral entry. Throws a RangeError if it is malformed. */

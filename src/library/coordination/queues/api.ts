@@ -152,6 +152,12 @@ export class JobQueue<Value> {
     await this.#jobs.access.write('queue.clear', { queue: this.name })
   }
 
+  /** Forgets the deduplication ids of all jobs that are done or deleted. Resolves with their number. */
+  async forgetDeduplicationIds(): Promise<number> {
+    checkSurplusArguments('queue.forgetDeduplicationIds', arguments, [], this.#jobs.context, 'It forgets all of them.')
+    return (await this.#jobs.access.write('queue.forgetDeduplicationIds', { queue: this.name })).count
+  }
+
   /** The jobs that are no longer retried, ordered by id. */
   async deadLetters(options: DeadLetterOptions = {}): Promise<DeadLetter<Value>[]> {
     const { access, context } = this.#jobs

@@ -66,17 +66,17 @@ const FIRST_COMMANDS = {
 
 /** The commands of feature level 1. */
 export const UNTIMED_QUEUE_COMMAND = variantOf(FIRST_COMMANDS, unknownCommand)
-export const QUEUE_COMMAND = variantOf(
-  {
-    ...FIRST_COMMANDS,
-    add: [8, ADD],
-    end: [9, recordOf({ clock: U53, ends: listOf(END) })],
-    wake: [10, recordOf({ clock: U53, queues: listOf(TEXT) })],
-    requeueDead: [11, DEAD_LETTERS],
-    removeDead: [12, DEAD_LETTERS],
-  },
-  unknownCommand,
-)
+const TIMED_COMMANDS = {
+  ...FIRST_COMMANDS,
+  add: [8, ADD],
+  end: [9, recordOf({ clock: U53, ends: listOf(END) })],
+  wake: [10, recordOf({ clock: U53, queues: listOf(TEXT) })],
+  requeueDead: [11, DEAD_LETTERS],
+  removeDead: [12, DEAD_LETTERS],
+} as const
+/** The commands of feature level 4. */
+export const TIMED_QUEUE_COMMAND = variantOf(TIMED_COMMANDS, unknownCommand)
+export const QUEUE_COMMAND = variantOf({ ...TIMED_COMMANDS, forget: [13, recordOf({ queue: TEXT })] }, unknownCommand)
 export type JobCommand = Decoded<typeof QUEUE_COMMAND>
 
 export function putCommand(queue: string, value: Uint8Array, clock: number): Uint8Array {
@@ -144,4 +144,9 @@ export function deadLettersCommand(
   request: Decoded<typeof DEAD_LETTERS>,
 ): Uint8Array {
   return encodeWith(QUEUE_COMMAND, { kind, ...request })
+}
+
+/** Forgets the deduplication ids of jobs that are gone. Needs feature level 5. */
+export function forgetIdsCommand(queue: string): Uint8Array {
+  return encodeWith(QUEUE_COMMAND, { kind: 'forget', queue })
 }

@@ -93,6 +93,6 @@ function infoOf(job: QueuedJob): JobInfo {
 }
 
 function deadLetterInfoOf(job: QueuedJob, { offset }: ServiceClockReading): DeadLetterInfo {
-  const lastError = job.lastError ?? 'not stored, because the queues were at their size limit'
+  const lastError = job.lastError ?? 'not stored, because the data was at its quota, disk space limit or size limit'
   return { id: job.id, attempts: attemptsOf(job), lastError, failedAt: dateOf(job.at + offset) }
 }

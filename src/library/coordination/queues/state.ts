@@ -6,9 +6,9 @@
 import { decodeWith } from '../../codecs/codecs.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
-import { isBaseLevel } from '../../replication/consensus/features.js'
+import { isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { LegacyView } from '../state/connections.js'
-import { STATE_BYTES_MAX, stateSizeOf, utf8Length } from '../state/size-limit.js'
+import { STATE_BYTES_MAX, stateSizeOf, utf8Length, type WriteKind } from '../state/size-limit.js'
 import { AT_ONCE, type Background } from '../state/steps.js'
 import { findExpired, type Owner, type Stake } from '../state/tickets.js'
 import {
@@ -18,6 +18,7 @@ import {
   QUEUE_COMMAND,
   returnCommand,
   type TakeRequest,
+  TIMED_QUEUE_COMMAND,
   UNTIMED_QUEUE_COMMAND,
   withoutErrorTexts,
 } from './commands.js'
@@ -53,6 +54,7 @@ export interface QueueOutput {
   settled?(queue: QueueContent): void
 }
 
+const isTake = QUEUE_COMMAND.hasKind('take')
 const TIMED_OUT = deliveryEnd('abandoned', 'the worker held the job for longer than its ttlMs')
 export const DEPARTED = deliveryEnd('crashed', 'the worker exited or lost its connection to the cluster')
 
@@ -63,12 +65,16 @@ export class QueueTable {
       () => this.#set.records.sizes.bytes,
       bytes => this.#growthOf(this.#decode(bytes)),
     ),
-    { withoutOptionalData: withoutErrorTexts },
+    {
+      withoutOptionalData: withoutErrorTexts,
+      kindOf: (bytes: Uint8Array): WriteKind | undefined => (isTake(bytes) ? 'removal' : undefined),
+    },
   )
   /** The copies of older clients have only the pending jobs and the tickets, and count every grant as an attempt. */
   readonly legacy: LegacyView = {
     snapshot: () => encodeQueues(this.#set, this.#head(false)),
     effect: () => this.#oldEffect(),
+    isUnknownAt: level => level < V0_2_LEVEL && this.#last?.command.kind === 'forget',
   }
   readonly #output: QueueOutput
   readonly #background: Background
@@ -77,6 +83,7 @@ export class QueueTable {
   /** The wall-clock time of the last command that carried one. */
   #clock = 0
   #isTimed = false
+  #canForget = false
   /** True if the state was restored from a version 2 snapshot. It then keeps that format at any feature level. */
   #wasTimed = false
   /** True if the state may contain what version 1 cannot express. */
@@ -99,6 +106,7 @@ export class QueueTable {
 
   featureLevelChanged(level: number): void {
     this.#isTimed = !isBaseLevel(level)
+    this.#canForget = level >= V0_2_LEVEL
     this.#mayHaveOptions ||= this.#isTimed
   }
 
@@ -180,6 +188,8 @@ export class QueueTable {
         return { state: 'done' }
       case 'clear':
         return this.#clear(this.#set.change(command.queue))
+      case 'forget':
+        return this.#forget(this.#set.change(command.queue))
       case 'requeueDead':
       case 'removeDead':
         return this.#changeDead(command)
@@ -202,8 +212,9 @@ export class QueueTable {
   }
 
   #decode(bytes: Uint8Array): JobCommand {
+    if (this.#canForget) return decodeWith(QUEUE_COMMAND, bytes)
     // rule: job-options-begin-at-switch
-    if (this.#isTimed) return decodeWith(QUEUE_COMMAND, bytes)
+    if (this.#isTimed) return decodeWith(TIMED_QUEUE_COMMAND, bytes)
     return decodeWith(UNTIMED_QUEUE_COMMAND, bytes)
   }
 
@@ -285,6 +296,13 @@ export class QueueTable {
     queue.clear(this.#time)
     this.#settle(queue)
     return { state: 'done' }
+  }
+
+  #forget(queue: QueueContent): QueueAnswer {
+    const count = queue.ids?.rememberedCount ?? 0
+    queue.ids?.forgetUntil(Number.MAX_VALUE)
+    this.#settle(queue)
+    return { state: 'changed', count }
   }
 
   #changeDead({ kind, queue: name, ids }: JobCommand & { kind: 'requeueDead' | 'removeDead' }): QueueAnswer {
@@ -402,7 +420,7 @@ export class QueueTable {
     if (command.kind === 'add' && this.#change === 'appended') {
       return [{ owner, command: putCommand(command.queue, command.value, command.clock) }]
     }
-    if (!['add', 'end', 'wake', 'requeueDead', 'removeDead'].includes(command.kind)) return 'same'
+    if (!['add', 'end', 'wake', 'requeueDead', 'removeDead', 'forget'].includes(command.kind)) return 'same'
     // With no ticket numbers, the `return` command only updates the older client's clock.
     const numbers = command.kind === 'end' ? [...new Set(command.ends.map(({ number }) => number))] : []
     return [{ owner, command: returnCommand(numbers, this.#clock) }]

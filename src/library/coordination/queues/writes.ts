@@ -3,7 +3,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError } from '../../core/errors.js'
-import { isBaseLevel } from '../../replication/consensus/features.js'
+import { isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
 import { submitUpgraded } from '../service/upgraded-command.js'
@@ -14,6 +14,7 @@ import {
   deadLettersCommand,
   doneCommand,
   endDeliveriesCommand,
+  forgetIdsCommand,
   putCommand,
   renewJobCommand,
   returnCommand,
@@ -57,6 +58,15 @@ export const QUEUE_WRITES = {
 
   async 'queue.clear'(sink: Sink, { queue }: InQueue): Promise<void> {
     await sink.submit(clearQueueCommand(queue))
+  },
+
+  async 'queue.forgetDeduplicationIds'(sink: Sink, { queue }: InQueue): Promise<{ readonly count: number }> {
+    const answer = await sink.submit(level => {
+      if (level < V0_2_LEVEL) throw sink.service.unsupported('forgetDeduplicationIds')
+      return forgetIdsCommand(queue)
+    })
+    if (answer.state !== 'changed') throw noAnswer(queue)
+    return { count: answer.count }
   },
 
   'queue.requeueDeadLetters'(sink: Sink, args: SelectedLetters): Promise<{ readonly count: number }> {

@@ -15,6 +15,7 @@ import { SPACE_REPORT_MS, type VolumeUser } from '../../replication/storage/volu
 import { type ConnectedMachine, quotaCommand } from '../state/connections.js'
 import {
   AMPLIFICATION_BYTES_MAX,
+  exhaustedError,
   ITEM_BYTES,
   type NodeLimit,
   quotaError,
@@ -123,6 +124,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
       quotaBytes: this.stored && quotaBytes,
       roomBytes: roomBytes > this.#totalBytes + STATE_BYTES_MAX ? undefined : roomBytes,
       otherBytes: this.#localOtherBytes,
+      isExhausted: roomBytes === 0 && volume.isExhausted,
     })
     const reports = this.#reports.all
     const quotas = reports.flatMap(({ nodeId, quotaBytes: bytes }) => (bytes === undefined ? [] : [{ nodeId, bytes }]))
@@ -165,6 +167,13 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
       bytes: Math.min(...reports.map(each => (each.nodeId === nodeId ? (each.roomBytes ?? UNLIMITED) : UNLIMITED))),
     })
     return (storing.length >= this.#neededDisks ? storing : running).map(roomOf).sort((a, b) => b.bytes - a.bytes || 0)
+  }
+
+  /** A voter that is at the end of its reserve, if a commit needs one of those. */
+  get #exhaustedNode(): number | undefined {
+    const [rooms, reports] = [this.#rooms, this.#reports.all]
+    const exhausted = rooms.filter(({ nodeId }) => reports.some(each => each.nodeId === nodeId && each.isExhausted))
+    return rooms.length - exhausted.length < this.#neededDisks ? exhausted[0]?.nodeId : undefined
   }
 
   get #localOtherBytes(): number {
@@ -236,6 +245,8 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     if (room === undefined) return undefined
     // rule: keep-room-to-compact
     if (growth > 0 && total + growth > room.bytes) return volumeError(room, growth, total)
+    // rule: last-space-is-for-clear
+    if (kind === 'removal' && this.#exhaustedNode !== undefined) return exhaustedError(this.#exhaustedNode)
     const takesRoomOfDeletes = kind === 'value' && total + command.length > room.bytes * OVERFULL
     return takesRoomOfDeletes ? volumeError(room, command.length, total) : undefined
   }

@@ -53,6 +53,7 @@ export class ServiceStorage {
   #lack: string | undefined = 'no coordination server (corosync-services serve) runs on it'
   /** Why the directory of a service could not be opened. */
   readonly #failures = new Map<string, string>()
+  readonly #stalls = new Map<string, Error>()
   /** The names of the directories in the folder. */
   #existing = new Set<string>()
   #hasWarned = false
@@ -98,6 +99,14 @@ export class ServiceStorage {
 
   failureOf(service: string): string | undefined {
     return this.#failures.get(service)
+  }
+
+  /**
+   * Defined while the opening of a service's directory waits for a disk that hangs. No replica runs until then: what
+   * it has read may not be on disk, so it could neither vote nor acknowledge with it.
+   */
+  stallOf(service: string): Error | undefined {
+    return this.#stalls.get(service)
   }
 
   /** Reads the marker of a daemon's host. */
@@ -147,15 +156,22 @@ export class ServiceStorage {
       if (isBusy(error)) this.#isOptional = false
       // rule: unusable-directory-is-an-error
       if (!this.#isOptional) {
-        const text = `node ${this.#cluster.nodeId} cannot open the directory of the service '${service}': ${message}`
-        const code = error instanceof ClusterError ? error.number : CsError.LIBRARY
-        if (!isRepeated) this.#cluster.context.alert('error', `The service is unavailable on this node: ${text}`)
-        this.openError = Object.assign(new ReplicaFilesError(code, text, { cause: error }), { applied: 'no' as const })
+        this.openError = this.#unavailable(service, error as Error, isRepeated)
         throw this.openError
       }
       this.#warn(message, true)
       return undefined
+    } finally {
+      this.#stalls.delete(service)
     }
+  }
+
+  /** Logs why a service cannot start, and returns the error for its calls. */
+  #unavailable(service: string, cause: Error, isRepeated: boolean): Error {
+    const text = `node ${this.#cluster.nodeId} cannot open the directory of the service '${service}': ${cause.message}`
+    const code = cause instanceof ClusterError ? cause.number : CsError.LIBRARY
+    if (!isRepeated) this.#cluster.context.alert('error', `The service is unavailable on this node: ${text}`)
+    return Object.assign(new ReplicaFilesError(code, text, { cause }), { applied: 'no' as const })
   }
 
   /** Warns about memory-only storage once a service is in use. A node that uses no service needs no directory. */
@@ -179,6 +195,10 @@ export class ServiceStorage {
       try {
         return await openServiceDirectory(cluster, group, path, {
           batchMs,
+          onOpeningStalled: ({ message }) => {
+            const cause = new ReplicaFilesError(CsError.TIMEOUT, `${path} cannot be used yet: ${message}`)
+            this.#stalls.set(service, this.#unavailable(service, cause, this.#stalls.has(service)))
+          },
           onVolume: files => new VolumeFiles(files, spaceOf(cluster).volume, service === RESERVE_SERVICE),
         })
       } catch (error) {

@@ -2,7 +2,7 @@
 // the presence group. Out: the latest report of each member. A replica without a quota and with ample space sends
 // nothing, and neither does an older release, which takes a report for a heartbeat.
 
-import { type Decoded, encodeWith, optional, recordOf, tryDecodeWith, U53 } from '../../codecs/codecs.js'
+import { type Decoded, encodeWith, FLAG, optional, recordOf, tryDecodeWith, U53 } from '../../codecs/codecs.js'
 import type { GroupEvent, Member } from '../../core/events.js'
 import { keyOf, sameMember } from '../../core/members.js'
 import type { ReplicaPresence } from '../../replication/presence.js'
@@ -13,11 +13,13 @@ const REPORT = recordOf({
   roomBytes: optional(U53),
   /** The data of the other services, for replicas that do not run them. */
   otherBytes: U53,
+  /** True if only the space for a clear is left. */
+  isExhausted: FLAG,
 })
 type Figures = Decoded<typeof REPORT>
 export type SpaceReport = Figures & { readonly nodeId: number }
 
-const NO_FIGURES: Figures = { quotaBytes: undefined, roomBytes: undefined, otherBytes: 0 }
+const NO_FIGURES: Figures = { quotaBytes: undefined, roomBytes: undefined, otherBytes: 0, isExhausted: false }
 /** A figure is sent again when it has changed by this share of the limit. */
 const PRECISION = 1 / 64
 
@@ -29,7 +31,7 @@ function areClose(a: Figures, b: Figures): boolean {
   const [one = Number.POSITIVE_INFINITY, other = Number.POSITIVE_INFINITY] = [a.roomBytes, b.roomBytes]
   const hasSameRoom = one === other || Math.abs(one - other) <= Math.min(one, other) * PRECISION
   const hasSameData = Math.abs(a.otherBytes - b.otherBytes) <= Math.max(limitOf(a), a.otherBytes) * PRECISION
-  return a.quotaBytes === b.quotaBytes && hasSameRoom && hasSameData
+  return a.quotaBytes === b.quotaBytes && a.isExhausted === b.isExhausted && hasSameRoom && hasSameData
 }
 
 export class SpaceReports {

@@ -99,6 +99,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       used: () => this.#noteUse(),
       closed: (error, willRestart) => this.#notifyClosed(error, willRestart),
     })
+    this.lifecycle.deadline.diskStall = () => storageOf(cluster).stallOf(service)
     cluster.context.reconnector?.beforeDisconnect.add(cause => this.#setActive(false, cause.message))
     loadedReplicas(cluster).set(service, this)
     cluster.context.departure.add(this)
@@ -138,8 +139,12 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   get blockingReason(): string | undefined {
     if (this.#isActive) return undefined
-    const reason = this.driver?.algorithm.blockingReason?.text ?? this.#serverReason ?? this.lifecycle.failure?.message
+    const reason = this.driver?.algorithm.blockingReason?.text ?? this.#serverReason ?? this.#failure?.message
     return reason ?? 'this node does not have the state yet'
+  }
+
+  get #failure(): Error | undefined {
+    return this.lifecycle.deadline.diskStall() ?? this.lifecycle.failure
   }
 
   get timers(): Timers {
@@ -197,7 +202,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     }
     if (this.lifecycle.ready !== undefined) return clientStatus(service, this.lifecycle.ready)
     if (this.lifecycle.isIdle) return undefined
-    return unavailableStatus(service, this.lifecycle.failure?.message ?? 'the service is starting')
+    return unavailableStatus(service, this.#failure?.message ?? 'the service is starting')
   }
 
   /** A view of the state after the last applied command. The caller must close it. */

@@ -1,6 +1,6 @@
 // The time limit of calls that wait for a replica to start. A frozen daemon never replies, so these calls fail while
-// the start continues. The time in which the replica reads its directory does not count. In: a start. Out: its result,
-// or an error.
+// the start continues. The time in which the replica reads its directory does not count, unless the disk hangs.
+// In: a start. Out: its result, or an error.
 
 import { NoQuorumError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -10,6 +10,8 @@ import { LeaseLength } from '../common/lease.js'
 export class StartDeadline {
   /** True while the start waits for this node's daemon. */
   isRunning = false
+  /** Returns an error while the start waits for a disk that hangs. */
+  diskStall: () => Error | undefined = () => undefined
   readonly #cluster: ClusterHandle
   /** Calls that wait for the same start share a result, so that they stay in order. */
   #limited: { readonly start: Promise<unknown>; readonly result: Promise<unknown> } | undefined
@@ -29,12 +31,16 @@ export class StartDeadline {
       let timer: Timer
       // Count one-second ticks, so that a blocked event loop is not mistaken for a frozen daemon.
       const count = (seconds: number): void => {
-        if (seconds < LeaseLength.of(this.#cluster).callSeconds) {
+        const stall = this.diskStall()
+        if (stall === undefined && seconds < LeaseLength.of(this.#cluster).callSeconds) {
           timer = timers.after(1000, () => count(this.isRunning ? seconds + 1 : seconds)).unref()
           return
         }
         this.#limited = undefined
-        reject(new NoQuorumError(0, 0, `the daemon of this node has not replied for ${seconds} s, and may be frozen`))
+        reject(
+          stall ??
+            new NoQuorumError(0, 0, `the daemon of this node has not replied for ${seconds} s, and may be frozen`),
+        )
       }
       timer = timers.after(1000, () => count(this.isRunning ? 1 : 0)).unref()
       start.then(resolve, reject).finally(() => timer.cancel())

@@ -114,6 +114,8 @@ export interface OwnedMachine<Result> {
 
 /** The state as older clients need it. They apply commands to their own, older state machine. */
 export interface LegacyView {
+  /** True if a client of this level reads the current snapshots, but cannot apply the last command. */
+  isUnknownAt?(level: number): boolean
   /** The view serves clients that predate this feature level. Defaults to 4. */
   readonly level?: number
   snapshot(): Uint8Array

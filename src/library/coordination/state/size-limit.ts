@@ -17,8 +17,11 @@ export const ITEM_BYTES = 128
 /** No command adds more than this and its own length. The worst case is a write at the end of an empty checkpoint. */
 export const AMPLIFICATION_BYTES_MAX = 65 * MIB
 
-/** `value`: it stores a value, even if that adds nothing. `essential`: no quota or full volume refuses it. */
-export type WriteKind = 'value' | 'essential'
+/**
+ * `value`: it stores a value, even if that adds nothing. `removal`: it deletes or takes single items, for which a clear
+ * needs less of the log. `essential`: no quota or full volume refuses it.
+ */
+export type WriteKind = 'value' | 'removal' | 'essential'
 
 /** A limit on the data of all services, and the node from which it comes. */
 export interface NodeLimit {
@@ -58,12 +61,19 @@ export function checkStateSize(size: StateSize, command: Uint8Array, limitBytes:
 }
 
 export function quotaError({ nodeId, bytes }: NodeLimit, growth: number, storedBytes: number): ClusterError {
-  return limitError(`the quota of ${bytes} bytes that node ${nodeId} sets`, growth, storedBytes)
+  const advice = 'delete data, dead letters or deduplication ids'
+  return limitError(`the quota of ${bytes} bytes that node ${nodeId} sets`, growth, storedBytes, advice)
 }
 
 export function volumeError({ nodeId, bytes }: NodeLimit, growth: number, storedBytes: number): ClusterError {
   const limit = `the ${bytes} bytes of data that node ${nodeId} has the disk space to compact`
   return limitError(limit, growth, storedBytes, 'delete data or free space')
+}
+
+export function exhaustedError(nodeId: number): ClusterError {
+  const limit = `the disk space of node ${nodeId}`
+  const message = `${limit} is used up, except for a clear; clear the largest map or queue, or free space first`
+  return Object.assign(new ClusterError(CsError.NO_RESOURCES, message), { applied: 'no' as const, limit })
 }
 
 function limitError(limit: string, growth: number, storedBytes: number, advice = 'delete data'): ClusterError {

@@ -48,7 +48,7 @@ export interface StoredCore {
   storageFailed(): void
 }
 
-export interface DirectoryOptions extends RecoveryOptions, Pick<DiskWatchOptions, 'timers' | 'neighbours'> {
+export interface DirectoryOptions extends RecoveryOptions, Omit<DiskWatchOptions, 'log'> {
   /** While this returns true, `open` rejects instead of waiting for a stuck disk. */
   readonly isCancelled?: () => boolean
   /**
@@ -393,7 +393,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#waitingBytes -= bytes
     const delay = this.space?.roomForBatch(bytes)
     if (delay !== undefined) await delay
-    this.#loggedBytes += await writer.append(entries)
+    this.#loggedBytes += await writer.append(entries, this.space?.logGrowthBytes)
     this.#writtenLength = entries.at(-1)!.index
     if (this.#manifest.unreadable !== undefined && this.#isListed) {
       this.#manifest = { ...this.#manifest, unreadable: stillUnreadable(this.#manifest.unreadable, entries) }

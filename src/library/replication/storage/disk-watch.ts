@@ -27,6 +27,8 @@ export interface DiskWatchOptions {
   readonly log?: ((level: 'warning', message: string) => void) | undefined
   /** The attached watches of the same volume. Each reports the errors of all, so that an idle replica knows of them. */
   readonly neighbours?: Set<DiskWatch> | undefined
+  /** Reports a disk error before the first `attach`. The opening continues. */
+  readonly onOpeningStalled?: ((error: Error) => void) | undefined
 }
 
 export interface StallListener {
@@ -57,8 +59,11 @@ export class DiskWatch {
   #listener: StallListener | undefined
   #probe: (() => void) | undefined
   #onStuck: (() => void) | undefined
+  #onOpeningStalled: DiskWatchOptions['onOpeningStalled']
 
-  constructor(files: StorageFiles, { timers = SYSTEM_TIMERS, log, neighbours = new Set() }: DiskWatchOptions) {
+  constructor(files: StorageFiles, options: DiskWatchOptions) {
+    const { timers = SYSTEM_TIMERS, log, neighbours = new Set() } = options
+    this.#onOpeningStalled = options.onOpeningStalled
     this.files = timedFiles(files, (call, isSync) => this.#time(call, isSync))
     this.timers = timers
     this.#log = log
@@ -75,6 +80,7 @@ export class DiskWatch {
   attach(listener: StallListener, probe: () => void): void {
     this.#listener = listener
     this.#probe = probe
+    this.#onOpeningStalled = undefined
     this.#reported = undefined
     this.#neighbours.add(this)
     this.#report(this.#error)
@@ -86,6 +92,7 @@ export class DiskWatch {
   close(work: Promise<void>): Promise<void> {
     this.#listener = undefined
     this.#probe = undefined
+    this.#onOpeningStalled = undefined
     this.#neighbours.delete(this)
     this.#passOnError()
     return this.unlessStuck(work, () => true)
@@ -172,6 +179,7 @@ export class DiskWatch {
 
   #report(error: Error | undefined): void {
     this.#error = error
+    if (error !== undefined) this.#onOpeningStalled?.(error)
     const shared = [...this.#neighbours].map(watch => watch.#error).find(each => each !== undefined)
     for (const watch of this.#neighbours) {
       if ((watch.#reported === undefined) === (shared === undefined)) continue

@@ -94,13 +94,13 @@ export class LogWriter {
   }
 
   /** Writes one batch, and returns its size. After an error the file must not be written again. */
-  async append(entries: readonly StoredEntry[]): Promise<number> {
+  async append(entries: readonly StoredEntry[], growthBytes = MAX_GROWTH_BYTES): Promise<number> {
     const start = this.#end
     const block = encodeEntries(this.#block, { syncedBytes: this.#isSynced ? start : 0, entries })
     // Aligned, so that an identifier is never split between sectors.
     const batchBytes = BATCH_ID_BYTES + roundUp(block.length, BATCH_ID_BYTES)
     const end = start + batchBytes
-    if (this.#isSynced && trailerAt(end) >= this.#fileBytes) await this.#grow(trailerAt(end) + PAGE_BYTES)
+    if (this.#isSynced && trailerAt(end) >= this.#fileBytes) await this.#grow(trailerAt(end) + PAGE_BYTES, growthBytes)
     const { entry, index } = entries.at(-1)!
     const fileBytes = this.#isSynced ? this.#fileBytes : 0
     const id = encodeBatchId({ salt: this.#salt, start, end, fileBytes, term: entry.term, length: index })
@@ -118,8 +118,8 @@ export class LogWriter {
     return this.#buffer.subarray(0, bytes)
   }
 
-  async #grow(neededBytes: number): Promise<void> {
-    const fileBytes = neededBytes + Math.min(this.#fileBytes, MAX_GROWTH_BYTES)
+  async #grow(neededBytes: number, growthBytes: number): Promise<void> {
+    const fileBytes = neededBytes + Math.min(this.#fileBytes, growthBytes)
     await this.#file.write(this.#bufferOf(fileBytes - this.#fileBytes).fill(FILLER), this.#fileBytes)
     this.#fileBytes = fileBytes
   }

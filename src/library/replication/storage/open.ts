@@ -30,7 +30,7 @@ export interface DiskOptions {
   readonly fsync?: boolean
 }
 
-interface ServiceDirectoryOptions extends Pick<DirectoryOptions, 'batchMs'> {
+interface ServiceDirectoryOptions extends Pick<DirectoryOptions, 'batchMs' | 'onOpeningStalled'> {
   /** Accounts for the files on the volume of the node. */
   readonly onVolume?: (files: DirectoryFiles) => VolumeFiles
 }

@@ -43,6 +43,8 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   /** The files that were opened, and not removed since. A write may complete after the removal. */
   readonly #opened = new Set<string>()
   #openImage: string | undefined
+  /** True if the open image only compacts the log, so that the replica can do without it. */
+  #isImageOptional = false
   #imageDueAt = Number.NEGATIVE_INFINITY
   /** `compactedBytes` at the last request to compact, until the log grows. The same request would free nothing. */
   #requestedBytes: number | undefined
@@ -78,7 +80,12 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   /** Before the state is loaded, only the files bound its size. */
   get hasRoomForImage(): boolean {
     const bytes = this.user?.hasState ? this.compactedBytes : this.fileBytes
-    return this.#volume.spareBytes + (this.unwrittenBytes ?? 0) >= bytes
+    return this.#volume.spareBytes + (this.unwrittenBytes ?? 0) >= bytes + this.#volume.keptFromImage(bytes)
+  }
+
+  /** Limits the preallocation of a log that lives on the reserve. */
+  get logGrowthBytes(): number | undefined {
+    return this.#volume.unreservedBytes < this.#volume.logReserveBytes / 4 ? RELEASE_BYTES_MIN : undefined
   }
 
   compact(): void {
@@ -128,13 +135,14 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   }
 
   async open(name: string, isSynced?: boolean): Promise<StorageFile> {
-    const file = await this.#withReserve(0, 0, () => this.#files.open(name, isSynced))
+    const file = await this.#withReserve(0, () => this.#files.open(name, isSynced))
     this.#opened.add(name)
     // A copy-on-write file system needs space for that, too.
     const overwrite = (bytes: Uint8Array, at: number): Promise<void> =>
-      this.#withReserve(bytes.length, 0, () => file.write(bytes, at))
+      this.#withReserve(bytes.length, () => file.write(bytes, at))
     if (isImage(name)) {
       this.#openImage = name
+      this.#isImageOptional = Number.isFinite(this.#imageDueAt)
       this.#imageDueAt = Number.NEGATIVE_INFINITY
     }
     return {
@@ -152,7 +160,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   async #extend(name: string, file: StorageFile, bytes: Uint8Array, at: number): Promise<void> {
     const volume = this.#volume
     const growsLog = at > 0 && name.startsWith('log-')
-    // The last part of the reserve is for a restart, and for the image of a state that was emptied.
+    // The last part of the reserve is for a clear, for a restart, and for the image of a state that was emptied.
     const keptBytes = growsLog ? volume.logReserveBytes / 4 : 0
     const lacksRoom = (): boolean =>
       growsLog
@@ -163,17 +171,39 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
       throw Object.assign(new Error(`ENOSPC: no space left on device to compact: ${sizes}`), { code: 'ENOSPC' })
     }
     // Other programs must not find the volume full because of the reserve.
-    if (volume.unreservedBytes < bytes.length + volume.logReserveBytes / 2 && this.user?.isOverfull === false) {
+    const isTight = volume.unreservedBytes < bytes.length + volume.logReserveBytes / 2
+    if (isTight && !volume.isContested && this.user?.isOverfull === false) {
       await volume.release(bytes.length + volume.logReserveBytes / 2, volume.logReserveBytes)
     }
     const cannotFit = isImage(name) && volume.freeBytes + at < this.compactedBytes - EMPTY_BYTES
-    await this.#withReserve(bytes.length, cannotFit ? Number.POSITIVE_INFINITY : keptBytes, async () => {
+    const release = async (wanted: number): Promise<boolean> => {
+      if (growsLog) return this.#releaseForLog(wanted, keptBytes)
+      const isOptional = isImage(name) && this.#isImageOptional
+      const imageBytes = Math.max(this.compactedBytes, at + bytes.length)
+      return !cannotFit && volume.release(wanted, isOptional ? volume.keptFromImage(imageBytes) : 0)
+    }
+    const write = async (): Promise<void> => {
       await file.write(bytes, at)
       this.#resized(name, at + bytes.length)
-    })
+    }
+    await this.#withReserve(bytes.length, write, release)
   }
 
-  async #withReserve<T>(bytes: number, keptBytes: number, call: () => Promise<T>): Promise<T> {
+  /** Most of the kept part is for the commands in flight, and for a clear. */
+  async #releaseForLog(bytes: number, keptBytes: number): Promise<boolean> {
+    const volume = this.#volume
+    if (await volume.release(bytes, keptBytes)) return true
+    volume.isExhausted = true
+    // This reports it to the other nodes.
+    await volume.measure()
+    return volume.release(bytes, keptBytes / 3)
+  }
+
+  async #withReserve<T>(
+    bytes: number,
+    call: () => Promise<T>,
+    release = (wanted: number): Promise<boolean> => this.#volume.release(wanted, 0),
+  ): Promise<T> {
     const volume = this.#volume
     try {
       return await volume.change(bytes, call)
@@ -182,11 +212,13 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
       volume.starvedWrites++
       try {
         await volume.measure()
+        const wanted = Math.max(bytes, RELEASE_BYTES_MIN)
+        volume.foundFull(wanted)
         if (await this.#givesUp(() => this.user?.isOverfull === true)) throw error
         // rule: full-volume-uses-reserve
-        const isReleased = await volume.release(Math.max(bytes, RELEASE_BYTES_MIN), keptBytes)
+        const isReleased = await release(wanted)
         if (!isReleased) throw error
-        return await this.#withReserve(bytes, keptBytes, call)
+        return await this.#withReserve(bytes, call, release)
       } finally {
         volume.starvedWrites--
       }
@@ -206,9 +238,10 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
     this.#setSize(from, 0)
   }
 
-  remove(name: string): Promise<void> {
+  async remove(name: string): Promise<void> {
     this.#opened.delete(name)
-    return this.#volume.change(this.#sizeOf(name), () => this.#files.remove(name).then(() => this.#setSize(name, 0)))
+    await this.#volume.change(this.#sizeOf(name), () => this.#files.remove(name).then(() => this.#setSize(name, 0)))
+    this.#volume.fileRemoved()
   }
 
   async lock(): Promise<boolean> {

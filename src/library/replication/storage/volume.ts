@@ -45,6 +45,12 @@ export class Volume {
   capacityBytes = Number.POSITIVE_INFINITY
   /** The writes that have found the volume full, and are being repeated. The reserve must not take their space back. */
   starvedWrites = 0
+  /** True if another program takes the space that the reserve releases. */
+  isContested = false
+  /** True once a log has needed the last quarter of the reserve, until there is more space. */
+  isExhausted = false
+  /** The highest capacity at which a write has found the volume full. 0 once it has free space again. */
+  #fullCapacityBytes = 0
   #shares: readonly VolumeShare[] = []
   #totalBytes = 0
   #isStuck = false
@@ -128,6 +134,24 @@ export class Volume {
     }
   }
 
+  /** Call this after a measurement. The write that has failed may itself occupy less than `bytes`. */
+  foundFull(bytes: number): void {
+    this.#fullCapacityBytes = Math.max(this.#fullCapacityBytes, this.capacityBytes)
+    this.isContested ||= this.#fullCapacityBytes - this.capacityBytes >= bytes
+  }
+
+  /** The part of the reserve that a compaction leaves to the logs. If it fails, it may lose all that it has taken. */
+  keptFromImage(imageBytes: number): number {
+    // rule: compaction-spares-contested-reserve
+    const mayLose = this.isContested && imageBytes > this.logReserveBytes / 4
+    return mayLose ? this.logReserveBytes / 2 : 0
+  }
+
+  /** Moves the space of a removed file into the reserve, before another program takes it. */
+  fileRemoved(): void {
+    if (this.#fullCapacityBytes > 0) this.#refill()
+  }
+
   /** Frees a part of the reserve. False if there is none left. */
   release(bytes: number, keptBytes: number): Promise<boolean> {
     return this.change(bytes, async () => (await this.reserve?.release(bytes, keptBytes)) ?? false)
@@ -165,11 +189,21 @@ export class Volume {
     this.#measuring = undefined
     this.#timer?.cancel()
     if (this.#shares.length === 0) return
-    const tick = (): void => void this.measure().then(() => this.#refill())
+    if (this.freeBytes > this.logReserveBytes / 2) this.isExhausted = false
+    const tick = (): void => void this.measure().then(() => this.#tick())
     this.#timer = this.timers.after(this.isAmple ? AMPLE_MEASURE_MS : MEASURE_MS, tick).unref()
     this.review(0)
     for (const listener of this.listeners) listener()
     if (!this.isAmple || this.#startedBytes > LOG_RESERVE_BYTES_MAX) this.#refill()
+  }
+
+  #tick(): void {
+    const { logReserveBytes } = this
+    if (this.unreservedBytes > logReserveBytes && (this.reserve?.bytes ?? logReserveBytes) >= logReserveBytes / 2) {
+      this.#fullCapacityBytes = 0
+      this.isContested = false
+    }
+    this.#refill()
   }
 
   /** Compacts the directory with the most garbage, if space will be short after `bytes` more. */
@@ -179,7 +213,9 @@ export class Volume {
     if (spareBytes - bytes > this.#largestBytes + this.capacityBytes / 6 + 2 * LOG_STEP_BYTES) return
     const garbageOf = (share: VolumeShare): number => share.fileBytes - share.compactedBytes
     const [best] = this.#shares
-      .filter(share => share.mayCompact && share.compactedBytes <= spareBytes)
+      .filter(
+        share => share.mayCompact && share.compactedBytes + this.keptFromImage(share.compactedBytes) <= spareBytes,
+      )
       .filter(share => garbageOf(share) >= Math.max(GARBAGE_BYTES_MIN, share.compactedBytes / 16))
       .sort((a, b) => garbageOf(b) - garbageOf(a))
     // rule: compact-before-space-ends

@@ -5,6 +5,7 @@ import { describe, it } from 'node:test'
 import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import { NODE_LIST_MAP } from '../../../../src/library/coordination/maps/commands.js'
 import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
+import { spaceOf } from '../../../../src/library/coordination/replica/service-space.js'
 import { isStored, onSmallVolumes, runVolumeHistory } from '../../../support/coordination/full-volumes.js'
 
 const AMPLE = [2 ** 20, 2 ** 20, 2 ** 20]
@@ -35,6 +36,19 @@ describe('a quota', () => {
       await Promise.all([cluster.node(1).map('m').clear(), set(cluster.node(1), 'after the clear', 50_000)])
     }))
 
+  it('that deduplication ids have filled can be freed', () =>
+    onSmallVolumes({ sizes: [64], quotas: [17_000] }, async ({ cluster }) => {
+      const queue = cluster.node(1).queue('q')
+      const put = (i: number): Promise<number> => queue.put(i, { deduplicationId: `${i}`.padEnd(200) })
+      const stored = await cluster.advanceUntil(burst(60, put))
+      const { id } = await queue.take()
+      await queue.clear()
+      await assert.rejects(set(cluster.node(1), 'new', 15_000), /deduplication ids/)
+      assert.equal(await queue.forgetDeduplicationIds(), stored - 1)
+      await set(cluster.node(1), 'new', 15_000)
+      assert.equal(await put(0), id)
+    }))
+
   it('opens a larger state, lets it shrink, and is lifted with a warning', () => {
     const quotas: (number | undefined)[] = []
     return onSmallVolumes({ sizes: AMPLE, quotas }, async ({ cluster, lines }) => {
@@ -49,7 +63,7 @@ describe('a quota', () => {
       await (await node.queue('q').take()).fail('a text that does not fit')
       assert.deepEqual(
         (await node.queue('q').deadLetters()).map(({ lastError }) => lastError),
-        ['not stored, because the queues were at their size limit'],
+        ['not stored, because the data was at its quota, disk space limit or size limit'],
       )
       quotas[0] = undefined
       await cluster.restart(1)
@@ -82,6 +96,39 @@ describe('a small volume', () => {
       const node = await cluster.restart(1)
       assert.equal(await cluster.advanceUntil(burst(40, i => set(node, 20 + i, 60_000))), 0)
       await cluster.advanceUntil(node.map('m').clear())
+      await cluster.advanceUntil(set(node, 'new', 60_000))
+    }))
+
+  it('keeps room for the log if another program takes the space of a compaction', () =>
+    onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes: [volume] }) => {
+      const node = cluster.node(1)
+      await cluster.advanceUntil(burst(20, i => set(node, i, 30_000)))
+      await cluster.advanceUntil(burst(20, i => set(node, i, 30_000)))
+      await cluster.advance(1100)
+      volume!.fill()
+      volume!.takenBytesMin = 150_000
+      await cluster.advance(5000)
+      await cluster.advanceUntil(burst(300, i => node.map('m').delete(`${i}`.padEnd(200))))
+      await cluster.advanceUntil(node.map('m').clear())
+    }))
+
+  it('keeps its last space for a clear, and still serves reads', () =>
+    onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes: [volume] }) => {
+      const node = cluster.node(1)
+      const map = node.map('m', { bytes: true })
+      await cluster.advance(1100)
+      await cluster.advanceUntil(burst(40, i => set(node, i, 60_000)))
+      await spaceOf(node).volume.release(2 ** 30, 400_000)
+      volume!.fill()
+      await cluster.advance(1100)
+      assert.ok((await cluster.advanceUntil(burst(1500, i => map.delete(`${i}`.padEnd(1000))))) < 1500)
+      await assert.rejects(cluster.advanceUntil(node.queue('q').take()), {
+        applied: 'no',
+        message: /disk space of node 1/,
+      })
+      assert.equal((await map.get('0'))?.length, 60_000)
+      await cluster.advanceUntil(map.clear())
+      await cluster.advance(2100)
       await cluster.advanceUntil(set(node, 'new', 60_000))
     }))
 

@@ -117,6 +117,15 @@ export function queueBehaviour(stores: StoreCluster): void {
     assert.deepEqual(await Promise.all(removed.map(selection => queue.removeDeadLetters(selection))), [0, 2, 1])
   })
 
+  it('forget the deduplication ids of deleted jobs', async () => {
+    const queue = queueOn(1, 'forgetful')
+    const id = await queue.put('a', { deduplicationId: 'a' })
+    await queue.clear()
+    assert.equal(await queue.forgetDeduplicationIds(), 1)
+    assert.notEqual(await queue.put('a', { deduplicationId: 'a' }), id)
+    await queue.clear()
+  })
+
   it('count a timeout and a loop that throws as attempts', async () => {
     const queue = queueOn(1, 'count')
     await queue.put('x', { maxAttempts: 2 })

@@ -9,6 +9,7 @@ import {
   doneCommand,
   endDeliveriesCommand,
   expireJobsCommand,
+  forgetIdsCommand,
   putCommand,
   renewJobCommand,
   returnCommand,
@@ -245,6 +246,16 @@ describe('a deduplication id', () => {
     assert.deepEqual([queue.put(2, options), queue.take(), queueNames(queue.table)], [duplicate, undefined, []])
     queue.ms = 1100
     assert.deepEqual(queue.put(2, options), { state: 'added', id: 2 })
+  })
+
+  it('can be forgotten from level 5 on', () => {
+    const queue = new Timed()
+    queue.put(1, options)
+    queue.apply(clearQueueCommand('q'))
+    assert.throws(() => queue.apply(forgetIdsCommand('q')), RangeError)
+    const table = tableAt(5, queue.table.snapshot())
+    assert.deepEqual(table.apply(forgetIdsCommand('q'), WORKER), { state: 'changed', count: 1 })
+    assert.deepEqual([table.stored.bytes, [...table.queues()], table.legacy.isUnknownAt?.(4)], [0, [], true])
   })
 
   it('counts toward the size limit until an idle queue forgets it', () => {

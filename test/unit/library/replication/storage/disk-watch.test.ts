@@ -84,6 +84,14 @@ describe('a directory on a sick disk', () => {
     assert.equal(mock.callCount(), 1)
   })
 
+  it('reports a hang while it opens, and opens when the disk works', async t => {
+    const { files, options, events, pass } = setUp(t)
+    const opening = open(files.mount(), { ...options, onOpeningStalled: () => events.push('stalled') })
+    await pass(15_000, HUNG)
+    assert.deepEqual(events, ['warning', 'stalled'])
+    await Promise.all([opening, pass(10_000, 0)])
+  })
+
   it('stops opening when the node closes', async t => {
     const { files, options, pass } = setUp(t)
     const opening = open(files.mount(), { ...options, isCancelled: () => true })
