@@ -226,7 +226,8 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   }
 
   async #givesUp(lacksRoom: () => boolean): Promise<boolean> {
-    if (!lacksRoom() || !this.user?.isDispensable) return false
+    // The return needs an image, whose space another program may take.
+    if (this.#volume.isContested || !lacksRoom() || !this.user?.isDispensable) return false
     await this.#volume.timers.pause(SPACE_REPORT_MS)
     await this.#volume.measure()
     return lacksRoom() && this.user?.isDispensable === true

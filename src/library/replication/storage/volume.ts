@@ -216,10 +216,16 @@ export class Volume {
       .filter(
         share => share.mayCompact && share.compactedBytes + this.keptFromImage(share.compactedBytes) <= spareBytes,
       )
-      .filter(share => garbageOf(share) >= Math.max(GARBAGE_BYTES_MIN, share.compactedBytes / 16))
+      .filter(share => garbageOf(share) >= this.#garbageBytesMin(share.compactedBytes))
       .sort((a, b) => garbageOf(b) - garbageOf(a))
     // rule: compact-before-space-ends
     best?.compact()
+  }
+
+  /** Each compaction on a contested volume loses some space, so it must free much. */
+  #garbageBytesMin(imageBytes: number): number {
+    if (!this.isContested) return Math.max(GARBAGE_BYTES_MIN, imageBytes / 16)
+    return Math.max(GARBAGE_BYTES_MIN, imageBytes / 2, this.isExhausted ? 0 : this.logReserveBytes / 2)
   }
 
   /** True if a batch of this size could take the space that an image in progress needs. */
@@ -243,8 +249,8 @@ export class Volume {
     if (lackingBytes < -logReserveBytes) return this.release(-lackingBytes, 0)
     const isLow = reserve.bytes < logReserveBytes
     if (this.isCompacting && (!isLow || this.mustDelay(MIB))) return false
-    // The reserve itself must not fill the volume.
-    const leftBytes = isLow ? FIXED_BYTES : this.capacityBytes / 8
+    // The reserve itself must not fill the volume, unless another program would.
+    const leftBytes = isLow ? (this.isContested ? 0 : FIXED_BYTES) : this.capacityBytes / 8
     const bytes = Math.floor(Math.min(lackingBytes, unreservedBytes - leftBytes, MIB))
     return bytes >= GARBAGE_BYTES_MIN && this.change(bytes, () => reserve.grow(bytes))
   }
