@@ -8,7 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
-import { type Cluster, connect, type StateLostEvent } from '../../../src/index.js'
+import { type Cluster, connect, NoQuorumError, type StateLostEvent } from '../../../src/index.js'
 import {
   SA_AIS_OK,
   SA_CKPT_CHECKPOINT_CREATE,
@@ -21,7 +21,7 @@ import {
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
 import { Child } from '../../support/processes/child.js'
-import { eventually } from '../../support/processes/eventually.js'
+import { eventually, until, WAIT_MS } from '../../support/processes/eventually.js'
 import { freeTcpPort } from '../../support/processes/free-port.js'
 
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
@@ -282,7 +282,10 @@ describe('corosync-services --force-recovery', {
     }
     try {
       assert.equal(await recover(), 'no service is waiting for missing nodes\n')
-      const lock = cluster.lock('printer')
+      // A call waits only 10 s for quorum, and the tool may need longer.
+      const lock = until('the lock', WAIT_MS, () =>
+        cluster.lock('printer').catch(error => (error instanceof NoQuorumError ? undefined : Promise.reject(error))),
+      )
       await eventually(async () => (await cluster.cpg.groups()).includes('corosync-ts locks'))
       assert.equal(await recover(), 'locks: continuing without the missing nodes\n')
       assert.equal((await lock).name, 'printer')
