@@ -51,6 +51,10 @@ describe('replicas under an operator', () => {
       assert.equal((await runOnSickDisks(seed)).fault, undefined)
   })
 
+  it('leave the vote to the healthy disk when its report is late', async () => {
+    assert.equal((await runOnSickDisks(10_958)).fault, undefined)
+  })
+
   it('report exactly the lost writes after rare takeovers', () => {
     for (const seed of [701, 6893, 7762]) assert.equal(runOperatorHistory(seed).fault, undefined)
   })

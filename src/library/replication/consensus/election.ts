@@ -97,6 +97,15 @@ export class Election {
     return this.#isTakeoverRequested && !this.#isForced && /* rule: takeover-needs-report */ hasAll
   }
 
+  /** True if only sick disks would vote after a takeover now. A healthy voter whose report is late is worth a wait. */
+  get #isSickTakeover(): boolean {
+    const { sickDisks } = this.#context.group
+    return (
+      this.#isTakeover &&
+      this.statuses.every(({ replica, report }) => !report.isInSync || sickDisks.has(replica.nodeId))
+    )
+  }
+
   get #isRecoveryForced(): boolean {
     return this.#isForced || this.#isTakeover
   }
@@ -119,7 +128,7 @@ export class Election {
       nodes,
       configured,
       voters,
-      isOverdue: this.#timeouts > 0,
+      isOverdue: this.#timeouts >= (this.#isSickTakeover ? DURABLE_START_TIMEOUTS : 1),
       waitsForVoters:
         service !== undefined && directoryIdsOf(this.statuses).length > 0 && this.#timeouts < DURABLE_START_TIMEOUTS,
       isQuorate: this.#context.isQuorate,
