@@ -114,8 +114,16 @@ export class Disk {
   /** Lets the process exit although calls of this volume are pending. They may still complete. */
   abandon(): void {
     diskThreads.abandon(this.#volume)
-    if (isMainThread) process.off('exit', exitIfStuck).on('exit', exitIfStuck)
+    if (!isMainThread) return
+    process.off('exit', exitIfStuck).on('exit', exitIfStuck)
+    process.off('uncaughtExceptionMonitor', printIfStuck).on('uncaughtExceptionMonitor', printIfStuck)
   }
+}
+
+/** Node.js prints a fatal error only after the listeners of `exit`, and `exitIfStuck` does not return. */
+function printIfStuck(error: unknown): void {
+  const isHandled = process.listenerCount('uncaughtException') > 0 || process.hasUncaughtExceptionCaptureCallback()
+  if (diskThreads.isStuck && !isHandled) console.error(error)
 }
 
 /** Node.js joins all threads after the last listener of `exit`, which would take as long as the disk hangs. */

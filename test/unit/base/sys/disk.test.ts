@@ -52,6 +52,7 @@ describe('disk I/O', () => {
     const hang = "const sick = new Disk('sick'); for (let i = 0; i < 20; i++) sick.open('hung', 'r')"
     const end = "await fs.promises.stat('.'); sick.abandon(); process.exitCode = 7"
     assert.deepEqual(run(MODULE, `${hang}; ${ROUND_TRIP}; ${end}`), [7, OUTPUT])
+    assert.deepEqual(run(MODULE, `${hang}; ${ROUND_TRIP}; sick.abandon(); throw 'fatal'`), [1, `${OUTPUT}fatal\n`])
   })
 
   it('lets no call starve behind a steady load of small ones', () => {
