@@ -64,7 +64,7 @@ export interface StoreFill {
   readonly isBulk?: boolean
 }
 
-/** Asks for the longest block of the event loop so far. */
+/** Asks for the longest block of the event loop since the last such request. */
 export interface StoreBlocks {
   readonly blocks: true
 }
@@ -310,11 +310,17 @@ let store: StoreClient | undefined
 /** The ages of the values received while watching. */
 let ages: number[] | undefined
 
+function takeLongestBlock(): StoreReading {
+  const longestMs = loopDelay.max / 1e6
+  loopDelay.reset()
+  return { ...rateOf(0), longestMs }
+}
+
 async function perform(request: StoreRequest): Promise<StoreReading> {
   const began = performance.now()
   if ('system' in request) store = await CONNECT[request.system](request)
   else if ('entries' in request) return fill(store!, request)
-  else if ('blocks' in request) return { ...rateOf(0), longestMs: loopDelay.max / 1e6 }
+  else if ('blocks' in request) return takeLongestBlock()
   else if ('subscribe' in request) return rateOf(await subscribe(store as Subscriber, request.subscribe))
   else if ('seconds' in request) {
     if (request.kind === 'stamp') return stamp(store!, request)

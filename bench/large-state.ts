@@ -133,6 +133,9 @@ async function measure(isEtcd: boolean, entries: number, bytes: number): Promise
   try {
     const writer = await trio.start()
     const emptyBytes = median(trio.memoryBytes('VmRSS'))
+    const first = await writer.call({ entries: 1, bytes })
+    const startBlocks = (await trio.blocksMs()).map(Math.round)
+    console.error(`before the load: blocks of ${startBlocks} ms, a first write of ${first.longestMs!.toFixed(0)} ms`)
     const all = { entries, bytes, firstKey: FIRST_KEY }
     const fill = await writer.call({ ...all, isBulk: isEtcd })
     const load = await writer.call({ ...all, ...(isEtcd && { limitSeconds: ETCD_OVERWRITE_SECONDS }) })

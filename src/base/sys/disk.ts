@@ -2,12 +2,18 @@
 // threads of its own (disk-threads.ts). It uses the thread pool of Node.js only where no worker can be started.
 
 import { constants, type MakeDirectoryOptions, promises, type RmOptions, type Stats, type StatsFs } from 'node:fs'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isMainThread } from 'node:worker_threads'
 import { DISK_CALL_BYTES, diskThreads, NoDiskThreadError } from './disk-threads.js'
 import { native } from './native.js'
 
 /** A file counts as large once this much of it has been read, or written without O_DSYNC. */
 const LARGE_FILE_BYTES = 512 << 10
+/**
+ * A read or an unsynced write of this size resolves in a later turn of the event loop. Node.js handles up to 1000
+ * replies of a thread in a row, so a caller that encodes between quick calls would otherwise never yield.
+ */
+const YIELD_BYTES = 16 << 10
 
 export interface DiskStats extends Readonly<Pick<Stats, 'dev' | 'ino' | 'size' | 'mode'>> {
   readonly isFile: boolean
@@ -169,6 +175,7 @@ export class DiskFile {
       return (await result) as Result
     } finally {
       this.#pending.delete(result)
+      if (!this.#isSynced && (bytes?.length ?? 0) >= YIELD_BYTES) await nextTurn()
     }
   }
 

@@ -30,7 +30,7 @@ import type { Strictness } from './ignored-input.js'
 import type { ConnectionEnd, MemberConnection } from './member-connection.js'
 import type { SendAnswer } from './open-sends.js'
 import { checkOptions } from './options.js'
-import type { Timers } from './timers.js'
+import type { TimeSlices } from './time-slices.js'
 
 interface EventOptions<Event> {
   /** Called with every event, in order, after `join` has resolved. The group then has no iterator. */
@@ -68,9 +68,8 @@ export const EARLY_RECEIPTS: unique symbol = Symbol('early receipts')
 /** An internal join option: the membership ends with the daemon, even with `reconnect`. Replicas cannot have a gap. */
 export const NO_REJOIN: unique symbol = Symbol('no rejoin')
 
-/** An internal join option: the timers by which callbacks also yield to the event loop after TURN_MS. */
-export const TURN_CLOCK: unique symbol = Symbol('turn clock')
-const TURN_MS = 10
+/** An internal join option: the TimeSlices in which the callbacks run. */
+export const TIME_SLICES: unique symbol = Symbol('time slices')
 
 const SAFE_LIMIT = 'this daemon (C corosync or an older corosync-ts) does not support safe delivery'
 const MEMBERS_LIMIT = `the group has ${CPG_MEMBERS_MAX} members, its limit while a node of C corosync is in the ring`
@@ -86,7 +85,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   readonly #options: EventOptions<SafeGroupEvent>
   readonly #isSafe: boolean
   readonly #hasEarlyReceipts: boolean
-  readonly #clock: Timers | undefined
+  readonly #slices: TimeSlices | undefined
   readonly #member: MemberConnection
   readonly #onFinish: () => void
   /** Events that arrived while joining, not yet delivered. */
@@ -130,7 +129,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.#options = options as EventOptions<SafeGroupEvent>
     this.#isSafe = options.delivery === 'safe'
     this.#hasEarlyReceipts = options.delivery === 'safe' && EARLY_RECEIPTS in options
-    this.#clock = TURN_CLOCK in options ? (options[TURN_CLOCK] as Timers) : undefined
+    this.#slices = TIME_SLICES in options ? (options[TIME_SLICES] as TimeSlices) : undefined
     this.#onFinish = onFinish
     this.#member = engine.open(() => this.service(), !(NO_REJOIN in options))
   }
@@ -338,24 +337,28 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
 
   #callBack(onEvent: (event: SafeGroupEvent) => void): void {
     if (this.#scheduled) return
-    let until = 0
-    for (let n = 0; n < EVENTS_PER_TURN; n++) {
-      const event = this.#take()
-      if (event === undefined) return
-      const now = this.#clock?.now() ?? 0
-      if (n === 0) until = now + TURN_MS
-      try {
-        onEvent(event)
-      } catch (error) {
-        reportUncaught(error)
-      }
-      if (now > until) break
+    if (this.#slices !== undefined) {
+      this.#scheduled = this.#slices.run(() => this.#callOnce(onEvent))
+      return
     }
+    for (let n = 0; n < EVENTS_PER_TURN; n++) if (!this.#callOnce(onEvent)) return
     this.#scheduled = true
     setImmediate(() => {
       this.#scheduled = false
       this.#callBack(onEvent)
     })
+  }
+
+  /** Returns false if there was no event. */
+  #callOnce(onEvent: (event: SafeGroupEvent) => void): boolean {
+    const event = this.#take()
+    try {
+      if (event === undefined) this.#scheduled = false
+      else onEvent(event)
+    } catch (error) {
+      reportUncaught(error)
+    }
+    return event !== undefined
   }
 
   #take(): SafeGroupEvent | undefined {

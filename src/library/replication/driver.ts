@@ -4,10 +4,12 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
+import { FeatureKey } from '../core/context.js'
 import type { Leaver } from '../core/departure.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { TimeSlices } from '../core/time-slices.js'
 import type { Timers } from '../core/timers.js'
 import { ReplicaChanges } from './changes.js'
 import { BASE_LEVEL } from './consensus/features.js'
@@ -20,8 +22,7 @@ import type { ReplicaDirectory } from './storage/directory.js'
 import { ReplicaTimeouts } from './timeouts.js'
 
 const QUORUM_TIMEOUT_MS = 10_000
-/** Background steps yield to the event loop after this time. */
-const STEPS_MS = 5
+const STEP_SLICES = new FeatureKey<TimeSlices>()
 const FLUSH_POLL_MS = 5
 /** Membership events arrive through another group than a probe, so they get this long to be read after it. */
 const PROBE_GRACE_MS = 5
@@ -143,12 +144,13 @@ export class ReplicaDriver<Result> implements Leaver {
   }
 
   #runSteps(step: () => boolean): void {
-    setImmediate(() => {
-      const until = this.timers.now() + STEPS_MS
+    const slices = this.#cluster.context.feature(STEP_SLICES, () => new TimeSlices(this.timers))
+    slices.defer(() => {
       try {
-        while (step()) if (this.timers.now() >= until) return this.#runSteps(step)
+        return step()
       } catch (error) {
         this.#failed(error)
+        return false
       }
     })
   }

@@ -2,10 +2,12 @@
 // Messages are taken from the algorithm as fast as the ring accepts them, and events are passed to it.
 
 import { CsError } from '../../base/cs-errors.js'
+import { FeatureKey } from '../core/context.js'
 import { ClusterError, SlowConsumerError } from '../core/errors.js'
 import type { SafeGroupEvent } from '../core/events.js'
-import { EARLY_RECEIPTS, type Group, NO_REJOIN, type SafeJoinOptions, TURN_CLOCK } from '../core/group.js'
+import { EARLY_RECEIPTS, type Group, NO_REJOIN, type SafeJoinOptions, TIME_SLICES } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { TimeSlices } from '../core/time-slices.js'
 import type { Timer } from '../core/timers.js'
 import type { ReplicationAlgorithm } from './machine/types.js'
 import { ReplicaPresence } from './presence.js'
@@ -16,6 +18,7 @@ const SEND_WINDOW = 64
 const SEND_WINDOW_BYTES = 1 << 20
 /** Long enough for the elections of other groups, and well below the time after which a replica is excluded. */
 export const ELECTION_DELAY_MS = 200
+const EVENT_SLICES = new FeatureKey<TimeSlices>()
 
 /** The part of `ReplicaDriver` to which the groups pass their events. */
 export interface Algorithms {
@@ -64,7 +67,7 @@ export class ReplicaGroups {
   }
 
   async #join(delivery: 'agreed' | 'safe'): Promise<void> {
-    const { cpg } = this.#cluster
+    const { context, cpg } = this.#cluster
     // Join the presence group first, so that other replicas recognize this process when it joins the message group.
     await this.presence.join()
     const onEnd = (error: Error | undefined): void => this.#ended(delivery, error)
@@ -73,7 +76,7 @@ export class ReplicaGroups {
       delivery,
       [EARLY_RECEIPTS]: true,
       [NO_REJOIN]: true,
-      [TURN_CLOCK]: this.#cluster.context.timers,
+      [TIME_SLICES]: context.feature(EVENT_SLICES, () => new TimeSlices(context.timers)),
       onEvent: this.#onEvent,
       onEnd,
     } as SafeJoinOptions

@@ -18,7 +18,7 @@ const TIMED_FORMAT = 2
 const ENTRY_FIXED_BYTES = 40
 const DEADLINE_BYTES = 8
 /** Also bounds a step that finds only records to skip. */
-const CHUNK_RECORDS_MAX = 1000
+const CHUNK_RECORDS_MAX = ENTRY_WORK_PER_STEP
 /**
  * Large values are cheap to encode, so their chunks are larger. Otherwise writers overtake the view, which must then
  * save the old values.

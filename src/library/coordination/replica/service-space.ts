@@ -33,6 +33,8 @@ const OVERFULL = 1.25
 /** The bytes in flight of all nodes together fit the reserve of a volume that another program has just filled. */
 const FLIGHT_BYTES_MAX = 6 << 20
 const WINDOW_BYTES_MIN = 32 << 10
+/** A snapshot keeps the old values of what changes meanwhile, so writers of large values must not outrun it. */
+const COMPACTION_WINDOW_BYTES = 192 << 10
 /** The share of a volume that the history of changes may take in an image. */
 const HISTORY_SHARE = 1 / 32
 const REVIEW_MS = 1000
@@ -73,7 +75,6 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   readonly stored: StateSize | undefined
   quota: NodeLimit | undefined
   room: NodeLimit | undefined
-  windowBytes = UNLIMITED
   refusals = 0
   readonly #options: SpaceOptions
   readonly #context: ClusterContext
@@ -82,6 +83,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   readonly #reports: SpaceReports
   /** The lower of the quota and the room. */
   #limitBytes = UNLIMITED
+  #windowBytes = UNLIMITED
   /** For a node that is not a voter, and so may not run the other services. */
   #reportedOtherBytes = 0
   /** The size of a snapshot relative to the counted data. It is measured only if that would not fit. */
@@ -138,7 +140,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     this.#reportedOtherBytes = voters.includes(this.#nodeId) ? 0 : Math.max(0, ...reports.map(each => each.otherBytes))
     const share = Math.min(this.#limitBytes / 16, FLIGHT_BYTES_MAX) / (driver.presence.members.length || 1)
     const isBounded = directory !== undefined || isDurable || this.quota !== undefined
-    this.windowBytes = isBounded ? Math.max(share, WINDOW_BYTES_MIN) : UNLIMITED
+    this.#windowBytes = isBounded ? Math.max(share, WINDOW_BYTES_MIN) : UNLIMITED
     // A new state has its level only once its first entry is committed.
     const isExact = machine.level >= V0_2_LEVEL
     if (service === 'maps' && (isExact || isReady)) log.quotaIs(this.quota?.bytes, reports, voters, isExact)
@@ -208,6 +210,12 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   }
 
   // Commands.
+
+  get windowBytes(): number {
+    const { directory, driver } = this.#options
+    const isCompacting = directory?.isWritingImage === true && driver.diskError === undefined
+    return isCompacting ? Math.min(this.#windowBytes, COMPACTION_WINDOW_BYTES) : this.#windowBytes
+  }
 
   /** Adds the quota to a command of ../state/connections.ts, so that it also holds against writes of other nodes. */
   withQuota(command: Uint8Array): Uint8Array {

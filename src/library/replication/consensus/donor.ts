@@ -182,6 +182,8 @@ export class Donor {
     this.step()
     if (this.#isEncoding || this.#isClosed) return undefined
     const chunk = outgoing.take(this.#chunkBytes)
+    // Otherwise the caller would encode a whole window in one turn of the event loop.
+    this.#isEncoding = true
     if (outgoing.isSent) {
       this.#setOutgoing(undefined)
       this.#isGiving = false

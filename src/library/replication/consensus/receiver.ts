@@ -3,7 +3,6 @@
 // in steps, and counts as a holder only afterwards, so it may stop at any prefix of the term's log.
 
 import { Fifo } from '../../../base/fifo.js'
-import { STEP_BYTES } from '../../codecs/snapshot-view.js'
 import type { HaltReason, ReplicaContext } from './context.js'
 import { BASE_LEVEL } from './features.js'
 import { IncomingTransfer, type ReceivedSnapshot } from './incoming-transfer.js'
@@ -13,7 +12,7 @@ import { isOfLaterEra, outlasts } from './precedence.js'
 import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId } from './replica-id.js'
 import { hasDurableWrites, reportedLog } from './status.js'
 import { areInOrder, sameFingerprint, type Term } from './term.js'
-import { ENTRY_COST_BYTES } from './transfer.js'
+import { CATCH_UP_STEP_BYTES, ENTRY_COST_BYTES } from './transfer.js'
 import { decodeTransferHistory, type Holders, type MissedEntries } from './transfer-history.js'
 import { backlogLimitOf } from './transfer-pace.js'
 import { areUnrelated } from './unrelated.js'
@@ -98,7 +97,7 @@ export class TransferReceiver {
     if (this.isCatchingUp && !this.#context.isCertain) this.close()
   }
 
-  step(budgetBytes = this.#context.options.stepBytes ?? STEP_BYTES): void {
+  step(budgetBytes = this.#context.options.stepBytes ?? CATCH_UP_STEP_BYTES): void {
     for (let left = budgetBytes; left > 0 && this.#catchUp !== undefined; ) {
       const step = this.#catchUp.next()
       if (step.done) this.#end(step.value)

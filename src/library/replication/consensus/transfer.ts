@@ -14,6 +14,8 @@ export const DEFAULT_CHUNK_BYTES = 128 * 1024
 export const HISTORY_LENGTH_BYTES = 4
 /** The memory and work that an entry costs in addition to its command, expressed in bytes. */
 export const ENTRY_COST_BYTES = 256
+/** One step of decoding a state or applying a backlog. It is short, because a new process runs this code cold. */
+export const CATCH_UP_STEP_BYTES = 16 * 1024
 /** The most steps of a view in one call. The headers of a snapshot are short steps of their own. */
 const READS_MAX = 6
 

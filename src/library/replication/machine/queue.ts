@@ -6,7 +6,7 @@
 import { Fifo } from '../../../base/fifo.js'
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import type { RestoreSteps, SnapshotInput } from '../../codecs/snapshot-input.js'
-import { type SnapshotView, STEP_BYTES, viewOf } from '../../codecs/snapshot-view.js'
+import { type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 import { argumentBytes, type Bytes, isPromise } from '../../core/arguments.js'
 import { CommandOutdatedError } from '../../core/errors.js'
 import type { Member } from '../../core/events.js'
@@ -16,7 +16,7 @@ import type { Replayed, StoredState } from '../consensus/journal.js'
 import { type CommittedEntry, EntryKind } from '../consensus/log.js'
 import type { LoggedMembersChange } from '../consensus/logged-members.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
-import { ENTRY_COST_BYTES, MAX_BACKLOG_BYTES } from '../consensus/transfer.js'
+import { CATCH_UP_STEP_BYTES, ENTRY_COST_BYTES, MAX_BACKLOG_BYTES } from '../consensus/transfer.js'
 import { backlogLimitOf } from '../consensus/transfer-pace.js'
 import { MachineCalls } from './calls.js'
 import { StateDecoder } from './state-decoder.js'
@@ -81,7 +81,7 @@ export class MachineQueue<Result> {
     owner: MachineOwner<Result>,
     index: number,
     isService = false,
-    stepBytes = STEP_BYTES,
+    stepBytes = CATCH_UP_STEP_BYTES,
   ) {
     this.#stepBytes = stepBytes
     this.#service = isService ? machine : undefined

@@ -111,6 +111,8 @@ export class ReplicaDirectory implements ReplicaStorage {
   #waitingBytes = 0
   #committed = 0
   #writing: Promise<void> | undefined
+  /** The last rotation or listing. Commits wait for its many disk calls, so no image is encoded between them. */
+  #fileChange: Promise<void> | undefined
   /** The timer that delays a batch of commands by `batchMs`. */
   #delay: NodeJS.Timeout | undefined
   /**
@@ -220,6 +222,10 @@ export class ReplicaDirectory implements ReplicaStorage {
 
   get path(): string {
     return this.#files.path
+  }
+
+  get isWritingImage(): boolean {
+    return this.#views.size > 0
   }
 
   /** Returns the data found at startup. It may be large, so it is returned only once. */
@@ -340,7 +346,9 @@ export class ReplicaDirectory implements ReplicaStorage {
         if ('entry' in next) await this.#writeEntries()
         else {
           this.#queue.shift()
-          await ('turn' in next ? this.#listImage(next) : this.#turnTo(next))
+          const change = 'turn' in next ? this.#listImage(next) : this.#turnTo(next)
+          this.#fileChange = change.catch(() => {})
+          await change
         }
         this.#report()
       }
@@ -436,7 +444,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     if (!this.#views.has(turn)) return
     const name = stateFile(turn.number)
     try {
-      const bytes = await writeImage(this.#files, turn.number, turn.length, image)
+      const bytes = await writeImage(this.#files, turn.number, turn.length, image, () => this.#fileChange)
       if (this.#isObsolete(turn)) return
       // Entries that have waited for the image need the space of the files that it replaces.
       if (this.space !== undefined && this.#logFiles.at(-1) === turn.number) this.#queue.unshift({ turn, bytes })

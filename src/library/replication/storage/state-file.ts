@@ -12,8 +12,9 @@ import { eachPart, readParts } from './file-window.js'
 import { type StorageFiles, writeFile } from './files.js'
 import { decode } from './records.js'
 
-/** The steps of a view in one block, and so in one turn of the event loop. */
+/** A block is encoded in one turn of the event loop. It takes one step of a view, or a few short ones. */
 const STEPS_PER_BLOCK = 4
+const SHORT_BLOCK_BYTES = 16 << 10
 
 export interface StateStart {
   /** Length of the log. */
@@ -22,22 +23,30 @@ export interface StateStart {
   readonly stateBytes: number
 }
 
-/** Encodes a state as fast as the disk takes it, and closes its view. Returns the size of the file. */
+/**
+ * Encodes a state as fast as the disk takes it, and closes its view. Returns the size of the file. The encoding pauses
+ * for the promise that `urgentWork` returns.
+ */
 export async function writeImage(
   files: StorageFiles,
   number: number,
   length: number,
   image: ImageSource,
+  urgentWork?: () => Promise<void> | undefined,
 ): Promise<number> {
   try {
-    return await writeFile(files, stateFile(number), encodeImage(length, image))
+    return await writeFile(files, stateFile(number), encodeImage(length, image, urgentWork))
   } finally {
     viewOf(image.state).close()
   }
 }
 
 /** A block is valid until the next one is requested. */
-async function* encodeImage(length: number, { history, state }: ImageSource): AsyncGenerator<Uint8Array> {
+async function* encodeImage(
+  length: number,
+  { history, state }: ImageSource,
+  urgentWork: (() => Promise<void> | undefined) | undefined,
+): AsyncGenerator<Uint8Array> {
   yield encodeBlock(BlockKind.STATE, fields => {
     fields.u53(length)
     fields.u53(history.length)
@@ -47,7 +56,7 @@ async function* encodeImage(length: number, { history, state }: ImageSource): As
   for (const view of [viewOf(history), viewOf(state)]) {
     for (let isDone = false; !isDone; ) {
       const block = encodeBlockWith(buffer, BlockKind.DATA, fields => {
-        for (let step = 0; step < STEPS_PER_BLOCK && !isDone; step++) {
+        for (let step = 0; step < STEPS_PER_BLOCK && fields.length < SHORT_BLOCK_BYTES && !isDone; step++) {
           const chunk = view.read()
           if (chunk === undefined) isDone = true
           else fields.raw(chunk)
@@ -56,6 +65,7 @@ async function* encodeImage(length: number, { history, state }: ImageSource): As
       if (isDone) view.close()
       if (block.length > BLOCK_HEADER_BYTES) yield block
       else if (!isDone) await nextTurn()
+      if (!isDone) await urgentWork?.()
     }
   }
 }
