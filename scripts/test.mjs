@@ -24,18 +24,6 @@ const LISTED = 20
  * set'.
  */
 const OPTIONAL_PEERS = ['COROSYNC_LEGACY_14', 'COROSYNC_LEGACY_24']
-/**
- * Test processes are short and share the cores, so optimising less and collecting garbage less often saves a quarter of
- * their time. The programs that they start keep the defaults. V8's flags differ between versions.
- */
-const V8_FLAGS_OF_NODE_24 = [
-  '--single-threaded-gc',
-  '--no-flush-bytecode',
-  '--min-semi-space-size=16',
-  '--initial-old-space-size=256',
-  '--invocation-count-for-turbofan=15000',
-  '--max-inlined-bytecode-size-cumulative=300',
-]
 const names = []
 const options = []
 /** Options of the runner whose value may be an argument of its own. */
@@ -111,8 +99,7 @@ async function runBatch({ tests, concurrency, isOrdered }, print) {
     ...(!withInterop && { NODE_EXTRA_CA_CERTS: undefined }),
   }
   const paths = isOrdered ? numberedFiles(tests, folder) : tests.map(test => `dist/${test}.test.js`)
-  const flags = !withInterop && process.versions.node.startsWith('24.') ? V8_FLAGS_OF_NODE_24 : []
-  const args = [...flags, '--test', `--test-concurrency=${concurrency}`, ...reporters, ...options, ...paths]
+  const args = ['--test', `--test-concurrency=${concurrency}`, ...reporters, ...options, ...paths]
   const run = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'inherit'], env })
   const ended = once(run, 'close')
   for await (const line of createInterface({ input: run.stdout })) print(withSourcePlaces(line))

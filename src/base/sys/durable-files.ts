@@ -50,3 +50,11 @@ async function flush(on: Disk, path: string, flags: 'r' | 'r+' | 'w', text = '')
     await file.close()
   }
 }
+
+/** A large file is synced in parts of this size. One long sync would delay those of the logs, and look like a hang. */
+const SYNC_BYTES = 8 << 20
+
+/** True if a file that is written from front to back must be synced after this write. */
+export function isSyncDue(at: number, length: number): boolean {
+  return (at % SYNC_BYTES) + length >= SYNC_BYTES
+}

@@ -143,10 +143,12 @@ function lockThing(how: string, { name, holders, waiting }: LockInfo, excerpt: E
   }
 }
 
-function queueThing({ name, jobs, delayed, taken, dead, waiting }: SharedOverview['queues'][number]): Thing {
+function queueThing(queue: SharedOverview['queues'][number]): Thing {
+  const { name, jobs, delayed, taken, dead, waiting, deduplicationIds } = queue
   const counts = [`${counted(jobs.length, 'job')} left`, `${taken.length} in progress`]
   if (delayed[0] !== undefined) counts.push(`${delayed.length} delayed (next due ${delayed[0].dueAt.toISOString()})`)
   if (dead.length > 0) counts.push(counted(dead.length, 'dead letter'))
+  if (deduplicationIds !== undefined) counts.push(counted(deduplicationIds, 'remembered deduplication id'))
   return {
     line: `${name}: ${counts.join(', ')}`,
     details: [

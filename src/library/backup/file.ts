@@ -9,7 +9,7 @@ import { createHash, randomBytes } from 'node:crypto'
 import { dirname } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
 import { type DiskFile, disk } from '../../base/sys/disk.js'
-import { renameFile, syncDirectory } from '../../base/sys/durable-files.js'
+import { isSyncDue, renameFile, syncDirectory } from '../../base/sys/durable-files.js'
 import { encodeWith, listOf, recordOf, TEXT, tryDecodeWith, U32, U53 } from '../codecs/codecs.js'
 import { FieldReader, FieldWriter } from '../codecs/fields.js'
 import { STEP_BYTES } from '../codecs/snapshot-view.js'
@@ -21,8 +21,6 @@ const MAGIC = Buffer.from('CSBACKUP')
 const VERSION = 1
 const HEADER_BYTES = 24
 const CHECKSUM_BYTES = 32
-/** The file is synced in parts of this size, because one long sync would delay the logs on the same disk. */
-const SYNC_BYTES = 8 << 20
 
 const INDEX = recordOf({
   takenAt: U53,
@@ -93,7 +91,7 @@ async function writeContent(file: DiskFile, path: string, take: TakeSnapshots): 
       const first = end
       for await (const chunk of chunks) {
         await file.write(chunk, end)
-        if ((end % SYNC_BYTES) + chunk.length >= SYNC_BYTES) await file.datasync()
+        if (isSyncDue(end, chunk.length)) await file.datasync()
         end += chunk.length
       }
       services.push({ service, featureLevel, restoredAt, bytes: end - first })

@@ -163,6 +163,18 @@ export class ResultUnknownError extends ClusterError {
   }
 }
 
+/** The error of a command that was sent before the quorum was lost. */
+export function unknownWithoutQuorum(reason: string): ResultUnknownError {
+  return new ResultUnknownError('unknown', `${NO_QUORUM}${reason}`)
+}
+
+/** Why there was no quorum, if that has caused this error. */
+export function quorumFailureOf(error: unknown): string | undefined {
+  if (error instanceof NoQuorumError) return error.reason
+  const isCause = error instanceof ResultUnknownError && error.reason.startsWith(NO_QUORUM)
+  return isCause ? error.reason.slice(NO_QUORUM.length) : undefined
+}
+
 /**
  * The node was partitioned after it sent the command, and the other replicas removed this replica. The command was not
  * applied, because it may be stale (for example, an old lock request). Submit it again if it is still needed.

@@ -11,7 +11,7 @@ const SLICE_MS_MAX = 20
 const SHARE_OF_WAIT = 1 / 4
 
 /** Returns true if more steps remain. It must not throw. */
-export type Step = () => boolean
+type Step = () => boolean
 
 export class TimeSlices {
   readonly #clock: Pick<Timers, 'now'>

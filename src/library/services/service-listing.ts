@@ -14,6 +14,7 @@ import type { LockTable } from '../coordination/locks/state.js'
 import type { LockInfo } from '../coordination/locks/store.js'
 import type { MapTable } from '../coordination/maps/state.js'
 import { queueInfosOf } from '../coordination/queues/local.js'
+import type { QueueHeading } from '../coordination/queues/queue-set.js'
 import { queuesOf } from '../coordination/queues/replica.js'
 import type { QueueTable } from '../coordination/queues/state.js'
 import type { QueueInfo } from '../coordination/queues/store.js'
@@ -53,7 +54,7 @@ export interface ServiceListing {
   readonly locks?: readonly LockInfo[]
   /** In each election, the holder is the leader and the waiters are candidates. */
   readonly elections?: readonly LockInfo[]
-  readonly queues?: readonly (QueueInfo & { readonly name: string })[]
+  readonly queues?: readonly (QueueInfo & QueueHeading)[]
   readonly maps?: readonly { readonly name: string; readonly entries: number }[]
   /** The number of retained events of each channel. */
   readonly events?: readonly { readonly name: string; readonly entries: number }[]
@@ -162,14 +163,14 @@ interface QueueItem {
 
 function* withQueueItems({ queues, ...others }: ServiceListing): Work<Record<string, readonly object[]>> {
   const queueItems: object[] = []
-  for (const [queue, { name: _, ...lists }] of (queues ?? []).entries()) {
+  for (const [queue, { name: _, deduplicationIds: _count, ...lists }] of (queues ?? []).entries()) {
     for (const [list, items] of Object.entries(lists))
       yield* eachOf<object>(items, item => queueItems.push({ queue, list, item }))
   }
   const empty: QueueInfo = { jobs: [], delayed: [], taken: [], dead: [], waiting: [] }
   return {
     ...others,
-    ...(queues && { queues: yield* collect(queues, ({ name }) => ({ name, ...empty })) }),
+    ...(queues && { queues: yield* collect(queues, queue => ({ ...queue, ...empty })) }),
     queueItems,
   }
 }

@@ -7,6 +7,7 @@ import type { ServiceView } from '../common/store-access.js'
 import type { ServiceReplica } from '../service/service-replica.js'
 import type { StateCopy } from '../service/state-copy.js'
 import { collect, type Work } from '../state/steps.js'
+import type { QueueHeading } from './queue-set.js'
 import type { JobTicket, QueuedJob } from './records.js'
 import { attemptsOf } from './records.js'
 import type { QueueAnswer, QueueTable } from './state.js'
@@ -64,7 +65,7 @@ function readClock(service: ServiceView): ServiceClockReading {
   return now === undefined ? { now: 0, offset: 0 } : { now, offset: clock(service.timers) - now }
 }
 
-export function queueInfosOf(table: QueueTable, service: ServiceView): Work<(QueueInfo & { name: string })[]> {
+export function queueInfosOf(table: QueueTable, service: ServiceView): Work<(QueueInfo & QueueHeading)[]> {
   const time = readClock(service)
   return table.listings.listAll(time.now, describerAt(time))
 }

@@ -25,6 +25,12 @@ export type QueueLists<Describer extends QueueDescriber> = {
   readonly [List in keyof QueueDescriber]: readonly ReturnType<Describer[List]>[]
 }
 
+export interface QueueHeading {
+  readonly name: string
+  /** The number of deduplication ids whose jobs are done or deleted. Absent if there are none. */
+  readonly deduplicationIds?: number
+}
+
 export class QueueSet {
   readonly records: JobRecords
   readonly queues: ViewedMap<string, QueueContent>
@@ -66,17 +72,20 @@ export class QueueSet {
     return this.#read(view => listsOf(this.#copyOf(name), view, time, describer))
   }
 
-  /** Like `list`, for all queues that are not idle. */
+  /** Like `list`, for all queues that have workers or take space. */
   listAll<Describer extends QueueDescriber>(
     time: number,
     describer: Describer,
-  ): Work<(QueueLists<Describer> & { name: string })[]> {
+  ): Work<(QueueLists<Describer> & QueueHeading)[]> {
     const { queues } = this
     return this.#read(function* (view) {
-      const all: (QueueLists<Describer> & { name: string })[] = []
+      const all: (QueueLists<Describer> & QueueHeading)[] = []
       for (const queue of queues.values(view.heap)) {
-        const lists = yield* listsOf(view.heap.of(queue).copy(), view, time, describer)
-        if (Object.values(lists).some(({ length }) => length > 0)) all.push({ name: queue.name, ...lists })
+        const copy = view.heap.of(queue).copy()
+        const deduplicationIds = copy.ids?.rememberedCount ?? 0
+        const lists = yield* listsOf(copy, view, time, describer)
+        if (deduplicationIds > 0) all.push({ name: queue.name, deduplicationIds, ...lists })
+        else if (Object.values(lists).some(({ length }) => length > 0)) all.push({ name: queue.name, ...lists })
         yield
       }
       return all

@@ -3,7 +3,7 @@
 // log, and in every image until it is committed.
 
 import { Fifo } from '../../../base/fifo.js'
-import { NoQuorumError, ResultUnknownError } from '../../core/errors.js'
+import { NoQuorumError, quorumFailureOf } from '../../core/errors.js'
 
 /** With more than this in flight, the free space must have been measured recently. */
 const UNMEASURED_BYTES_MAX = 256 << 10
@@ -77,8 +77,9 @@ export class WriteAdmission {
       this.#flightBytes -= bytes
       this.growthBytes -= growth
       if (this.#calls.length === 0) return
+      const reason = quorumFailureOf(outcome)
       // Otherwise each window of commands would wait for a timeout of its own.
-      if (isTimeout(outcome)) this.#rejectAll(new NoQuorumError(0, 0, outcome.reason.replace(NO_QUORUM, '')))
+      if (reason !== undefined) this.#rejectAll(new NoQuorumError(0, 0, reason))
       else this.#continue()
     }
     result.then(settled, settled)
@@ -125,10 +126,4 @@ export class WriteAdmission {
   #rejectAll(error: unknown): void {
     while (this.#calls.length > 0) this.#calls.shift()!.reject(error)
   }
-}
-
-const NO_QUORUM = /^no quorum: /
-
-function isTimeout(error: unknown): error is NoQuorumError | ResultUnknownError {
-  return error instanceof NoQuorumError || (error instanceof ResultUnknownError && NO_QUORUM.test(error.reason))
 }

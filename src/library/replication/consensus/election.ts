@@ -14,6 +14,8 @@ import { commonLevel, directoryIdsOf, durableDirectoryIds, nodesWithoutDirectory
  * state. Without them, that state is in memory only.
  */
 const DURABLE_START_TIMEOUTS = 4
+/** A replica with a sick disk waits this many timeouts for the report of a healthy voter before it takes over. */
+const SICK_TAKEOVER_TIMEOUTS = 4
 
 type Proposal = Exclude<Choice, { readonly kind: 'none' }>
 
@@ -128,7 +130,7 @@ export class Election {
       nodes,
       configured,
       voters,
-      isOverdue: this.#timeouts >= (this.#isSickTakeover ? DURABLE_START_TIMEOUTS : 1),
+      isOverdue: this.#timeouts >= (this.#isSickTakeover ? SICK_TAKEOVER_TIMEOUTS : 1),
       waitsForVoters:
         service !== undefined && directoryIdsOf(this.statuses).length > 0 && this.#timeouts < DURABLE_START_TIMEOUTS,
       isQuorate: this.#context.isQuorate,

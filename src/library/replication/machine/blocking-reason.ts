@@ -33,6 +33,8 @@ interface BlockingAdvice {
   readonly ring: readonly number[]
   /** The advice while the other nodes keep this node out of their ring. */
   readonly keptOut?: string | undefined
+  /** Why this replica cannot write its directory. */
+  readonly diskError?: string | undefined
   /** The nodes on which a replica runs. */
   readonly replicas: readonly number[]
   /** The nodes of replicas that the others have excluded, because they did not answer. */
@@ -88,7 +90,8 @@ function textOf(kind: BlockingReason['kind'], nodes: readonly number[], advice: 
       }
       return `${present.length > 0 ? `${nodesInWords(present)} restarted without the state, and ` : ''}acknowledged writes may exist only on ${nodesInWords(absent)}: ${remedy}`
     case 'disk': {
-      const fact = `${list} ${has} not completed the disk writes that a majority needs`
+      const cause = advice.diskError === undefined ? '' : ` (on this node: ${advice.diskError})`
+      const fact = `${list} ${has} not completed the disk writes that a majority needs${cause}`
       return absent.length > 0 ? `${fact}: check the disks, or ${remedy}` : fact
     }
     case 'nodes':

@@ -6,7 +6,13 @@ import { CsError } from '../../../base/cs-errors.js'
 import { SequenceMap } from '../../../base/sequence-map.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import type { ChangingList, NodeLists } from '../../core/configured-nodes.js'
-import { ClusterError, CommandOutdatedError, NoQuorumError, ResultUnknownError } from '../../core/errors.js'
+import {
+  ClusterError,
+  CommandOutdatedError,
+  NoQuorumError,
+  ResultUnknownError,
+  unknownWithoutQuorum,
+} from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, sameMember } from '../../core/members.js'
 import { splitCommand } from '../consensus/command-parts.js'
@@ -118,6 +124,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #isWithoutQuorum = false
   /** The number of consecutive timeouts at which the replicas were waiting for disks. */
   #diskTimeouts = 0
+  #diskFailure: Error | undefined
   /** Seconds in a row in which calls were waiting, and nothing was committed. */
   #stalledSeconds = 0
   #hasRing = false
@@ -184,19 +191,18 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       options.stepBytes,
     )
     const { output } = options
-    let failure: Error | undefined
     let stall: Error | undefined
     directory?.attach(this.#core, {
       wake: () => output.wake(),
       diskTroubled: error => {
-        failure = error
-        output.diskTroubled?.(failure ?? stall)
+        this.#diskFailure = error
+        output.diskTroubled?.(error ?? stall)
       },
       stallMs: service?.followsQuorum ? FOLLOWER_STALL_MS : undefined,
       diskStalled: error => {
         stall = error
         this.#core.group.sickDisks.isStalled = error !== undefined
-        output.diskTroubled?.(failure ?? stall)
+        output.diskTroubled?.(this.#diskFailure ?? stall)
         if (this.#hasRing) output.wake()
       },
       violated: error => this.violated(error),
@@ -266,6 +272,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return toBlockingReason(blockingReason, {
       recoveryHint,
       ring: this.#ringNodes,
+      diskError: this.#diskFailure?.message,
       keptOut: this.#options.keptOut?.advice,
       replicas: this.#replicas.map(({ nodeId }) => nodeId),
       excluded: this.#excluded,
@@ -423,7 +430,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       let isUnsent = false
       for (let number = first; number <= last; number++) isUnsent = this.#core.giveUp(number)
       this.#submissions.delete(last)
-      reject(isUnsent ? this.#noQuorum(reason) : new ResultUnknownError('unknown', `no quorum: ${reason}`))
+      reject(isUnsent ? this.#noQuorum(reason) : unknownWithoutQuorum(reason))
     }
     this.#rejectSyncs(this.#noQuorum(reason))
     this.#voters.giveUp(this.#noQuorum(reason))

@@ -4,7 +4,7 @@
 import { constants, type FSWatcher, watch } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { Disk } from '../../../base/sys/disk.js'
-import { hasSyncedWrites, renameFile, syncDirectory } from '../../../base/sys/durable-files.js'
+import { hasSyncedWrites, isSyncDue, renameFile, syncDirectory } from '../../../base/sys/durable-files.js'
 import { DirectoryLock, isLockName, LOCK_FILE } from './lock.js'
 
 export interface StorageFile {
@@ -54,9 +54,6 @@ export interface StorageFiles {
   /** Lets the process exit although calls are pending. */
   abandon?(): void
 }
-
-/** A large file is synced in parts of this size. One long sync would delay those of the logs, and look like a hang. */
-const SYNC_BYTES = 8 << 20
 
 export class DirectoryFiles implements StorageFiles {
   path: string
@@ -219,7 +216,7 @@ export async function writeFile(
     let bytes = 0
     for await (const part of parts) {
       await file.write(part, bytes)
-      if ((bytes % SYNC_BYTES) + part.length >= SYNC_BYTES) await file.sync()
+      if (isSyncDue(bytes, part.length)) await file.sync()
       bytes += part.length
     }
     await file.truncate(bytes)

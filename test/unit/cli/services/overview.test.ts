@@ -122,6 +122,18 @@ describe('the list of what programs share', { timeout: 60_000 }, () => {
     assert.equal(mock.callCount(), 0)
   })
 
+  it('has a queue in which only deduplication ids take space', async t => {
+    const { list, program, run } = await threeHosts(t, 'queues')
+    const client = program(2)
+    await run(client.queue('mail').put('job', { deduplicationId: 'a' }))
+    await run(client.queue('mail').clear())
+    assert.deepEqual(
+      [...overviewLines(await list(program(1)), undefined)],
+      ['queue mail: 0 jobs left, 0 in progress, 1 remembered deduplication id'],
+    )
+    await run(client.close())
+  })
+
   it('has what this node knows while it is cut off, and says so', async t => {
     const { cpg, list, program, run } = await threeHosts(t, 'locks', 'maps')
     const a = program(2)

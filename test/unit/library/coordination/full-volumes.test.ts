@@ -132,6 +132,15 @@ describe('a small volume', () => {
       await cluster.advanceUntil(set(node, 'new', 60_000))
     }))
 
+  it('is named as the cause if its reserve is gone', () =>
+    onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes: [volume] }) => {
+      const node = cluster.node(1)
+      await cluster.advanceUntil(set(node, 'kept', 1))
+      await spaceOf(node).volume.release(2 ** 30, 0)
+      volume!.fill()
+      await assert.rejects(cluster.advanceUntil(set(node, 'new', 100_000)), /disk writes .*on this node: ENOSPC/)
+    }))
+
   it('on one node of three refuses nothing, and is used again after a delete', () =>
     onSmallVolumes({ sizes: [3, 32, 32] }, async ({ cluster }) => {
       const node = cluster.node(1)

@@ -243,7 +243,7 @@ describe('a deduplication id', () => {
     assert.deepEqual(queue.put(2, options), duplicate)
     queue.done()
     queue.ms = 1099
-    assert.deepEqual([queue.put(2, options), queue.take(), queueNames(queue.table)], [duplicate, undefined, []])
+    assert.deepEqual([queue.put(2, options), queue.take(), queueNames(queue.table)], [duplicate, undefined, ['q']])
     queue.ms = 1100
     assert.deepEqual(queue.put(2, options), { state: 'added', id: 2 })
   })
