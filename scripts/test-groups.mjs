@@ -6,12 +6,16 @@ import { pathToFileURL } from 'node:url'
 
 /** Code that needs its own process, in a test or in the support files that it imports. */
 const PROCESS_STATE = [
-  /'node:(child_process|module|v8)'/,
-  /\bprocess(, '|\.(on|once|chdir|exit|cpuUsage|memoryUsage)\b|\.env(,|\S* = ))/,
+  /'node:(module|v8)'/,
+  /\bprocess(, '|\.(on(ce)?(?!\('exit')|chdir|exit|cpuUsage|memoryUsage)\b|\.env(,|\S* = ))/,
   /\bglobalThis[.,]|\bmock\.timers\b|\bmock\.\w+\((Date|performance)\b|\/proc\/self/,
   // The fuzzer measures the heap.
   /\/fuzz\.js'/,
 ]
+/** Tests that mostly wait for other processes would make their group too long. */
+const STARTS_PROCESSES = /'node:child_process'|\/(child|single-daemon)\.js'/
+/** These replace the clocks and restore them. That is safe beside each other, where no test leaves a real timer. */
+const VIRTUAL_TIME_MODULES = /\/support\/.*\/(stage|globals)\.js$/
 const AREA = /^test\/(sim|unit\/(library\/(replication|coordination|saforum|embedded|backup)|[^/]+))\//
 const SEED_MODULE = 'test/support/seed.js'
 
@@ -32,16 +36,20 @@ export function usesSeed(root, test) {
   return modulesOf(root, test).has(join(root, 'dist', SEED_MODULE))
 }
 
-function needsOwnProcess(root, test) {
-  return [...modulesOf(root, test).values()].some(text => PROCESS_STATE.some(pattern => pattern.test(text)))
+/** Tests with the same key share a process. */
+function keyOf(root, test) {
+  const modules = [...modulesOf(root, test)]
+  const texts = modules.filter(([file]) => !VIRTUAL_TIME_MODULES.test(file)).map(([, text]) => text)
+  if (STARTS_PROCESSES.test(texts[0]) || PROCESS_STATE.some(pattern => texts.some(text => pattern.test(text))))
+    return test
+  return texts.length < modules.length ? 'virtual time' : (AREA.exec(test)?.[0] ?? test)
 }
 
 /** Splits tests into lists that each run in one process. */
 export function groupsOf(root, tests) {
   const groups = new Map()
   for (const test of tests) {
-    const area = AREA.exec(test)?.[0]
-    const key = area === undefined || needsOwnProcess(root, test) ? test : area
+    const key = keyOf(root, test)
     groups.set(key, [...(groups.get(key) ?? []), test])
   }
   return [...groups.values()]

@@ -2,8 +2,8 @@
 import { availableParallelism } from 'node:os'
 import { groupsOf } from './test-groups.mjs'
 
-/** Two more processes than cores, because many tests wait for a timeout of the protocol. */
-const CONCURRENCY = Math.min(availableParallelism() + 2, 8)
+/** Three more processes than cores, because many tests wait for a timeout of the protocol. */
+const CONCURRENCY = Math.min(availableParallelism() + 3, 8)
 /** A file of simulations takes about as long as this many files of unit tests. */
 const SIMULATION_WEIGHT = 10
 /** Unit tests that take over ten seconds, mostly in real timeouts. */

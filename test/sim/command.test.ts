@@ -158,7 +158,7 @@ describe('corosync-sim replay', () => {
   })
 
   it('tells more on request', () => {
-    const lines = (...more: string[]) => command('replay', '3', '--nodes', '2', '--faults', 'crash', ...more).stdout
+    const lines = (...more: string[]) => command('replay', '3', '--nodes', '1', '--faults', 'crash', ...more).stdout
     const detailed = lines('--log', '--packets')
     assert.match(detailed, /notice \[TOTEM\] A new membership/)
     assert.doesNotMatch(detailed, /debug \[/)

@@ -72,7 +72,7 @@ function file(name: string, content: unknown): string {
 }
 
 describe('corosync-sim shrink', () => {
-  it('writes a smaller scenario, which replay and shrink take again', () => {
+  it('writes a smaller scenario, which replay and shrink take again, and stops when its time is up', () => {
     const scenario = unsettled()
     const out = join(folder, 'small.json')
     const shrunk = command('shrink', '--scenario', file('large.json', scenario), '--out', out)
@@ -92,20 +92,15 @@ describe('corosync-sim shrink', () => {
     assert.ok(last(replayed.stdout) !== undefined)
     assert.equal(last(replayed.stdout), last(shrunk.stdout), 'the same run')
 
-    const again = command('shrink', '--scenario', out)
+    const again = command('shrink', '--scenario', out, '--minutes', '0.000001')
     assert.equal(again.status, 1)
     assert.match(again.stdout, /L1 at /)
+    assert.match(again.stderr, /out of time after \d+ tries/)
   })
 
   it('says so when there is nothing to shrink', () => {
     const { status, stdout } = command('shrink', '3', '--nodes', '2', '--faults', 'crash')
     assert.deepEqual([status, stdout], [0, 'seed 3 passed: nothing to shrink\n'])
-  })
-
-  it('stops when its time is up', () => {
-    const { status, stderr } = command('shrink', '--scenario', file('slow.json', unsettled()), '--minutes', '0.0001')
-    assert.equal(status, 1)
-    assert.match(stderr, /out of time after \d+ tries/)
   })
 
   it('says what is wrong with the command line or the file, and exits 2', async () => {

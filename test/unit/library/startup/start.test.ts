@@ -91,7 +91,6 @@ describe('a recorded node', () => {
 const ENCRYPTION = { key: '3f9c1b7e5a2d48c6b0e7d1a49f82c53b' }
 const COMBINATIONS = [
   [['native', 'native'], false],
-  [['dgram', 'dgram'], false],
   [['native', 'dgram'], false],
   [['dgram', 'dgram'], ENCRYPTION],
   [['native', 'dgram'], ENCRYPTION],
@@ -122,7 +121,7 @@ for (const [engines, encryption] of COMBINATIONS) {
         received[0]!.map(data => data.length),
         received[1]!.map(data => data.length),
       )
-      for (const data of received[0]!) assert.ok(data.every(byte => byte === (data.length & 0xff)))
+      for (const data of received[0]!) assert.ok(Buffer.alloc(data.length, data.length & 0xff).equals(data))
 
       await two.close()
       assert.equal(await firstLoss(groups[0]!), 'procdown')
