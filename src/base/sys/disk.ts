@@ -13,7 +13,7 @@ const LARGE_FILE_BYTES = 512 << 10
  * A read or an unsynced write of this size resolves in a later turn of the event loop. Node.js handles up to 1000
  * replies of a thread in a row, so a caller that encodes between quick calls would otherwise never yield.
  */
-const YIELD_BYTES = 16 << 10
+export const DISK_YIELD_BYTES = 16 << 10
 
 export interface DiskStats extends Readonly<Pick<Stats, 'dev' | 'ino' | 'size' | 'mode'>> {
   readonly isFile: boolean
@@ -175,7 +175,7 @@ export class DiskFile {
       return (await result) as Result
     } finally {
       this.#pending.delete(result)
-      if (!this.#isSynced && (bytes?.length ?? 0) >= YIELD_BYTES) await nextTurn()
+      if (!this.#isSynced && (bytes?.length ?? 0) >= DISK_YIELD_BYTES) await nextTurn()
     }
   }
 

@@ -351,13 +351,14 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
 
   /** Returns false if there was no event. */
   #callOnce(onEvent: (event: SafeGroupEvent) => void): boolean {
-    const event = this.#take()
+    let event: SafeGroupEvent | undefined
     try {
-      if (event === undefined) this.#scheduled = false
-      else onEvent(event)
+      event = this.#take()
+      if (event !== undefined) onEvent(event)
     } catch (error) {
       reportUncaught(error)
     }
+    if (event === undefined) this.#scheduled = false
     return event !== undefined
   }
 

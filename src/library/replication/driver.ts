@@ -163,6 +163,11 @@ export class ReplicaDriver<Result> implements Leaver {
     return this.#groups.presence
   }
 
+  /** True if the presence group has reported a ring that waits in the algorithm's backlog of events. */
+  get hasUnreadRing(): boolean {
+    return this.#groups.slices.hasBacklog && this.ringSeq < this.presence.ringSeq
+  }
+
   ringChanged(ringSeq: number): void {
     this.ringSeq = ringSeq
     this.#options.onRing?.()
@@ -299,7 +304,7 @@ export class ReplicaDriver<Result> implements Leaver {
       await this.timers.pause(PROBE_GRACE_MS)
       isBack = true
     })
-    return () => isBack
+    return () => isBack && !this.#groups.slices.hasBacklog
   }
 
   async close(): Promise<void> {

@@ -32,6 +32,8 @@ export interface Algorithms {
 export class ReplicaGroups {
   /** Shows which processes are replicas. A process that has joined only the message group is not one. */
   readonly presence: ReplicaPresence
+  /** Runs the events of the message groups of all replicas. Those of the presence groups do not wait for it. */
+  readonly slices: TimeSlices
   readonly #name: string
   readonly #cluster: ClusterHandle
   readonly #algorithms: Algorithms
@@ -50,6 +52,7 @@ export class ReplicaGroups {
     this.#name = name
     this.#algorithms = algorithms
     this.#onEnd = onEnd
+    this.slices = cluster.context.feature(EVENT_SLICES, () => new TimeSlices(cluster.context.timers))
     this.presence = new ReplicaPresence(cluster, name, error => this.#presenceLost(error))
   }
 
@@ -67,7 +70,7 @@ export class ReplicaGroups {
   }
 
   async #join(delivery: 'agreed' | 'safe'): Promise<void> {
-    const { context, cpg } = this.#cluster
+    const { cpg } = this.#cluster
     // Join the presence group first, so that other replicas recognize this process when it joins the message group.
     await this.presence.join()
     const onEnd = (error: Error | undefined): void => this.#ended(delivery, error)
@@ -76,7 +79,7 @@ export class ReplicaGroups {
       delivery,
       [EARLY_RECEIPTS]: true,
       [NO_REJOIN]: true,
-      [TIME_SLICES]: context.feature(EVENT_SLICES, () => new TimeSlices(context.timers)),
+      [TIME_SLICES]: this.slices,
       onEvent: this.#onEvent,
       onEnd,
     } as SafeJoinOptions

@@ -23,6 +23,8 @@ export class ReplicaPresence {
   onNotice: (from: Member, bytes: Uint8Array) => void = () => {}
   /** Called after a change of the ring or the members. */
   onMembers: (event: GroupEvent) => void = () => {}
+  /** The sequence number of the last ring event. */
+  ringSeq = 0
   readonly #cluster: ClusterHandle
   readonly #name: string
   #group: Group | undefined
@@ -69,8 +71,10 @@ export class ReplicaPresence {
       const isOwn = event.nodeId === this.#cluster.nodeId && event.pid === process.pid
       if (event.data.length > NUMBER_BYTES) this.onNotice(event, event.data.subarray(NUMBER_BYTES))
       else if (isOwn) this.#endRoundTrips(true, new FieldReader(event.data).u53())
-    } else if (event.type === 'ring') this.#nodes = event.members
-    else {
+    } else if (event.type === 'ring') {
+      this.#nodes = event.members
+      this.ringSeq = event.ring.seq
+    } else {
       // Remove lost nodes now, because the ring event that reports them arrives later.
       const isDown = (node: number): boolean =>
         event.left.some(({ nodeId, reason }) => nodeId === node && reason === 'nodedown')

@@ -59,6 +59,8 @@ export class Heartbeats {
     // A node delivers its own message at once, so only a second round trip proves that the token has visited all other
     // nodes.
     const hasReturned = (await presence.roundTrip()) && (await presence.roundTrip())
+    // A partition ends this replica's ownership, so a heartbeat on the merged ring must not overtake it.
+    while (!this.#lease.coversRemovals && this.#driver.hasUnreadRing) await timers.pause(1)
     const { voters = [] } = this.#driver.algorithm
     const present = voters.filter(voter => presence.nodes.includes(voter)).length
     if (!hasReturned || present < majorityOf(voters)) throw new NoQuorumError(present, majorityOf(voters))

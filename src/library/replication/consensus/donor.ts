@@ -182,8 +182,6 @@ export class Donor {
     this.step()
     if (this.#isEncoding || this.#isClosed) return undefined
     const chunk = outgoing.take(this.#chunkBytes)
-    // Otherwise the caller would encode a whole window in one turn of the event loop.
-    this.#isEncoding = chunk.data.length >= stepBytes
     if (outgoing.isSent) {
       this.#setOutgoing(undefined)
       this.#isGiving = false

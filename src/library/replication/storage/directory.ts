@@ -444,7 +444,10 @@ export class ReplicaDirectory implements ReplicaStorage {
     if (!this.#views.has(turn)) return
     const name = stateFile(turn.number)
     try {
-      const bytes = await writeImage(this.#files, turn.number, turn.length, image, () => this.#fileChange)
+      const bytes = await writeImage(this.#files, turn.number, turn.length, image, {
+        now: () => this.watch.timers.now(),
+        urgentWork: () => this.#fileChange,
+      })
       if (this.#isObsolete(turn)) return
       // Entries that have waited for the image need the space of the files that it replaces.
       if (this.space !== undefined && this.#logFiles.at(-1) === turn.number) this.#queue.unshift({ turn, bytes })

@@ -2,8 +2,11 @@
 // block at a time. In: an image, or a file. Out: the other.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { DISK_YIELD_BYTES } from '../../../base/sys/disk.js'
 import { FieldWriter } from '../../codecs/fields.js'
 import { bytesOf, viewOf } from '../../codecs/snapshot-view.js'
+import { sliceMsAfter } from '../../core/time-slices.js'
+import { SYSTEM_TIMERS } from '../../core/timers.js'
 import type { ImageSource, ReplicaImage } from '../consensus/journal.js'
 import { BLOCK_HEADER_BYTES, BlockKind, decodeBlock, encodeBlock, encodeBlockWith } from './blocks.js'
 import { Damage } from './damage.js'
@@ -12,9 +15,16 @@ import { eachPart, readParts } from './file-window.js'
 import { type StorageFiles, writeFile } from './files.js'
 import { decode } from './records.js'
 
-/** A block is encoded in one turn of the event loop. It takes one step of a view, or a few short ones. */
-const STEPS_PER_BLOCK = 4
-const SHORT_BLOCK_BYTES = 16 << 10
+/** A block is encoded in one turn of the event loop. It ends with its time slice, or at one of these limits. */
+const STEPS_PER_BLOCK = 8
+const BLOCK_BYTES = 512 << 10
+
+export interface ImagePace {
+  /** A monotonic clock, in milliseconds. */
+  now(): number
+  /** Other disk work, for which the encoding pauses. */
+  urgentWork?(): Promise<void> | undefined
+}
 
 export interface StateStart {
   /** Length of the log. */
@@ -23,19 +33,16 @@ export interface StateStart {
   readonly stateBytes: number
 }
 
-/**
- * Encodes a state as fast as the disk takes it, and closes its view. Returns the size of the file. The encoding pauses
- * for the promise that `urgentWork` returns.
- */
+/** Encodes a state as fast as the disk takes it, and closes its view. Returns the size of the file. */
 export async function writeImage(
   files: StorageFiles,
   number: number,
   length: number,
   image: ImageSource,
-  urgentWork?: () => Promise<void> | undefined,
+  pace: ImagePace = SYSTEM_TIMERS,
 ): Promise<number> {
   try {
-    return await writeFile(files, stateFile(number), encodeImage(length, image, urgentWork))
+    return await writeFile(files, stateFile(number), encodeImage(length, image, pace))
   } finally {
     viewOf(image.state).close()
   }
@@ -45,7 +52,7 @@ export async function writeImage(
 async function* encodeImage(
   length: number,
   { history, state }: ImageSource,
-  urgentWork: (() => Promise<void> | undefined) | undefined,
+  pace: ImagePace,
 ): AsyncGenerator<Uint8Array> {
   yield encodeBlock(BlockKind.STATE, fields => {
     fields.u53(length)
@@ -53,19 +60,23 @@ async function* encodeImage(
     fields.u53(state.byteLength)
   })
   const buffer = new FieldWriter()
+  let yieldedAt = pace.now()
   for (const view of [viewOf(history), viewOf(state)]) {
     for (let isDone = false; !isDone; ) {
+      const until = pace.now() + sliceMsAfter(pace.now() - yieldedAt)
       const block = encodeBlockWith(buffer, BlockKind.DATA, fields => {
-        for (let step = 0; step < STEPS_PER_BLOCK && fields.length < SHORT_BLOCK_BYTES && !isDone; step++) {
+        for (let step = 0; step < STEPS_PER_BLOCK && fields.length < BLOCK_BYTES && !isDone; step++) {
           const chunk = view.read()
           if (chunk === undefined) isDone = true
           else fields.raw(chunk)
+          if (fields.length >= DISK_YIELD_BYTES && pace.now() >= until) break
         }
       })
+      yieldedAt = pace.now()
       if (isDone) view.close()
       if (block.length > BLOCK_HEADER_BYTES) yield block
       else if (!isDone) await nextTurn()
-      if (!isDone) await urgentWork?.()
+      if (!isDone) await pace.urgentWork?.()
     }
   }
 }

@@ -29,16 +29,31 @@ describe('time slices', () => {
     assert.deepEqual([start('a', 2), start('b', 1), taken()], [false, false, 'aab'])
   })
 
-  it('give each turn one slice, and let no work starve another', async () => {
+  it('give each turn one slice, of which all waiting work gets a part', async () => {
     const { start, taken, turn } = loop()
     assert.deepEqual([start('a', 7), start('b', 1), start('c', 3), taken()], [true, true, true, 'aa'])
-    for (const expected of ['aa', 'bc', 'aa', 'cc', 'a', '']) assert.equal(await turn(), expected)
+    for (const expected of ['abc', 'ac', 'ac', 'aa', '']) assert.equal(await turn(), expected)
   })
 
   it('grow with the turns of a busy application, up to a limit', async () => {
     const { start, taken, turn } = loop()
-    start('a', 34)
+    start('a', 21)
     taken()
-    assert.deepEqual([(await turn(40)).length, (await turn(1000)).length, (await turn()).length], [10, 20, 2])
+    assert.deepEqual([(await turn(40)).length, (await turn(1000)).length, (await turn()).length], [5, 12, 2])
+  })
+
+  it('take as much time as the application while a backlog lasts', async () => {
+    const { start, turn } = loop()
+    start('a', 2 + 32 * 2 + 10)
+    for (let i = 0; i < 32; i++) await turn(10)
+    assert.equal((await turn(10)).length, 10)
+  })
+
+  it('end on a clock that does not advance', () => {
+    let steps = 0
+    assert.equal(
+      new TimeSlices({ now: () => 0 }).run(() => ++steps < 1000),
+      true,
+    )
   })
 })

@@ -1,0 +1,21 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { locksOf } from '../../../../../src/library/coordination/locks/replica.js'
+import { TimeSlices } from '../../../../../src/library/core/time-slices.js'
+import { createTestCluster } from '../../../../../src/testing.js'
+
+describe('a heartbeat', () => {
+  it('waits until a replica with a backlog of events has read the current ring', async t => {
+    const cluster = await createTestCluster({ nodes: 1 })
+    t.after(() => cluster.close())
+    await cluster.node(1).lock('printer')
+    const { replica } = locksOf(cluster.node(1))
+    const driver = replica.driver!
+    const { ringSeq } = driver
+    driver.ringSeq--
+    t.mock.getter(TimeSlices.prototype, 'hasBacklog', () => true)
+    const pause = t.mock.method(driver.timers, 'pause', async () => driver.ringChanged(ringSeq))
+    await replica.heartbeat()
+    assert.equal(pause.mock.callCount(), 1)
+  })
+})
