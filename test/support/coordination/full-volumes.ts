@@ -21,6 +21,7 @@ class SmallVolume {
   foreignBytes = 0
   /** The other program takes freed space of at least this size at once. */
   takenBytesMin = Number.POSITIVE_INFINITY
+  hasInodes = true
   readonly #totalBytes: number
   readonly #sizes = new Map<string, number>()
 
@@ -41,15 +42,20 @@ class SmallVolume {
     const sizeOf = (name: string): number => this.#sizes.get(`${files.path}/${name}`) ?? 0
     const resize = (name: string, length: number): void => {
       const bytes = Math.ceil(length / PAGE_BYTES) * PAGE_BYTES
-      if (bytes - sizeOf(name) > this.freeBytes) throw Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' })
+      if (bytes - sizeOf(name) > this.freeBytes) throw noSpace()
       const freedBytes = sizeOf(name) - bytes
       this.#sizes.set(`${files.path}/${name}`, bytes)
       if (freedBytes >= this.takenBytesMin) this.fill()
     }
     const own: Partial<StorageFiles> = {
-      space: async () => ({ freeBytes: this.freeBytes, totalBytes: this.#totalBytes }),
+      space: async () => ({
+        freeBytes: this.freeBytes,
+        totalBytes: this.#totalBytes,
+        freeInodes: this.hasInodes ? undefined : 0,
+      }),
       remove: name => files.remove(name).then(() => resize(name, 0)),
       open: async name => {
+        if (!this.hasInodes && sizeOf(name) === 0) throw noSpace()
         const file = await files.open(name)
         return {
           write: async (bytes, at) => {
@@ -66,6 +72,10 @@ class SmallVolume {
     const bound = (member: unknown): unknown => (typeof member === 'function' ? member.bind(files) : member)
     return new Proxy(files, { get: (_, key: keyof StorageFiles) => own[key] ?? bound(files[key]) })
   }
+}
+
+function noSpace(): Error {
+  return Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' })
 }
 
 export interface SmallSite {

@@ -121,6 +121,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     const { quotaBytes, volume, log } = this.#node
     if (driver.isClosed || driver.presence.members === undefined) return
     this.#measureSnapshot()
+    log.volumeIs(volume)
     const roomBytes = directory?.space === undefined ? UNLIMITED : volume.dataBytesMax
     this.#reports.publish({
       quotaBytes: this.stored && quotaBytes,

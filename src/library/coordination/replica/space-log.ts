@@ -1,8 +1,9 @@
-// Log lines about the quota and about refused writes, once for all services of a process. In: the reports of the
+// Log lines about the quota, a full volume and refused writes, once for all services of a process. In: the reports of the
 // replicas, and refusals. Out: a line for each lasting change.
 
 import type { ClusterContext } from '../../core/context.js'
 import { nodesInWords } from '../../core/members.js'
+import type { Volume } from '../../replication/storage/volume.js'
 import type { SpaceReport } from './space-reports.js'
 
 /** A quota is logged when it has been unchanged for this long, so that a node that joins has time to report. */
@@ -15,6 +16,7 @@ export class SpaceLog {
   #logged = NO_QUOTA
   #current = NO_QUOTA
   #changedAt = 0
+  #wasFull = false
   #nextRefusalAt = Number.NEGATIVE_INFINITY
 
   constructor(context: ClusterContext) {
@@ -50,6 +52,16 @@ export class SpaceLog {
     this.#logged = line
     if (bytes !== undefined && others.length === 0 && isExact) this.#context.log('notice', line)
     else this.#context.alert('warning', line)
+  }
+
+  volumeIs({ isFull, lacksInodes }: Volume): void {
+    if (this.#wasFull === (isFull || lacksInodes)) return
+    this.#wasFull = !this.#wasFull
+    const subject = 'The volume of the stored state'
+    const fault = lacksInodes ? 'has no free inodes, so no log is compacted' : 'is full, so writes use up its reserve'
+    if (this.#wasFull)
+      this.#context.log('warning', `${subject} ${fault}. Remove other files before you restart this node.`)
+    else this.#context.log('notice', `${subject} has room again.`)
   }
 
   refused(service: string, { message }: Error): void {

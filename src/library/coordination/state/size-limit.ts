@@ -68,7 +68,9 @@ export function quotaError({ nodeId, bytes }: NodeLimit, growth: number, storedB
 export function volumeError({ nodeId, bytes }: NodeLimit, growth: number, storedBytes: number): ClusterError {
   const limit = `the ${bytes} bytes of data that node ${nodeId} has the disk space to compact`
   const advice =
-    bytes === 0 ? 'the volume is full: free space on it, or clear large maps and queues' : 'delete data or free space'
+    bytes === 0
+      ? 'the volume is full: free space or inodes on it, or clear large maps and queues'
+      : 'delete data or free space'
   return limitError(limit, growth, storedBytes, advice)
 }
 

@@ -28,6 +28,8 @@ export interface StorageSpace {
   /** The bytes that an unprivileged process can still write. */
   readonly freeBytes: number
   readonly totalBytes: number
+  /** Undefined if the file system has no limit. */
+  readonly freeInodes?: number | undefined
 }
 
 export interface StorageFiles {
@@ -165,8 +167,8 @@ export class DirectoryFiles implements StorageFiles {
   }
 
   async space(): Promise<StorageSpace> {
-    const { bavail, blocks, bsize } = await this.#disk.statfs(this.path)
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize }
+    const { bavail, blocks, bsize, files, ffree } = await this.#disk.statfs(this.path)
+    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize, freeInodes: files > 0 ? ffree : undefined }
   }
 
   abandon(): void {

@@ -79,6 +79,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
 
   /** Before the state is loaded, only the files bound its size. */
   get hasRoomForImage(): boolean {
+    if (this.#volume.lacksInodes) return false
     const bytes = this.user?.hasState ? this.compactedBytes : this.fileBytes
     return this.#volume.spareBytes + (this.unwrittenBytes ?? 0) >= bytes + this.#volume.keptFromImage(bytes)
   }
@@ -170,9 +171,9 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
       const sizes = `${volume.freeBytes} bytes are free, and a snapshot needs ${this.compactedBytes}`
       throw Object.assign(new Error(`ENOSPC: no space left on device to compact: ${sizes}`), { code: 'ENOSPC' })
     }
-    // Other programs must not find the volume full because of the reserve.
+    // Other programs must not find the volume full because of the reserve, unless they have filled it.
     const isTight = volume.unreservedBytes < bytes.length + volume.logReserveBytes / 2
-    if (isTight && !volume.isContested && this.user?.isOverfull === false) {
+    if (isTight && !volume.isContested && !volume.isFull && this.user?.isOverfull === false) {
       await volume.release(bytes.length + volume.logReserveBytes / 2, volume.logReserveBytes)
     }
     const cannotFit = isImage(name) && volume.freeBytes + at < this.compactedBytes - EMPTY_BYTES

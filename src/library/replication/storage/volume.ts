@@ -20,6 +20,8 @@ const LOG_STEP_BYTES = MIB
 /** A compaction must free at least this much, and a sixteenth of the image. */
 const GARBAGE_BYTES_MIN = 64 << 10
 const SMALL_FILE_BYTES = 32 << 10
+/** A compaction creates two files, and several services may compact at once. */
+const INODES_MIN = 8
 const MEASURE_MS = 1000
 const AMPLE_MEASURE_MS = 5000
 
@@ -49,6 +51,10 @@ export class Volume {
   isContested = false
   /** True once a log has needed the last quarter of the reserve, until there is more space. */
   isExhausted = false
+  /** True once a measurement has found no free space beside the reserve, until there is room again. */
+  isFull = false
+  /** True while no files can be created. The logs then continue in their current files. */
+  lacksInodes = false
   /** The highest capacity at which a write has found the volume full. 0 once it has free space again. */
   #fullCapacityBytes = 0
   #shares: readonly VolumeShare[] = []
@@ -98,6 +104,7 @@ export class Volume {
 
   /** How much data all services together may store. 0 while the largest one cannot be compacted. */
   get dataBytesMax(): number {
+    if (this.lacksInodes) return 0
     // Free space is low during a compaction, and returns after it.
     this.#isStuck = this.freeBytes < this.#largestBytes && (this.#isStuck || !this.isCompacting)
     return this.#isStuck ? 0 : Math.max(0, Math.floor((this.capacityBytes - this.logReserveBytes - FIXED_BYTES) / 3))
@@ -180,6 +187,9 @@ export class Volume {
     // Some FUSE file systems report no size.
     if (!space?.totalBytes) return
     this.#totalBytes = space.totalBytes
+    this.isFull ||= space.freeBytes < SMALL_FILE_BYTES
+    // XFS and ZFS derive the free inodes from the free space, which the reserve can provide.
+    this.lacksInodes = (space.freeInodes ?? INODES_MIN) < INODES_MIN && space.freeBytes > MIB
     const measured = space.freeBytes + this.#sum(share => share.fileBytes + (share.reserve?.bytes ?? 0))
     const error = this.#startedBytes - endedBytes
     this.capacityBytes = Math.min(Math.max(this.capacityBytes, measured - error), measured + error)
@@ -202,13 +212,14 @@ export class Volume {
     if (this.unreservedBytes > logReserveBytes && (this.reserve?.bytes ?? logReserveBytes) >= logReserveBytes / 2) {
       this.#fullCapacityBytes = 0
       this.isContested = false
+      this.isFull = false
     }
     this.#refill()
   }
 
   /** Compacts the directory with the most garbage, if space will be short after `bytes` more. */
   review(bytes: number): void {
-    if (this.isAmple) return
+    if (this.isAmple || this.lacksInodes) return
     const { spareBytes } = this
     if (spareBytes - bytes > this.#largestBytes + this.capacityBytes / 6 + 2 * LOG_STEP_BYTES) return
     const garbageOf = (share: VolumeShare): number => share.fileBytes - share.compactedBytes
@@ -246,7 +257,8 @@ export class Volume {
     if (reserve === undefined || this.starvedWrites > 0) return false
     const imageBytes = this.isAmple ? 0 : Math.min(this.#largestBytes, IMAGE_RESERVE_BYTES_MAX)
     const lackingBytes = logReserveBytes + imageBytes - reserve.bytes
-    if (lackingBytes < -logReserveBytes) return this.release(-lackingBytes, 0)
+    // A state seems small until it is loaded, and a full volume would not give the space back.
+    if (lackingBytes < -logReserveBytes) return !this.isFull && this.release(-lackingBytes, 0)
     const isLow = reserve.bytes < logReserveBytes
     if (this.isCompacting && (!isLow || this.mustDelay(MIB))) return false
     // The reserve itself must not fill the volume, unless another program would.

@@ -132,6 +132,34 @@ describe('a small volume', () => {
       await cluster.advanceUntil(set(node, 'new', 60_000))
     }))
 
+  it('does not give its reserve away at a restart beside a program that fills it', () =>
+    onSmallVolumes({ sizes: [32] }, async ({ cluster, volumes: [volume], lines }) => {
+      await cluster.advanceUntil(burst(40, i => set(cluster.node(1), i, 60_000)))
+      await cluster.advance(2100)
+      const before = spaceOf(cluster.node(1)).volume.reserve!.bytes
+      volume!.fill()
+      volume!.takenBytesMin = 150_000
+      const node = await cluster.restart(1)
+      await cluster.advanceUntil(node.map('m').delete('0'))
+      assert.ok(spaceOf(node).volume.reserve!.bytes > before - 500_000)
+      assert.match(lines.join('\n'), /is full, so writes use up its reserve/)
+    }))
+
+  it('without inodes refuses data, and keeps its log for deletes', () =>
+    onSmallVolumes({ sizes: [6] }, async ({ cluster, volumes: [volume], lines }) => {
+      const node = cluster.node(1)
+      await cluster.advanceUntil(burst(20, i => set(node, i, 60_000)))
+      volume!.hasInodes = false
+      await cluster.advance(1100)
+      await assert.rejects(cluster.advanceUntil(set(node, 0, 60_000)), { applied: 'no', message: /inodes/ })
+      assert.equal(await cluster.advanceUntil(burst(500, i => node.map('m').delete(`${i}`.padEnd(1000)))), 500)
+      assert.match(lines.join('\n'), /has no free inodes/)
+      assert.doesNotMatch(lines.join('\n'), /cannot write/)
+      volume!.hasInodes = true
+      await cluster.advance(1100)
+      await cluster.advanceUntil(set(node, 0, 60_000))
+    }))
+
   it('is named as the cause if its reserve is gone', () =>
     onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes: [volume] }) => {
       const node = cluster.node(1)
