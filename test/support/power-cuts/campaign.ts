@@ -50,7 +50,7 @@ async function bootAndCut(
     [
       ...['-accel', options.accel, '-m', '1024', '-nodefaults', '-nic', 'none', '-display', 'none', '-no-reboot'],
       ...['-serial', 'stdio', '-kernel', image.kernel, '-initrd', image.initramfs],
-      ...['-append', `console=ttyS0 quiet no_timer_check panic=-1 ${variables}`],
+      ...['-append', `console=ttyS0 quiet mitigations=off no_timer_check panic=-1 ${variables}`],
       ...disks.flatMap(disk => ['-drive', `file=${disk},format=raw,if=virtio,cache=writeback`]),
     ],
     { stdio: ['pipe', 'pipe', 'inherit'] },

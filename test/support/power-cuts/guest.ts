@@ -7,6 +7,7 @@
 
 import { constants, promises, writeSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
+import { setPriority } from 'node:os'
 import { diskThreads } from '../../../src/base/sys/disk-threads.js'
 
 const NODE_IDS = [1, 2, 3]
@@ -40,6 +41,9 @@ async function disableSyncs(): Promise<void> {
 const boot = Number(process.env.boot)
 if (process.env.fsync === 'no') await disableSyncs()
 const { startNode } = await import('../../../src/index.js')
+const { SERVICE_NAMES } = await import('../../../src/library/services/services.js')
+// The replicas of the unused services would take most of the time of a boot.
+;(SERVICE_NAMES as string[]).splice(0, SERVICE_NAMES.length, 'maps')
 
 const nodes = NODE_IDS.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
 const clusters = await Promise.all(
@@ -52,6 +56,8 @@ const clusters = await Promise.all(
     }),
   ),
 )
+// This applies to the main thread only, with which three ring threads compete for one slow core.
+setPriority(-10)
 const maps = clusters.map(cluster => cluster.map<string>('power-cuts'))
 
 for (const [i, map] of maps.entries()) {

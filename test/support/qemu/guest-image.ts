@@ -19,7 +19,16 @@ import { fileURLToPath } from 'node:url'
 
 export const PROJECT = fileURLToPath(new URL('../../../../', import.meta.url))
 const GUEST = 'dist/test/support/power-cuts/guest.js'
-const PROJECT_FILES = ['package.json', 'dist/src', 'node_modules/koffi', 'node_modules/@koromix', GUEST]
+/** Each node's thread would take much longer to load its modules one by one. */
+const RING_THREAD_BUNDLE = ['bin/start.cjs', 'bin/ring-thread.cjs', 'dist/programs/worker.js']
+const PROJECT_FILES = [
+  ...RING_THREAD_BUNDLE,
+  'package.json',
+  'dist/src',
+  'node_modules/koffi',
+  'node_modules/@koromix',
+  GUEST,
+]
 /** In the order in which they are loaded. Those that a kernel has built in are skipped. */
 const MODULES = ['virtio_ring', 'virtio', 'virtio_pci_legacy_dev', 'virtio_pci_modern_dev', 'virtio_pci', 'virtio_blk']
 
@@ -93,7 +102,7 @@ for disk in a b c; do
   mount -t ext4 /dev/vd$disk /disk$node
   node=$((node + 1))
 done
-exec /bin/node /project/${GUEST}`,
+exec /bin/node --max-opt=2 /project/${GUEST}`,
   })
 }
 
