@@ -8,6 +8,8 @@ import { askServer } from '../client/server-requests.js'
 
 /** How long the replicas may take to find out what is missing, and to continue. */
 const TIMEOUT_MS = 30_000
+/** Replicas that have not answered yet may have a majority, and a needless recovery would replace the voters. */
+const ANSWER_MS = 5000
 const RETRY_MS = 100
 
 /** Resolves with whether a recovery was needed, or with undefined if no server listens on the socket. */
@@ -26,7 +28,8 @@ export async function forceReplicaQuorum(driver: ReplicaDriver<unknown>): Promis
   for (let waitedMs = 0; waitedMs < TIMEOUT_MS; waitedMs += RETRY_MS) {
     const { algorithm } = driver
     if (algorithm.state === 'active' || algorithm.state === 'closed') return isForced
-    if (algorithm.forceRecovery?.()) isForced = true
+    const isEarly = algorithm.blockingReason?.kind === 'answers' && waitedMs < ANSWER_MS
+    if (!isEarly && algorithm.forceRecovery?.()) isForced = true
     await driver.timers.pause(RETRY_MS)
   }
   const reason = driver.algorithm.blockingReason?.text ?? 'the replicas have not agreed on a state'

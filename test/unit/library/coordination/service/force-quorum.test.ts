@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Cluster } from '../../../../../src/library/cluster/cluster.js'
 import { locksOf } from '../../../../../src/library/coordination/locks/replica.js'
+import { forceReplicaQuorum } from '../../../../../src/library/coordination/service/force-quorum.js'
 import { NoQuorumError } from '../../../../../src/library/core/errors.js'
 import { Fixture } from '../../../../support/coordination/history/fixture.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
@@ -52,3 +53,19 @@ describe('locks of which a node is missing', () => {
 function begin(cluster: Cluster): Promise<boolean> {
   return locksOf(cluster).replica.forceQuorum()
 }
+
+describe('a forced recovery while other replicas have not answered', () => {
+  function forceWithAnswerAfter(answerMs: number): Promise<boolean> {
+    let now = 0
+    const algorithm = { state: 'joining', blockingReason: { kind: 'answers' }, forceRecovery: () => true }
+    const pause = async (ms: number) => {
+      now += ms
+      if (now >= answerMs) algorithm.state = 'active'
+    }
+    return forceReplicaQuorum({ algorithm, timers: { pause } } as never)
+  }
+
+  it('is not made for an answer that is only late', async () => {
+    assert.deepEqual([await forceWithAnswerAfter(2000), await forceWithAnswerAfter(8000)], [false, true])
+  })
+})
