@@ -2,6 +2,7 @@
 // one adapter per system and a common measurement loop. In: connection options, then sizes and durations. Out: latency
 // and rate of writes or locks, the delay from a write to a watcher, and messages per second at a subscriber.
 
+import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
@@ -22,6 +23,7 @@ const BULKS_IN_FLIGHT = 4
 const WATCHED_PAUSE_MS = 3
 /** Values older than this predate the watcher, and are ignored. */
 const AGE_MAX_MS = 500
+const BLOCK_SAMPLE_MS = 5
 const NODES = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
 
 /** `ours`: a state machine on `replicate`. `shared`: the maps and locks of a cluster. */
@@ -86,6 +88,8 @@ export interface StoreReading {
   readonly medianMs: number
   readonly perSecond: number
   readonly longestMs?: number
+  /** For blocks: the most CPU time of the main thread between two samples. */
+  readonly longestCpuMs?: number
 }
 
 interface StoreClient extends Partial<Subscriber> {
@@ -135,7 +139,7 @@ const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<S
     const disk = directory === undefined ? {} : { stateDir: directory }
     const cluster = await startNode({ config: { nodeId, port, nodes: NODES }, logLevel: 'error', ...disk })
     while (cluster.members.length < NODES.length) await sleep(20)
-    if (measuresBlocks) loopDelay.enable()
+    if (measuresBlocks) measureBlocks()
     const map = cluster.map('bench', { bytes: true })
     // A read waits until this node has the current state.
     await map.has('k0')
@@ -305,15 +309,28 @@ async function fill(client: StoreClient, request: StoreFill): Promise<StoreReadi
   return { ...rateOf((next / (performance.now() - began)) * 1000), longestMs }
 }
 
-const loopDelay = monitorEventLoopDelay({ resolution: 5 })
+const loopDelay = monitorEventLoopDelay({ resolution: BLOCK_SAMPLE_MS })
+let longestCpuMs = 0
 let store: StoreClient | undefined
 /** The ages of the values received while watching. */
 let ages: number[] | undefined
 
+function measureBlocks(): void {
+  const cpuMs = (): number => Number.parseFloat(readFileSync('/proc/thread-self/schedstat', 'utf8')) / 1e6
+  let last = cpuMs()
+  loopDelay.enable()
+  setInterval(() => {
+    const now = cpuMs()
+    longestCpuMs = Math.max(longestCpuMs, now - last)
+    last = now
+  }, BLOCK_SAMPLE_MS).unref()
+}
+
 function takeLongestBlock(): StoreReading {
-  const longestMs = loopDelay.max / 1e6
+  const reading = { ...rateOf(0), longestMs: loopDelay.max / 1e6, longestCpuMs }
   loopDelay.reset()
-  return { ...rateOf(0), longestMs }
+  longestCpuMs = 0
+  return reading
 }
 
 async function perform(request: StoreRequest): Promise<StoreReading> {

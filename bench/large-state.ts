@@ -5,6 +5,7 @@
 import { closeSync, fdatasyncSync, mkdirSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs'
 import { byName, choices, refuse, wholeNumber } from './command-line.js'
 import { type EtcdServers, startEtcd } from './commit-servers.js'
+import type { StoreReading } from './commit-store.js'
 import { blockerOf, checkDirectory, clients, DISK, end, Store } from './contest.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
@@ -21,6 +22,7 @@ const SYSTEMS = ['corosync-ts', 'etcd'] as const
 const COLUMNS = [
   'state and system',
   'longest block of the event loop, ms',
+  'most CPU time in one block, ms',
   'longest write under load, ms',
   'longest write during a transfer, ms',
   'transfer, s',
@@ -85,14 +87,18 @@ class Trio {
     return nodes.map(({ pid }) => memoryKibibytes(pid!, field) * 1024)
   }
 
-  blocksMs(): Promise<number[]> {
-    return Promise.all(this.#stores.map(async store => (await store.call({ blocks: true })).longestMs!))
+  blocks(): Promise<StoreReading[]> {
+    return Promise.all(this.#stores.map(store => store.call({ blocks: true })))
   }
 
   async stop(): Promise<void> {
     const children = [...this.#stores.map(store => store.process), ...(this.#etcd?.processes ?? [])]
     await Promise.all(children.map(child => end(child)))
   }
+}
+
+function durationsOf(blocks: readonly StoreReading[]): number[] {
+  return blocks.map(block => Math.round(block.longestMs!))
 }
 
 function bareSyncMs(directory: string, bytes: number): number {
@@ -134,13 +140,13 @@ async function measure(isEtcd: boolean, entries: number, bytes: number): Promise
     const writer = await trio.start()
     const emptyBytes = median(trio.memoryBytes('VmRSS'))
     const first = await writer.call({ entries: 1, bytes })
-    const startBlocks = (await trio.blocksMs()).map(Math.round)
+    const startBlocks = durationsOf(await trio.blocks())
     console.error(`before the load: blocks of ${startBlocks} ms, a first write of ${first.longestMs!.toFixed(0)} ms`)
     const all = { entries, bytes, firstKey: FIRST_KEY }
     const fill = await writer.call({ ...all, isBulk: isEtcd })
     const load = await writer.call({ ...all, ...(isEtcd && { limitSeconds: ETCD_OVERWRITE_SECONDS }) })
     const single = await writer.call({ bytes, inFlight: 1, seconds })
-    const [peaks, blocks] = [trio.memoryBytes('VmHWM'), await trio.blocksMs()]
+    const [peaks, blocks] = [trio.memoryBytes('VmHWM'), await trio.blocks()]
     const rejoin = await trio.removeFollower()
     // The removal itself is not measured.
     await writer.call({ entries: 1, bytes })
@@ -148,12 +154,13 @@ async function measure(isEtcd: boolean, entries: number, bytes: number): Promise
     const transferWriteMs = await longestWriteDuring(writer, bytes, rejoin())
     const transferSeconds = (performance.now() - began) / 1000
     peaks.push(...trio.memoryBytes('VmHWM'))
-    blocks.push(...(await trio.blocksMs()))
+    blocks.push(...(await trio.blocks()))
     const megabytes = peaks.map(peak => Math.round((peak - emptyBytes) / 1e6))
-    console.error(`each node after the load, then after the transfer: ${megabytes} MB; ${blocks.map(Math.round)} ms`)
+    console.error(`each node after the load, then after the transfer: ${megabytes} MB; ${durationsOf(blocks)} ms`)
     const peakMegabytes = Math.max(...megabytes)
     return [
-      isEtcd ? '-' : Math.max(...blocks).toFixed(0),
+      isEtcd ? '-' : String(Math.max(...durationsOf(blocks))),
+      isEtcd ? '-' : Math.max(...blocks.map(block => block.longestCpuMs!)).toFixed(0),
       Math.max(isEtcd ? 0 : fill.longestMs!, load.longestMs!).toFixed(0),
       transferWriteMs.toFixed(0),
       transferSeconds.toFixed(1),

@@ -8,8 +8,8 @@ import { type SnapshotView, viewOf } from '../../codecs/snapshot-view.js'
 export const MAX_BACKLOG_BYTES = 64 << 20
 /** The largest transfer, including the history. */
 export const MAX_SNAPSHOT_BYTES = 2 ** 30
-/** The bytes of state per message. Chunks are small enough for commands to be interleaved. */
-export const DEFAULT_CHUNK_BYTES = 128 * 1024
+/** The bytes of state per message. Small chunks let commands interleave, and reuse the memory that commands free. */
+export const DEFAULT_CHUNK_BYTES = 32 * 1024
 
 export const HISTORY_LENGTH_BYTES = 4
 /** The memory and work that an entry costs in addition to its command, expressed in bytes. */
