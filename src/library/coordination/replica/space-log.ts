@@ -1,5 +1,5 @@
-// Log lines about the quota, a full volume and refused writes, once for all services of a process. In: the reports of the
-// replicas, and refusals. Out: a line for each lasting change.
+// Log lines about the quota, a full volume and refused writes, once for all services of a process. In: the reports of
+// the replicas, the volume, and refusals. Out: a line for each lasting change.
 
 import type { ClusterContext } from '../../core/context.js'
 import { nodesInWords } from '../../core/members.js'
