@@ -91,6 +91,7 @@ describe('a recorded node', () => {
 const ENCRYPTION = { key: '3f9c1b7e5a2d48c6b0e7d1a49f82c53b' }
 const COMBINATIONS = [
   [['native', 'native'], false],
+  [['dgram', 'dgram'], false],
   [['native', 'dgram'], false],
   [['dgram', 'dgram'], ENCRYPTION],
   [['native', 'dgram'], ENCRYPTION],
