@@ -6,7 +6,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { type SharedMap, startNode } from '../src/index.js'
-import { freeUdpPort } from '../test/support/processes/free-port.js'
+import { freePort } from '../test/support/processes/free-port.js'
 import { besideGoal } from './goals.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
@@ -45,7 +45,7 @@ async function ask(child: ChildProcess, kind: Kind | 'read'): Promise<number> {
 }
 
 async function measure(rounds: number, isRecorded: boolean): Promise<void> {
-  const port = await freeUdpPort()
+  const port = await freePort()
   const children = NODES.map(({ nodeId }) => fork(fileURLToPath(import.meta.url), [`${nodeId}`, `${port}`]))
   for (const child of children) {
     child.on('exit', status => {

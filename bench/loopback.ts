@@ -6,7 +6,7 @@
 import { DgramDriver } from '../src/library/embedded/dgram-driver.js'
 import { RingLoop } from '../src/runtime/executive/loop.js'
 import type { DriverOptions } from '../src/runtime/net/driver.js'
-import { freeUdpPort } from '../test/support/processes/free-port.js'
+import { freePort } from '../test/support/processes/free-port.js'
 import { FakeNode, MemoryRingId, unicastTransport } from '../test/support/runtime/fake-node.js'
 
 const FRAME = new Uint8Array(1400)
@@ -39,7 +39,7 @@ function options(nodeId: number, port: number, offload: boolean): DriverOptions 
 }
 
 async function realLoop(offload: boolean): Promise<Subject> {
-  const port = await freeUdpPort()
+  const port = await freePort()
   const receiver = new FakeNode()
   const [from, to] = [1, 2].map(nodeId => {
     const loop = new RingLoop(options(nodeId, port, offload))
@@ -68,7 +68,7 @@ async function realLoop(offload: boolean): Promise<Subject> {
 }
 
 async function nodeDgram(): Promise<Subject> {
-  const port = await freeUdpPort()
+  const port = await freePort()
   const receiver = new FakeNode()
   const from = new DgramDriver(options(1, port, false))
   const to = new DgramDriver(options(2, port, false))

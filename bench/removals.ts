@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../test/support/processes/child.js'
-import { freeUdpPort } from '../test/support/processes/free-port.js'
+import { freePort } from '../test/support/processes/free-port.js'
 import { readOptions } from './options.js'
 
 const NODE = fileURLToPath(new URL('./removals-node.js', import.meta.url))
@@ -38,7 +38,7 @@ const hogCount = numberOf('hogs', 0)
 const pauseMs = numberOf('pause-ms', 0)
 const everyMs = numberOf('pause-every-s', 1) * 1000
 const nodes = Array.from({ length: numberOf('nodes', 3) }, (_, i) => ({ nodeId: i + 1, address: `127.0.0.${i + 1}` }))
-const port = await freeUdpPort()
+const port = await freePort()
 const stateDir = mkdtempSync(join(tmpdir(), 'corosync-removals-'))
 const children = nodes.map(({ nodeId }) => {
   const config = { nodeId, nodes, port, removeSlowNodes: true }

@@ -15,15 +15,16 @@ const tell = (text: string) => console.log(`${seconds().padStart(8)}  ${text}`)
 
 let answered = 0
 
-/** Retries until a request succeeds. */
+/** Retries until a request succeeds, for at most two minutes. */
 async function visit(): Promise<Answer> {
-  for (;;) {
+  for (const signal = AbortSignal.timeout(120_000); !signal.aborted; ) {
     const response = await fetch(`http://127.0.0.1:${port}`).catch(() => pause(5))
     const answer = (await response?.json().catch(() => undefined)) as Answer | undefined
     if (answer === undefined) continue
     if (answer.visitors < ++answered) throw new Error(`visitor ${answered} is called number ${answer.visitors}`)
     return answer
   }
+  throw new Error(`no node serves port ${port}`)
 }
 
 tell(`Three nodes start a web service: http://127.0.0.1:${port}`)
@@ -37,8 +38,11 @@ for (const victim of ['web server', 'node'] as const) {
   while (performance.now() < killAt) answer = await visit()
   tell(`Node ${answer.node} has counted ${answer.visitors} visitors. The ${victim} is killed.`)
   const since = performance.now()
-  if (victim === 'node') nodes[answer.node - 1]!.kill('SIGKILL')
-  else process.kill(answer.pid, 'SIGKILL')
+  try {
+    process.kill(victim === 'node' ? nodes[answer.node - 1]!.pid! : answer.pid, 'SIGKILL')
+  } catch {
+    // On an overloaded machine, its lease can expire first.
+  }
   const { visitors, node } = await visit()
   tell(`Node ${node} welcomes visitor ${visitors}, ${seconds(since)} later.`)
 }

@@ -19,6 +19,8 @@ import { batchOf } from './test-schedule.mjs'
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 /** At most this number of files are listed before they run. */
 const LISTED = 20
+/** A batch that prints nothing for this long is interrupted. The runner then names the files that still run. */
+const SILENCE_MS = 15 * 60_000
 /**
  * Each names the installed tree of a peer that no package has. Without it, tests are skipped with 'VARIABLE is not
  * set'.
@@ -102,7 +104,15 @@ async function runBatch({ tests, concurrency, isOrdered }, print) {
   const args = ['--test', `--test-concurrency=${concurrency}`, ...reporters, ...options, ...paths]
   const run = spawn(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'inherit'], env })
   const ended = once(run, 'close')
-  for await (const line of createInterface({ input: run.stdout })) print(withSourcePlaces(line))
+  const watchdog = setTimeout(() => {
+    print(`no output for ${SILENCE_MS / 60_000} minutes: a test hangs`)
+    run.kill('SIGINT')
+  }, SILENCE_MS)
+  for await (const line of createInterface({ input: run.stdout })) {
+    watchdog.refresh()
+    print(withSourcePlaces(line))
+  }
+  clearTimeout(watchdog)
   const [code] = await ended
   const lines = existsSync(outcomesFile) ? readFileSync(outcomesFile, 'utf8').trimEnd().split('\n') : []
   rmSync(folder, { recursive: true, force: true })

@@ -9,7 +9,7 @@ import { availabilityReport } from '../../src/library/availability/agent/report.
 import { overviewOfAmf } from '../../src/library/availability/manager/overview.js'
 import type { NodeSnapshot } from '../../src/runtime/observe/snapshot.js'
 import { shopComponent, shopWorld } from '../support/availability/amf-shop.js'
-import { freeTcpPort } from '../support/processes/free-port.js'
+import { freePort } from '../support/processes/free-port.js'
 import { Chromium, chromiumMissing } from '../support/tools/chromium.js'
 import { SNAPSHOT } from '../support/tools/snapshot.js'
 import { serveStatus } from '../support/tools/status-server.js'
@@ -38,7 +38,7 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
   let page: Chromium
   let address: string
   before(async () => {
-    const port = await freeTcpPort()
+    const port = await freePort()
     address = `http://127.0.0.1:${port}`
     server = await serveStatus({
       port,

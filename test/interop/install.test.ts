@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../support/processes/child.js'
-import { freeUdpPort } from '../support/processes/free-port.js'
+import { freePort } from '../support/processes/free-port.js'
 import { exampleOf } from '../support/tools/page-examples.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
@@ -108,7 +108,7 @@ describe('the package, installed from a git URL', () => {
   after(() => rmSync(folder, { recursive: true, force: true }))
 
   it('runs three nodes', async () => {
-    assert.match(await run('node', 'nodes.mjs', String(await freeUdpPort()), '3'), /^engines native native native$/m)
+    assert.match(await run('node', 'nodes.mjs', String(await freePort()), '3'), /^engines native native native$/m)
   })
 
   it('runs a test cluster', async () => {
@@ -120,7 +120,7 @@ describe('the package, installed from a git URL', () => {
     // Without the condition `module`, a bundler gets the package's own bundles.
     for (const options of [[], ['--conditions=node']]) {
       await bundle('nodes.mjs', 'bundled/nodes.mjs', 'esm', ...options)
-      const output = await run('node', 'bundled/nodes.mjs', String(await freeUdpPort()), '1')
+      const output = await run('node', 'bundled/nodes.mjs', String(await freePort()), '1')
       assert.match(output, /--external:corosync-ts/)
       assert.match(output, /^engines dgram$/m)
     }

@@ -6,7 +6,7 @@ import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { type NodeDescription, startNode } from '../../src/index.js'
 import { Child } from '../support/processes/child.js'
-import { freeUdpPort } from '../support/processes/free-port.js'
+import { freePort } from '../support/processes/free-port.js'
 import { RUNTIMES, type Runtime } from '../support/processes/runtimes.js'
 import { oneDirection } from '../support/testbed/combination.js'
 import { cryptoLines, quickLinks, writeKey } from '../support/testbed/knet-ring.js'
@@ -85,7 +85,7 @@ describe('a process leaves by a death notice at SIGKILL, and cleanly at SIGTERM 
 }, () => {
   for (const [runtime, engine] of PROCESSES) {
     it(`on ${runtime} with the engine ${engine}`, async t => {
-      const port = await freeUdpPort()
+      const port = await freePort()
       const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
       const totem = { transport: 'knet', secauth: 'on', key: '3f9c1b7e5a2d48c6b0e7d1a49f82c53b'.repeat(5) }
       const config = (nodeId: number): NodeDescription => ({ nodeId, nodes, port, token: 5000, totem })

@@ -9,7 +9,7 @@ import type { Cluster } from '../../src/index.js'
 import { followingReplicas } from '../../src/library/membership/local-voters.js'
 import { addressed, changingCluster, KEY } from '../support/library/changing-cluster.js'
 import { eventually } from '../support/processes/eventually.js'
-import { freeUdpPort } from '../support/processes/free-port.js'
+import { freePort } from '../support/processes/free-port.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
 const SIGNALLED = fileURLToPath(new URL('../support/health/signalled-node.js', import.meta.url))
@@ -58,7 +58,7 @@ describe('readiness', { skip: interopSkip() }, () => {
   })
 
   it('ends when a signal begins the handover', async () => {
-    const { stdout, signal } = spawnSync(process.execPath, [SIGNALLED, String(await freeUdpPort())], {
+    const { stdout, signal } = spawnSync(process.execPath, [SIGNALLED, String(await freePort())], {
       encoding: 'utf8',
     })
     assert.equal(signal, 'SIGTERM')

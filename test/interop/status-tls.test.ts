@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers'
 import { describe, it, type TestContext } from 'node:test'
 import type { StatusListen } from '../../src/engine/config/status.js'
 import { createCertificate } from '../support/health/certificates.js'
-import { freeTcpPort } from '../support/processes/free-port.js'
+import { freePort } from '../support/processes/free-port.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 import { SNAPSHOT } from '../support/tools/snapshot.js'
 import { serveStatus } from '../support/tools/status-server.js'
@@ -24,7 +24,7 @@ function site(t: TestContext) {
   const clientCaFile = join(directory, 'clients.crt')
   copyFileSync(ca.certFile, clientCaFile)
   const serve = async (listen: Partial<StatusListen>) => {
-    const port = await freeTcpPort()
+    const port = await freePort()
     const lines: string[] = []
     const server = await serveStatus({ port, snapshot: async () => SNAPSHOT, listen, lines })
     t.after(server.close)

@@ -9,7 +9,7 @@ import { it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../support/processes/child.js'
 import { eventually } from '../support/processes/eventually.js'
-import { freeTcpPort, freeUdpPort } from '../support/processes/free-port.js'
+import { freePort } from '../support/processes/free-port.js'
 import { exampleOf } from '../support/tools/page-examples.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
@@ -23,7 +23,7 @@ it('the tutorial starts three encrypted, durable nodes with health checks, and a
   })
   mkdirSync(join(cwd, 'node_modules'))
   symlinkSync(ROOT, join(cwd, 'node_modules/corosync-ts'))
-  const [ring, http] = [await freeUdpPort(), await freeTcpPort()]
+  const [ring, http] = [await freePort(), await freePort()]
   const program = exampleOf('docs/tutorial.md', 'service')
   writeFileSync(join(cwd, 'service.mjs'), program.replaceAll('5405', `${ring}`).replace('8080', `${http}`))
   execFileSync(join(ROOT, 'bin/corosync-keygen'), ['-k', 'authkey'], { cwd })

@@ -9,7 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../support/processes/child.js'
 import { eventually } from '../support/processes/eventually.js'
-import { freeUdpPort } from '../support/processes/free-port.js'
+import { freePort } from '../support/processes/free-port.js'
 import { exampleOf } from '../support/tools/page-examples.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
@@ -19,7 +19,7 @@ symlinkSync(ROOT, join(PROJECT, 'node_modules/corosync-ts'))
 after(() => rmSync(PROJECT, { recursive: true }))
 
 async function save(file: string, page: string, name: string): Promise<void> {
-  writeFileSync(join(PROJECT, file), exampleOf(page, name).replace('5405', `${await freeUdpPort()}`))
+  writeFileSync(join(PROJECT, file), exampleOf(page, name).replace('5405', `${await freePort()}`))
 }
 
 describe('the README', { timeout: 120_000 }, () => {

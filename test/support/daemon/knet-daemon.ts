@@ -8,7 +8,7 @@ import { basename, join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../processes/child.js'
-import { freeUdpPort } from '../processes/free-port.js'
+import { freePort } from '../processes/free-port.js'
 import { READY } from './single-daemon.js'
 
 /** Only a failing test waits this long. */
@@ -41,7 +41,7 @@ properties = ${name === 'provider' ? random : `-${name},${random}`}
 export async function knetDaemon(t: TestContext, opensslConf = '', env: NodeJS.ProcessEnv = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-knet-'))
   const file = join(folder, 'corosync.conf')
-  const port = await freeUdpPort()
+  const port = await freePort()
   const children: Child[] = []
   t.after(async () => {
     await Promise.all(children.map(child => child.stop()))

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../processes/child.js'
-import { freeUdpPort } from '../processes/free-port.js'
+import { freePort } from '../processes/free-port.js'
 
 const COROSYNC = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
 export const READY = /Completed service synchronization, ready to provide service\./
@@ -56,7 +56,7 @@ ${totem}
 interface {
 ringnumber: 0
 bindnetaddr: 127.0.0.1
-mcastport: ${await freeUdpPort()}
+mcastport: ${await freePort()}
 }
 }
 nodelist {

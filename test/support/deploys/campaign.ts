@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { choices, refuse, wholeNumber } from '../../../bench/command-line.js'
 import { readOptions } from '../../../bench/options.js'
-import { freeUdpPort } from '../processes/free-port.js'
+import { freePort } from '../processes/free-port.js'
 import { readJournal, summaryOf, violationsOf } from './journal.js'
 import { NodeProcess } from './node-process.js'
 
@@ -141,7 +141,7 @@ type ScenarioName = keyof typeof SCENARIOS
 
 async function run(name: ScenarioName): Promise<void> {
   const scenario = SCENARIOS[name]
-  const deployment = new Deployment(await freeUdpPort(), scenario.hasDisks)
+  const deployment = new Deployment(await freePort(), scenario.hasDisks)
   const began = performance.now()
   let round = 0
   try {

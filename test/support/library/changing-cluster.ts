@@ -14,7 +14,7 @@ import {
 } from '../../../src/index.js'
 import { followingReplicas } from '../../../src/library/membership/local-voters.js'
 import { eventually } from '../processes/eventually.js'
-import { freeUdpPort } from '../processes/free-port.js'
+import { freePort } from '../processes/free-port.js'
 
 export const KEY = 'b1946ac92492d2347c6235b4d2611184'
 export const addressed = (...ids: number[]) => ids.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
@@ -28,7 +28,7 @@ export async function untilVoters(voters: readonly number[], ...nodes: Cluster[]
 }
 
 export async function changingCluster(t: TestContext, common: Omit<StartOptions, 'config'>) {
-  const port = await freeUdpPort()
+  const port = await freePort()
   const root = mkdtempSync(join(tmpdir(), 'corosync-members-'))
   const started: Cluster[] = []
   const lines: string[] = []

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { mkdtempSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { Child } from '../processes/child.js'
-import { freeUdpPort } from '../processes/free-port.js'
+import { freePort } from '../processes/free-port.js'
 
 const START_MS = 60_000
 
@@ -23,7 +23,7 @@ async function countStart() {
 /** Starts and kills the program twice. Resolves with its engine. `trigger` makes it call `countStart`. */
 export async function checkCounter(program: string, trigger?: (child: Child) => Promise<void>): Promise<string> {
   const cwd = dirname(program)
-  const settings = { STATE_DIR: mkdtempSync(join(cwd, 'state-')), RING_PORT: String(await freeUdpPort()) }
+  const settings = { STATE_DIR: mkdtempSync(join(cwd, 'state-')), RING_PORT: String(await freePort()) }
   let engine = ''
   for (const count of [1, 2]) {
     const child = new Child(process.execPath, [program], { cwd, env: { ...process.env, ...settings } })

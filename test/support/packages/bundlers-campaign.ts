@@ -2,14 +2,13 @@
 // build must keep its stateDir across a crash, deployed without the project that it was built in.
 
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
 import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../processes/child.js'
+import { freePort } from '../processes/free-port.js'
 import { COUNTER_SOURCE, checkCounter } from './bundled-counter.js'
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
@@ -46,14 +45,6 @@ async function deploy(output: string, program: string, trigger?: (child: Child) 
   }
 }
 
-async function freeTcpPort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  await once(server.close(), 'close')
-  return port
-}
-
 async function callRoute(server: Child): Promise<void> {
   await server.until(/Ready/, 60_000)
   const response = await fetch(`http://127.0.0.1:${process.env.PORT}/count`, { method: 'POST' })
@@ -65,7 +56,7 @@ describe('a stateDir survives a crash', () => {
     write('package.json', '{ "private": true }')
     const packed = (await run('npm', 'pack', '--silent', '--ignore-scripts', ROOT)).trim().split('\n').at(-1)
     await run('npm', 'install', '--no-audit', '--no-fund', `./${packed}`, ...TOOLS)
-    Object.assign(process.env, { HOSTNAME: '127.0.0.1', PORT: String(await freeTcpPort()) })
+    Object.assign(process.env, { HOSTNAME: '127.0.0.1', PORT: String(await freePort()) })
   })
   after(() => rmSync(top, { recursive: true }))
 

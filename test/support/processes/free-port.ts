@@ -1,34 +1,51 @@
-// Finds unused ports for tests on the loopback interface.
+// Reserves ports for tests on the loopback interface.
 
+import { randomInt } from 'node:crypto'
 import dgram from 'node:dgram'
-import { createServer } from 'node:net'
+import { once } from 'node:events'
+import { createServer, type Server } from 'node:net'
 
-/** A UDP port that is free on 127.0.0.1, and the port below it on the same address too (udp sends from there). */
-export async function freeUdpPort(): Promise<number> {
+/**
+ * Below the ephemeral ports. An ephemeral port can go to any client before the test binds it. A client that retries
+ * until its server listens can even connect to itself, which blocks the port for a minute.
+ */
+const FIRST_PORT = 20_000
+const BLOCKS = 1500
+const BLOCK_PORTS = 8
+
+/**
+ * A port that is free for TCP and UDP on 127.0.0.1, as is the UDP port below it (udp sends from there). No other test
+ * gets it while this process runs: a listener on the first port of its block is the reservation.
+ */
+export async function freePort(): Promise<number> {
   for (;;) {
-    const port = await bound(0)
-    if (port !== undefined && port > 1024 && (await bound(port - 1)) !== undefined) return port
+    const first = FIRST_PORT + randomInt(BLOCKS) * BLOCK_PORTS
+    const port = first + 2
+    const reservation = await listening(first)
+    if (reservation === undefined) continue
+    reservation.unref()
+    if ((await isFreeForTcp(port)) && (await isFreeForUdp(port)) && (await isFreeForUdp(port - 1))) return port
   }
 }
 
-export function freeTcpPort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer()
-    server.once('error', reject)
-    server.listen(0, '127.0.0.1', () => {
-      const address = server.address()
-      server.close(() => resolve(typeof address === 'object' && address !== null ? address.port : 0))
-    })
-  })
+function unlessInUse(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'EADDRINUSE') throw error
 }
 
-function bound(port: number): Promise<number | undefined> {
-  return new Promise(resolve => {
-    const socket = dgram.createSocket('udp4')
-    socket.once('error', () => resolve(undefined))
-    socket.bind(port, '127.0.0.1', () => {
-      const found = socket.address().port
-      socket.close(() => resolve(found))
-    })
-  })
+function listening(port: number): Promise<Server | undefined> {
+  const server = createServer().listen(port, '127.0.0.1')
+  return once(server, 'listening').then(() => server, unlessInUse)
+}
+
+async function isFreeForTcp(port: number): Promise<boolean> {
+  const server = await listening(port)
+  if (server !== undefined) await once(server.close(), 'close')
+  return server !== undefined
+}
+
+async function isFreeForUdp(port: number): Promise<boolean> {
+  const socket = dgram.createSocket('udp4').bind(port, '127.0.0.1')
+  const bound = await once(socket, 'listening').catch(unlessInUse)
+  await once(socket.close(), 'close')
+  return bound !== undefined
 }

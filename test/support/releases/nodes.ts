@@ -6,7 +6,7 @@ import type { Cluster, NodeDescription, StartOptions } from '../../../src/index.
 import { FEATURE_LEVEL } from '../../../src/library/replication/consensus/features.js'
 import { DAMAGED_PREFIX } from '../../../src/library/replication/storage/file-names.js'
 import { eventually } from '../processes/eventually.js'
-import { freeUdpPort } from '../processes/free-port.js'
+import { freePort } from '../processes/free-port.js'
 import { type Release, THIS_BUILD } from './release.js'
 
 export const WAIT = { waitMs: 60_000 }
@@ -30,7 +30,7 @@ export class Nodes {
 
   static async create(release: Release, stateDir: string): Promise<Nodes> {
     mkdirSync(stateDir, { recursive: true })
-    return new Nodes(release, stateDir, await freeUdpPort())
+    return new Nodes(release, stateDir, await freePort())
   }
 
   private constructor(release: Release, stateDir: string, port: number) {

@@ -7,7 +7,7 @@ import { executiveSetup, nodeConfig } from '../../../src/runtime/executive/setup
 import type { FdHandler } from '../../../src/runtime/executive/transport/transport.js'
 import type { LogFilterState } from '../../../src/runtime/log/filter.js'
 import { fakeHost, loadText } from '../engine/config-host.js'
-import { freeUdpPort } from '../processes/free-port.js'
+import { freePort } from '../processes/free-port.js'
 import { FakeNode, keptLog, MemoryRingId } from './fake-node.js'
 
 export interface PairOptions {
@@ -59,7 +59,7 @@ export class EncryptedPair {
 
   /** Resolves once packets arrive in both directions. */
   static async open(options: PairOptions): Promise<EncryptedPair> {
-    const pair = new EncryptedPair(options, await freeUdpPort())
+    const pair = new EncryptedPair(options, await freePort())
     for (const [from, to] of [
       [pair.sender, pair.receivingNode],
       [pair.receiver, pair.sendingNode],

@@ -22,7 +22,7 @@ import { testcpg } from '../../../src/cli/testcpg.js'
 import type { Tool } from '../../../src/cli/tool.js'
 import { connect } from '../../../src/index.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
-import { freeTcpPort } from '../../support/processes/free-port.js'
+import { freePort } from '../../support/processes/free-port.js'
 import { until } from '../../support/testbed/testbed.js'
 import { runTool } from '../../support/tools/run-tool.js'
 import { type Block, commandWords, loadToolTranscript } from '../../support/tools/tool-transcript.js'
@@ -137,7 +137,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
   let statusPort = 0
 
   before(async () => {
-    statusPort = await freeTcpPort()
+    statusPort = await freePort()
     const more = `system {\nstatus_listen: 127.0.0.1:${statusPort}\n}`
     daemon = await SingleDaemon.start(prefix, { totem: 'secauth: yes', more })
     await daemon.child.until(READY)

@@ -10,7 +10,7 @@ import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { backupCommand } from '../../../src/cli/services-backup.js'
 import { connect, startNode } from '../../../src/index.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
-import { freeUdpPort } from '../../support/processes/free-port.js'
+import { freePort } from '../../support/processes/free-port.js'
 
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 const PREFIX = `corosync-backup-${process.pid}-`
@@ -70,7 +70,7 @@ describe('without a coordination server', { skip: !isSupportedPlatform() && 'the
     )
     assert.equal(named.code, 0, named.stderr)
     const nodes = [{ nodeId: 2, address: '127.0.0.1' }]
-    const config = { nodeId: 2, nodes, clusterName: 'new', port: await freeUdpPort() }
+    const config = { nodeId: 2, nodes, clusterName: 'new', port: await freePort() }
     const restored = await startNode({ config, stateDir, engine: 'dgram' })
     t.after(() => restored.close())
     assert.equal(await restored.map('orders').get('4711'), 1)

@@ -22,7 +22,7 @@ import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually, until, WAIT_MS } from '../../support/processes/eventually.js'
-import { freeTcpPort } from '../../support/processes/free-port.js'
+import { freePort } from '../../support/processes/free-port.js'
 
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 const PREFIX = `corosync-services-${process.pid}-`
@@ -42,7 +42,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
   let cluster: Cluster
   let statusPort = 0
   before(async () => {
-    statusPort = await freeTcpPort()
+    statusPort = await freePort()
     daemon = await SingleDaemon.start(PREFIX, { more: `system {\nstatus_listen: 127.0.0.1:${statusPort}\n}` })
     await daemon.child.until(READY)
     cluster = await connect({ prefix: PREFIX })

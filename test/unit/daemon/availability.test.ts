@@ -11,7 +11,7 @@ import { SA_AIS_OK, SA_AMF_HA_ACTIVE, saAmfFinalize, saAmfHAStateGet, saAmfIniti
 import { SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
-import { freeTcpPort } from '../../support/processes/free-port.js'
+import { freePort } from '../../support/processes/free-port.js'
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'
 const AMF = fileURLToPath(new URL('../../../../bin/corosync-amf', import.meta.url))
@@ -122,7 +122,7 @@ describe('a daemon with applications', { skip, timeout: 120_000 }, () => {
   })
 
   it('shows them on a page', async () => {
-    const port = await freeTcpPort()
+    const port = await freePort()
     const daemon = await start(`system {\nstatus_listen: 127.0.0.1:${port}\n}\n`)
     const report = async () => {
       const answer = await fetch(`http://127.0.0.1:${port}/availability.json`).catch(() => undefined)

@@ -8,7 +8,7 @@ import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { configurationText } from '../../../src/library/embedded/node-description.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
-import { freeUdpPort } from '../../support/processes/free-port.js'
+import { freePort } from '../../support/processes/free-port.js'
 
 const COROSYNC = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
 
@@ -24,7 +24,7 @@ describe('the command line of the daemon', { skip: isSupportedPlatform() ? false
     const ring = configurationText({
       nodeId: 1,
       nodes: [{ nodeId: 1, address: '127.0.0.1' }],
-      port: await freeUdpPort(),
+      port: await freePort(),
     })
     const logging = `logging {\nto_syslog: no\nto_logfile: yes\nlogfile: ${folder}/log\n}\n`
     writeFileSync(file, `${ring}${logging}system {\nstate_dir: ${folder}\nsched_rr: no\n}\n`)

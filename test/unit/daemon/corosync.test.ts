@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { check } from '../../../src/cli/sim/check.js'
 import { Child } from '../../support/processes/child.js'
-import { freeUdpPort } from '../../support/processes/free-port.js'
+import { freePort } from '../../support/processes/free-port.js'
 
 const corosync = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
 const rash = fileURLToPath(new URL('../../support/daemon/real-corosync.js', import.meta.url))
@@ -25,7 +25,7 @@ describe('the program corosync', { skip, timeout: 300_000 }, () => {
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), 'corosync-program-'))
     mkdirSync(join(folder, 'state'))
-    port = await freeUdpPort()
+    port = await freePort()
   })
   afterEach(async () => {
     await child?.stop()

@@ -12,7 +12,7 @@ import { ConfigurationError, startNode } from '../../../src/index.js'
 import { READY } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
-import { freeUdpPort } from '../../support/processes/free-port.js'
+import { freePort } from '../../support/processes/free-port.js'
 
 const TOO_MANY = /The nodelist has 385 nodes; a ring can have 384/
 /** Only a failing test waits this long. */
@@ -24,7 +24,7 @@ const addressOf = (id: number, link = 0): string => `127.${link}.${id >> 7}.${id
 async function site(t: TestContext, transport: string, links: number) {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-limit-'))
   const file = join(folder, 'corosync.conf')
-  const port = await freeUdpPort()
+  const port = await freePort()
   const children: Child[] = []
   t.after(async () => {
     await Promise.all(children.map(child => child.stop()))
@@ -73,7 +73,7 @@ describe('the limit of 384 nodes', { skip: isSupportedPlatform() ? false : 'need
   })
 
   it('stops startNode', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const nodes = (count: number) => upTo(count).map(nodeId => ({ nodeId, address: addressOf(nodeId) }))
     await (await startNode({ config: { nodeId: 1, nodes: nodes(384), port } })).close()
     await assert.rejects(

@@ -6,7 +6,7 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
-import { freeUdpPort } from '../../support/processes/free-port.js'
+import { freePort } from '../../support/processes/free-port.js'
 
 const EXAMPLES = new URL('../../../examples/', import.meta.url)
 const SOURCES = ['failover.ts', 'failover/node.ts', 'failover/counter.ts']
@@ -27,7 +27,7 @@ function leftOver(port: string): readonly string[] {
 if (process.platform === 'linux') {
   describe('the web service that fails over', () => {
     it('forgets no visitor, and leaves nothing running', async () => {
-      const port = String(await freeUdpPort())
+      const port = String(await freePort())
       const story = new Child(process.execPath, [fileURLToPath(new URL('failover.js', EXAMPLES)), port])
       try {
         assert.equal((await story.ended).code, 0, story.stdout + story.stderr)

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
-import { freeUdpPort } from '../../support/processes/free-port.js'
+import { freePort } from '../../support/processes/free-port.js'
 
 const EXAMPLES = new URL('../../../examples/', import.meta.url)
 const STORY = fileURLToPath(new URL('story.js', EXAMPLES))
@@ -74,7 +74,7 @@ describe('the key-value store of the examples', () => {
   })
 
   it('answers on its own', async () => {
-    const port = String(await freeUdpPort())
+    const port = String(await freePort())
     const kv = new Child(process.execPath, [KV, '1', port, '127.0.0.1'], {
       input: 'set a 1\nset b two words\nget a\nlist\ndelete a\nlist\nwhat\n',
     })

@@ -5,7 +5,7 @@ import { afterEach, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
-import { freeUdpPort } from '../../support/processes/free-port.js'
+import { freePort } from '../../support/processes/free-port.js'
 
 const EXAMPLES = new URL('../../../examples/together/', import.meta.url)
 const SOURCES = new URL('../../../../examples/together/', import.meta.url)
@@ -18,7 +18,7 @@ afterEach(async () => {
 
 /** Starts the example on each of three nodes, with the given input. */
 async function start(name: string, ...typed: readonly string[]): Promise<readonly Child[]> {
-  const port = String(await freeUdpPort())
+  const port = String(await freePort())
   const addresses = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
   const script = fileURLToPath(new URL(`${name}.js`, EXAMPLES))
   const started = addresses.map(

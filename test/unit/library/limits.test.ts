@@ -9,7 +9,7 @@ import type { CpgListener } from '../../../src/engine/services/cpg/types.js'
 import { type ClusterError, startNode } from '../../../src/index.js'
 import { Cluster } from '../../../src/library/cluster/cluster.js'
 import { InlineConnection } from '../../../src/library/embedded/inline-connection.js'
-import { freeUdpPort } from '../../support/processes/free-port.js'
+import { freePort } from '../../support/processes/free-port.js'
 
 /** A service of groups that does nothing. */
 const CONNECTION = {
@@ -33,7 +33,7 @@ async function refusal(call: Promise<unknown>): Promise<string> {
 describe('a program that meets a limit', () => {
   let cluster: Cluster
   before(async () => {
-    const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port: await freeUdpPort() }
+    const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port: await freePort() }
     cluster = await startNode({ config, engine: 'dgram' })
   })
   after(() => cluster?.close())

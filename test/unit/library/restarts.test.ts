@@ -18,14 +18,14 @@ import { nodeDirectoryPath } from '../../../src/library/coordination/replica/ser
 import { ReplicaDirectory } from '../../../src/library/replication/storage/directory.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
-import { freeUdpPort } from '../../support/processes/free-port.js'
+import { freePort } from '../../support/processes/free-port.js'
 
 const DEPLOYED_NODE = fileURLToPath(new URL('../../support/library/deployed-node.js', import.meta.url))
 const WAIT = { waitMs: 30_000 }
 
 /** Nodes that close when the test ends. `nonVoters` are the last ones. */
 async function site(t: TestContext, count: number, nonVoters = 0) {
-  const port = await freeUdpPort()
+  const port = await freePort()
   const stateDir = mkdtempSync(join(tmpdir(), 'corosync-restarts-'))
   const nodes = Array.from({ length: count }, (_, i) => ({
     nodeId: i + 1,

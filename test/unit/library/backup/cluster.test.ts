@@ -20,7 +20,7 @@ import { SERVICE_NAMES, serviceReplica } from '../../../../src/library/services/
 import { queueState } from '../../../support/coordination/queue-state.js'
 import { readBackupFile, writeBackupFile } from '../../../support/coordination/whole-backups.js'
 import { eventually } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 import { codeBySection } from '../../../support/tools/page-code.js'
 
 const WAIT_MS = 20_000
@@ -32,7 +32,7 @@ const log: string[] = []
 const ignore = () => {}
 
 async function nodesOf(name: string, ids: readonly number[]): Promise<StartOptions[]> {
-  const [port, nodes] = [await freeUdpPort(), ids.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))]
+  const [port, nodes] = [await freePort(), ids.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))]
   mkdirSync(join(folder, name))
   return ids.map(nodeId => ({
     config: { nodeId, nodes, port, clusterName: 'shop' },

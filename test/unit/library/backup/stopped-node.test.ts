@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { backupStoppedNode, startNode } from '../../../../src/index.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 
 it('a backup of a crashed node has the last write, changes nothing, and refuses a running or damaged node', async t => {
   const folder = fs.mkdtempSync(join(tmpdir(), 'corosync-stopped-'))
@@ -16,7 +16,7 @@ it('a backup of a crashed node has the last write, changes nothing, and refuses 
   const config = {
     nodeId: 1,
     clusterName: 'shop',
-    port: await freeUdpPort(),
+    port: await freePort(),
     nodes: [{ nodeId: 1, address: '127.0.0.1' }],
   }
   const cluster = await startNode({ config, stateDir: live, engine: 'dgram' })

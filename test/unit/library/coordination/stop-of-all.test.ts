@@ -12,7 +12,7 @@ import { ckptStateOf } from '../../../../src/library/saforum/ckpt/replica.js'
 import { evtStateOf } from '../../../../src/library/saforum/evt/replica.js'
 import { msgStateOf } from '../../../../src/library/saforum/msg/replica.js'
 import { eventually } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 import { copyStateFiles } from '../../../support/replication/copy-files.js'
 
 const HOUR_MS = 3_600_000
@@ -20,7 +20,7 @@ const HOUR_NS = 3_600_000_000_000n
 
 async function threeNodes(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-stop-'))
-  const port = await freeUdpPort()
+  const port = await freePort()
   const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
   const realNow = Date.now
   let offsetMs = 0

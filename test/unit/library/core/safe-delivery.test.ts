@@ -3,14 +3,14 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { type Cluster, type Group, type SafeGroupEvent, startNode } from '../../../../src/index.js'
 import { eventually } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 
 const MESSAGES = 100
 const clusters: Cluster[] = []
 let groups: Group<SafeGroupEvent>[] = []
 
 before(async () => {
-  const port = await freeUdpPort()
+  const port = await freePort()
   const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
   // A long token timeout, so that a busy machine does not break the ring. A clean leave is still immediate.
   const config = { nodes, port, token: 10_000 }

@@ -12,13 +12,13 @@ import {
   startNode,
 } from '../../../../src/index.js'
 import { rejects, serviceChecks } from '../../../support/library/service-checks.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 
 async function alone(votequorum: boolean): Promise<NodeDescription> {
   return {
     nodeId: 1,
     nodes: [{ nodeId: 1, address: '127.0.0.1' }],
-    port: await freeUdpPort(),
+    port: await freePort(),
     clusterName: 'embedded',
     ...(votequorum ? { quorum: { provider: 'corosync_votequorum' } } : {}),
   }

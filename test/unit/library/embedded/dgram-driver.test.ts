@@ -6,7 +6,7 @@ import { DgramDriver } from '../../../../src/library/embedded/dgram-driver.js'
 import { RingLoop } from '../../../../src/runtime/executive/loop.js'
 import { type DriverOptions, TransportError } from '../../../../src/runtime/net/driver.js'
 import { eventually } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 import { FakeNode, keptLog, MemoryRingId, unicastTransport } from '../../../support/runtime/fake-node.js'
 
 const open: { close(): void | Promise<void> }[] = []
@@ -32,12 +32,12 @@ describe('the node:dgram driver', () => {
     const ringId = new MemoryRingId()
     ringId.sequence = 12
     const node = new FakeNode()
-    await driverOf(node, { transport: unicastTransport(1, addresses, await freeUdpPort()), ringId })
+    await driverOf(node, { transport: unicastTransport(1, addresses, await freePort()), ringId })
     assert.equal(node.startedWith, 12)
   })
 
   it('holds the input, timers and output of its node until the ring id is stored', async t => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const [a, b] = [new FakeNode(), new FakeNode()]
     let stored = (): void => {}
     const write = () =>
@@ -69,7 +69,7 @@ describe('the node:dgram driver', () => {
   })
 
   it('talks to the real loop, both ways, in order', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const [a, b] = [new FakeNode(), new FakeNode()]
     const driver = await driverOf(a, { transport: unicastTransport(1, addresses, port) })
     const loop = new RingLoop({
@@ -104,7 +104,7 @@ describe('the node:dgram driver', () => {
   })
 
   it('rejects sources that no member has', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const { lines, log } = keptLog()
     const node = new FakeNode()
     node.onReceive = () => assert.fail('handed in')
@@ -121,13 +121,13 @@ describe('the node:dgram driver', () => {
     const node = new FakeNode()
     const deadline = performance.now() + 30
     node.deadline = deadline
-    await driverOf(node, { transport: unicastTransport(1, addresses, await freeUdpPort()) })
+    await driverOf(node, { transport: unicastTransport(1, addresses, await freePort()) })
     await eventually(() => node.expirations === 1)
     assert.ok(node.expiredAt >= deadline, `${deadline - node.expiredAt} ms early`)
   })
 
   it('throws away what waits when the node asks, and hears again afterwards', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const [a, b] = [new FakeNode(), new FakeNode()]
     const sender = await driverOf(a, { transport: unicastTransport(1, addresses, port) })
     const receiver = await driverOf(b, { transport: unicastTransport(2, addresses, port) })
@@ -149,7 +149,7 @@ describe('the node:dgram driver', () => {
   it('does without an interface: sends fail, are counted, and nothing else happens', async () => {
     const node = new FakeNode()
     const members = [...addresses, '240.0.0.1']
-    const driver = await driverOf(node, { transport: unicastTransport(1, members, await freeUdpPort()) })
+    const driver = await driverOf(node, { transport: unicastTransport(1, members, await freePort()) })
     driver.unicast(3, new Uint8Array(20), 0, 20)
     await eventually(() => driver.stats.sendFailures === 1)
     assert.equal(node.interfaceChanges, 0)
@@ -157,13 +157,13 @@ describe('the node:dgram driver', () => {
 
   it('works on IPv6', async () => {
     const node = new FakeNode()
-    const driver = await driverOf(node, { transport: unicastTransport(1, ['::1'], await freeUdpPort()) })
+    const driver = await driverOf(node, { transport: unicastTransport(1, ['::1'], await freePort()) })
     assert.equal(node.startedWith, 0)
     assert.equal(driver.stats.sendFailures, 0)
   })
 
   it('names the address that it cannot have', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     await driverOf(new FakeNode(), { transport: unicastTransport(1, addresses, port) })
     const second = new DgramDriver(options({ transport: unicastTransport(1, addresses, port) }))
     mock.timers.enable({ apis: ['setTimeout'] })

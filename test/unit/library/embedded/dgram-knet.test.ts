@@ -11,7 +11,7 @@ import { DgramSocket, growBuffer, SEND_QUEUE_MAX } from '../../../../src/library
 import { TransportStats } from '../../../../src/runtime/net/stats.js'
 import type { KnetTransportConfig } from '../../../../src/runtime/net/transport.js'
 import { eventually } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 import { FakeNode, keptLog, MemoryRingId } from '../../../support/runtime/fake-node.js'
 
 const LINK = { priority: 1, pingIntervalMs: 20, pingTimeoutMs: 10_000, pingPrecision: 2048, pongCount: 1 }
@@ -58,7 +58,7 @@ async function open(t: TestContext, nodeId: number, port: number, more: Partial<
 }
 
 async function pair(t: TestContext, first: Partial<KnetTransportConfig> = {}, second = first) {
-  const port = await freeUdpPort()
+  const port = await freePort()
   return { port, a: await open(t, 1, port, first), b: await open(t, 2, port, second) }
 }
 
@@ -106,7 +106,7 @@ describe('knet on the portable engine', () => {
   })
 
   it('starts while the port of one link is in use, and opens it later', async t => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const blocker = createSocket('udp4').unref()
     await once(blocker.bind(port, '127.0.0.3'), 'listening')
     const members = membersAt('127.0.0.1 127.0.0.3', '127.0.0.2 127.0.0.4')
@@ -125,7 +125,7 @@ describe('settings that need the native engine', () => {
   const describeNode = async (totem: NodeDescription['totem'] & {}): Promise<NodeDescription> => ({
     nodeId: 1,
     nodes: [{ nodeId: 1, address: '127.0.0.1' }],
-    port: await freeUdpPort(),
+    port: await freePort(),
     totem,
   })
 
@@ -164,7 +164,7 @@ describe('a socket of the portable engine', () => {
   })
 
   it('fails the datagrams beyond its queue, and sends the others before it closes', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const stats = new TransportStats()
     const environment = { log() {}, clock: () => 0, stats, received() {} }
     const socket = await DgramSocket.open({ address: '127.0.0.1', isExact: true, port, transport: 'knet' }, environment)

@@ -13,7 +13,7 @@ import { WorkerConnection } from '../../../../src/library/embedded/worker-connec
 import { startConfiguration } from '../../../../src/library/startup/start.js'
 import { executiveSetup } from '../../../../src/runtime/executive/setup.js'
 import { eventually } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 
 const KINDS = ['native udpu', 'native knet', 'dgram udpu'] as const
 const list = (...ids: number[]) => ids.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
@@ -44,7 +44,7 @@ const ringOf = (members: string, ...nodes: { cluster: Cluster }[]) =>
 describe('the peers of an embedded node', { concurrency: true }, () => {
   for (const kind of KINDS) {
     it(`grow from one node, move and shrink (${kind})`, async t => {
-      const port = await freeUdpPort()
+      const port = await freePort()
       const one = await start(t, kind, { nodeId: 1, port, nodes: list(1) })
       const configured = await ConfiguredNodes.of(one.cluster)
       const expects = (votes: number) =>
@@ -81,7 +81,7 @@ describe('the peers of an embedded node', { concurrency: true }, () => {
     })
 
     it(`exchange side datagrams with any host, take hints, and drop a removed node (${kind})`, async t => {
-      const port = await freeUdpPort()
+      const port = await freePort()
       const nodes = [...list(1), { nodeId: 2, address: '127.0.0.99' }]
       const one = await start(t, kind, { nodeId: 1, port, nodes })
       const two = await start(t, kind, { nodeId: 2, port, nodes: list(1, 2) })
@@ -118,7 +118,7 @@ describe('the peers of an embedded node', { concurrency: true }, () => {
   }
 
   it('refuse an invalid list or datagram, and change nothing', async t => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const { cluster, peers } = await start(t, 'dgram udpu', { nodeId: 1, port, nodes: list(1, 2) })
     await assert.rejects(peers.setNodes(list(2)), /it lacks this node, 1/)
     await assert.rejects(peers.setNodes(list(1, 2, 2)), /node id 2 appears twice/)
@@ -133,7 +133,7 @@ describe('the peers of an embedded node', { concurrency: true }, () => {
   })
 
   it('are fixed on an old wire', async t => {
-    const config = { nodeId: 1, port: await freeUdpPort(), nodes: list(1), totem: { wire: '2.4', secauth: 'off' } }
+    const config = { nodeId: 1, port: await freePort(), nodes: list(1), totem: { wire: '2.4', secauth: 'off' } }
     const { peers } = await start(t, 'native udpu', config)
     await assert.rejects(peers.setNodes(list(1, 2)), /totem.wire is 2.4; it must be 3/)
   })

@@ -8,7 +8,7 @@ import { isSupportedPlatform } from '../../../../src/base/sys/layout.js'
 import { configurationText } from '../../../../src/library/embedded/node-description.js'
 import { ConfigurationError, startNode } from '../../../../src/library/startup/start.js'
 import { Child } from '../../../support/processes/child.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 import { exampleOf } from '../../../support/tools/page-examples.js'
 
 const ROOT = new URL('../../../../../', import.meta.url)
@@ -24,7 +24,7 @@ after(() => rmSync(folder, { recursive: true }))
 async function warningsOf(fields: object, options: object = {}): Promise<string> {
   const warnings: string[] = []
   const cluster = await startNode({
-    config: { nodeId: 4, nodes: [NODE], port: await freeUdpPort(), ...fields },
+    config: { nodeId: 4, nodes: [NODE], port: await freePort(), ...fields },
     log: ({ message }) => void (/in force|in the clear/.test(message) && warnings.push(message)),
     ...options,
   })
@@ -112,7 +112,7 @@ describe('an encryption setting that would have no effect', () => {
 
   it('is refused beside a configuration file', async () => {
     const config = join(folder, 'corosync.conf')
-    writeFileSync(config, configurationText({ nodeId: 4, nodes: [NODE], port: await freeUdpPort() }))
+    writeFileSync(config, configurationText({ nodeId: 4, nodes: [NODE], port: await freePort() }))
     const message = await refusalOf({}, { config, stateDir: folder, secauth: 'on' })
     assert.ok(message.includes(`set secauth in the totem section of ${config}`), message)
   })
@@ -203,7 +203,7 @@ describe('the example of encryption in docs/reference/library.md', { skip }, () 
   it('starts a node that encrypts', async () => {
     const example = exampleOf('docs/reference/library.md', 'encryption')
     const program = `import { startNode } from '${new URL('dist/src/index.js', ROOT)}'
-      ${example.replace('5405', String(await freeUdpPort()))}
+      ${example.replace('5405', String(await freePort()))}
       for (const name of ['transport', 'secauth']) console.log((await cluster.cmap.get('totem.' + name)).value)
       await cluster.close()`
     const child = new Child(process.execPath, ['--input-type=module', '-e', program], {

@@ -6,7 +6,7 @@ import { describe, it } from 'node:test'
 import { startNode } from '../../../../src/index.js'
 import { readRemovesSlowNodes } from '../../../../src/library/core/ring-change-time.js'
 import { parseSettings } from '../../../../src/library/membership/settings.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 
 const CONFIG = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], removeSlowNodes: true }
 
@@ -14,7 +14,7 @@ describe('removeSlowNodes', () => {
   it('sets the key, without the warning about resource managers', async t => {
     const lines: string[] = []
     const cluster = await startNode({
-      config: { ...CONFIG, port: await freeUdpPort() },
+      config: { ...CONFIG, port: await freePort() },
       engine: 'dgram',
       encryption: { key: randomBytes(256) },
       log: ({ message }) => lines.push(message),

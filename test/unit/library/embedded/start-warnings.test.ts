@@ -8,7 +8,7 @@ import { after, describe, it, type TestContext } from 'node:test'
 import { isSupportedPlatform } from '../../../../src/base/sys/layout.js'
 import { clearTextWarning } from '../../../../src/library/embedded/encryption.js'
 import { startConfiguration, startNode } from '../../../../src/library/startup/start.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'
 const key = randomBytes(32).toString('hex')
@@ -113,7 +113,7 @@ describe('a correct configuration', { skip }, () => {
     const logged: string[] = []
     const log = ({ message }: { message: string }) => logged.push(message)
     const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
-    const port = await freeUdpPort()
+    const port = await freePort()
     const options = { encryption: { key }, memoryOnly: true, strict: true, log, logLevel: 'warning' } as const
     const start = ({ nodeId }: { nodeId: number }) =>
       startNode({ config: { nodeId, nodes, port, token: 10_000 }, ...options })

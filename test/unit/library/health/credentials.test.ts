@@ -12,7 +12,7 @@ import {
   TOKEN_LENGTH_MIN,
   whyCredentialsInvalid,
 } from '../../../../src/library/health/credentials.js'
-import { freeTcpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 import { SNAPSHOT } from '../../../support/tools/snapshot.js'
 import { serveStatus } from '../../../support/tools/status-server.js'
 
@@ -24,7 +24,7 @@ async function serve(t: TestContext, content: string | undefined) {
   t.after(() => rmSync(directory, { recursive: true, force: true }))
   const tokenFile = join(directory, 'token')
   if (content !== undefined) writeFileSync(tokenFile, content)
-  const port = await freeTcpPort()
+  const port = await freePort()
   const lines: string[] = []
   const snapshot = async () => ({ ...SNAPSHOT, synchronised: false })
   const server = await serveStatus({ port, snapshot, lines, listen: { tokenFile } })

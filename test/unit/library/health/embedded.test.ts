@@ -11,11 +11,11 @@ import { describe, it, type TestContext } from 'node:test'
 import { type Cluster, type StartOptions, startNode } from '../../../../src/index.js'
 import { configurationText } from '../../../../src/library/embedded/node-description.js'
 import { eventually } from '../../../support/processes/eventually.js'
-import { freeTcpPort, freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 
 async function site(t: TestContext, count: number, engine: 'native' | 'dgram') {
   const stateDir = mkdtempSync(join(tmpdir(), 'corosync-health-'))
-  const port = await freeUdpPort()
+  const port = await freePort()
   const nodes = Array.from({ length: count }, (_, i) => ({ nodeId: i + 1, address: `127.0.0.${i + 1}` }))
   const open: Cluster[] = []
   t.after(async () => {
@@ -118,7 +118,7 @@ describe('the health of an embedded node', { concurrency: true }, () => {
 
   it('is served at status_listen until the node closes, and says if the port is taken', async t => {
     const { start, stateDir, description } = await site(t, 1, 'native')
-    const port = await freeTcpPort()
+    const port = await freePort()
     const config = join(stateDir, 'corosync.conf')
     writeFileSync(config, `${configurationText(description(1))}system {\nstatus_listen: 127.0.0.1:${port}\n}\n`)
     const { cluster } = await start(1, { config, memoryOnly: true })

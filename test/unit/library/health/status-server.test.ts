@@ -3,23 +3,15 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { get } from 'node:http'
-import { connect, createServer, type Socket } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { STATUS_CONNECTIONS_MAX } from '../../../../src/library/health/status-server.js'
 import { FRESH_MS } from '../../../../src/runtime/observe/fresh.js'
 import type { NodeSnapshot } from '../../../../src/runtime/observe/snapshot.js'
+import { freePort } from '../../../support/processes/free-port.js'
 import { RECORD, SNAPSHOT } from '../../../support/tools/snapshot.js'
 import { serveStatus } from '../../../support/tools/status-server.js'
-
-function freePort(): Promise<number> {
-  return new Promise(resolve => {
-    const server = createServer().listen(0, '127.0.0.1', () => {
-      const address = server.address()
-      server.close(() => resolve(typeof address === 'object' && address !== null ? address.port : 0))
-    })
-  })
-}
 
 function serve(
   port: number,

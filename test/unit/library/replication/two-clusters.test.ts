@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { type Cluster, replicate, startNode } from '../../../../src/index.js'
 import { eventually } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 
 const WAIT_MS = 20_000
 const folder = mkdtempSync(join(tmpdir(), 'corosync-two-clusters-'))
@@ -16,7 +16,7 @@ const running: Cluster[] = []
 async function start(ids: readonly number[], listed = ids, port?: number): Promise<Cluster[]> {
   const config = {
     nodes: listed.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` })),
-    port: port ?? (await freeUdpPort()),
+    port: port ?? (await freePort()),
     clusterName: 'shop',
   }
   const clusters = await Promise.all(
@@ -76,7 +76,7 @@ describe('a replica with the data of another cluster', { timeout: 120_000 }, () 
     ])
     await closeAll()
 
-    const port = await freeUdpPort()
+    const port = await freePort()
     const shop = await open(await start([2, 3], [1, 2, 3], port))
     await shop.read()
     const [stray] = (await start([1], [1, 2, 3], port)) as [Cluster]

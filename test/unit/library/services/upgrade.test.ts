@@ -16,11 +16,11 @@ import { writeRestoredDirectory } from '../../../../src/library/replication/stor
 import { SERVICE_NAMES } from '../../../../src/library/services/services.js'
 import { createTestCluster } from '../../../../src/testing.js'
 import { eventually } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 
 async function site(t: TestContext, ids: readonly number[]) {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-hold-'))
-  const port = await freeUdpPort()
+  const port = await freePort()
   const nodes = ids.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
   const running: Cluster[] = []
   const lines: string[] = []

@@ -21,7 +21,7 @@ import {
 } from '../../../../src/index.js'
 import { Child } from '../../../support/processes/child.js'
 import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 
 const LIBRARY_PROCESS = fileURLToPath(new URL('../../../support/library/library-process.js', import.meta.url))
 
@@ -58,7 +58,7 @@ async function firstLoss(group: Group): Promise<string | undefined> {
 /** A recorded ring of one, judged: what the checker says, and its status. */
 async function recordedAlone(engine: 'native' | 'dgram'): Promise<{ status: number; report: string }> {
   const record = join(directory, `trace-${engine}`)
-  const cluster = await start({ config: describeNodes(1, await freeUdpPort())(1), engine, record })
+  const cluster = await start({ config: describeNodes(1, await freePort())(1), engine, record })
   const group = await cluster.cpg.join('recorded')
   await group.send(new Uint8Array(100))
   await messages(group, 1)
@@ -83,7 +83,7 @@ describe('a recorded node', () => {
     })
   }
   it('does not start where it cannot be recorded', async () => {
-    const config = describeNodes(1, await freeUdpPort())(1)
+    const config = describeNodes(1, await freePort())(1)
     await assert.rejects(startNode({ config, record: join(directory, 'none', 'trace') }), EngineError)
   })
 })
@@ -101,7 +101,7 @@ for (const [engines, encryption] of COMBINATIONS) {
   describe(`a cluster of engines ${engines.join(' and ')}${encryption ? ', encrypted' : ''}`, () => {
     it('forms a ring, carries messages of every size in one order, and loses a node that closes', async () => {
       // With node:dgram both nodes share this thread with the test: nothing here depends on how soon a token is missed.
-      const describeNode = describeNodes(2, await freeUdpPort(), 5000)
+      const describeNode = describeNodes(2, await freePort(), 5000)
       const clusters = await Promise.all(
         engines.map((engine, i) => start({ config: describeNode(i + 1), engine, encryption })),
       )
@@ -140,7 +140,7 @@ describe('a node where the native engine fails', () => {
       pathToFileURL(join(copy, 'src/index.js')).href
     )
     const lines: string[] = []
-    const config = describeNodes(1, await freeUdpPort())(1)
+    const config = describeNodes(1, await freePort())(1)
     const cluster = await library.startNode({
       config,
       log: ({ message }) => lines.push(message),
@@ -178,7 +178,7 @@ describe('a node where the native engine fails', () => {
 describe('a cluster over knet', () => {
   const KNET = { transport: 'knet', crypto_cipher: 'aes256', crypto_hash: 'sha256', key: 'abcdefgh'.repeat(20) }
   const describeKnet = async () => {
-    const describeNode = describeNodes(2, await freeUdpPort(), 1000)
+    const describeNode = describeNodes(2, await freePort(), 1000)
     return (nodeId: number): NodeDescription => {
       const plain = describeNode(nodeId)
       return { ...plain, totem: { ...plain.totem, ...KNET } }
@@ -198,7 +198,7 @@ describe('a cluster over knet', () => {
 
 describe('a node in a program', () => {
   it('keeps a replicated state machine, and takes it over to a node that comes later', async () => {
-    const describeNode = describeNodes(2, await freeUdpPort())
+    const describeNode = describeNodes(2, await freePort())
     const machine = () => {
       let total = 0
       return {
@@ -223,7 +223,7 @@ describe('a node in a program', () => {
   })
 
   it('is configured by a file like a daemon, and keeps its ring id where that says', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const file = join(directory, 'corosync.conf')
     writeFileSync(
       file,
@@ -244,7 +244,7 @@ describe('a node in a program', () => {
   })
 
   it('logs when it is asked to, and only then', async () => {
-    const describeNode = describeNodes(1, await freeUdpPort())
+    const describeNode = describeNodes(1, await freePort())
     const lines: string[] = []
     const cluster = await start({
       config: describeNode(1),
@@ -257,7 +257,7 @@ describe('a node in a program', () => {
   })
 
   it('logs the warnings about its configuration', async () => {
-    const config = { ...describeNodes(1, await freeUdpPort())(1), totem: { tokn: 500 } }
+    const config = { ...describeNodes(1, await freePort())(1), totem: { tokn: 500 } }
     const warnings = async (logLevel: 'warning' | 'error'): Promise<string[]> => {
       const lines: string[] = []
       const log = ({ level, message }: LogRecord) => level === 'warning' && lines.push(message)
@@ -286,7 +286,7 @@ describe('a node in a program', () => {
 
   for (const engine of ['native', 'dgram'] as const) {
     it(`fails to start, with the reason, when it cannot keep its ring id (${engine})`, async () => {
-      const describeNode = describeNodes(1, await freeUdpPort())
+      const describeNode = describeNodes(1, await freePort())
       const stateDir = join(directory, 'nowhere')
       await assert.rejects(
         startNode({ config: describeNode(1), engine, stateDir }),
@@ -301,7 +301,7 @@ describe('a program that ends', () => {
   const TOKEN_MS = 1.5 * WAIT_MS
 
   async function other(how: string, engine = 'native', tokenMs = TOKEN_MS) {
-    const describeNode = describeNodes(2, await freeUdpPort(), tokenMs)
+    const describeNode = describeNodes(2, await freePort(), tokenMs)
     const one = await start({ config: describeNode(1) })
     const group = await one.cpg.join('g')
     const child = new Child(process.execPath, [LIBRARY_PROCESS, JSON.stringify(describeNode(2)), engine, how])
@@ -396,7 +396,7 @@ describe('what a node has opened', () => {
   const skip = process.platform === 'linux' ? false : 'counts descriptors in /proc'
 
   it('is closed when it does not start, and the error names the cause', { skip }, async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
     const failing = (['native', 'dgram'] as const).flatMap((engine): StartOptions[] => [
       { config: { nodeId: 1, nodes: [{ nodeId: 1, address: '192.0.2.1' }] }, engine },
@@ -423,7 +423,7 @@ describe('what a node has opened', () => {
 
   for (const engine of ['native', 'dgram'] as const) {
     it(`is free again when the thread that started it is terminated (${engine})`, async () => {
-      const config = describeNodes(1, await freeUdpPort())(1)
+      const config = describeNodes(1, await freePort())(1)
       const library = import.meta.resolve('corosync-ts')
       const program = `const { parentPort, workerData } = require('node:worker_threads')
         import(workerData.library).then(({ startNode }) => startNode(workerData.options)).then(() => parentPort.postMessage('up'))
@@ -442,7 +442,7 @@ describe('what a node has opened', () => {
 describe('the time until the others continue', () => {
   const describeThree = async (more: Partial<NodeDescription>): Promise<NodeDescription> => {
     const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
-    return { nodeId: 1, nodes, port: await freeUdpPort(), ...more }
+    return { nodeId: 1, nodes, port: await freePort(), ...more }
   }
 
   for (const continueAfterMs of [500, 1000, 1001, 600_000]) {
@@ -466,7 +466,7 @@ describe('the time until the others continue', () => {
 
 describe('a program that joins and leaves again and again', () => {
   it('resolves every leave, and uses the memory of channels again', async () => {
-    const cluster = await start({ config: describeNodes(1, await freeUdpPort())(1), engine: 'native' })
+    const cluster = await start({ config: describeNodes(1, await freePort())(1), engine: 'native' })
     // Take a baseline, because buffers of earlier tests may still be allocated.
     const before = process.memoryUsage().arrayBuffers
     for (let i = 0; i < 300; i++) {

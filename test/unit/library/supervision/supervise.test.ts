@@ -17,7 +17,7 @@ import {
 import { type SuperviseOptions, supervise, superviseAs } from '../../../../src/library/supervision/supervise.js'
 import { Child } from '../../../support/processes/child.js'
 import { WAIT_MS } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 
 const program = (name: string) => fileURLToPath(new URL(`../../../support/saforum/${name}.js`, import.meta.url))
 const SUPERVISED = program('supervised-process')
@@ -340,7 +340,7 @@ describe('a supervised process', TOGETHER, () => {
   })
 
   it('has its keys in the map of a node, and says goodbye when it is stopped', async () => {
-    const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port: await freeUdpPort() }
+    const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port: await freePort() }
     await using cluster = await startNode({ config, engine: 'dgram' })
     const { cmap, quorum } = cluster
     const { supervision, log, until } = await start('rest', { cmap, quorum })

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url'
 import { createDeathNotice, type PreparedNotice } from '../../../../src/runtime/executive/death-notice.js'
 import { DeathNoticeKeeper } from '../../../../src/runtime/executive/death-notice-keeper.js'
 import { Child } from '../../../support/processes/child.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 import { isAlive } from '../../../support/processes/is-alive.js'
 import { until } from '../../../support/testbed/testbed.js'
 
@@ -72,7 +72,7 @@ describe('an embedded node that is killed', { concurrency: true }, () => {
     it(`is removed on its death notice, with the engine ${engine}`, async t => {
       const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
       const totem = { token: 300_000, token_retransmit: 100 }
-      const port = await freeUdpPort()
+      const port = await freePort()
       const start = (nodeId: number) =>
         run(
           t,

@@ -9,7 +9,7 @@ import type { ExecutiveEnd, ExecutiveHandle } from '../../../../src/runtime/exec
 import type { LogRecord } from '../../../../src/runtime/log/record.js'
 import { levelRank } from '../../../../src/runtime/log/settings.js'
 import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 import { unicastTransport } from '../../../support/runtime/fake-node.js'
 
 interface Running {
@@ -35,7 +35,7 @@ async function run(change: Partial<ExecutiveSetup> = {}): Promise<Running> {
     map: [],
     totem: { ...DEFAULT_TOTEM_PARAMETERS, tokenTimeoutMs: 300, consensusMs: 360, tokenRetransmitMs: 71, holdMs: 46 },
     tuning: { transport: 'udpu', family: 4, netMtu: 1500, defaults: '3', legacy: false },
-    transport: unicastTransport(1, ['127.0.0.1'], await freeUdpPort()),
+    transport: unicastTransport(1, ['127.0.0.1'], await freePort()),
     stateDir: undefined,
     hasLiveNames: false,
     logFilter: { otherwise: levelRank('info'), ranks: {} },
@@ -81,7 +81,7 @@ describe('an executive', () => {
   })
 
   it('says with which status a daemon has to end when the ring cannot be reached', async () => {
-    const { ended } = await run({ transport: unicastTransport(1, ['192.0.2.1'], await freeUdpPort()) })
+    const { ended } = await run({ transport: unicastTransport(1, ['192.0.2.1'], await freePort()) })
     const end = await ended
     assert.ok(end.kind === 'fatal')
     assert.equal(end.code, 1)

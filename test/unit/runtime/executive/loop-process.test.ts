@@ -6,13 +6,13 @@ import { once } from 'node:events'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { RingLoop } from '../../../../src/runtime/executive/loop.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 import { FakeNode, MemoryRingId, unicastTransport } from '../../../support/runtime/fake-node.js'
 
 const program = fileURLToPath(new URL('../../../support/runtime/loop-process.js', import.meta.url))
 
 async function ending(how: string): Promise<{ code: number | null; out: string; err: string }> {
-  const child: ChildProcess = spawn(process.execPath, [program, how, String(await freeUdpPort())])
+  const child: ChildProcess = spawn(process.execPath, [program, how, String(await freePort())])
   let out = ''
   let err = ''
   child.stdout?.on('data', data => {
@@ -64,7 +64,7 @@ describe('a process whose worker waits in the loop', () => {
 describe('a loop that is never idle', () => {
   it('lets the timers of Node fire all the same', async () => {
     const loop = new RingLoop({
-      transport: unicastTransport(1, ['127.0.0.1'], await freeUdpPort()),
+      transport: unicastTransport(1, ['127.0.0.1'], await freePort()),
       ringId: new MemoryRingId(),
       log: () => {},
       shutdownRequested: () => {},
@@ -87,7 +87,7 @@ describe('a loop that is never idle', () => {
 describe('a signal during a wait', () => {
   it('counts as no event', async () => {
     const loop = new RingLoop({
-      transport: unicastTransport(1, ['127.0.0.1'], await freeUdpPort()),
+      transport: unicastTransport(1, ['127.0.0.1'], await freePort()),
       ringId: new MemoryRingId(),
       log: () => {},
       shutdownRequested: () => {},

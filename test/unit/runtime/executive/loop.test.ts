@@ -15,7 +15,7 @@ import { tune } from '../../../../src/engine/config/tuning.js'
 import { RingLoop, type RingLoopOptions } from '../../../../src/runtime/executive/loop.js'
 import { TransportError } from '../../../../src/runtime/net/driver.js'
 import { WAIT_MS } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 import { FakeNode, keptLog, MemoryRingId, unicastTransport } from '../../../support/runtime/fake-node.js'
 
 const open: RingLoop[] = []
@@ -37,7 +37,7 @@ function makeLoop(node: FakeNode, options: Partial<RingLoopOptions> & Pick<RingL
 
 /** Three nodes on 127.0.0.1 to 3, each turned once so that its socket is open. */
 async function threeLoops(offload: boolean) {
-  const port = await freeUdpPort()
+  const port = await freePort()
   const addresses = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
   const nodes = addresses.map(() => new FakeNode())
   const loops = nodes.map((node, i) =>
@@ -208,7 +208,7 @@ describe('discarding input', () => {
 
 describe('sources', () => {
   it('that no member has are rejected, whatever the port', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const node = new FakeNode()
     const unknownSender = new FakeNode()
     const { lines, log } = keptLog()
@@ -229,7 +229,7 @@ describe('sources', () => {
   })
 
   it('that join under the id of another node are noted, and heard all the same', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const node = new FakeNode()
     const addresses = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
     const loop = makeLoop(node, { transport: unicastTransport(1, addresses, port) })
@@ -258,7 +258,7 @@ describe('sources', () => {
   })
 
   it('are taken from anywhere with block_unlisted_ips off', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const node = new FakeNode()
     const loop = makeLoop(node, {
       transport: { ...unicastTransport(1, ['127.0.0.1', '127.0.0.2'], port), blockUnlistedIps: false },
@@ -280,7 +280,7 @@ describe('a turn', () => {
     const node = new FakeNode()
     const ringId = new MemoryRingId()
     ringId.sequence = 77
-    const loop = makeLoop(node, { transport: unicastTransport(1, ['127.0.0.1'], await freeUdpPort()), ringId })
+    const loop = makeLoop(node, { transport: unicastTransport(1, ['127.0.0.1'], await freePort()), ringId })
     assert.equal(node.startedWith, undefined)
     loop.turn(0)
     assert.equal(node.startedWith, 77)
@@ -319,7 +319,7 @@ describe('a turn', () => {
 
   it('moves the heartbeat', async () => {
     const heartbeat = new Int32Array(new SharedArrayBuffer(4))
-    const transport = unicastTransport(1, ['127.0.0.1'], await freeUdpPort())
+    const transport = unicastTransport(1, ['127.0.0.1'], await freePort())
     const loop = makeLoop(new FakeNode(), { transport, heartbeat })
     loop.turn(0)
     loop.turn(0)
@@ -402,7 +402,7 @@ describe('a refused system call', () => {
 
   it('is tried again when it concerns the sockets of the ring', async () => {
     const node = new FakeNode()
-    const loop = makeLoop(node, { transport: unicastTransport(1, ['127.0.0.1'], await freeUdpPort()) })
+    const loop = makeLoop(node, { transport: unicastTransport(1, ['127.0.0.1'], await freePort()) })
     const { add } = EventPoll.prototype
     EventPoll.prototype.add = () => {
       throw refusal('epoll_ctl')
@@ -421,7 +421,7 @@ describe('a refused system call', () => {
 
 describe('an address that is taken', () => {
   it('is tried again and then named in the error', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const first = makeLoop(new FakeNode(), { transport: unicastTransport(1, ['127.0.0.1'], port) })
     first.turn(0)
     const node = new FakeNode()
@@ -442,7 +442,7 @@ describe('an address that is taken', () => {
   })
 
   it('is had when it becomes free in time', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const first = makeLoop(new FakeNode(), { transport: unicastTransport(1, ['127.0.0.1'], port) })
     first.turn(0)
     let now = 0
@@ -468,7 +468,7 @@ describe('an address that is taken', () => {
 
 /** udp on the loopback interface: every address of 127.0.0.0/8 is a host of its own there. */
 async function udpLoops(group: string, members: boolean) {
-  const port = await freeUdpPort()
+  const port = await freePort()
   const addresses = ['127.0.0.1', '127.0.0.2']
   const nodes = addresses.map(() => new FakeNode())
   const loops = nodes.map((node, i) => {

@@ -12,7 +12,7 @@ import { DgramDriver } from '../../../../src/library/embedded/dgram-driver.js'
 import { RingLoop } from '../../../../src/runtime/executive/loop.js'
 import type { DriverOptions } from '../../../../src/runtime/net/driver.js'
 import { eventually } from '../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { freePort } from '../../../support/processes/free-port.js'
 import { MemoryRingId, unicastTransport } from '../../../support/runtime/fake-node.js'
 
 const addresses = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
@@ -31,7 +31,7 @@ function nodeOf(nodeId: number, output: NodeOutput): ClusterNode {
 
 describe('three nodes on two kinds of driver', () => {
   it('form a ring, deliver everything in one order, and part', { timeout: 30_000 }, async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const options = (nodeId: number): DriverOptions => ({
       transport: unicastTransport(nodeId, addresses, port),
       ringId: new MemoryRingId(),

@@ -9,7 +9,7 @@ import { after, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../../../support/processes/child.js'
 import { eventually } from '../../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../../support/processes/free-port.js'
+import { freePort } from '../../../../support/processes/free-port.js'
 
 const NODE = fileURLToPath(new URL('../../../../support/availability/availability-process.js', import.meta.url))
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-lost-'))
@@ -102,7 +102,7 @@ describe('applications on nodes that are lost', { timeout: 120_000 }, () => {
   })
 
   it('run on one node at a time', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const members = UNITS.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
     for (const nodeId of UNITS) {
       const description = JSON.stringify({ nodeId, nodes: members, port, continueAfterMs: 1000 })

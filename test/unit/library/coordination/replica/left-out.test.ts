@@ -2,13 +2,13 @@ import assert from 'node:assert/strict'
 import { after, it } from 'node:test'
 import { type Cluster, startNode } from '../../../../../src/index.js'
 import { eventually } from '../../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../../support/processes/free-port.js'
+import { freePort } from '../../../../support/processes/free-port.js'
 
 const clusters: Cluster[] = []
 after(() => Promise.all(clusters.map(cluster => cluster.close())))
 
 it('a node that is left out has no state of the services that others use, until it uses them', async () => {
-  const port = await freeUdpPort()
+  const port = await freePort()
   const nodes = [1, 2, 3, 4].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}`, sharedState: nodeId !== 1 }))
   const configs = nodes.map(({ nodeId }) => ({ nodeId, nodes, port, continueAfterMs: 2000 }))
   clusters.push(...(await Promise.all(configs.map(config => startNode({ config, engine: 'dgram' })))))

@@ -6,14 +6,14 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { type Cluster, ReplicaFilesError, startNode } from '../../../../../src/index.js'
-import { freeUdpPort } from '../../../../support/processes/free-port.js'
+import { freePort } from '../../../../support/processes/free-port.js'
 import { until } from '../../../../support/testbed/testbed.js'
 
 async function nodeWithState(t: TestContext) {
   const stateDir = mkdtempSync(join(tmpdir(), 'corosync-storage-'))
   t.after(() => rmSync(stateDir, { recursive: true }))
   const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
-  const config = { nodeId: 1, clusterName: 'shop', nodes, port: await freeUdpPort() }
+  const config = { nodeId: 1, clusterName: 'shop', nodes, port: await freePort() }
   const run = async (use: (cluster: Cluster) => Promise<unknown>, memoryOnly = false) => {
     const cluster = await startNode({ config, stateDir, memoryOnly, engine: 'dgram', log: () => {} })
     return use(cluster).finally(() => cluster.close())
@@ -43,7 +43,7 @@ describe('an embedded node with stored state', () => {
     const { folder } = await nodeWithState(t)
     const stateDir = dirname(folder)
     const config = join(stateDir, 'corosync.conf')
-    const totem = `version: 2\ncluster_name: new\ntransport: udpu\ninterface {\nmcastport: ${await freeUdpPort()}\n}`
+    const totem = `version: 2\ncluster_name: new\ntransport: udpu\ninterface {\nmcastport: ${await freePort()}\n}`
     const node = 'node {\nnodeid: 1\nring0_addr: 127.0.0.1\n}'
     writeFileSync(config, `totem {\n${totem}\n}\nnodelist {\n${node}\n}\nsystem {\nstate_dir: ${stateDir}\n}\n`)
     writeFileSync(join(stateDir, 'services-new-1'), '')

@@ -15,12 +15,12 @@ import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 import { ListedNodesMap } from '../../../../support/library/listed-nodes.js'
 import { Child } from '../../../../support/processes/child.js'
 import { eventually } from '../../../../support/processes/eventually.js'
-import { freeUdpPort } from '../../../../support/processes/free-port.js'
+import { freePort } from '../../../../support/processes/free-port.js'
 
 const DEPLOYED_NODE = fileURLToPath(new URL('../../../../support/library/deployed-node.js', import.meta.url))
 
 async function startPair(t: TestContext, quorum: Record<string, string | number>): Promise<[Cluster, Cluster]> {
-  const port = await freeUdpPort()
+  const port = await freePort()
   const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
   const start = (nodeId: number) => startNode({ config: { nodeId, nodes, port, quorum, token: 5000 }, engine: 'dgram' })
   const pair = await Promise.all([start(1), start(2)])
@@ -51,7 +51,7 @@ describe('with "shared_state: follow", one of two nodes continues', { concurrenc
 
   it('unless it was paused while the other one wrote', async t => {
     const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
-    const config = { nodes, port: await freeUdpPort(), token: 2000, quorum: { shared_state: 'follow' } }
+    const config = { nodes, port: await freePort(), token: 2000, quorum: { shared_state: 'follow' } }
     const optionsOf = (nodeId: number) => ({ config: { ...config, nodeId }, memoryOnly: true, handOverMs: 0 })
     const two = new Child(process.execPath, [DEPLOYED_NODE, JSON.stringify(optionsOf(2))])
     t.after(() => two.kill('SIGKILL'))
@@ -73,7 +73,7 @@ describe('a member list of one', () => {
   it('is enough for maps on an embedded node', async t => {
     const stateDir = mkdtempSync(join(tmpdir(), 'member-list-'))
     const config = join(stateDir, 'corosync.conf')
-    const ring = `bindnetaddr: 127.0.0.1\nmcastport: ${await freeUdpPort()}\nmember {\nmemberaddr: 127.0.0.1\n}\n`
+    const ring = `bindnetaddr: 127.0.0.1\nmcastport: ${await freePort()}\nmember {\nmemberaddr: 127.0.0.1\n}\n`
     writeFileSync(config, `totem {\nversion: 2\nsecauth: off\nnodeid: 5\ntransport: udpu\ninterface {\n${ring}}\n}\n`)
     const cluster = await startNode({ config, stateDir })
     t.after(async () => {

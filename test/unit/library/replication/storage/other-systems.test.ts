@@ -7,7 +7,7 @@ import { after, describe, it } from 'node:test'
 import { replaceDurably } from '../../../../../src/base/sys/durable-files.js'
 import { restoreBackup, startNode } from '../../../../../src/index.js'
 import { DirectoryFiles } from '../../../../../src/library/replication/storage/files.js'
-import { freeUdpPort } from '../../../../support/processes/free-port.js'
+import { freePort } from '../../../../support/processes/free-port.js'
 import { pretendSystem } from '../../../../support/replication/other-system.js'
 
 const top = mkdtempSync(join(tmpdir(), 'other-systems-'))
@@ -53,7 +53,7 @@ for (const platform of ['darwin', 'win32'] as const) {
       const stateDir = newFolder()
       const backup = join(stateDir, 'backup')
       const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
-      const port = await freeUdpPort()
+      const port = await freePort()
       const options = { config: { nodeId: 1, nodes, port }, stateDir }
       const countStart = async () => {
         const cluster = await startNode(options)

@@ -8,7 +8,7 @@ import { UdpSocket } from '../../../../../src/base/sys/socket.js'
 import { RingLoop } from '../../../../../src/runtime/executive/loop.js'
 import type { KnetTransport } from '../../../../../src/runtime/executive/transport/knet.js'
 import type { KnetTransportConfig, TransportMember } from '../../../../../src/runtime/net/transport.js'
-import { freeUdpPort } from '../../../../support/processes/free-port.js'
+import { freePort } from '../../../../support/processes/free-port.js'
 import { FakeNode, keptLog, MemoryRingId } from '../../../../support/runtime/fake-node.js'
 
 const LINK = { priority: 1, pingIntervalMs: 20, pingTimeoutMs: 300, pingPrecision: 2048, pongCount: 2 }
@@ -93,7 +93,7 @@ class Fixture {
 /** Nodes on as many links as there are ports: 127.0.LINK.NODE. */
 async function fixture(nodes: number, links: number, more: Partial<KnetTransportConfig> = {}): Promise<Fixture> {
   const ports: number[] = []
-  while (ports.length < links) ports.push(await freeUdpPort())
+  while (ports.length < links) ports.push(await freePort())
   const members = Array.from({ length: nodes }, (_, i) => ({
     nodeId: i + 1,
     addresses: ports.map((_port, link) => `127.0.${link}.${i + 1}`),
@@ -197,7 +197,7 @@ describe('two links', () => {
 
 describe('a node', () => {
   it('starts at once, whether or not a peer, or even its address, is there', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const members = [
       { nodeId: 1, addresses: ['192.0.2.1'] },
       { nodeId: 2, addresses: ['192.0.2.2'] },
@@ -211,7 +211,7 @@ describe('a node', () => {
   })
 
   it('goes on without a port that is taken, says so once, and has it when it is free', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const other = new UdpSocket(4)
     other.setInt(SocketOption.SOL_SOCKET, SocketOption.SO_REUSEADDR, 0)
     other.bind(Uint8Array.of(127, 0, 0, 1), port)
@@ -227,7 +227,7 @@ describe('a node', () => {
   })
 
   it('counts pings that could not be sent as pings', async () => {
-    const port = await freeUdpPort()
+    const port = await freePort()
     const members = ['127.0.0.1', '255.255.255.255'].map((address, i) => ({ nodeId: i + 1, addresses: [address] }))
     const all = new Fixture([knetConfig(1, members, [port])])
     const errors = () => {

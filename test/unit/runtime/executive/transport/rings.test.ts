@@ -6,7 +6,7 @@ import { afterEach, describe, it } from 'node:test'
 import { isSupportedPlatform } from '../../../../../src/base/sys/layout.js'
 import { LiveMap } from '../../../../../src/engine/services/cmap/live-map.js'
 import { createPacketSecurity } from '../../../../../src/runtime/crypto/packet-security.js'
-import { freeUdpPort } from '../../../../support/processes/free-port.js'
+import { freePort } from '../../../../support/processes/free-port.js'
 import { MadeUpNode, type MadeUpOptions, ringAddress } from '../../../../support/runtime/made-up-rings.js'
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'
@@ -22,7 +22,7 @@ const sealed = (key: number) => () =>
 
 /** Both are started, and the first has sent the token. */
 async function pair(options: Omit<MadeUpOptions, 'port'>, other: Partial<MadeUpOptions> = {}) {
-  const port = await freeUdpPort()
+  const port = await freePort()
   const [a, b] = [new MadeUpNode(1, { port, ...options }), new MadeUpNode(2, { port, ...options, ...other })]
   nodes.push(a, b)
   for (const { loop } of nodes) loop.turn(0)
