@@ -58,6 +58,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'stay intact for a transfer': [['a page is reused during a transfer', skip('shared-page-is-not-reused')]],
   }),
   ...caughtIn('replication/storage/damage', {
+    'is never the result of a torn write': [['a torn write counts as damage', skip('stale-trailer-is-no-damage')]],
     'never loses anything silently': [
       ['checksums are not compared', skip('block-checksum')],
       ['a directory without an identity is new', force('missing-identity-is-damage', true)],

@@ -240,6 +240,11 @@ export function examineTail({ name, size, base, bytes, start, lastAt, end }: Log
   // previous batch's trailing identifier, and the filler where its own trailing identifier goes.
   const isFiller = (at: number): boolean => isAll(FILLER, bytes, at - base, at - base + BATCH_ID_BYTES)
   if (isFiller(end)) return { kind: 'none' }
+  // The last batch ends at a page boundary, and only the rest of its write was lost: the filler that replaces the
+  // trailing identifier of the batch before.
+  const stale = decodeBatchId(bytes, end - base)
+  // rule: stale-trailer-is-no-damage
+  if (stale?.salt === start.salt && stale.end === lastAt) return { kind: 'none' }
   if (trailers.some(each => each.end === end)) return { kind: 'unfinished' }
   if (next !== undefined && isFiller(trailerAt(next.end))) return { kind: 'unfinished' }
   // rule: unexplained-tail-is-damage

@@ -137,6 +137,28 @@ describe('a damaged directory', () => {
     })
   }
 
+  it('is never the result of a torn write, wherever in a page the batch ends', async () => {
+    const ends = new Set<number>()
+    for (let size = 3200; size < 3800; size += 64) {
+      const { files, writer } = await written(['c'])
+      const name = [...files.contents.keys()].findLast(each => each.startsWith('log-'))!
+      const before = files.contents.get(name)!
+      writer.append('x'.repeat(size))
+      await settle()
+      ends.add((await open(new SimulatedFiles(files.contents))).found.unclosed!.log.end)
+      // The sectors with the batch's identifier, its entries, and the two trailing identifiers.
+      const sectors = [0, 2048, 4096, 8192]
+      for (let lost = 0; lost < 2 ** sectors.length; lost++) {
+        const torn = changed(files.contents, name, bytes => {
+          for (const [i, at] of sectors.entries())
+            if (lost & (1 << i)) bytes.set(before.subarray(at, at + SECTOR_BYTES), at)
+        })
+        assert.ok(((await savedOf(torn))?.entries.length ?? 0) >= 3, `${size} bytes, lost sectors ${lost.toString(2)}`)
+      }
+    }
+    assert.ok([4032, 4096, 4160].every(end => ends.has(end)))
+  })
+
   it('misses its last log file, although the one before looks like the last after a crash', async () => {
     const files = (await written(['c'])).files.restarted()
     ;(await resume(files)).writer.append('d')
