@@ -10,6 +10,26 @@ const STRAY_NODE = 'a stray node meets a working cluster'
 const TABLE: readonly (readonly [words: string, script: string, change: Change, firstSeed?: number])[] = [
   ['two nodes stop for one disk', 'the disk of one of two nodes is sick', skip('sick-disk-allows-takeover')],
   [
+    'a late member needs a snapshot after a takeover',
+    'the replica with the sick disk reports late',
+    set('late-member-follows-takeover', 'false'),
+  ],
+  [
+    'commands are sent before a takeover is committed',
+    'a write follows a forgotten takeover',
+    skip('commands-wait-for-takeover'),
+  ],
+  [
+    'a non-voter reports writes that no voter has stored',
+    'a write precedes a forgotten takeover',
+    skip('only-voters-report-tail'),
+  ],
+  [
+    'a forgotten takeover wins by its era',
+    'a forgotten takeover misses a write',
+    rewrite('forgotten-takeover-loses', 'return false'),
+  ],
+  [
     'a takeover keeps the vote of a sick disk',
     'the disk of one of two nodes is sick',
     set('takeover-omits-sick-disks', '[]'),

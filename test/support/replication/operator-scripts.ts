@@ -17,6 +17,7 @@ import { runOperatorHistory } from '../../../src/sim/replicas/operator/run.js'
 import { writeMissingIn } from '../../../src/sim/replicas/operator/state-tree.js'
 import * as founding from './founding-scripts.js'
 import * as levels from './level-scripts.js'
+import { forgottenTakeover, lateSickReplica } from './takeover-scripts.js'
 import * as twoClusters from './two-cluster-scripts.js'
 
 type Nodes = readonly [OperatedNode, OperatedNode, OperatedNode]
@@ -45,6 +46,7 @@ const MEMORY = { ...DURABLE, setup: 'memory', onDisk: [] } as const
 const LOCKS = { ...DURABLE, setup: 'locks', commitsInMemory: true } as const
 const UPGRADE = { ...DURABLE, setup: 'upgrade' } as const
 const DEVICE = { ...DURABLE, setup: 'device', nodes: [1, 2], voters: [1, 2] } as const
+const WITH_NON_VOTER = { ...DEVICE, nodes: THREE }
 const BOTH_SIDES = { ...DEVICE, setup: 'both sides' } as const
 const DAEMONS = { isEmbedded: false }
 const C_DAEMONS = { ...DURABLE, ...DAEMONS, hasSafeDelivery: false }
@@ -662,6 +664,10 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
   },
 
   'the disk of one of two nodes is sick': { plan: DEVICE, play: oneSickDisk },
+  'the replica with the sick disk reports late': { plan: DEVICE, play: lateSickReplica },
+  'a write follows a forgotten takeover': { plan: WITH_NON_VOTER, play: forgottenTakeover('during') },
+  'a write precedes a forgotten takeover': { plan: WITH_NON_VOTER, play: forgottenTakeover('before') },
+  'a forgotten takeover misses a write': { plan: WITH_NON_VOTER, play: forgottenTakeover('partitioned') },
 
   'the disk of a lone node hangs while the other regains its vote': {
     plan: { ...DEVICE, commitsInMemory: true },

@@ -416,6 +416,9 @@ export class ConsensusCore implements ReplicaContext {
   #takeCommand(term: Term): AnyGroupMessage | undefined {
     // rule: writers-keep-pace
     if (!this.#term?.pace.allowsCommands) return undefined
+    // The voters may still crash and forget the takeover. With a write, a non-voter's copy would then win the merge.
+    // rule: commands-wait-for-takeover
+    if (this.#term.isTakingOver) return undefined
     const command = this.pending.next(this.departures)
     if (command === undefined) return undefined
     const { incarnation } = this.options.self

@@ -4,7 +4,7 @@
 import type { ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
 import { Donor } from './donor.js'
-import { isBaseLevel, V0_2_LEVEL } from './features.js'
+import { BASE_LEVEL, isBaseLevel, V0_2_LEVEL } from './features.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
 import {
   type CatchUpMarker,
@@ -151,8 +151,10 @@ export class OpenTerm {
     this.#unheardHolders = message.holders.filter(holder => !holders.includes(holder))
     const isFull = statuses.length === group.members.length && !this.#hasBusyVoters
     this.#hasLostElection = isFull && !winsOverSender(self, sender, statuses)
-    // If the state gets a new id, only the named holders start with it.
-    if (voters.length === 0) this.#continued = message.point
+    // If the state gets a new id, only the named holders start with it, unless it is known to be complete.
+    // rule: late-member-follows-takeover
+    const isComplete = !isNew && !message.mayHaveLost && (message.level ?? BASE_LEVEL) >= V0_2_LEVEL
+    if (voters.length === 0 || isComplete) this.#continued = message.point
     for (const status of statuses) {
       const { replica, report } = status
       if (group.present([replica]).length > 0 && this.lacksLog(replica, report)) group.needs(status)
@@ -160,7 +162,7 @@ export class OpenTerm {
     const isHolder = holders.some(holder => sameReplica(holder, self))
     const isBeginning = isNew || !sameFingerprint(stateId, memory.log.stateId)
     const continuesLog = sameLog(memory.log.point, message.point) && areInOrder([memory.log.point.term, this.id])
-    const hasLog = isNew || ((memory.remembers || isBeginning) && continuesLog)
+    const hasLog = isNew || ((memory.remembers || (isBeginning && isHolder)) && continuesLog)
     if (isHolder && isBeginning && !this.#fits(directoryIds.length > 0)) return
     // Create a state only if the other replicas are certain to learn of it. Otherwise its only holder would block the
     // creation of a later state.
@@ -286,14 +288,19 @@ export class OpenTerm {
     if (log.announced !== undefined) this.#replaceVoters()
   }
 
+  /** True while a durable log has a takeover that is not known to be committed. */
+  get isTakingOver(): boolean {
+    const { memory, options } = this.#context
+    const { isDurable, votersAt, directoryIdsAt, committed } = memory.log
+    // Only a change of the state id sets the voters and the directories in one entry.
+    return votersAt > committed && votersAt === directoryIdsAt && isDurable && options.service?.followsQuorum === true
+  }
+
   /** Even a state that commits in memory must record a takeover, or a power cut would leave no trace of its commits. */
   get #isTakeoverUnstored(): boolean {
-    const { group, memory, options } = this.#context
-    const { isDurable, voters, votersAt, directoryIds, directoryIdsAt, committed } = memory.log
-    // Only a change of the state id sets the voters and the directories in one entry.
-    if (votersAt <= committed || votersAt !== directoryIdsAt || !isDurable || !options.service?.followsQuorum)
-      return false
-    return group.storedLength(voters, directoryIds) < votersAt
+    const { group, memory } = this.#context
+    const { voters, votersAt, directoryIds } = memory.log
+    return this.isTakingOver && group.storedLength(voters, directoryIds) < votersAt
   }
 
   get #waitsForDisks(): boolean {

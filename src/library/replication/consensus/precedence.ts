@@ -2,7 +2,7 @@
 // replicas' status reports. Out: the same reports, with `remembers` cleared for replicas of the losing state.
 
 import type { ReplicaStatus } from './choice.js'
-import { BASE_LEVEL, isBaseLevel } from './features.js'
+import { BASE_LEVEL, isBaseLevel, V0_2_LEVEL } from './features.js'
 import type { StatusReport } from './messages.js'
 import { compareTerms, sameFingerprint } from './term.js'
 import { winsOverUnrelated } from './unrelated.js'
@@ -59,6 +59,17 @@ export function winsMerge(a: Reported, b: Reported): boolean {
   return a.isUnused === b.isUnused ? a.point.length > b.point.length : b.isUnused
 }
 
+/**
+ * True if `b` is a non-voter with a takeover that its voters may never have stored, and `a` has continued on a later
+ * ring. The era of that takeover must not decide then, because `a` may have committed more writes of the same term.
+ */
+function outlivesTakeover(a: StatusReport, b: ReplicaStatus): boolean {
+  const { report } = b
+  if (isVoter(b) || !report.votersMayChange || !report.isDurable || winsMerge(report, a)) return false
+  // rule: forgotten-takeover-loses
+  return (report.details?.level ?? BASE_LEVEL) >= V0_2_LEVEL && a.point.term.seq > report.point.term.seq
+}
+
 /** The replica has a restored backup that has not started yet. */
 export function isBackup(report: StatusReport): boolean {
   return restoredAtOf(report) > 0 && report.voters.length === 0
@@ -92,7 +103,7 @@ function supersedes(
   }
   if (outlasts(first, second)) return true
   if (outlasts(second, first)) return false
-  if (followsQuorum) return winsMerge(first, second)
+  if (followsQuorum) return winsMerge(first, second) || outlivesTakeover(first, b)
   if (!isService || !isVoter(a) || isVoter(b)) return false
   // The voters may have restarted and lost their ring numbers, so the non-voter's terms may appear later.
   // rule: state-of-voters-wins

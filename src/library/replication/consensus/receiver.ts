@@ -180,7 +180,7 @@ export class TransferReceiver {
     const isSameState = sameFingerprint(own.stateId, log.stateId)
     const entries = isSameState
       ? 0
-      : own.writesMissingIn(log, /* rule: report-tail-from-disk */ memory.mayHaveAcknowledgedTail)
+      : own.writesMissingIn(log, /* rule: report-tail-from-disk */ this.#mustReportTail(log))
     // rule: report-discarded-writes
     if (entries > 0) options.output.lost?.({ kind: 'discarded', entries })
     const isWitness = !keepsState(options.self)
@@ -196,6 +196,18 @@ export class TransferReceiver {
     }
     journal.detach(log)
     return given
+  }
+
+  /**
+   * True if entries beyond the commit index count as lost writes. A non-voter may have entries that no voter has stored,
+   * so in a merge it leaves them to the voters, whose disks have every acknowledged write.
+   */
+  #mustReportTail(log: ReplicaLog): boolean {
+    const { memory, options } = this.#context
+    const isMerge = options.service?.followsQuorum && sameFingerprint(memory.log.features.root, log.features.root)
+    // rule: only-voters-report-tail
+    if (isMerge && !memory.log.voters.includes(options.self.nodeId)) return false
+    return memory.mayHaveAcknowledgedTail
   }
 
   /** Returns the reason why this replica must not replace its log with the given one, if there is any. */
