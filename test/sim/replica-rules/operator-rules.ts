@@ -10,6 +10,11 @@ const STRAY_NODE = 'a stray node meets a working cluster'
 const TABLE: readonly (readonly [words: string, script: string, change: Change, firstSeed?: number])[] = [
   ['two nodes stop for one disk', 'the disk of one of two nodes is sick', skip('sick-disk-allows-takeover')],
   [
+    'a replica returns to an earlier term',
+    'the only voter restarts beside a busy non-voter',
+    force('earlier-term-restarts-election', false),
+  ],
+  [
     'a late member needs a snapshot after a takeover',
     'the replica with the sick disk reports late',
     set('late-member-follows-takeover', 'false'),

@@ -17,7 +17,7 @@ import { runOperatorHistory } from '../../../src/sim/replicas/operator/run.js'
 import { writeMissingIn } from '../../../src/sim/replicas/operator/state-tree.js'
 import * as founding from './founding-scripts.js'
 import * as levels from './level-scripts.js'
-import { forgottenTakeover, lateSickReplica } from './takeover-scripts.js'
+import { forgottenTakeover, lateSickReplica, restartBesideOldTerm } from './takeover-scripts.js'
 import * as twoClusters from './two-cluster-scripts.js'
 
 type Nodes = readonly [OperatedNode, OperatedNode, OperatedNode]
@@ -665,6 +665,10 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   'the disk of one of two nodes is sick': { plan: DEVICE, play: oneSickDisk },
   'the replica with the sick disk reports late': { plan: DEVICE, play: lateSickReplica },
+  'the only voter restarts beside a busy non-voter': {
+    plan: { ...WITH_NON_VOTER, ...DAEMONS },
+    play: restartBesideOldTerm,
+  },
   'a write follows a forgotten takeover': { plan: WITH_NON_VOTER, play: forgottenTakeover('during') },
   'a write precedes a forgotten takeover': { plan: WITH_NON_VOTER, play: forgottenTakeover('before') },
   'a forgotten takeover misses a write': { plan: WITH_NON_VOTER, play: forgottenTakeover('partitioned') },

@@ -62,3 +62,17 @@ export function forgottenTakeover(
     yield* operator.wait(TURNS_PER_SECOND / 5)
   }
 }
+
+/** Node 1 takes over, restarts in the same ring and writes, while non-voter 3 is busy and still in the old term. */
+export function* restartBesideOldTerm(operator: Operator, [one, two, three]: Nodes): Turns {
+  const { cluster } = operator
+  cluster.kill(two)
+  yield* operator.expectWrites([one, three])
+  cluster.kill(one)
+  cluster.start(one)
+  yield* operator.expect('node 3 admits node 1', () => one.process?.replica.members.length === 2)
+  three.process!.stalledUntil = Number.POSITIVE_INFINITY
+  yield* operator.tryWrites([one], TURNS_PER_SECOND / 2)
+  three.process!.stalledUntil = 0
+  yield* operator.expectWrites([one, three])
+}

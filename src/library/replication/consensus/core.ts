@@ -657,6 +657,12 @@ export class ConsensusCore implements ReplicaContext {
     const isOther = known === undefined || compareTerms(message.term, known.id) !== 0
     const isFree = round > current || /* rule: leave-void-term */ !(this.follows || this.isReceiving)
     if (isOther && !isFree) return
+    // Replicas that restart within a ring count rounds from 0, and may have committed in a later term of their own.
+    // rule: earlier-term-restarts-election
+    if (known?.follows && compareTerms(message.term, known.id) < 0) {
+      if (this.isCertain) this.#beginRound({ ...this.#ring!, round: round + 1 })
+      return
+    }
     const term = isOther ? this.#enter(message.term) : known
     if (message.type === GroupMessage.MARKER) term.marked(sender, message)
     else term.catchUpMarked(sender, message)
