@@ -2,7 +2,6 @@
 // one adapter per system and a common measurement loop. In: connection options, then sizes and durations. Out: latency
 // and rate of writes or locks, the delay from a write to a watcher, and messages per second at a subscriber.
 
-import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
@@ -11,7 +10,7 @@ import type { GroupEvent } from '../src/index.js'
 import { replicate } from '../src/library/replication/replicate.js'
 import { startNode } from '../src/library/startup/start.js'
 import { publish, type Subscriber, subscribe } from './publishing.js'
-import { clockMs, median } from './readings.js'
+import { clockMs, median, threadCpuMs } from './readings.js'
 
 const KEYS = 100
 /** The number of writes in flight while filling a store. */
@@ -316,11 +315,10 @@ let store: StoreClient | undefined
 let ages: number[] | undefined
 
 function measureBlocks(): void {
-  const cpuMs = (): number => Number.parseFloat(readFileSync('/proc/thread-self/schedstat', 'utf8')) / 1e6
-  let last = cpuMs()
+  let last = threadCpuMs()
   loopDelay.enable()
   setInterval(() => {
-    const now = cpuMs()
+    const now = threadCpuMs()
     longestCpuMs = Math.max(longestCpuMs, now - last)
     last = now
   }, BLOCK_SAMPLE_MS).unref()

@@ -21,10 +21,12 @@ export function memoryKibibytes(pid: number, field: 'VmRSS' | 'VmHWM'): number {
 /** The CPU time used so far by the live threads of a process, in seconds. */
 export function processorSeconds(pid: number): number {
   const tasks = `/proc/${pid}/task`
-  const nanoseconds = readdirSync(tasks).map(id =>
-    Number(readFileSync(`${tasks}/${id}/schedstat`, 'utf8').split(' ')[0]),
-  )
-  return nanoseconds.reduce((sum, each) => sum + each, 0) / 1e9
+  return readdirSync(tasks).reduce((sum, id) => sum + threadCpuMs(`${tasks}/${id}`), 0) / 1000
+}
+
+/** The CPU time used so far by a thread, by default the calling one. */
+export function threadCpuMs(task = '/proc/thread-self'): number {
+  return Number.parseFloat(readFileSync(`${task}/schedstat`, 'utf8')) / 1e6
 }
 
 /** Bytes that all processes have sent over the loopback interface so far. */
