@@ -30,7 +30,7 @@ import type { Strictness } from './ignored-input.js'
 import type { ConnectionEnd, MemberConnection } from './member-connection.js'
 import type { SendAnswer } from './open-sends.js'
 import { checkOptions } from './options.js'
-import type { TimeSlices } from './time-slices.js'
+import { TimeSlices } from './time-slices.js'
 
 interface EventOptions<Event> {
   /** Called with every event, in order, after `join` has resolved. The group then has no iterator. */
@@ -74,8 +74,8 @@ export const TIME_SLICES: unique symbol = Symbol('time slices')
 const SAFE_LIMIT = 'this daemon (C corosync or an older corosync-ts) does not support safe delivery'
 const MEMBERS_LIMIT = `the group has ${CPG_MEMBERS_MAX} members, its limit while a node of C corosync is in the ring`
 
-/** After this many consecutive callbacks, the group yields to the event loop. */
-const EVENTS_PER_TURN = 512
+/** By default, a group yields to the event loop after a number of callbacks, however long they take. */
+const UNTIMED = { now: (): number => 0 }
 
 export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIterable<Event> {
   readonly name: string
@@ -85,7 +85,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   readonly #options: EventOptions<SafeGroupEvent>
   readonly #isSafe: boolean
   readonly #hasEarlyReceipts: boolean
-  readonly #slices: TimeSlices | undefined
+  readonly #slices: TimeSlices
   readonly #member: MemberConnection
   readonly #onFinish: () => void
   /** Events that arrived while joining, not yet delivered. */
@@ -129,7 +129,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.#options = options as EventOptions<SafeGroupEvent>
     this.#isSafe = options.delivery === 'safe'
     this.#hasEarlyReceipts = options.delivery === 'safe' && EARLY_RECEIPTS in options
-    this.#slices = TIME_SLICES in options ? (options[TIME_SLICES] as TimeSlices) : undefined
+    this.#slices = TIME_SLICES in options ? (options[TIME_SLICES] as TimeSlices) : new TimeSlices(UNTIMED)
     this.#onFinish = onFinish
     this.#member = engine.open(() => this.service(), !(NO_REJOIN in options))
   }
@@ -233,6 +233,14 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     else this.#member.together(act)
   }
 
+  /**
+   * True while events wait for a time slice.
+   * @internal
+   */
+  get hasBacklog(): boolean {
+    return this.#scheduled
+  }
+
   // The methods below are for the cluster handle that created the group.
 
   /**
@@ -300,7 +308,10 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.#member.service()
     // The node has closed the membership, so queued messages will not be sent. The last event has the reason.
     if (this.#member.ended && (!this.#left || this.#safeSends > 0)) this.#member.refuse(CsError.NO_RESOURCES)
-    if (this.#options.onEvent !== undefined && this.#state !== 'joining') this.#callBack(this.#options.onEvent)
+    const { onEvent } = this.#options
+    if (onEvent !== undefined && this.#state !== 'joining') {
+      this.#scheduled ||= this.#slices.run(() => this.#callOnce(onEvent))
+    }
     this.#changed()
   }
 
@@ -333,20 +344,6 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
    */
   close(): void {
     this.#finish(undefined)
-  }
-
-  #callBack(onEvent: (event: SafeGroupEvent) => void): void {
-    if (this.#scheduled) return
-    if (this.#slices !== undefined) {
-      this.#scheduled = this.#slices.run(() => this.#callOnce(onEvent))
-      return
-    }
-    for (let n = 0; n < EVENTS_PER_TURN; n++) if (!this.#callOnce(onEvent)) return
-    this.#scheduled = true
-    setImmediate(() => {
-      this.#scheduled = false
-      this.#callBack(onEvent)
-    })
   }
 
   /** Returns false if there was no event. */

@@ -165,7 +165,7 @@ export class ReplicaDriver<Result> implements Leaver {
 
   /** True if the presence group has reported a ring that waits in the algorithm's backlog of events. */
   get hasUnreadRing(): boolean {
-    return this.#groups.slices.hasBacklog && this.ringSeq < this.presence.ringSeq
+    return this.#groups.hasBacklog && this.ringSeq < this.presence.ringSeq
   }
 
   ringChanged(ringSeq: number): void {
@@ -304,7 +304,7 @@ export class ReplicaDriver<Result> implements Leaver {
       await this.timers.pause(PROBE_GRACE_MS)
       isBack = true
     })
-    return () => isBack && !this.#groups.slices.hasBacklog
+    return () => isBack && !this.#groups.hasBacklog
   }
 
   async close(): Promise<void> {

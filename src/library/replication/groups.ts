@@ -33,7 +33,9 @@ export class ReplicaGroups {
   /** Shows which processes are replicas. A process that has joined only the message group is not one. */
   readonly presence: ReplicaPresence
   /** Runs the events of the message groups of all replicas. Those of the presence groups do not wait for it. */
-  readonly slices: TimeSlices
+  readonly #eventSlices: TimeSlices
+  /** The chunks of a state are encoded as they are taken, so a whole window can take long. */
+  readonly #sendSlices: TimeSlices
   readonly #name: string
   readonly #cluster: ClusterHandle
   readonly #algorithms: Algorithms
@@ -44,6 +46,7 @@ export class ReplicaGroups {
   #unacceptedMessages = 0
   #unacceptedBytes = 0
   #pumping = false
+  #awaitsSlice = false
   /** Nothing is sent while this timer runs. To the algorithm, that is the same as a full send window. */
   #delay: Timer | undefined
 
@@ -52,8 +55,14 @@ export class ReplicaGroups {
     this.#name = name
     this.#algorithms = algorithms
     this.#onEnd = onEnd
-    this.slices = cluster.context.feature(EVENT_SLICES, () => new TimeSlices(cluster.context.timers))
+    this.#sendSlices = new TimeSlices(cluster.context.timers)
+    this.#eventSlices = cluster.context.feature(EVENT_SLICES, () => new TimeSlices(cluster.context.timers))
     this.presence = new ReplicaPresence(cluster, name, error => this.#presenceLost(error))
+  }
+
+  /** True while events of this replica's message group wait for a time slice. */
+  get hasBacklog(): boolean {
+    return this.#messages?.hasBacklog === true
   }
 
   /** The majority algorithm needs safe delivery. A C daemon lacks it, so the replicas then confirm by message. */
@@ -79,7 +88,7 @@ export class ReplicaGroups {
       delivery,
       [EARLY_RECEIPTS]: true,
       [NO_REJOIN]: true,
-      [TIME_SLICES]: this.slices,
+      [TIME_SLICES]: this.#eventSlices,
       onEvent: this.#onEvent,
       onEnd,
     } as SafeJoinOptions
@@ -146,21 +155,36 @@ export class ReplicaGroups {
   }
 
   #pump(): void {
-    const group = this.#messages
-    if (group === undefined || (this.#delay !== undefined && this.#algorithms.delaysElection)) return
-    while (this.#unacceptedMessages < SEND_WINDOW && this.#unacceptedBytes < SEND_WINDOW_BYTES) {
-      const { algorithm } = this.#algorithms
-      const message = algorithm.take()
-      if (message === undefined) return
-      this.#unacceptedMessages++
-      this.#unacceptedBytes += message.length
-      // The delivery of the message wakes this thread anyway. Only a full window needs an earlier wake-up.
-      const isQuiet = this.#unacceptedMessages < SEND_WINDOW && this.#unacceptedBytes < SEND_WINDOW_BYTES
-      group.post(message, isQuiet, algorithm.placed).then(() => {
-        this.#unacceptedMessages--
-        this.#unacceptedBytes -= message.length
-        this.wake()
-      })
+    if (this.#algorithms.algorithm.control?.activity !== 'sending') {
+      while (this.#sendNext());
+      return
     }
+    this.#awaitsSlice ||= this.#sendSlices.run(() => {
+      const hasSent = this.#sendNext()
+      this.#awaitsSlice &&= hasSent
+      return hasSent
+    })
+  }
+
+  get #isWindowOpen(): boolean {
+    return this.#unacceptedMessages < SEND_WINDOW && this.#unacceptedBytes < SEND_WINDOW_BYTES
+  }
+
+  #sendNext(): boolean {
+    const group = this.#messages
+    if (group === undefined || !this.#isWindowOpen) return false
+    if (this.#delay !== undefined && this.#algorithms.delaysElection) return false
+    const { algorithm } = this.#algorithms
+    const message = algorithm.take()
+    if (message === undefined) return false
+    this.#unacceptedMessages++
+    this.#unacceptedBytes += message.length
+    // The delivery of the message wakes this thread anyway. Only a full window needs an earlier wake-up.
+    group.post(message, this.#isWindowOpen, algorithm.placed).then(() => {
+      this.#unacceptedMessages--
+      this.#unacceptedBytes -= message.length
+      this.wake()
+    })
+    return true
   }
 }

@@ -1,6 +1,7 @@
 // The table of coordination services, and the operations that find a service by its name. All services start together
 // on every voter, because a first start needs all voters. In: names of services. Out: their replicas.
 
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
 import { type ReplicatedService, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { channelsOf } from '../coordination/channels/replica.js'
@@ -54,10 +55,14 @@ const SERVICES: ReadonlyMap<string, LoadService> = new Map<ReplicatedService, Lo
 export const SERVICE_NAMES: readonly string[] = [...SERVICES.keys()]
 
 /**
- * Loads the code of all services while the node is starting. A load error is reported later, when the service starts.
+ * Loads the code of all services while the node is starting, each in its own turn of the event loop. A load error is
+ * reported later, when the service starts.
  */
-export function preloadServices(): void {
-  for (const load of Object.values(MODULES)) load().catch(() => {})
+export async function preloadServices(): Promise<void> {
+  for (const load of Object.values(MODULES)) {
+    await nextTurn()
+    await load().catch(() => {})
+  }
 }
 
 /** The replica of a service, which may not have started yet. Undefined for an unknown name. */

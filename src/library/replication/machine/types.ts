@@ -8,6 +8,7 @@ import type { Member, MemberChange } from '../../core/events.js'
 import type { WriteLoss } from '../consensus/context.js'
 import type { HandoverState } from '../consensus/core.js'
 import type { LoggedMembersChange } from '../consensus/logged-members.js'
+import type { TransferPhase } from '../consensus/open-term.js'
 import type { ReplicaObstacle } from './blocking-reason.js'
 import type { AppliedCommand } from './history.js'
 
@@ -157,6 +158,8 @@ export interface MajorityControl {
   /** Proposes the feature level of this release in spite of holds, unless there is a `finalizeRefusal`. */
   finalize(): void
   readonly handover: HandoverState
+  /** The long operation that is in progress, if any. */
+  readonly activity: TransferPhase | 'loading' | 'restoring' | undefined
   /** The ring lacks a majority of the voters. */
   readonly isPartitioned: boolean
   /** Tells the algorithm that this replica has missed events of its process group, and is about to rejoin it. */

@@ -21,7 +21,6 @@ import type { ConsensusOutput, HaltReason, ServiceOptions, StateReceiver, WriteL
 import { ConsensusCore, type HandoverState } from '../consensus/core.js'
 import type { ReplicaStorage, StoredState } from '../consensus/journal.js'
 import type { CommittedEntry } from '../consensus/log.js'
-import type { TransferPhase } from '../consensus/open-term.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
 import { type Fingerprint, type LogPoint, NO_FINGERPRINT, sameFingerprint } from '../consensus/term.js'
 import { majorityOf } from '../consensus/voters.js'
@@ -234,8 +233,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return this.#state
   }
 
-  /** The long operation that is in progress, if any. */
-  get activity(): TransferPhase | 'loading' | 'restoring' | undefined {
+  get activity(): MajorityControl['activity'] {
     const { isLoading, isRestoring } = this.#machine
     return this.#core.transferPhase ?? (isLoading ? 'loading' : isRestoring ? 'restoring' : undefined)
   }

@@ -7,8 +7,9 @@ import { TimeSlices } from '../../../../src/library/core/time-slices.js'
 function loop() {
   let now = 0
   const done: string[] = []
-  const slices = new TimeSlices({ now: () => now })
-  const start = (name: string, steps: number) =>
+  const create = () => new TimeSlices({ now: () => now })
+  const first = create()
+  const start = (name: string, steps: number, slices = first) =>
     slices.run(() => {
       now++
       done.push(name)
@@ -20,19 +21,20 @@ function loop() {
     await nextTurn()
     return taken()
   }
-  return { start, taken, turn }
+  return { create, start, taken, turn }
 }
 
 describe('time slices', () => {
-  it('run short work at once', () => {
-    const { start, taken } = loop()
-    assert.deepEqual([start('a', 2), start('b', 1), taken()], [false, false, 'aab'])
+  it('run short work at once, until it adds up to a slice', async () => {
+    const { start, taken, turn } = loop()
+    assert.deepEqual([start('a', 1), start('b', 1), start('c', 1), taken()], [false, false, true, 'ab'])
+    assert.deepEqual([await turn(), start('d', 1), start('e', 1)], ['c', false, false])
   })
 
-  it('give each turn one slice, of which all waiting work gets a part', async () => {
+  it('give each turn one slice, in which the waiting work takes turns', async () => {
     const { start, taken, turn } = loop()
     assert.deepEqual([start('a', 7), start('b', 1), start('c', 3), taken()], [true, true, true, 'aa'])
-    for (const expected of ['abc', 'ac', 'ac', 'aa', '']) assert.equal(await turn(), expected)
+    for (const expected of ['ab', 'ca', 'ca', 'ca', 'a', '']) assert.equal(await turn(), expected)
   })
 
   it('grow with the turns of a busy application, up to a limit', async () => {
@@ -47,6 +49,13 @@ describe('time slices', () => {
     start('a', 2 + 32 * 2 + 10)
     for (let i = 0; i < 32; i++) await turn(10)
     assert.equal((await turn(10)).length, 10)
+  })
+
+  it('do not grow with each other', async () => {
+    const { create, start, taken, turn } = loop()
+    for (const name of 'abc') start(name, 2 + 40 * 2, create())
+    taken()
+    for (let i = 0; i < 40; i++) assert.equal(await turn(), 'aabbcc')
   })
 
   it('end on a clock that does not advance', () => {

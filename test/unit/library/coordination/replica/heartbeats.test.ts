@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { locksOf } from '../../../../../src/library/coordination/locks/replica.js'
-import { TimeSlices } from '../../../../../src/library/core/time-slices.js'
+import { Group } from '../../../../../src/library/core/group.js'
 import { createTestCluster } from '../../../../../src/testing.js'
 
 describe('a heartbeat', () => {
@@ -13,7 +13,7 @@ describe('a heartbeat', () => {
     const driver = replica.driver!
     const { ringSeq } = driver
     driver.ringSeq--
-    t.mock.getter(TimeSlices.prototype, 'hasBacklog', () => true)
+    t.mock.getter(Group.prototype, 'hasBacklog', () => true)
     const pause = t.mock.method(driver.timers, 'pause', async () => driver.ringChanged(ringSeq))
     await replica.heartbeat()
     assert.equal(pause.mock.callCount(), 1)
