@@ -53,6 +53,8 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'gives no vote to a partial log': [
       ['a partial log votes for its node', skip('partial-log-beside-sibling-abstains')],
     ],
+    'one chunk for each': [['a donor outruns the decoder', skip('donor-waits-for-decoder')]],
+    'never makes writers wait': [['writers wait for a slow receiver', skip('slow-receiver-spares-writers')]],
     'slows writers': [['writers outrun a transfer', skip('writers-keep-pace')]],
     'releases its view when too many': [['a hung disk keeps a view open', skip('disk-error-closes-views')]],
     'stay intact for a transfer': [['a page is reused during a transfer', skip('shared-page-is-not-reused')]],

@@ -14,6 +14,8 @@ import type { ReplicaAddress, ReplicaId } from './replica-id.js'
 export interface StateReceiver {
   /** Takes ownership of the next bytes. */
   push(chunk: Uint8Array): void
+  /** The bytes that wait for the decoder. */
+  queuedBytes?(): number
   /** Like `ConsensusOutput.restore`, after the last bytes. */
   install(index: number): void
   /** Drops the snapshot, unless it was installed. */

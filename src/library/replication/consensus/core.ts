@@ -390,6 +390,7 @@ export class ConsensusCore implements ReplicaContext {
   take(): Uint8Array | undefined {
     if (this.journal.isStopped) return undefined
     this.#reportDisk()
+    this.#term?.reportDecoded()
     const control = this.#control.shift()
     if (control !== undefined) return control
     const term = this.#term
@@ -546,6 +547,7 @@ export class ConsensusCore implements ReplicaContext {
     else if (compareTerms(message.term, this.#term.id) !== 0) /* rule: one-open-term */ this.#hearOther(message.term)
     else if (message.type === GroupMessage.READY) this.#term.ready(sender)
     else if (message.type === GroupMessage.CHUNK) this.#term.receive(message)
+    else if (message.type === GroupMessage.DECODED) this.#term.decoded(message)
     else if (message.type === GroupMessage.STORED) this.#term.stored(sender, message)
     else if (message.type === GroupMessage.COMMAND && !keepsState(this.options.self)) {
       this.#term.append(sender, { ...message, data: new Uint8Array() })

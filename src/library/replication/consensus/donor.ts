@@ -5,25 +5,34 @@ import { FieldWriter } from '../../codecs/fields.js'
 import { STEP_BYTES } from '../../codecs/snapshot-view.js'
 import type { ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
+import { isBaseLevel, V0_2_LEVEL } from './features.js'
 import { ReplicaLog } from './log.js'
-import { type CatchUpMarker, GroupMessage, MarkerFlag, type TransferChunk } from './messages.js'
+import { type CatchUpMarker, type DecodedMessage, GroupMessage, MarkerFlag, type TransferChunk } from './messages.js'
 import { type ReplicaId, sameReplica } from './replica-id.js'
 import { compareTerms, sameFingerprint, type Term } from './term.js'
 import { DEFAULT_CHUNK_BYTES, MAX_SNAPSHOT_BYTES, OutgoingState } from './transfer.js'
 import { encodeMissed, encodeTransferHistory } from './transfer-history.js'
+import type { TransferPace } from './transfer-pace.js'
 
 const NO_BYTES = new Uint8Array()
 /** The steps of a transfer that may be sent and not yet delivered. Commands queue behind them. */
 const WINDOW_STEPS = 4
+/** The bytes of a snapshot that may be sent and not yet decoded. The receiver holds them in memory. */
+export const UNDECODED_BYTES_MAX = 4 << 20
+/** A receiver that reports nothing for this long may have dropped the transfer, and must not keep the view open. */
+export const RECEIVER_TIMEOUT_TICKS = 10
 
 export class Donor {
   readonly #context: ReplicaContext
   readonly #term: Term
+  readonly #pace: TransferPace
   /** True from the marker of a transfer until its last chunk is sent. */
   #isGiving = false
   #outgoing: OutgoingState | undefined
   /** How much of the outgoing transfer is no longer in flight. */
   #deliveredBytes = 0
+  /** The progress of the fastest receiver of the latest snapshot. Undefined if one is of a release without reports. */
+  #progress: { readonly counter: number; readonly offset: number; silentTicks: number } | undefined
   /** The next chunk needs more steps. */
   #isEncoding = false
   #isClosed = false
@@ -31,9 +40,10 @@ export class Donor {
   /** The replicas that were already offered their missed entries. Each gets one offer per term. */
   readonly #offered: ReplicaId[] = []
 
-  constructor(context: ReplicaContext, term: Term) {
+  constructor(context: ReplicaContext, term: Term, pace: TransferPace) {
     this.#context = context
     this.#term = term
+    this.#pace = pace
   }
 
   get #header(): { readonly incarnation: number; readonly term: Term } {
@@ -84,9 +94,28 @@ export class Donor {
     this.#deliveredBytes = Math.max(this.#deliveredBytes, offset + data.length)
   }
 
+  decoded({ counter, offset }: DecodedMessage): void {
+    if (counter !== this.#progress?.counter || offset <= this.#progress.offset) return
+    this.#progress = { counter, offset, silentTicks: 0 }
+  }
+
+  /** A slow receiver delays its transfer, unless writers, another member or the safety of the state wait for that. */
+  #awaitsReceiver({ counter, sentBytes }: OutgoingState): boolean {
+    const progress = this.#progress
+    if (progress?.counter !== counter || sentBytes - progress.offset < UNDECODED_BYTES_MAX) return false
+    // rule: slow-receiver-spares-writers
+    if (this.#pace.needsChunks) return false
+    const { group, memory } = this.#context
+    const { features, isDurable, voters } = memory.log
+    if (progress.silentTicks >= RECEIVER_TIMEOUT_TICKS || group.nextTransfer(features.level) !== undefined) return false
+    // Without disks, a receiver counts as a copy from its last chunk on, even if it has not decoded it.
+    return isDurable || (group.holders.length > 1 && group.isQuorate(voters))
+  }
+
   /** Opens the window again, because a C daemon may lose messages. */
   tick(): void {
     this.#deliveredBytes = this.#outgoing?.sentBytes ?? 0
+    if (this.#progress !== undefined) this.#progress.silentTicks++
   }
 
   /** Announces the next transfer, if one is needed. Only the lowest holder calls this. */
@@ -139,9 +168,12 @@ export class Donor {
     options.output.refusedOlder?.(replica)
   }
 
-  /** Starts a snapshot once this replica's MARKER is delivered. `isForOlder`: a receiver predates feature levels. */
-  sendSnapshot(counter: number, isForWitnesses: boolean, isForOlder: boolean): void {
+  /** Starts a snapshot once this replica's MARKER is delivered. */
+  sendSnapshot(counter: number, isForWitnesses: boolean, receivers: readonly ReplicaStatus[]): void {
     const { group, memory, options, send } = this.#context
+    const level = Math.min(...receivers.map(({ report }) => report.supportedLevel))
+    const isForOlder = isBaseLevel(memory.log.features.level) && level === 0
+    this.#progress = level >= V0_2_LEVEL ? { counter, offset: 0, silentTicks: 0 } : undefined
     memory.give()
     const history = encodeTransferHistory(memory.log, group, isForOlder)
     if (isForWitnesses) {
@@ -179,6 +211,8 @@ export class Donor {
     if (outgoing === undefined || this.#isEncoding) return undefined
     const { stepBytes = STEP_BYTES } = this.#context.options
     if (outgoing.sentBytes - this.#deliveredBytes >= WINDOW_STEPS * stepBytes) return undefined
+    // rule: donor-waits-for-decoder
+    if (this.#awaitsReceiver(outgoing)) return undefined
     this.step()
     if (this.#isEncoding || this.#isClosed) return undefined
     const chunk = outgoing.take(this.#chunkBytes)

@@ -3,9 +3,13 @@
 
 import { SnapshotInput } from '../../codecs/snapshot-input.js'
 import type { ConsensusOutput, StateReceiver } from './context.js'
+import type { DecodedMessage } from './messages.js'
 import type { ReplicaId } from './replica-id.js'
 import { MAX_SNAPSHOT_BYTES, type StateChunk, type TransferId } from './transfer.js'
 import { decodeMissed, type MissedEntries } from './transfer-history.js'
+
+/** A small part of the donor's window for undecoded bytes. */
+const REPORT_BYTES = 256 << 10
 
 export interface ReceivedSnapshot {
   readonly history: Uint8Array
@@ -24,6 +28,7 @@ export class IncomingTransfer {
   #received: Received | undefined
   #state: StateReceiver | undefined
   #receivedBytes = 0
+  #reportedBytes = 0
   #total = 0
 
   constructor(donor: ReplicaId, counter: number, hasEntries: boolean, output: ConsensusOutput) {
@@ -56,6 +61,14 @@ export class IncomingTransfer {
       throw error
     }
     return this.#receivedBytes < total ? 'more' : (this.#received ?? 'malformed')
+  }
+
+  /** Returns how far the transfer is decoded, if a report is due. */
+  takeProgress(): Pick<DecodedMessage, 'counter' | 'offset'> | undefined {
+    const offset = this.#receivedBytes - (this.#state?.queuedBytes?.() ?? 0)
+    if (offset < this.#reportedBytes + REPORT_BYTES) return undefined
+    this.#reportedBytes = offset
+    return { counter: this.#counter, offset }
   }
 
   /** Drops the state, unless it was installed. */

@@ -26,6 +26,7 @@
 //   RECORD   44  a COMMAND of a state that waits for disks, from feature level 4 on
 //   RELEASE  45  supported level u32, levels held back u32, version as text
 //   DISK     47  sick u32
+//   DECODED  48  counter u32, offset f64
 //
 // Replicas that predate feature levels ignore unknown flags, unknown types, and messages with the optional fields.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
@@ -69,6 +70,7 @@ export const GroupMessage = {
   CATCH_UP: 43,
   RELEASE: 45,
   DISK: 47,
+  DECODED: 48,
 } as const
 
 /** The wire type of a COMMAND message that has `isRecord` set. */
@@ -257,6 +259,13 @@ export interface TransferChunk extends Header {
   readonly data: Uint8Array
 }
 
+/** The sender has decoded a transfer up to this offset. */
+export interface DecodedMessage extends Header {
+  readonly type: typeof GroupMessage.DECODED
+  readonly counter: number
+  readonly offset: number
+}
+
 /** The sender has received the state and follows the log. */
 export interface HolderMessage extends Header {
   readonly type: typeof GroupMessage.READY
@@ -291,6 +300,7 @@ export type AnyGroupMessage =
   | EntryMessage
   | TransferMarker
   | TransferChunk
+  | DecodedMessage
   | HolderMessage
   | StoredMessage
   | LeaveMessage
@@ -362,6 +372,10 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       fields.u53(message.offset)
       fields.u53(message.total)
       fields.raw(message.data)
+      break
+    case GroupMessage.DECODED:
+      fields.u32(message.counter)
+      fields.u53(message.offset)
       break
     case GroupMessage.STORED:
       writeReplicaId(fields, message.directoryId)
@@ -468,6 +482,8 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
     }
     case GroupMessage.DISK:
       return { type, ...header, isSick: fields.u32() !== 0 }
+    case GroupMessage.DECODED:
+      return { type, ...header, counter: fields.u32(), offset: fields.u53() }
     case GroupMessage.READY:
       return { type, ...header }
     case GroupMessage.LEAVE:

@@ -4,10 +4,11 @@
 import type { ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
 import { Donor } from './donor.js'
-import { BASE_LEVEL, isBaseLevel, V0_2_LEVEL } from './features.js'
+import { BASE_LEVEL, V0_2_LEVEL } from './features.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
 import {
   type CatchUpMarker,
+  type DecodedMessage,
   type EntryMessage,
   GroupMessage,
   MarkerFlag,
@@ -76,7 +77,7 @@ export class OpenTerm {
   constructor(context: ReplicaContext, id: Term) {
     this.#context = context
     this.id = id
-    this.#giving = new Donor(context, id)
+    this.#giving = new Donor(context, id, this.pace)
   }
 
   /** This replica has the whole log of the term, and appends to it. */
@@ -463,11 +464,8 @@ export class OpenTerm {
   marked(sender: ReplicaId, { counter, isForWitnesses }: TransferMarker): void {
     const { group, options } = this.#context
     const served = group.transferBegan(replica => keepsState(replica) !== isForWitnesses)
-    if (sameReplica(sender, options.self)) {
-      const { level } = this.#context.memory.log.features
-      const isForOlder = isBaseLevel(level) && served.some(({ report }) => report.supportedLevel === 0)
-      this.#giving.sendSnapshot(counter, isForWitnesses, isForOlder)
-    } else if (keepsState(options.self) !== isForWitnesses) this.#expect(sender, counter, false)
+    if (sameReplica(sender, options.self)) this.#giving.sendSnapshot(counter, isForWitnesses, served)
+    else if (keepsState(options.self) !== isForWitnesses) this.#expect(sender, counter, false)
   }
 
   catchUpMarked(sender: ReplicaId, marker: CatchUpMarker): void {
@@ -513,6 +511,14 @@ export class OpenTerm {
     this.pace.chunkDelivered(chunk, this.#context.memory.log.features.level < V0_2_LEVEL)
     this.#giving.chunkDelivered(chunk)
     this.#receiver?.receive(chunk)
+  }
+
+  reportDecoded(): void {
+    this.#receiver?.reportDecoded()
+  }
+
+  decoded(message: DecodedMessage): void {
+    this.#giving.decoded(message)
   }
 
   /**

@@ -89,6 +89,13 @@ export class TransferReceiver {
     }
   }
 
+  reportDecoded(): void {
+    const { options, isCertain, send } = this.#context
+    const progress = isCertain && options.service !== undefined ? this.#transfer.takeProgress() : undefined
+    if (progress === undefined) return
+    send({ type: GroupMessage.DECODED, incarnation: options.self.incarnation, term: this.#term.id, ...progress })
+  }
+
   #start({ holders }: Holders, catchUp: Generator<number, boolean>): void {
     this.#transfer.close()
     for (const holder of holders) this.holderAdded(holder)

@@ -3,6 +3,8 @@
 
 import { ENTRY_COST_BYTES, MAX_BACKLOG_BYTES, type StateChunk } from './transfer.js'
 
+const FIRST_CREDIT_BYTES = MAX_BACKLOG_BYTES / 4
+
 /** The receiver's limit. It leaves room for commands in flight, and for writers of releases that keep no pace. */
 export function backlogLimitOf(transferBytes: number): number {
   return MAX_BACKLOG_BYTES + transferBytes / 2
@@ -17,10 +19,15 @@ export class TransferPace {
     return this.#creditBytes > 0
   }
 
+  /** True if writers will soon wait for more chunks. */
+  get needsChunks(): boolean {
+    return this.#creditBytes < FIRST_CREDIT_BYTES / 4
+  }
+
   /** `hasFixedLimit`: the receiver may be of version 0.1.0, whose limit does not grow with the state. */
   chunkDelivered({ offset, total, data }: StateChunk, hasFixedLimit: boolean): void {
     this.#hasProgressed = true
-    if (this.#creditBytes === Number.POSITIVE_INFINITY) this.#creditBytes = MAX_BACKLOG_BYTES / 4
+    if (this.#creditBytes === Number.POSITIVE_INFINITY) this.#creditBytes = FIRST_CREDIT_BYTES
     if (data.length === 0 || offset + data.length >= total) this.release()
     else this.#creditBytes += data.length * Math.max(hasFixedLimit ? 0 : 1 / 4, MAX_BACKLOG_BYTES / 2 / total)
   }

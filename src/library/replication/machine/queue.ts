@@ -222,7 +222,7 @@ export class MachineQueue<Result> {
       this.#work.push(decoder)
       this.#work.push(() => this.#restores--)
     }
-    return { push: chunk => decoder.push(chunk), install, close }
+    return { push: chunk => decoder.push(chunk), queuedBytes: () => decoder.queuedBytes, install, close }
   }
 
   #skipStored(): void {

@@ -25,6 +25,11 @@ export class StateDecoder {
     return this.install === undefined && (!this.#input.isStarved || this.#chunks.length > 0)
   }
 
+  /** An upper bound of the bytes that wait for a step. */
+  get queuedBytes(): number {
+    return this.#chunks.length * this.#stepBytes
+  }
+
   /** Takes ownership of the bytes. */
   push(chunk: Uint8Array): void {
     if (this.install !== undefined) return

@@ -65,6 +65,7 @@ const SAMPLES: readonly AnyGroupMessage[] = [
   { type: GroupMessage.RELEASE, ...header, supportedLevel: 5, heldBack: 1, version: '0.2.0' },
   { type: GroupMessage.SYNC, ...header, number: 7 },
   { type: GroupMessage.STORED, ...header, directoryId: { nodeId: 2, pid: 2, incarnation: 3 }, length: 2 ** 40 },
+  { type: GroupMessage.DECODED, ...header, counter: 3, offset: 2 ** 29 },
   { type: GroupMessage.LEAVE, ...header, isSure: true, point },
   { type: GroupMessage.CATCH_UP, ...header, counter: 7, target: { nodeId: 1, pid: 2, incarnation: 3 }, base: point },
 ]

@@ -6,7 +6,8 @@ import { describe, it } from 'node:test'
 import { FieldReader } from '../../../../../src/library/codecs/fields.js'
 import type { RestoreSteps, SnapshotInput } from '../../../../../src/library/codecs/snapshot-input.js'
 import { bytesOf, chunksOf, type SnapshotView, viewOfChunks } from '../../../../../src/library/codecs/snapshot-view.js'
-import { FEATURE_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { RECEIVER_TIMEOUT_TICKS, UNDECODED_BYTES_MAX } from '../../../../../src/library/replication/consensus/donor.js'
+import { FEATURE_LEVEL, V0_1_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
 import { EntryKind, readEntry } from '../../../../../src/library/replication/consensus/log.js'
 import { RECENT_BYTES_MAX, RecentEntries } from '../../../../../src/library/replication/consensus/recent-entries.js'
 import { MAX_BACKLOG_BYTES } from '../../../../../src/library/replication/consensus/transfer.js'
@@ -23,6 +24,7 @@ const TURNS_MAX = 5000
 /** The state is the number of commands. */
 class Counter {
   count = 0
+  stateBytes = STATE_BYTES
   installs = 0
   openViews = 0
   readonly snapshot = (): Uint8Array => assert.fail('a whole snapshot')
@@ -34,13 +36,15 @@ class Counter {
 
   openSnapshot(): SnapshotView {
     this.openViews++
-    return viewOfChunks(STATE_BYTES, chunksOf(Buffer.from(`${this.count}`.padEnd(STATE_BYTES))), () => this.openViews--)
+    const bytes = Buffer.alloc(this.stateBytes)
+    bytes.writeUInt32LE(this.count)
+    return viewOfChunks(bytes.length, chunksOf(bytes), () => this.openViews--)
   }
 
   *restoreInSteps(input: SnapshotInput): RestoreSteps {
-    const bytes = yield* input.copy(STATE_BYTES)
+    const bytes = yield* input.copy(input.remainingBytes)
     return () => {
-      this.count = Number(Buffer.from(bytes).toString())
+      this.count = new FieldReader(bytes).u32()
       this.installs++
     }
   }
@@ -55,8 +59,11 @@ interface Process {
 }
 
 class Ring {
+  stepBytes = STEP_BYTES
+  level = FEATURE_LEVEL
   #members: readonly Process[] = []
   #seq = 0
+  #ring = { nodeId: 0, seq: 0 }
   readonly #failures: unknown[] = []
 
   async create(nodeId: number, files?: SimulatedFiles): Promise<Process> {
@@ -72,9 +79,9 @@ class Ring {
       incarnation,
       machine,
       configured: NODES,
-      chunkBytes: STEP_BYTES,
-      stepBytes: STEP_BYTES,
-      service: { level: FEATURE_LEVEL },
+      chunkBytes: this.stepBytes,
+      stepBytes: this.stepBytes,
+      service: { level: this.level },
       directory: files && (await ReplicaDirectory.open(files, options)),
       output: { wake() {}, changed() {}, discarded() {}, failed: error => this.#failures.push(error), runSteps },
     })
@@ -88,19 +95,34 @@ class Ring {
 
   form(...members: readonly Process[]): void {
     const nodes = [...new Set(members.map(({ self }) => self.nodeId))]
-    const ring = { nodeId: nodes[0]!, seq: ++this.#seq }
+    this.#ring = { nodeId: nodes[0]!, seq: ++this.#seq }
     for (const { replica, self } of this.#members) replica.uncertain([self.nodeId], false)
     this.#members = members
     for (const { replica } of members) {
       replica.membershipChanged(members.map(({ self }) => self))
-      replica.ringChanged(ring, nodes)
+      replica.ringChanged(this.#ring, nodes)
     }
+  }
+
+  /** Processes join or leave on a ring of all nodes. */
+  change(...members: readonly Process[]): void {
+    for (const member of members) {
+      member.replica.membershipChanged(members.map(({ self }) => self))
+      if (!this.#members.includes(member)) member.replica.ringChanged(this.#ring, NODES)
+    }
+    this.#members = members
+    this.flush()
   }
 
   send({ replica, self }: Process): boolean {
     const bytes = replica.take()
     for (const member of bytes === undefined ? [] : this.#members) member.replica.messageDelivered(self, bytes!.slice())
     return bytes !== undefined
+  }
+
+  /** Delivers all messages, and runs no steps. */
+  flush(): void {
+    while (this.#members.filter(member => this.send(member)).length > 0);
   }
 
   async until(isDone: () => boolean): Promise<void> {
@@ -126,8 +148,7 @@ class Ring {
 }
 
 /** Three replicas with 20 commands. */
-async function cluster(isDurable: boolean): Promise<[Ring, Process, Process, Process]> {
-  const ring = new Ring()
+async function cluster(isDurable: boolean, ring = new Ring()): Promise<[Ring, Process, Process, Process]> {
   const create = (nodeId: number): Promise<Process> => ring.create(nodeId, isDurable ? new SimulatedFiles() : undefined)
   const members = [await create(1), await create(2), await create(3)] as const
   ring.form(...members)
@@ -211,6 +232,67 @@ describe('a state transfer', () => {
     assert.equal(two.replica.pending, 0)
     await ring.ready()
     assert.equal(empty.machine.count, two.machine.count)
+  })
+})
+
+describe('a receiver that decodes slowly', () => {
+  const stepBytes = UNDECODED_BYTES_MAX / 16
+
+  /** The state has 24 chunks, and node 3 has decoded none. */
+  async function slowTransfer(level = FEATURE_LEVEL): Promise<[Ring, Process, Process, Process]> {
+    const [ring, donor, two] = await cluster(false, Object.assign(new Ring(), { stepBytes, level }))
+    donor.machine.stateBytes = 23.5 * stepBytes
+    const slow = await ring.create(3)
+    ring.form(donor, two, slow)
+    ring.flush()
+    return [ring, donor, two, slow]
+  }
+
+  it('gets one chunk for each that it decodes', async () => {
+    const [ring, donor, , slow] = await slowTransfer()
+    let steps = 0
+    for (; donor.machine.openViews > 0 && slow.step?.(); steps++) ring.flush()
+    assert.equal(steps, 1 + 24 - 16, 'the first step only asks for input')
+    await ring.ready()
+    assert.equal(slow.machine.count, 20)
+  })
+
+  it('never makes writers wait', async () => {
+    const [ring, , two] = await slowTransfer()
+    const command = new Uint8Array(100_000)
+    for (let bytes = 0; bytes < 0.7 * MAX_BACKLOG_BYTES; bytes += command.length) {
+      two.replica.submit(command, () => {}, assert.ifError)
+      ring.flush()
+      assert.equal(two.replica.pending, 0)
+    }
+  })
+
+  it('keeps no view open once it is silent', async () => {
+    const [ring, donor] = await slowTransfer()
+    for (let tick = 0; tick < RECEIVER_TIMEOUT_TICKS; tick++) {
+      assert.equal(donor.machine.openViews, 1)
+      donor.replica.confirmationsTimedOut()
+      ring.flush()
+    }
+    assert.equal(donor.machine.openViews, 0)
+  })
+
+  it('does not delay the transfer to another member', async () => {
+    const [ring, donor, two, slow] = await slowTransfer()
+    const next = await ring.create(2)
+    ring.change(donor, two, slow, next)
+    assert.deepEqual([slow.replica.activity === 'receiving', next.replica.activity], [false, 'receiving'])
+  })
+
+  it('gets all chunks if commits need it', async () => {
+    const [ring, donor, , slow] = await slowTransfer()
+    ring.change(donor, slow)
+    assert.equal(donor.machine.openViews, 0)
+  })
+
+  it('gets all chunks if its release sends no reports', async () => {
+    const [, donor] = await slowTransfer(V0_1_LEVEL)
+    assert.equal(donor.machine.openViews, 0)
   })
 })
 
