@@ -9,7 +9,7 @@ import type { StateCopy } from '../service/state-copy.js'
 import { expireEntriesCommand } from './commands.js'
 import type { EntryExpiry } from './entry-expiry.js'
 import { ENTRY_WORK_PER_STEP, type PlacedEntry, type SharedEntry } from './entry-record.js'
-import { visitEntries } from './entry-steps.js'
+import { sortEntries, visitEntries } from './entry-steps.js'
 import type { VersionedValue } from './history.js'
 import type { MapAnswer, MapTable } from './state.js'
 import type { EntryReader, FoundEntry, MapStore, PageRequest, StoredPage } from './store.js'
@@ -25,7 +25,7 @@ interface ScanRequest {
   readonly map: string
   readonly prefix: string
   readonly mayBeStale: boolean
-  /** With a limit or a prefix, the entries are in key order. Otherwise they are in insertion order. */
+  /** With a limit, the entries are in key order. Otherwise they are in insertion order. */
   readonly limit?: number
   readonly after?: string | undefined
 }
@@ -67,9 +67,8 @@ export class MapReader {
     return (await this.get(map, key, mayBeStale)) !== undefined
   }
 
-  async entries(map: string, prefix: string, mayBeStale: boolean, turn?: ScanTurn): Promise<readonly KeyedValue[]> {
-    const entries = await this.#settledScan({ map, prefix, mayBeStale }, turn)
-    return prefix === '' ? entries : entries.sort((a, b) => a.position - b.position)
+  entries(map: string, prefix: string, mayBeStale: boolean, turn?: ScanTurn): Promise<readonly KeyedValue[]> {
+    return this.#settledScan({ map, prefix, mayBeStale }, turn)
   }
 
   async page(map: string, options: PageRequest, turn?: ScanTurn): Promise<StoredPage> {
@@ -140,6 +139,7 @@ export class MapReader {
     } finally {
       view.close()
     }
+    if (prefix !== '' && limit === undefined) await sortEntries(entries)
     return entries
   }
 

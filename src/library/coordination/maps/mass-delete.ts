@@ -1,5 +1,5 @@
 // Deletes a whole map, or the ephemeral entries of an owner, without visiting each entry. The revisions, the history
-// and the changes for watchers are the same as if the entries were deleted one by one.
+// and the changes for watchers are the same as if the entries were deleted one by one, up to RUN_SCAN_MAX.
 
 import { FieldUnpacker } from '../../codecs/packing.js'
 import type { Owner } from '../state/tickets.js'
@@ -9,6 +9,12 @@ import { type EntryTotals, entryBytes, entryWork, type PlacedEntry } from './ent
 import type { EntryStore, StoredMap } from './entry-store.js'
 import type { EntryScan } from './entry-view.js'
 import type { ChangeHistory, StoredChange } from './history.js'
+
+/**
+ * The most entries that are scanned to find the last delete of each map. Beyond that, the history takes the last of all
+ * for each map, so a watch that resumes from an earlier one finds a gap even if it has missed nothing.
+ */
+export const RUN_SCAN_MAX = 20_000
 
 /** A sequence of at least one entry. The rank of an entry is its index in it. All but `apply` precede the delete. */
 export interface MassDelete {
@@ -84,17 +90,18 @@ export class OwnerDelete implements MassDelete {
   }
 
   forEachRun(count: number, use: (map: string, lastRank: number) => void): void {
+    if (this.#names.size === 1 || count > RUN_SCAN_MAX) {
+      for (const map of this.maps) use(map, count - 1)
+      return
+    }
     let run: string | undefined
-    if (this.#names.size === 1) [run] = this.maps
-    else {
-      const cursor = this.#store.owners.byVersion.scan(this.#prefix, this.#from)
-      for (let rank = 0; rank < count && cursor.next(); ) {
-        const map = this.#names.get(new FieldUnpacker(cursor.value).uint())
-        if (map === undefined) continue
-        if (run !== undefined && map !== run) use(run, rank - 1)
-        run = map
-        rank++
-      }
+    const cursor = this.#store.owners.byVersion.scan(this.#prefix, this.#from)
+    for (let rank = 0; rank < count && cursor.next(); ) {
+      const map = this.#names.get(new FieldUnpacker(cursor.value).uint())
+      if (map === undefined) continue
+      if (run !== undefined && map !== run) use(run, rank - 1)
+      run = map
+      rank++
     }
     use(run!, count - 1)
   }

@@ -8,7 +8,7 @@ import type { CreateSink, EventSink } from '../common/event-sink.js'
 import type { ChangeListener, ChangeReport, EntryDifference, Resync } from './catch-up.js'
 import { WatchDecoder, type WatchDecoding } from './decoding.js'
 import { entryWork, type PlacedEntry } from './entry-record.js'
-import { visitEntries } from './entry-steps.js'
+import { sortEntries, visitEntries } from './entry-steps.js'
 import type { StoredChange, VersionedValue } from './history.js'
 import type { MapObserver, MapTable } from './state.js'
 import { WatchBacklog } from './watch-backlog.js'
@@ -101,7 +101,8 @@ export async function visitEntriesBefore(
   } finally {
     view.close()
   }
-  if (prefix !== '') current.sort((a, b) => a.position - b.position)
+  const sorting = prefix === '' ? undefined : sortEntries(current)
+  if (sorting !== undefined) await sorting
   await visitEntries(undone(current, changes), visit)
 }
 

@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { RecordCursor } from '../../../../../src/library/codecs/record-tree.js'
 import { bytesOf, type SnapshotView } from '../../../../../src/library/codecs/snapshot-view.js'
 import { clearCommand, expireEntriesCommand } from '../../../../../src/library/coordination/maps/commands.js'
 import { ENTRY_WORK_PER_STEP } from '../../../../../src/library/coordination/maps/entry-record.js'
+import { SORT_ENTRIES_PER_STEP, sortEntries } from '../../../../../src/library/coordination/maps/entry-steps.js'
+import { RUN_SCAN_MAX } from '../../../../../src/library/coordination/maps/mass-delete.js'
 import { mapsOf } from '../../../../../src/library/coordination/maps/replica.js'
 import type { EntryChange, MapTracking } from '../../../../../src/library/coordination/maps/watchers.js'
 import { ClosedError } from '../../../../../src/library/core/errors.js'
@@ -93,6 +96,22 @@ describe('deletes of many entries', () => {
     })
   }
 
+  it('by a departure from several maps need no scan, and leave a gap in the history of each', t => {
+    const maps = new TimedMaps(4, 10)
+    const { table } = maps
+    for (let i = 0; i <= RUN_SCAN_MAX + 10; i++) maps.set(`k${i}`, 1, { map: i === 99 ? 'n' : 'm', isEphemeral: true })
+    maps.set('k', 1, { map: 'other' })
+    const revisions = ['m', 'n', 'other'].map(map => [map, table.revisionOf(map)] as const)
+    const { mock } = t.mock.method(RecordCursor.prototype, 'next')
+    table.left([ownerOn(1)])
+    assert.ok(mock.callCount() < ENTRY_WORK_PER_STEP)
+    assert.deepEqual(
+      revisions.map(([map, revision]) => table.changesAfter(map, revision)),
+      [undefined, undefined, []],
+    )
+    assert.deepEqual([table.size, table.changesAfter('n', table.revisionOf('n'))], [1, []])
+  })
+
   it('reach a watch before a close ends it', async () => {
     const maps = new TimedMaps(4, 10)
     for (const key of KEYS) maps.set(key, 1)
@@ -119,6 +138,33 @@ describe('deletes of many entries', () => {
     assert.ok(mock.callCount() > 1)
     await map.clear()
     await eventually(() => replica.machine.store.allocatedBytes === 0)
+  })
+})
+
+describe('the entries of a large prefix', () => {
+  it('are sorted in steps', async () => {
+    const positions = Array.from({ length: 2.5 * SORT_ENTRIES_PER_STEP }, (_, i) => (1 + ((i * 7919) % 100_003)) ** 2)
+    let reads = 0
+    class Entry {
+      readonly at: number
+      constructor(at: number) {
+        this.at = at
+      }
+      get position(): number {
+        reads++
+        return this.at
+      }
+    }
+    const entries = positions.map(at => new Entry(at))
+    const sorted = sortEntries(entries)!.then(() => true)
+    do {
+      assert.ok(reads <= SORT_ENTRIES_PER_STEP)
+      reads = 0
+    } while (!(await Promise.race([sorted, nextTurn(false)])))
+    assert.deepEqual(
+      entries.map(({ at }) => at),
+      positions.sort((a, b) => a - b),
+    )
   })
 })
 
