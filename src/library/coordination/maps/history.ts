@@ -45,11 +45,14 @@ export class ChangeHistory {
     return count <= /* rule: history-bound */ this.#changesMax && bytes <= Math.min(this.#bytesMax, freeBytes)
   }
 
-  /** Sets a lower limit for this replica, and returns the size of the changes that remain. */
-  limit(bytesMax: number): number {
+  get bytes(): number {
+    return this.#changes.bytes
+  }
+
+  /** Sets a lower limit for this replica. */
+  limit(bytesMax: number): void {
     this.#bytesMax = Math.max(0, Math.min(HISTORY_BYTES_MAX, bytesMax))
     while (this.#changes.bytes > this.#bytesMax) this.#dropOldest()
-    return this.#changes.bytes
   }
 
   /** Copies a change, and drops the oldest ones until the history fits. */

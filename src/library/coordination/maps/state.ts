@@ -75,10 +75,10 @@ export class MapTable {
     bytes: 0,
     growthOf: (command: Uint8Array): number => this.#growthOf(command),
     kindOf: writeKindOf,
-    /** Limits the history of this replica, and returns its size. */
-    limitHistory: (bytesMax: number): number => {
+    historyBytes: (): number => this.#history.bytes,
+    limitHistory: (bytesMax: number): void => {
       this.#historyBytesMax = bytesMax
-      return this.#history.limit(bytesMax)
+      this.#history.limit(bytesMax)
     },
   }
   readonly legacy = new LegacyEffects(() => openMapsSnapshot(this.#version, this.#store, undefined))

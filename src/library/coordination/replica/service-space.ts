@@ -196,13 +196,18 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     return this.#otherBytes + (this.stored?.bytes ?? 0) + this.admission.growthBytes
   }
 
-  #limitHistory(): number {
+  get #countedBytes(): number {
+    return (this.stored?.bytes ?? 0) + (this.stored?.historyBytes?.() ?? 0)
+  }
+
+  limitHistory(): void {
     const { capacityBytes, freeBytes } = this.#node.volume
-    return this.stored?.limitHistory?.(Math.floor(Math.min(capacityBytes * HISTORY_SHARE, freeBytes / 4))) ?? 0
+    this.stored?.limitHistory?.(Math.floor(Math.min(capacityBytes * HISTORY_SHARE, freeBytes / 4)))
   }
 
   #measureSnapshot(): void {
-    const counted = (this.stored?.bytes ?? 0) + this.#limitHistory()
+    this.limitHistory()
+    const counted = this.#countedBytes
     this.#snapshotRatio = 1
     if (!this.hasState || counted <= this.#node.volume.freeBytes) return
     const view = this.#options.machine.openSnapshot()
@@ -301,7 +306,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
   }
 
   get snapshotBytes(): number | undefined {
-    return this.stored && Math.ceil((this.stored.bytes + this.#limitHistory()) * this.#snapshotRatio)
+    return this.stored && Math.ceil(this.#countedBytes * this.#snapshotRatio)
   }
 
   get isOverfull(): boolean {

@@ -41,8 +41,9 @@ export interface StateSize {
   kindOf?(command: Uint8Array): WriteKind | undefined
   /** Returns the command without data that `growthOf` does not count, and that it can do without. */
   withoutOptionalData?(command: Uint8Array): Uint8Array
-  /** Bounds what only this replica keeps beside the data, and has in its snapshots. Returns the size of that. */
-  limitHistory?(bytesMax: number): number
+  /** The size of what only this replica keeps beside the data, and has in its snapshots. */
+  historyBytes?(): number
+  limitHistory?(bytesMax: number): void
 }
 
 /** Throws if the command could take the state past a limit. Commands that do not add data always pass. */

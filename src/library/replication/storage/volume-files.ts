@@ -25,6 +25,8 @@ export interface VolumeUser {
   readonly isOverfull: boolean
   /** True if the other nodes have the room to commit without this one. */
   readonly isDispensable: boolean
+  /** Fits the optional part of a snapshot to the free space. */
+  limitHistory(): void
   compact(): void
 }
 
@@ -87,6 +89,10 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   /** Limits the preallocation of a log that lives on the reserve. */
   get logGrowthBytes(): number | undefined {
     return this.#volume.unreservedBytes < this.#volume.logReserveBytes / 4 ? RELEASE_BYTES_MIN : undefined
+  }
+
+  limitHistory(): void {
+    this.user?.limitHistory()
   }
 
   compact(): void {

@@ -36,6 +36,7 @@ export interface VolumeShare extends Pick<StorageFiles, 'space'> {
   readonly isCompacting: boolean
   readonly mayCompact: boolean
   readonly reserve: Reserve | undefined
+  limitHistory(): void
   compact(): void
 }
 
@@ -220,6 +221,7 @@ export class Volume {
   /** Compacts the directory with the most garbage, if space will be short after `bytes` more. */
   review(bytes: number): void {
     if (this.isAmple || this.lacksInodes) return
+    for (const share of this.#shares) share.limitHistory()
     const { spareBytes } = this
     if (spareBytes - bytes > this.#largestBytes + this.capacityBytes / 6 + 2 * LOG_STEP_BYTES) return
     const garbageOf = (share: VolumeShare): number => share.fileBytes - share.compactedBytes

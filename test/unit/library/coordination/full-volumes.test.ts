@@ -6,6 +6,7 @@ import type { Cluster } from '../../../../src/library/cluster/cluster.js'
 import { NODE_LIST_MAP } from '../../../../src/library/coordination/maps/commands.js'
 import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
 import { spaceOf } from '../../../../src/library/coordination/replica/service-space.js'
+import { ReplicaDirectory } from '../../../../src/library/replication/storage/directory.js'
 import { isStored, onSmallVolumes, runVolumeHistory } from '../../../support/coordination/full-volumes.js'
 
 const AMPLE = [2 ** 20, 2 ** 20, 2 ** 20]
@@ -18,6 +19,30 @@ function set(node: Cluster, key: unknown, bytes: number): Promise<unknown> {
 async function burst(count: number, write: (i: number) => Promise<unknown>): Promise<number> {
   return (await Promise.all(Array.from({ length: count }, (_, i) => isStored(write(i))))).filter(Boolean).length
 }
+
+describe('a compaction', () => {
+  it('limits the writes in flight to 192 KiB, unless the disk has failed', t =>
+    onSmallVolumes({ sizes: [2 ** 20] }, async ({ cluster }) => {
+      const node = cluster.node(1)
+      const { admission } = spaceOf(node).services.get('maps')!
+      const command = new Uint8Array(64 << 10)
+      async function mostInFlight(): Promise<number> {
+        let [inFlight, most] = [0, 0]
+        async function send(): Promise<void> {
+          most = Math.max(most, ++inFlight)
+          await cluster.advance(1)
+          inFlight--
+        }
+        await Promise.all(Array.from({ length: 5 }, () => admission.submit(command, send)))
+        return most
+      }
+      assert.equal(await mostInFlight(), 5)
+      t.mock.getter(ReplicaDirectory.prototype, 'isWritingImage', () => true)
+      assert.equal(await mostInFlight(), 3)
+      mapsOf(node).replica.driver!.diskError = new Error('the disk hangs')
+      assert.equal(await mostInFlight(), 5)
+    }))
+})
 
 describe('a quota', () => {
   it('is the lowest setting, exactly, for writers on all nodes', () =>
