@@ -34,6 +34,8 @@ export interface ServiceView {
   readonly keepsOwnership: boolean
   /** Why no command is committed. Undefined while the service is active. */
   readonly blockingReason: string | undefined
+  /** Why the replica in this process cannot write to its disk. */
+  readonly diskError?: Error | undefined
   /** False while the state is at feature level 1. */
   readonly isUpgraded: boolean
   /** Throws CS_ERR_NOT_SUPPORTED, naming the operation, unless `isUpgraded`. */

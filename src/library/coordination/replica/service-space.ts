@@ -17,6 +17,7 @@ import {
   AMPLIFICATION_BYTES_MAX,
   exhaustedError,
   ITEM_BYTES,
+  inodesError,
   type NodeLimit,
   quotaError,
   STATE_BYTES_MAX,
@@ -128,6 +129,7 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
       roomBytes: roomBytes > this.#totalBytes + STATE_BYTES_MAX ? undefined : roomBytes,
       otherBytes: this.#localOtherBytes,
       isExhausted: roomBytes === 0 && volume.isExhausted,
+      lacksInodes: roomBytes === 0 && volume.lacksInodes,
     })
     const reports = this.#reports.all
     const quotas = reports.flatMap(({ nodeId, quotaBytes: bytes }) => (bytes === undefined ? [] : [{ nodeId, bytes }]))
@@ -258,11 +260,16 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     if (growth > 0 && quota !== undefined && total + growth > quota.bytes) return quotaError(quota, growth, total)
     if (room === undefined) return undefined
     // rule: keep-room-to-compact
-    if (growth > 0 && total + growth > room.bytes) return volumeError(room, growth, total)
+    if (growth > 0 && total + growth > room.bytes) return this.#roomError(room, growth)
     // rule: last-space-is-for-clear
     if (kind === 'removal' && this.#exhaustedNode !== undefined) return exhaustedError(this.#exhaustedNode)
     const takesRoomOfDeletes = kind === 'value' && total + command.length > room.bytes * OVERFULL
-    return takesRoomOfDeletes ? volumeError(room, command.length, total) : undefined
+    return takesRoomOfDeletes ? this.#roomError(room, command.length) : undefined
+  }
+
+  #roomError(room: NodeLimit, growth: number): Error {
+    const lacksInodes = this.#reports.all.some(each => each.nodeId === room.nodeId && each.lacksInodes)
+    return lacksInodes ? inodesError(room.nodeId) : volumeError(room, growth, this.#totalBytes)
   }
 
   async catchUp(): Promise<void> {

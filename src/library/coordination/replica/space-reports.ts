@@ -15,11 +15,18 @@ const REPORT = recordOf({
   otherBytes: U53,
   /** True if only the space for a clear is left. */
   isExhausted: FLAG,
+  lacksInodes: FLAG,
 })
 type Figures = Decoded<typeof REPORT>
 export type SpaceReport = Figures & { readonly nodeId: number }
 
-const NO_FIGURES: Figures = { quotaBytes: undefined, roomBytes: undefined, otherBytes: 0, isExhausted: false }
+const NO_FIGURES: Figures = {
+  quotaBytes: undefined,
+  roomBytes: undefined,
+  otherBytes: 0,
+  isExhausted: false,
+  lacksInodes: false,
+}
 /** A figure is sent again when it has changed by this share of the limit. */
 const PRECISION = 1 / 64
 
@@ -31,7 +38,8 @@ function areClose(a: Figures, b: Figures): boolean {
   const [one = Number.POSITIVE_INFINITY, other = Number.POSITIVE_INFINITY] = [a.roomBytes, b.roomBytes]
   const hasSameRoom = one === other || Math.abs(one - other) <= Math.min(one, other) * PRECISION
   const hasSameData = Math.abs(a.otherBytes - b.otherBytes) <= Math.max(limitOf(a), a.otherBytes) * PRECISION
-  return a.quotaBytes === b.quotaBytes && a.isExhausted === b.isExhausted && hasSameRoom && hasSameData
+  const hasSameFlags = a.isExhausted === b.isExhausted && a.lacksInodes === b.lacksInodes
+  return a.quotaBytes === b.quotaBytes && hasSameFlags && hasSameRoom && hasSameData
 }
 
 export class SpaceReports {

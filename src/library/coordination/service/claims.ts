@@ -387,7 +387,9 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const blocked =
       this.access.blockingReason ?? refusal ?? (isUnanswered ? 'the request is still in flight' : undefined)
     if (waitMs !== 0 && blocked !== undefined) {
-      return new WaitTimeoutError(`${this.nameOf(request)} was not granted${time}: ${blocked}`)
+      const disk = this.access.diskError?.message
+      const cause = disk === undefined || blocked.includes(disk) ? '' : ` (this node cannot write to disk: ${disk})`
+      return new WaitTimeoutError(`${this.nameOf(request)} was not granted${time}: ${blocked}${cause}`)
     }
     return new WaitTimeoutError(`${this.unavailable(request)}${time}`)
   }

@@ -143,6 +143,10 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return reason ?? 'this node does not have the state yet'
   }
 
+  get diskError(): Error | undefined {
+    return this.driver?.diskError
+  }
+
   get #failure(): Error | undefined {
     return this.lifecycle.deadline.diskStall() ?? this.lifecycle.failure
   }

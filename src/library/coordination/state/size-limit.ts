@@ -69,20 +69,27 @@ export function quotaError({ nodeId, bytes }: NodeLimit, growth: number, storedB
 export function volumeError({ nodeId, bytes }: NodeLimit, growth: number, storedBytes: number): ClusterError {
   const limit = `the ${bytes} bytes of data that node ${nodeId} has the disk space to compact`
   const advice =
-    bytes === 0
-      ? 'the volume is full: free space or inodes on it, or clear large maps and queues'
-      : 'delete data or free space'
+    bytes === 0 ? 'the volume is full: free space on it, or clear large maps and queues' : 'delete data or free space'
   return limitError(limit, growth, storedBytes, advice)
 }
 
 export function exhaustedError(nodeId: number): ClusterError {
   const limit = `the disk space of node ${nodeId}`
   const message = `${limit} is used up, except for a clear; clear the largest map or queue, or free space first`
-  return Object.assign(new ClusterError(CsError.NO_RESOURCES, message), { applied: 'no' as const, limit })
+  return refusal(limit, message)
+}
+
+export function inodesError(nodeId: number): ClusterError {
+  const message = `the volume of node ${nodeId} has no free inodes; remove other programs' files from it first`
+  return refusal(`the inode limit of node ${nodeId}`, message)
 }
 
 function limitError(limit: string, growth: number, storedBytes: number, advice = 'delete data'): ClusterError {
   const message = `the write would pass ${limit}: it adds ${growth} bytes to ${storedBytes}; ${advice} first`
+  return refusal(limit, message)
+}
+
+function refusal(limit: string, message: string): ClusterError {
   return Object.assign(new ClusterError(CsError.NO_RESOURCES, message), { applied: 'no' as const, limit })
 }
 
