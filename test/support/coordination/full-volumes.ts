@@ -54,6 +54,10 @@ class SmallVolume {
         freeInodes: this.hasInodes ? undefined : 0,
       }),
       remove: name => files.remove(name).then(() => resize(name, 0)),
+      rename: async (from, to) => {
+        await files.rename(from, to)
+        this.#sizes.set(`${files.path}/${to}`, sizeOf(from)).delete(`${files.path}/${from}`)
+      },
       open: async name => {
         if (!this.hasInodes && sizeOf(name) === 0) throw noSpace()
         const file = await files.open(name)

@@ -102,6 +102,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a restart forgets the unreadable batch', set('unreadable-outlasts-restart', 'undefined')],
       ['a log file is listed before its name is on disk', skip('list-log-after-its-name')],
     ],
+    'through two crashes in a row': [['a continued log stays closed', skip('resumed-log-is-not-closed')]],
+    'never drops a damaged batch silently': [
+      ['a continued log has no last batch', skip('resumed-log-marks-last-batch')],
+    ],
     'is not trusted by the next process': [['the page cache counts after a failed sync', skip('rewrite-last-batch')]],
     'of a promise is repeated in the same copy': [
       [
@@ -121,6 +125,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'of a holder without a socket': [['a holder without a socket is overlooked', skip('holder-without-socket')]],
   }),
   ...caughtIn('replication/storage/storage', {
+    'are reused on a full volume': [['a spare file replaces a log', skip('spare-replaces-no-file')]],
     'whenever the power fails': [
       ['batches are not synced', force('log-waits-for-disk', false)],
       ['new files are not synced', skip('sync-new-file')],
@@ -283,6 +288,11 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     ],
     'last space for a clear': [['deletes take the whole reserve', skip('last-space-is-for-clear')]],
     'on one node of three': [['the smallest volume decides', set('majority-has-room', '2')]],
+  }),
+  ...caughtIn('embedded/dgram-driver', {
+    'stores a bound on its ring ids': [
+      ['a ring passes the stored bound', set('ring-is-below-stored-bound', 'bound > 0')],
+    ],
   }),
   ...caughtIn('backup/stopped-node', {
     'has the last write': [

@@ -14,8 +14,8 @@ import type { ReplicaId } from '../consensus/replica-id.js'
 import type { Term } from '../consensus/term.js'
 import { DiskWatch, type DiskWatchOptions, type StallListener } from './disk-watch.js'
 import { fileNumber, listedFiles, logFile, stateFile } from './file-names.js'
-import type { StorageFiles } from './files.js'
-import { LogWriter } from './log-file.js'
+import { isNearlyFull, type StorageFiles } from './files.js'
+import { LogWriter, type ResumableLog } from './log-file.js'
 import type { MirroredRecord } from './mirrored-record.js'
 import { type FoundFiles, stillUnreadable } from './read-files.js'
 import type { Identity, Manifest } from './records.js'
@@ -56,8 +56,6 @@ export interface DirectoryOptions extends RecoveryOptions, Omit<DiskWatchOptions
    * wait.
    */
   readonly batchMs?: number | undefined
-  /** The files, if they share their volume with those of other services. */
-  readonly space?: VolumeFiles | undefined
 }
 
 export interface DirectoryListener extends StallListener {
@@ -115,11 +113,9 @@ export class ReplicaDirectory implements ReplicaStorage {
   #fileChange: Promise<void> | undefined
   /** The timer that delays a batch of commands by `batchMs`. */
   #delay: NodeJS.Timeout | undefined
-  /**
-   * The writer of the current log file. Undefined until the first write: files from an earlier run are never appended
-   * to.
-   */
+  /** The writer of the current log file. Undefined until the first write. */
   #writer: LogWriter | undefined
+  #resumable: ResumableLog | undefined
   /** The number of the first log file of this start, and the highest number in use. */
   readonly #startNumber: number
   #lastNumber: number
@@ -201,6 +197,9 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#batchMs = options.batchMs ?? 0
     this.#salt = options.self.incarnation
     this.#found = found
+    this.#resumable = found.resumable
+    const foundFillerBytes = found.resumable ? found.resumable.size - found.resumable.id.end : 0
+    if (this.space !== undefined) this.space.fillerBytes = () => this.#writer?.fillerBytes ?? foundFillerBytes
     this.directoryId = found.directoryId
     this.#identity = { directoryId: found.directoryId, name: options.name }
     this.#promiseRecord = found.promise
@@ -272,7 +271,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     const committed = this.#lastLog === this.#goodLog && this.#committed <= length ? this.#committed : 0
     await this.#writer?.sync()
     await this.#writeManifest({ closed: { length, committed } })
-    await this.#writer?.trim()
+    if (!(await isNearlyFull(this.#files))) await this.#writer?.trim()
   }
 
   // The ReplicaStorage interface.
@@ -363,6 +362,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     const isContinued = log === this.#writtenLog
     const previous = this.#writer
     this.#writer = undefined
+    this.#resumable = undefined
     try {
       // Only the last file of a log may be incomplete.
       if (isContinued) await previous?.sync()
@@ -383,11 +383,18 @@ export class ReplicaDirectory implements ReplicaStorage {
     await this.#writeManifest({ logs: this.#logFiles, closed: undefined })
   }
 
-  async #writeEntries(): Promise<void> {
-    const writer = this.#writer
-    if (writer === undefined) {
+  async #openFirstLog(): Promise<void> {
+    if (this.#resumable === undefined) {
       return this.#turnTo({ number: this.#startNumber, log: this.#writtenLog, length: this.#writtenLength })
     }
+    this.#writer = await LogWriter.resume(this.#files, this.#resumable)
+    // rule: resumed-log-is-not-closed
+    await this.#writeManifest({ closed: undefined })
+  }
+
+  async #writeEntries(): Promise<void> {
+    const writer = this.#writer
+    if (writer === undefined) return this.#openFirstLog()
     const entries: StoredEntry[] = []
     let bytes = 0
     for (const next of this.#queue) {

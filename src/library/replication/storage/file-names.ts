@@ -18,6 +18,11 @@ export function logFile(number: number): string {
   return `log-${number}`
 }
 
+/** The name under which a removed state or log file waits for reuse. No manifest lists the number 0. */
+export function spareFile(name: string): string {
+  return name.startsWith('log-') ? logFile(0) : stateFile(0)
+}
+
 /** The files that a manifest lists. */
 export function listedFiles({ state, logs }: { readonly state: number; readonly logs: readonly number[] }): string[] {
   return state === 0 ? [] : [stateFile(state), ...logs.map(logFile)]

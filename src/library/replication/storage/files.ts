@@ -7,6 +7,10 @@ import { Disk } from '../../../base/sys/disk.js'
 import { hasSyncedWrites, isSyncDue, renameFile, syncDirectory } from '../../../base/sys/durable-files.js'
 import { DirectoryLock, isLockName, LOCK_FILE } from './lock.js'
 
+/** A volume with less free space or fewer free inodes than this counts as full. */
+const FULL_BYTES = 2 << 20
+const FULL_INODES = 64
+
 export interface StorageFile {
   /** Writes all the bytes at that offset. */
   write(bytes: Uint8Array, at: number): Promise<void>
@@ -205,6 +209,13 @@ export class DirectoryFiles implements StorageFiles {
   syncNames(): Promise<void> {
     return syncDirectory(this.path, this.#disk)
   }
+}
+
+/** True if a new log file may not fit, and another program may take any space that is freed. */
+export async function isNearlyFull(files: StorageFiles): Promise<boolean> {
+  const space = await files.space().catch(() => undefined)
+  if (!space?.totalBytes) return false
+  return space.freeBytes < FULL_BYTES || (space.freeInodes ?? FULL_INODES) < FULL_INODES
 }
 
 /** Creates or replaces a file, and syncs its content but not its name. Returns its size. */

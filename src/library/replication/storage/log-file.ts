@@ -53,6 +53,16 @@ function withTrailer(buffer: Uint8Array, batchBytes: number, end: number): Uint8
     .subarray(0, at + BATCH_ID_BYTES)
 }
 
+/** The identifier that stands for the last batch in a file without one. */
+function emptyId({ salt, length }: Pick<LogStart, 'length' | 'salt'>): BatchId {
+  return { salt, start: 0, end: BATCH_ID_BYTES, fileBytes: FIRST_FILE_BYTES, term: NO_TERM, length }
+}
+
+/** A synced log file of an earlier run that still has its preallocated space. `id` is that of its last batch. */
+export interface ResumableLog extends Pick<LogContent, 'name' | 'size'> {
+  readonly id: BatchId
+}
+
 export class LogWriter {
   readonly #file: StorageFile
   readonly #isSynced: boolean
@@ -69,20 +79,33 @@ export class LogWriter {
     name: string,
     start: Pick<LogStart, 'length' | 'isSynced' | 'salt'>,
   ): Promise<LogWriter> {
-    const { length, isSynced, salt } = start
+    const { isSynced, salt } = start
     const end = BATCH_ID_BYTES
     const bytes = new Uint8Array(isSynced ? FIRST_FILE_BYTES : end).fill(FILLER, end)
     bytes.set(encodeLogStart(start))
-    if (isSynced) {
-      bytes.set(encodeBatchId({ salt, start: 0, end, fileBytes: bytes.length, term: NO_TERM, length }), trailerAt(end))
-    }
+    if (isSynced) bytes.set(encodeBatchId(emptyId(start)), trailerAt(end))
     const writer = new LogWriter(await files.open(name, /* rule: log-waits-for-disk */ isSynced), isSynced, salt)
+    return writer.#prepare(bytes, 0)
+  }
+
+  /** Erases what unfinished writes have left after the last batch. The manifest must list the file as closed. */
+  static async resume(files: StorageFiles, { name, size, id }: ResumableLog): Promise<LogWriter> {
+    const writer = new LogWriter(await files.open(name, true), true, id.salt)
+    writer.#end = id.end
+    writer.#fileBytes = size - (size % PAGE_BYTES)
+    const tail = new Uint8Array(writer.#fileBytes - id.end).fill(FILLER)
+    // rule: resumed-log-marks-last-batch
+    tail.set(encodeBatchId(id), trailerAt(id.end) - id.end)
+    return writer.#prepare(tail, id.end)
+  }
+
+  async #prepare(bytes: Uint8Array, at: number): Promise<this> {
     try {
-      await writer.#file.write(bytes, 0)
-      await writer.sync()
-      return writer
+      await this.#file.write(bytes, at)
+      await this.sync()
+      return this
     } catch (error) {
-      await writer.close()
+      await this.close()
       throw error
     }
   }
@@ -91,6 +114,10 @@ export class LogWriter {
     this.#file = file
     this.#isSynced = isSynced
     this.#salt = salt
+  }
+
+  get fillerBytes(): number {
+    return this.#isSynced ? this.#fileBytes - this.#end : 0
   }
 
   /** Writes one batch, and returns its size. After an error the file must not be written again. */
@@ -199,6 +226,19 @@ export function readBatches(files: StorageFiles, name: string): AsyncGenerator<r
 export async function readLogEnd(files: StorageFiles, log: LogContent): Promise<LogEnd> {
   const base = log.start.isSynced ? log.lastAt : 0
   return { ...log, base, bytes: await readFile(files, log.name, ({ reader }) => reader.read(base, log.size - base)) }
+}
+
+/** Undefined unless the file can take the entries after `length`. */
+export async function resumableLog(
+  files: StorageFiles,
+  log: LogContent,
+  length: number,
+): Promise<ResumableLog | undefined> {
+  const { name, size, start, lastAt } = log
+  if (!start.isSynced || start.version === 1) return undefined
+  const bytes = await readFile(files, name, ({ reader }) => reader.read(lastAt, BATCH_ID_BYTES))
+  const id = lastAt === 0 ? emptyId(start) : ownId(bytes, lastAt, start, lastAt)
+  return id?.length === length && size >= id.fileBytes ? { name, size, id } : undefined
 }
 
 /** The identifier at the start of a batch. `bytes` start at the offset `base`. */

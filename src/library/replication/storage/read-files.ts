@@ -31,6 +31,7 @@ export interface FoundFiles {
   readonly stateBytes: number
   /** The total size of the log files. */
   readonly logBytes: number
+  readonly lastLog: LogContent | undefined
   /** The last log file, unless it was closed cleanly. */
   readonly unclosed: { readonly log: LogEnd; readonly tail: LogTail } | undefined
 }
@@ -98,7 +99,8 @@ export async function readFiles(files: StorageFiles, inlineBytes = Number.POSITI
   }
   const content = savedLog?.finish(savedFiles(files, state, listed)) ?? { image: undefined, entries: [] }
   const saved = { promised: promise.found, ...content, committed: closed?.committed ?? 0, unreadable, isDamaged }
-  return { saved, length: intactLength, promise, manifest, stateBytes: image?.stateBytes ?? 0, logBytes, unclosed }
+  const stateBytes = image?.stateBytes ?? 0
+  return { saved, length: intactLength, promise, manifest, stateBytes, logBytes, lastLog: last, unclosed }
 }
 
 function keptOf(batch: readonly StoredEntry[], { last }: ListedLog): readonly StoredEntry[] {

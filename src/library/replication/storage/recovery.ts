@@ -18,8 +18,8 @@ import {
   PROMISE_FILE,
   REPLACING_FILE,
 } from './file-names.js'
-import { type StorageFiles, writeFile } from './files.js'
-import { persistLog } from './log-file.js'
+import { isNearlyFull, type StorageFiles, writeFile } from './files.js'
+import { persistLog, type ResumableLog, resumableLog } from './log-file.js'
 import { migrate } from './migration.js'
 import { decodeCopies, latestCopy, MirroredRecord } from './mirrored-record.js'
 import { type FoundFiles, readFiles } from './read-files.js'
@@ -33,6 +33,7 @@ import {
   type RecordCodec,
 } from './records.js'
 import { writeImage } from './state-file.js'
+import type { VolumeFiles } from './volume-files.js'
 
 export interface RecoveryOptions {
   /** The name of the state. */
@@ -45,15 +46,19 @@ export interface RecoveryOptions {
   readonly replacesDamaged?: boolean
   /** A larger state is loaded in steps after the start, which needs a state machine with `restoreInSteps`. */
   readonly inlineBytes?: number | undefined
+  /** The files, if they share their volume with those of other services. */
+  readonly space?: VolumeFiles | undefined
   readonly log?: (level: 'error' | 'warning' | 'notice', message: string) => void
 }
 
 export interface Recovered extends FoundFiles {
   readonly directoryId: ReplicaId
+  /** The log file to continue. The manifest on disk lists it as closed. */
+  readonly resumable: ResumableLog | undefined
 }
 
-/** A volume with less free space than this counts as full. */
-const FULL_BYTES = 2 << 20
+/** Preallocated space up to this size is kept even if no reserve is known. */
+const SHORT_TAIL_BYTES = 256 << 10
 
 const EMPTY: Manifest = { state: 0, logs: [], closed: undefined, unreadable: undefined, isDamaged: false }
 
@@ -110,19 +115,30 @@ async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Pro
   for (const name of names) {
     if (isTemporary(name) || (fileNumber(name) !== undefined && !listed.has(name))) await files.remove(name)
   }
-  await trimIfFull(files, found)
+  const resumable = await reuseLastLog(files, found, options)
   report(files, found, options)
-  return { ...found, directoryId: identity.directoryId }
+  return { ...found, directoryId: identity.directoryId, resumable }
 }
 
-/** Frees the preallocated end of the last log file, as a clean close does, if the volume has no room for a new one. */
-async function trimIfFull(files: StorageFiles, { manifest, length, unclosed }: FoundFiles): Promise<void> {
-  if (unclosed === undefined || unclosed.tail.kind === 'unreadable') return
-  const space = await files.space().catch(() => undefined)
-  if (!space?.totalBytes || space.freeBytes >= FULL_BYTES) return
-  await manifest.write({ ...manifest.found, closed: { length, committed: 0 } })
-  const file = await files.open(unclosed.log.name)
-  await file.truncate(unclosed.log.end).finally(() => file.close())
+/**
+ * On a full volume, returns the last log file, so that the start needs no new one. If there never was a reserve, it
+ * frees the preallocated end of that file instead: there is no other room for the image after a clear.
+ */
+async function reuseLastLog(
+  files: StorageFiles,
+  { saved, manifest, length, lastLog, unclosed }: FoundFiles,
+  { isSynced, space }: RecoveryOptions,
+): Promise<ResumableLog | undefined> {
+  if (lastLog === undefined || unclosed?.tail.kind === 'unreadable' || !(await isNearlyFull(files))) return undefined
+  const { name, size, end } = lastLog
+  // A crash may leave either change of the tail incomplete.
+  if (unclosed !== undefined) await manifest.write({ ...manifest.found, closed: { length, committed: 0 } })
+  const keepsTail = isSynced && saved.unreadable === undefined && (space?.hasReserve ?? size - end <= SHORT_TAIL_BYTES)
+  const resumable = keepsTail ? await resumableLog(files, lastLog, length) : undefined
+  if (resumable !== undefined || size === end) return resumable
+  const file = await files.open(name)
+  await file.truncate(end).finally(() => file.close())
+  return undefined
 }
 
 function report(

@@ -17,6 +17,8 @@ export async function sizeOfFile(files: StorageFiles, name: string): Promise<num
 /** Its calls run one at a time, and never reject: a replica works without a reserve. */
 export class Reserve {
   bytes = 0
+  /** True if the file exists, even if it is used up. */
+  exists = false
   readonly #files: StorageFiles
   #last: Promise<unknown> = Promise.resolve()
 
@@ -56,7 +58,9 @@ export class Reserve {
 
   #inTurn(work: () => Promise<boolean>): Promise<boolean> {
     const result = this.#last.then(async () => {
-      this.bytes = await sizeOfFile(this.#files, RESERVE_FILE).catch(() => 0)
+      const bytes = await sizeOfFile(this.#files, RESERVE_FILE).catch(() => undefined)
+      this.exists = bytes !== undefined
+      this.bytes = bytes ?? 0
       return work().catch(() => false)
     })
     this.#last = result

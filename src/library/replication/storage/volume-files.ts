@@ -1,15 +1,18 @@
 // The files of one service on a shared volume (volume.ts). In: the calls of its directory. Out: the same calls, with
 // their sizes counted. A write that finds the volume full is repeated with space from the reserve. If the other nodes
 // have room, it fails instead, while this replica still has the room to write a new image later.
+// On a full volume, small files are reused instead of removed, because another program may take any freed space.
 
-import { fileNumber } from './file-names.js'
-import type { StorageFile, StorageFiles, StorageReader, StorageSpace } from './files.js'
+import { fileNumber, logFile, spareFile, stateFile } from './file-names.js'
+import { isNearlyFull, type StorageFile, type StorageFiles, type StorageReader, type StorageSpace } from './files.js'
 import { Reserve, sizeOfFile } from './reserve.js'
 import type { Volume, VolumeShare } from './volume.js'
 
 /** An empty log file, and the parts of an image that the size of the data does not cover. */
 const EMPTY_BYTES = 40 << 10
 const RELEASE_BYTES_MIN = 64 << 10
+/** The space of a larger file must serve all services, so it is not kept for reuse. */
+const SPARE_BYTES_MAX = 128 << 10
 /** A requested image that has not started after this time was dropped. */
 const IMAGE_START_MS = 2000
 const DELAY_POLL_MS = 5
@@ -31,19 +34,23 @@ export interface VolumeUser {
 }
 
 function isImage(name: string): boolean {
-  return name.startsWith('state-')
+  return name.startsWith('state-') && name !== spareFile(name)
 }
 
 export class VolumeFiles implements StorageFiles, VolumeShare {
   readonly reserve: Reserve | undefined
   user: VolumeUser | undefined
   fileBytes = 0
+  /** The preallocated space of the current log file. */
+  fillerBytes = (): number => 0
   readonly #files: StorageFiles
   readonly #volume: Volume
   /** The sizes of the state and log files. */
   readonly #sizes = new Map<string, number>()
   /** The files that were opened, and not removed since. A write may complete after the removal. */
   readonly #opened = new Set<string>()
+  /** The names of the open files. A late read or write must not reach a file that has been reused. */
+  readonly #namesInUse: string[] = []
   #openImage: string | undefined
   /** True if the open image only compacts the log, so that the replica can do without it. */
   #isImageOptional = false
@@ -64,6 +71,17 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   get compactedBytes(): number {
     const counted = this.user?.hasState ? this.user.snapshotBytes : undefined
     return EMPTY_BYTES + (counted ?? Math.max(0, ...this.#imageSizes))
+  }
+
+  get garbageBytes(): number {
+    // On a full volume, it is not worth the reserve to free space that the log can still use.
+    const usableBytes = this.#volume.isFull ? this.fillerBytes() : 0
+    return this.fileBytes - usableBytes - this.#sizeOf(logFile(0)) - this.#sizeOf(stateFile(0)) - this.compactedBytes
+  }
+
+  /** Undefined while the directory with the reserve is not open. */
+  get hasReserve(): boolean | undefined {
+    return this.#volume.reserve?.exists
   }
 
   get unwrittenBytes(): number | undefined {
@@ -142,7 +160,10 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   }
 
   async open(name: string, isSynced?: boolean): Promise<StorageFile> {
-    const file = await this.#withReserve(0, () => this.#files.open(name, isSynced))
+    const file = await this.#inUse(name, async () => {
+      await this.#takeSpare(name).catch(() => {})
+      return this.#withReserve(0, () => this.#files.open(name, isSynced))
+    })
     this.#opened.add(name)
     // A copy-on-write file system needs space for that, too.
     const overwrite = (bytes: Uint8Array, at: number): Promise<void> =>
@@ -159,9 +180,42 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
       truncate: length => file.truncate(length).then(() => this.#resized(name, length)),
       close: () => {
         if (this.#openImage === name) this.#openImage = undefined
-        return file.close()
+        return this.#close(name, file)
       },
     }
+  }
+
+  async #inUse<T>(name: string, open: () => Promise<T>): Promise<T> {
+    this.#namesInUse.push(name)
+    try {
+      return await open()
+    } catch (error) {
+      await this.#close(name, undefined)
+      throw error
+    }
+  }
+
+  async #close(name: string, file: StorageFile | StorageReader | undefined): Promise<void> {
+    await file?.close()
+    const at = this.#namesInUse.indexOf(name)
+    if (at >= 0) this.#namesInUse.splice(at, 1)
+  }
+
+  /** The old content is harmless: an image is truncated to its size, and a log accepts only batches with its salt. */
+  async #takeSpare(name: string): Promise<void> {
+    if (fileNumber(name) === undefined || !this.#sizes.has(spareFile(name))) return
+    // rule: spare-replaces-no-file
+    if ((await this.list()).includes(name)) return
+    await this.rename(spareFile(name), name)
+  }
+
+  async #keepAsSpare(name: string): Promise<boolean> {
+    if (!this.#sizes.has(name) || this.#sizeOf(name) > SPARE_BYTES_MAX || !(await isNearlyFull(this))) return false
+    const spare = spareFile(name)
+    if (name === spare) return true
+    if (this.#sizes.has(spare) || this.#namesInUse.includes(name)) return false
+    await this.rename(name, spare)
+    return true
   }
 
   async #extend(name: string, file: StorageFile, bytes: Uint8Array, at: number): Promise<void> {
@@ -248,6 +302,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
 
   async remove(name: string): Promise<void> {
     this.#opened.delete(name)
+    if (await this.#keepAsSpare(name).catch(() => false)) return
     await this.#volume.change(this.#sizeOf(name), () => this.#files.remove(name).then(() => this.#setSize(name, 0)))
     this.#volume.fileRemoved()
   }
@@ -283,8 +338,9 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
     return this.#files.read(name)
   }
 
-  openReader(name: string): Promise<StorageReader> {
-    return this.#files.openReader(name)
+  async openReader(name: string): Promise<StorageReader> {
+    const reader = await this.#inUse(name, () => this.#files.openReader(name))
+    return { size: reader.size, read: (at, length) => reader.read(at, length), close: () => this.#close(name, reader) }
   }
 
   space(): Promise<StorageSpace> {

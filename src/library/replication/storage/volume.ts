@@ -30,6 +30,8 @@ export interface VolumeShare extends Pick<StorageFiles, 'space'> {
   /** The size of its state and log files, now and after a compaction. */
   readonly fileBytes: number
   readonly compactedBytes: number
+  /** The bytes that a compaction would free. */
+  readonly garbageBytes: number
   /** The bytes that the image in progress has yet to write. Undefined without one. */
   readonly unwrittenBytes: number | undefined
   /** True from the start of an image until the files that it replaces are removed. */
@@ -52,12 +54,12 @@ export class Volume {
   isContested = false
   /** True once a log has needed the last quarter of the reserve, until there is more space. */
   isExhausted = false
-  /** True once a measurement has found no free space beside the reserve, until there is room again. */
+  /** True once a write or a measurement has found no free space beside the reserve, until there is room again. */
   isFull = false
   /** True while no files can be created. The logs then continue in their current files. */
   lacksInodes = false
-  /** The highest capacity at which a write has found the volume full. 0 once it has free space again. */
-  #fullCapacityBytes = 0
+  /** The highest capacity at which a write has failed while `isFull`. Another program has taken the rest. */
+  #highestCapacityBytes = 0
   #shares: readonly VolumeShare[] = []
   #totalBytes = 0
   #isStuck = false
@@ -144,8 +146,9 @@ export class Volume {
 
   /** Call this after a measurement. The write that has failed may itself occupy less than `bytes`. */
   foundFull(bytes: number): void {
-    this.#fullCapacityBytes = Math.max(this.#fullCapacityBytes, this.capacityBytes)
-    this.isContested ||= this.#fullCapacityBytes - this.capacityBytes >= bytes
+    this.isFull = true
+    this.#highestCapacityBytes = Math.max(this.#highestCapacityBytes, this.capacityBytes)
+    this.isContested ||= this.#highestCapacityBytes - this.capacityBytes >= bytes
   }
 
   /** The part of the reserve that a compaction leaves to the logs. If it fails, it may lose all that it has taken. */
@@ -157,7 +160,7 @@ export class Volume {
 
   /** Moves the space of a removed file into the reserve, before another program takes it. */
   fileRemoved(): void {
-    if (this.#fullCapacityBytes > 0) this.#refill()
+    if (this.isFull) this.#refill()
   }
 
   /** Frees a part of the reserve. False if there is none left. */
@@ -187,8 +190,10 @@ export class Volume {
     const space = await this.#shares[0]?.space()
     // Some FUSE file systems report no size.
     if (!space?.totalBytes) return
+    const isFirst = this.#totalBytes === 0
     this.#totalBytes = space.totalBytes
-    this.isFull ||= space.freeBytes < SMALL_FILE_BYTES
+    // The previous run may have left some of the space that it had released.
+    this.isFull ||= space.freeBytes < (isFirst ? this.logReserveBytes / 4 : SMALL_FILE_BYTES)
     // XFS and ZFS derive the free inodes from the free space, which the reserve can provide.
     this.lacksInodes = (space.freeInodes ?? INODES_MIN) < INODES_MIN && space.freeBytes > MIB
     const measured = space.freeBytes + this.#sum(share => share.fileBytes + (share.reserve?.bytes ?? 0))
@@ -211,7 +216,7 @@ export class Volume {
   #tick(): void {
     const { logReserveBytes } = this
     if (this.unreservedBytes > logReserveBytes && (this.reserve?.bytes ?? logReserveBytes) >= logReserveBytes / 2) {
-      this.#fullCapacityBytes = 0
+      this.#highestCapacityBytes = 0
       this.isContested = false
       this.isFull = false
     }
@@ -224,13 +229,12 @@ export class Volume {
     for (const share of this.#shares) share.limitHistory()
     const { spareBytes } = this
     if (spareBytes - bytes > this.#largestBytes + this.capacityBytes / 6 + 2 * LOG_STEP_BYTES) return
-    const garbageOf = (share: VolumeShare): number => share.fileBytes - share.compactedBytes
     const [best] = this.#shares
       .filter(
         share => share.mayCompact && share.compactedBytes + this.keptFromImage(share.compactedBytes) <= spareBytes,
       )
-      .filter(share => garbageOf(share) >= this.#garbageBytesMin(share.compactedBytes))
-      .sort((a, b) => garbageOf(b) - garbageOf(a))
+      .filter(share => share.garbageBytes >= this.#garbageBytesMin(share.compactedBytes))
+      .sort((a, b) => b.garbageBytes - a.garbageBytes)
     // rule: compact-before-space-ends
     best?.compact()
   }

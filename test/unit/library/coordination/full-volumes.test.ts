@@ -61,6 +61,20 @@ describe('a quota', () => {
       await Promise.all([cluster.node(1).map('m').clear(), set(cluster.node(1), 'after the clear', 50_000)])
     }))
 
+  it('is passed by at most the bytes in flight if writers use different services, on all replicas alike', () =>
+    onSmallVolumes({ sizes: AMPLE, quotas: [200_000] }, async ({ cluster }) => {
+      const queue = cluster.node(2).queue('q', { bytes: true })
+      const write = (i: number): Promise<unknown> =>
+        i % 2 === 0 ? set(cluster.node(1), i, 10_000) : queue.put(new Uint8Array(10_000))
+      const stored = await cluster.advanceUntil(burst(60, write))
+      assert.ok(stored >= 19 && stored * 10_000 <= 200_000 + (32 << 10), `${stored} writes`)
+      await cluster.advance(100)
+      const sizes = cluster.nodes.map(node =>
+        ['maps', 'queues'].map(name => spaceOf(node).services.get(name)!.stored!.bytes),
+      )
+      assert.deepEqual(sizes.slice(1), [sizes[0], sizes[0]])
+    }))
+
   it('that deduplication ids have filled can be freed', () =>
     onSmallVolumes({ sizes: [64], quotas: [17_000] }, async ({ cluster }) => {
       const queue = cluster.node(1).queue('q')
@@ -168,6 +182,16 @@ describe('a small volume', () => {
       await cluster.advanceUntil(node.map('m').delete('0'))
       assert.ok(spaceOf(node).volume.reserve!.bytes > before - 500_000)
       assert.match(lines.join('\n'), /is full, so writes use up its reserve/)
+      // The locks write an image at each start, so they need a second set of files once.
+      await cluster.advanceUntil(node.lock('l'))
+      // From now on, no freed block comes back.
+      volume!.takenBytesMin = 1
+      const taken = volume!.foreignBytes
+      for (let start = 0; start < 3; start++) await cluster.advanceUntil((await cluster.restart(1)).lock('l'))
+      await cluster.advanceUntil(cluster.node(1).map('m').delete('1'))
+      assert.equal(volume!.foreignBytes, taken)
+      assert.doesNotMatch(lines.join('\n'), /cannot write/)
+      await cluster.advanceUntil(cluster.node(1).map('m').clear())
     }))
 
   it('without inodes refuses data, and keeps its log for deletes', () =>
@@ -176,7 +200,10 @@ describe('a small volume', () => {
       await cluster.advanceUntil(burst(20, i => set(node, i, 60_000)))
       volume!.hasInodes = false
       await cluster.advance(1100)
-      await assert.rejects(cluster.advanceUntil(set(node, 0, 60_000)), { applied: 'no', message: /inodes/ })
+      await assert.rejects(cluster.advanceUntil(set(node, 0, 60_000)), {
+        applied: 'no',
+        message: /node 1 has no free inodes; remove/,
+      })
       assert.equal(await cluster.advanceUntil(burst(500, i => node.map('m').delete(`${i}`.padEnd(1000)))), 500)
       assert.match(lines.join('\n'), /has no free inodes/)
       assert.doesNotMatch(lines.join('\n'), /cannot write/)
@@ -192,6 +219,10 @@ describe('a small volume', () => {
       await spaceOf(node).volume.release(2 ** 30, 0)
       volume!.fill()
       await assert.rejects(cluster.advanceUntil(set(node, 'new', 100_000)), /disk writes .*on this node: ENOSPC/)
+      volume!.takenBytesMin = 1
+      const lock = (await cluster.restart(1)).lock('l', { waitMs: 1000 })
+      await assert.rejects(cluster.advanceUntil(lock), /not granted within 1000 ms: .*cannot write to disk: ENOSPC/)
+      await cluster.advanceUntil(cluster.node(1).map('m').clear())
     }))
 
   it('on one node of three refuses nothing, and is used again after a delete', () =>

@@ -288,6 +288,48 @@ describe('an unreadable last batch', () => {
   })
 })
 
+describe('a log that continues on a full volume', () => {
+  async function append(files: SimulatedFiles, command: string): Promise<Reopened['writer']> {
+    files.isFull = true
+    const { writer } = await resume(files)
+    writer.term = LATER
+    writer.append(command)
+    await settle()
+    return writer
+  }
+
+  it('needs no space, and keeps what it has stored through two crashes in a row', async () => {
+    const { files, writer } = await written(['c'])
+    const before = files.contents.get('log-3')!
+    writer.append(LONG)
+    await settle()
+    const unfinished = changed(files.contents, 'log-3', copy => copy.set(before.subarray(8192), 8192))
+    let stored = 3
+    const act = async (each: SimulatedFiles): Promise<void> => {
+      const next = await append(each, 'd'.repeat(5000))
+      stored = Math.max(3, next.storedLength)
+      await next.directory.close()
+    }
+    for await (const left of crashes(new SimulatedFiles(unfinished), act)) {
+      const { entries, unreadable } = (await savedOf(left.contents))!
+      assert.ok(entries.length >= stored)
+      if (unreadable !== undefined) continue
+      await append(left, 'e')
+      const [synced] = left.powerCuts()
+      assert.deepEqual((await open(synced!)).commands.slice(entries.length), ['e'])
+    }
+    assert.equal(stored, 4)
+  })
+
+  it('never drops a damaged batch silently', async () => {
+    const act = async (files: SimulatedFiles): Promise<void> => (await append(files, 'd')).directory.close()
+    for await (const left of crashes((await written([LONG])).files, act)) {
+      const saved = await savedOf(changed(left.contents, 'log-3', copy => copy[5000]!++))
+      assert.ok(saved === undefined || saved.unreadable?.length === 3)
+    }
+  })
+})
+
 describe('a failed sync', () => {
   it('is not trusted by the next process, which reads the page cache', async () => {
     const { files: start } = await written(['c'])

@@ -9,9 +9,13 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { crc32 } from 'node:zlib'
+import { viewOf } from '../../../../../src/library/codecs/snapshot-view.js'
+import { SYSTEM_TIMERS } from '../../../../../src/library/core/timers.js'
 import { type Replica, type ReplicaOptions, replicate } from '../../../../../src/library/replication/replicate.js'
 import { DirectoryFiles, type StorageFiles } from '../../../../../src/library/replication/storage/files.js'
 import { openServiceDirectory, writeRestoredDirectory } from '../../../../../src/library/replication/storage/open.js'
+import { Volume } from '../../../../../src/library/replication/storage/volume.js'
+import { VolumeFiles } from '../../../../../src/library/replication/storage/volume-files.js'
 import { fakeCluster, quiesce, settled } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 import { copyStateFiles } from '../../../../support/replication/copy-files.js'
@@ -175,6 +179,38 @@ describe('the files of a replica', () => {
     assert.equal(next.syncs, 0)
   })
 
+  it('pause the encoding of an image while commits wait for a log rotation', async t => {
+    const files = new SimulatedFiles()
+    const { writer } = await open(files)
+    writer.begin()
+    await settle()
+    let finishRotation = (): void => {}
+    const rotation = new Promise<void>(resolve => {
+      finishRotation = resolve
+    })
+    t.mock.method(files, 'syncNames', () => rotation)
+    const state = viewOf(...Array.from({ length: 40 }, () => new Uint8Array(10)))
+    const reads = t.mock.method(state, 'read').mock
+    writer.directory.startImage(1, 0)({ history: new Uint8Array(1), state })
+    await settle()
+    assert.equal(reads.callCount(), 8, 'one block')
+    finishRotation()
+    await writer.directory.close()
+    assert.equal((await open(files)).found.stateBytes, 400)
+  })
+
+  it('are reused on a full volume, unless they are open or would replace a file', async () => {
+    const files = new SimulatedFiles(new Map([1, 2, 3].map(number => [`log-${number}`, Uint8Array.of(number)])))
+    files.isFull = true
+    const space = new VolumeFiles(files, new Volume(SYSTEM_TIMERS), false)
+    await space.lock()
+    await space.openReader('log-1')
+    for (const name of ['log-1', 'log-2', 'log-0']) await space.remove(name)
+    for (const name of ['log-3', 'log-4']) await space.open(name)
+    await space.unlock()
+    assert.deepEqual(Object.fromEntries(files.contents), { 'log-3': Uint8Array.of(3), 'log-4': Uint8Array.of(2) })
+  })
+
   it('stay few, however often the replica starts', async () => {
     const files = new SimulatedFiles()
     for (let start = 0; start < 40; start++) {
@@ -216,12 +252,12 @@ describe('the files of a replica', () => {
     files.isFull = true
     const { writer, found } = await open(files)
     writer.log = writer.read(found)
-    writer.append('b')
+    writer.append('more than the log file has room for'.repeat(1000))
     for (let seq = 1; seq <= 5; seq++) {
       await settle()
       writer.directory.promise({ ...TERM, seq })
       await settle()
-      assert.deepEqual([writer.promised.seq, writer.storedLength], [seq, 0])
+      assert.deepEqual([writer.promised.seq, writer.storedLength], [seq, seq === 1 ? found.length : 0])
       assert.ok(files.contents.size <= before.contents.size + 1, [...files.contents.keys()].join())
       // The delay stays short for a small state.
       t.mock.timers.tick(2100)
