@@ -206,8 +206,8 @@ export class TransferReceiver {
   }
 
   /**
-   * True if entries beyond the commit index count as lost writes. A non-voter may have entries that no voter has stored,
-   * so in a merge it leaves them to the voters, whose disks have every acknowledged write.
+   * True if entries beyond the commit index count as lost writes. A non-voter may have entries that no voter has
+   * stored, so in a merge it leaves them to the voters, whose disks have every acknowledged write.
    */
   #mustReportTail(log: ReplicaLog): boolean {
     const { memory, options } = this.#context
