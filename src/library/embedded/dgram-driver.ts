@@ -5,7 +5,6 @@
 import { isDeathNotice } from '../../base/wire/death-notice.js'
 import { isSideDatagram } from '../../base/wire/side-datagram.js'
 import { parseIp } from '../../engine/config/ip.js'
-import { writingAhead } from '../../engine/node/ring-sequence.js'
 import type { DrivenNode, NodeNetwork, NodeOutput } from '../../engine/node/types.js'
 import type { TransportTuning } from '../../runtime/executive/transport/transport.js'
 import type { DriverOptions } from '../../runtime/net/driver.js'
@@ -100,10 +99,10 @@ export class DgramDriver implements NodeNetwork, PeerTransport {
     }
     this.output = {
       network: this,
-      persistRingSequence: writingAhead(seq => {
+      persistRingSequence: seq => {
         const writing = options.ringId.write(seq)
         if (writing !== undefined) this.#holdUntil(writing).catch(error => this.#fail(error))
-      }),
+      },
       shutdownRequested: options.shutdownRequested,
       log,
     }

@@ -10,7 +10,6 @@ import { clearEventFd, openEventFd } from '../../base/sys/eventfd.js'
 import { Epoll } from '../../base/sys/layout.js'
 import { lockMemory } from '../../base/sys/thread.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
-import { writingAhead } from '../../engine/node/ring-sequence.js'
 import type { DrivenNode, NodeOutput } from '../../engine/node/types.js'
 import type { DriverOptions } from '../net/driver.js'
 import type { TransportConfig } from '../net/transport.js'
@@ -85,7 +84,7 @@ export class RingLoop implements TransportEnvironment {
     this.transport = this.#createTransport(transport)
     this.output = {
       network: this.transport,
-      persistRingSequence: writingAhead(seq => options.ringId.write(seq)),
+      persistRingSequence: seq => options.ringId.write(seq),
       shutdownRequested: options.shutdownRequested,
       log,
     }

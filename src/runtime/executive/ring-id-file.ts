@@ -1,6 +1,5 @@
 // The ring sequence number on disk (spec: totem 4.1, legacy 2.6): eight bytes in this host's order, kept open. Written
-// before a ring is used, by one positioned write and without fsync, as the C engine does. The loop passes an upper
-// bound (`writingAhead`), where the C engine stores each ring's own number.
+// before a ring is used, by one positioned write and without fsync, as the C engine does.
 
 import { closeSync, readSync, writeSync } from 'node:fs'
 import os from 'node:os'

@@ -289,11 +289,6 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'last space for a clear': [['deletes take the whole reserve', skip('last-space-is-for-clear')]],
     'on one node of three': [['the smallest volume decides', set('majority-has-room', '2')]],
   }),
-  ...caughtIn('embedded/dgram-driver', {
-    'stores a bound on its ring ids': [
-      ['a ring passes the stored bound', set('ring-is-below-stored-bound', 'bound > 0')],
-    ],
-  }),
   ...caughtIn('backup/stopped-node', {
     'has the last write': [
       ['a running node is backed up', skip('backup-needs-stopped-node')],

@@ -68,19 +68,6 @@ describe('the node:dgram driver', () => {
     assert.deepEqual(back, [1, 2, 3])
   })
 
-  it('stores a bound on its ring ids, so that the next rings need no disk', async () => {
-    const written: number[] = []
-    const { output } = await driverOf(new FakeNode(), {
-      transport: unicastTransport(1, addresses, await freePort()),
-      ringId: { sequence: 0, write: sequence => void written.push(sequence) },
-    })
-    for (let sequence = 5; sequence <= 1029; sequence += 4) output.persistRingSequence(sequence)
-    assert.deepEqual(written, [1029])
-    // The second number comes from a restarted node.
-    for (const sequence of [1030, 2050, 2054, 2058]) output.persistRingSequence(sequence)
-    assert.deepEqual(written, [1029, 2054, 3074])
-  })
-
   it('talks to the real loop, both ways, in order', async () => {
     const port = await freePort()
     const [a, b] = [new FakeNode(), new FakeNode()]
