@@ -21,7 +21,7 @@ class SmallVolume {
   foreignBytes = 0
   /** The other program takes freed space of at least this size at once. */
   takenBytesMin = Number.POSITIVE_INFINITY
-  hasInodes = true
+  freeInodes: number | undefined
   readonly #totalBytes: number
   readonly #sizes = new Map<string, number>()
 
@@ -51,7 +51,7 @@ class SmallVolume {
       space: async () => ({
         freeBytes: this.freeBytes,
         totalBytes: this.#totalBytes,
-        freeInodes: this.hasInodes ? undefined : 0,
+        freeInodes: this.freeInodes,
       }),
       remove: name => files.remove(name).then(() => resize(name, 0)),
       rename: async (from, to) => {
@@ -59,7 +59,7 @@ class SmallVolume {
         this.#sizes.set(`${files.path}/${to}`, sizeOf(from)).delete(`${files.path}/${from}`)
       },
       open: async name => {
-        if (!this.hasInodes && sizeOf(name) === 0) throw noSpace()
+        if (this.freeInodes === 0 && !(await files.list()).includes(name)) throw noSpace()
         const file = await files.open(name)
         return {
           write: async (bytes, at) => {

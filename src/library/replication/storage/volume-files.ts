@@ -109,6 +109,15 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
     return this.#volume.unreservedBytes < this.#volume.logReserveBytes / 4 ? RELEASE_BYTES_MIN : undefined
   }
 
+  /** A restart of all nodes needs a new image and a new log for the locks. */
+  async reserveInodes(): Promise<void> {
+    for (const name of [stateFile(0), logFile(0)]) {
+      if (!this.user?.hasState || this.#sizes.has(name)) continue
+      await (await this.#files.open(name)).close()
+      if (!this.#sizes.has(name)) this.#setSize(name, 0)
+    }
+  }
+
   limitHistory(): void {
     this.user?.limitHistory()
   }
@@ -138,10 +147,11 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
     return this.#sizes.get(name) ?? 0
   }
 
-  #setSize(name: string, bytes: number): void {
+  /** `bytes` is undefined for a file that does not exist. */
+  #setSize(name: string, bytes: number | undefined): void {
     if (fileNumber(name) === undefined) return
-    this.fileBytes += bytes - this.#sizeOf(name)
-    if (bytes === 0) this.#sizes.delete(name)
+    this.fileBytes += (bytes ?? 0) - this.#sizeOf(name)
+    if (bytes === undefined || (bytes === 0 && name !== spareFile(name))) this.#sizes.delete(name)
     else this.#sizes.set(name, bytes)
   }
 
@@ -153,7 +163,8 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
     this.#volume.delete(this)
     // The recovery reports files that cannot be read.
     for (const name of [...this.#sizes.keys(), ...(await this.list().catch(() => []))]) {
-      if (fileNumber(name) !== undefined) this.#setSize(name, await sizeOfFile(this.#files, name).catch(() => 0))
+      if (fileNumber(name) !== undefined)
+        this.#setSize(name, await sizeOfFile(this.#files, name).catch(() => undefined))
     }
     await this.reserve?.measure()
     await this.#volume.add(this)
@@ -273,6 +284,8 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
       volume.starvedWrites++
       try {
         await volume.measure()
+        // Released bytes cannot replace an inode.
+        if (bytes === 0 && volume.lacksInodes) throw error
         const wanted = Math.max(bytes, RELEASE_BYTES_MIN)
         volume.foundFull(wanted)
         if (await this.#givesUp(() => this.user?.isOverfull === true)) throw error
@@ -297,13 +310,15 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   async rename(from: string, to: string): Promise<void> {
     await this.#files.rename(from, to)
     this.#setSize(to, this.#sizeOf(from))
-    this.#setSize(from, 0)
+    this.#setSize(from, undefined)
   }
 
   async remove(name: string): Promise<void> {
     this.#opened.delete(name)
     if (await this.#keepAsSpare(name).catch(() => false)) return
-    await this.#volume.change(this.#sizeOf(name), () => this.#files.remove(name).then(() => this.#setSize(name, 0)))
+    await this.#volume.change(this.#sizeOf(name), () =>
+      this.#files.remove(name).then(() => this.#setSize(name, undefined)),
+    )
     this.#volume.fileRemoved()
   }
 

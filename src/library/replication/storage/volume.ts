@@ -22,6 +22,8 @@ const GARBAGE_BYTES_MIN = 64 << 10
 const SMALL_FILE_BYTES = 32 << 10
 /** A compaction creates two files, and several services may compact at once. */
 const INODES_MIN = 8
+/** Below this, each directory creates its next files in advance. */
+const INODES_LOW = 50_000
 const MEASURE_MS = 1000
 const AMPLE_MEASURE_MS = 5000
 
@@ -38,6 +40,7 @@ export interface VolumeShare extends Pick<StorageFiles, 'space'> {
   readonly isCompacting: boolean
   readonly mayCompact: boolean
   readonly reserve: Reserve | undefined
+  reserveInodes(): Promise<void>
   limitHistory(): void
   compact(): void
 }
@@ -171,7 +174,7 @@ export class Volume {
   /** Writes a small file beside the directories, with space from the reserve if necessary. */
   writeBeside(write: () => Promise<void>): Promise<void> {
     return write().catch(async (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOSPC' || !(await this.release(SMALL_FILE_BYTES, 0))) throw error
+      if (error.code !== 'ENOSPC' || this.lacksInodes || !(await this.release(SMALL_FILE_BYTES, 0))) throw error
       return write()
     })
   }
@@ -199,6 +202,8 @@ export class Volume {
     const measured = space.freeBytes + this.#sum(share => share.fileBytes + (share.reserve?.bytes ?? 0))
     const error = this.#startedBytes - endedBytes
     this.capacityBytes = Math.min(Math.max(this.capacityBytes, measured - error), measured + error)
+    if (this.lacksInodes || (space.freeInodes ?? INODES_LOW) >= INODES_LOW) return
+    for (const share of this.#shares) await share.reserveInodes()
   }
 
   #measured(): void {

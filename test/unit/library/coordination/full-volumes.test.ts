@@ -198,7 +198,7 @@ describe('a small volume', () => {
     onSmallVolumes({ sizes: [6] }, async ({ cluster, volumes: [volume], lines }) => {
       const node = cluster.node(1)
       await cluster.advanceUntil(burst(20, i => set(node, i, 60_000)))
-      volume!.hasInodes = false
+      volume!.freeInodes = 0
       await cluster.advance(1100)
       await assert.rejects(cluster.advanceUntil(set(node, 0, 60_000)), {
         applied: 'no',
@@ -207,9 +207,19 @@ describe('a small volume', () => {
       assert.equal(await cluster.advanceUntil(burst(500, i => node.map('m').delete(`${i}`.padEnd(1000)))), 500)
       assert.match(lines.join('\n'), /has no free inodes/)
       assert.doesNotMatch(lines.join('\n'), /cannot write/)
-      volume!.hasInodes = true
+      volume!.freeInodes = undefined
       await cluster.advance(1100)
       await cluster.advanceUntil(set(node, 0, 60_000))
+    }))
+
+  it('without inodes grants locks after restarts, and keeps its reserve', () =>
+    onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes: [volume] }) => {
+      volume!.freeInodes = 1000
+      await cluster.advanceUntil(cluster.node(1).lock('l'))
+      await cluster.advance(2100)
+      volume!.freeInodes = 0
+      for (const _ of [1, 2, 3]) await cluster.advanceUntil((await cluster.restart(1)).lock('l', { waitMs: 60_000 }))
+      assert.ok(spaceOf(cluster.node(1)).volume.reserve!.bytes >= 2 ** 20)
     }))
 
   it('is named as the cause if its reserve is gone', () =>
