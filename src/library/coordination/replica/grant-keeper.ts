@@ -132,6 +132,7 @@ class GrantKeeper {
 
   get #mustRaise(): boolean {
     if (!this.#gate.canRaise || this.#clocks === undefined) return false
+    if (this.#gate.awaitsFirstCeiling) return false
     // rule: recovery-raises-tokens
     if (this.#gate.state.reserved > 0) return this.#raisedIn !== this.#pauseKey
     // rule: restored-cluster-raises-tokens

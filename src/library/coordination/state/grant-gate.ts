@@ -115,6 +115,11 @@ export class GrantGate {
     return this.level >= V0_2_LEVEL && isPaused && ceiling === 0 && this.#locks.tokens !== undefined
   }
 
+  /** True if a new state has reserved a ceiling. A recovery would have moved the tokens up to it. */
+  get awaitsFirstCeiling(): boolean {
+    return this.#state.reserved > 0 && this.#locks.tokens?.highest() === 0
+  }
+
   /** The lowest ceiling that can be confirmed. */
   get #lowestCeiling(): number {
     const { tokens } = this.#locks

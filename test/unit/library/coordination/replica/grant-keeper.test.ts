@@ -3,7 +3,8 @@ import { describe, it } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { LockTable } from '../../../../../src/library/coordination/locks/state.js'
 import { keepGrants } from '../../../../../src/library/coordination/replica/grant-keeper.js'
-import type { ReplicaDriver } from '../../../../../src/library/replication/driver.js'
+import { ReplicaDriver } from '../../../../../src/library/replication/driver.js'
+import { createTestCluster } from '../../../../../src/testing.js'
 import { IGNORED, ServedMachine } from '../../../../support/coordination/served-machine.js'
 import { fakeCluster } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
@@ -40,5 +41,20 @@ describe('the keeper of a durable lock service', () => {
     }
     await pass(0)
     assert.equal(gate.state.ceiling, gate.state.reserved)
+  })
+
+  it('does not take a new state for a recovered one while its first ceiling is being flushed', async t => {
+    const { flush } = ReplicaDriver.prototype
+    const retried = new Set<unknown>()
+    t.mock.method(ReplicaDriver.prototype, 'flush', async function (this: ReplicaDriver<unknown>) {
+      if (retried.has(this)) return flush.call(this)
+      retried.add(this)
+      return false
+    })
+    const cluster = await createTestCluster()
+    t.after(() => cluster.close())
+    const { fence } = await cluster.advanceUntil(cluster.node(1).lock('l'))
+    assert.ok(retried.size > 0)
+    assert.equal(Math.round((fence / 1000 - cluster.now()) / 60_000) + 0, 0)
   })
 })
