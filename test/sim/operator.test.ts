@@ -59,6 +59,12 @@ describe('replicas under an operator', () => {
     for (const seed of [701, 6893, 7762]) assert.equal(runOperatorHistory(seed).fault, undefined)
   })
 
+  it('notify the state machine again when a power cut undoes a recovery', async () => {
+    const { fault, sights } = await runOnStorage(75_326)
+    assert.equal(fault, undefined)
+    assert.ok(sights.has('locks recovered'))
+  })
+
   it('repeat a history from its seed', () => {
     const story = () => {
       const lines: string[] = []

@@ -77,7 +77,7 @@ export function withBackupPause<Result>(
     membersChanged: (change: ReplicasChange, ids?: LoggedMembersChange) => machine.membersChanged?.(change, ids),
     heard: nodeId => machine.heard?.(nodeId),
     featureLevelChanged: level => machine.featureLevelChanged?.(level),
-    recovered: () => machine.recovered?.(),
+    recovered: term => machine.recovered?.(term),
     isBookkeeping: command => machine.isBookkeeping?.(command) ?? false,
   }
 }

@@ -337,7 +337,7 @@ export class MachineQueue<Result> {
     else if (entry.kind === EntryKind.SYNC && sameReplica(entry.from, this.#self)) this.#owner.synced(entry.number)
     else if (loggedMembers !== undefined) {
       // Report the recovery before the departures, which may pass locks on to waiters.
-      if (entry.kind === EntryKind.OPEN && entry.number === 1) this.#machine.recovered?.()
+      if (entry.kind === EntryKind.OPEN && entry.number === 1) this.#machine.recovered?.(entry.term)
       this.#changeMembers(loggedMembers)
     }
   }

@@ -9,6 +9,7 @@ import type { WriteLoss } from '../consensus/context.js'
 import type { HandoverState } from '../consensus/core.js'
 import type { LoggedMembersChange } from '../consensus/logged-members.js'
 import type { TransferPhase } from '../consensus/open-term.js'
+import type { Term } from '../consensus/term.js'
 import type { ReplicaObstacle } from './blocking-reason.js'
 import type { AppliedCommand } from './history.js'
 
@@ -55,7 +56,7 @@ export interface StateMachine<Result, Snapshot = Uint8Array> {
   /** @internal The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
   featureLevelChanged?(level: number): void
   /** @internal The state continues, but committed commands may have been lost. Called in log order on all replicas. */
-  recovered?(): void
+  recovered?(term: Term): void
   /** @internal True for a command that stores no data. It does not make its side of a partition win a merge. */
   isBookkeeping?(command: Uint8Array): boolean
 }

@@ -141,7 +141,7 @@ export class OperatorChecker {
       const lost = writeMissingIn(state, tip)
       if (lost === undefined) continue
       if (excuses.has('locks') && !excuses.has('forced') && !excuses.has('merge')) {
-        if (eventsMissingIn(tip, state).some(({ event }) => event === RECOVERED)) {
+        if (eventsMissingIn(tip, state).some(({ event }) => event.startsWith(RECOVERED))) {
           this.sights.add('locks recovered')
         } else this.violated(`'${lost.event}' is lost, and the state machine is not notified`)
       } else if (isOnDisks && !excuses.has('locks') && this.#losses === 0)

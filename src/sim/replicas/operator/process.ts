@@ -153,8 +153,9 @@ export class ServiceProcess implements BusProgram, CheckedProcess {
       membersChanged: ({ left, joined }) => {
         this.state = checker.tree.after(this.state, `left: ${names(left)}, joined: ${names(joined)}`)
       },
-      recovered: () => {
-        this.state = checker.tree.after(this.state, RECOVERED)
+      recovered: ({ era, seq, nodeId, round }) => {
+        // Without the term, two recoveries from the same state would share one node of the tree.
+        this.state = checker.tree.after(this.state, `${RECOVERED} in term ${era}.${seq}.${nodeId}.${round}`)
       },
       isBookkeeping: command => decoder.decode(command) === BOOKKEEPING,
       snapshot: () => snapshotOf(this.state),
