@@ -8,10 +8,12 @@ import { amfServiceOf } from '../library/availability/agent/manager-service.js'
 import { loadAmfModel } from '../library/availability/agent/model-source.js'
 import type { Availability } from '../library/availability/api.js'
 import { nameInDn } from '../library/availability/manager/overview.js'
+import { asReplicated } from '../library/availability/manager/plain-text.js'
 import { endingGroups } from '../library/availability/manager/replace-model.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { readNodeKeys } from '../library/core/node-keys.js'
 import { HOST_FILES } from '../runtime/executive/host.js'
+import { agentRunner } from './run-agent.js'
 import { Failure, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-amf'
@@ -32,8 +34,8 @@ export async function loadModelFile(
   const warn = (line: string): void => terminal.err(`${PROGRAM}: warning: ${line}`)
   const model = loadAmfModel(path, warn)
   const current = (await amfServiceOf(cluster).sync()).state?.model
-  const before = current === undefined ? [] : findingsOf(current)
   const findings = [...findingsOf(model), ...(await unknownNodes(cluster, model, current))]
+  const before = current === undefined || findings.length === 0 ? [] : findingsOf(current)
   for (const finding of findings) warn(`${file}: ${finding}`)
   // Only short-form files are rejected, because scripts rely on the exit status for long-form files.
   const isShort = /^\s*service\s*=/m.test(Buffer.from(HOST_FILES.read(path)).toString().replaceAll('\0', ''))
@@ -42,7 +44,7 @@ export async function loadModelFile(
   }
   if (!(await availability.replaceModel(model)))
     return terminal.out(`the cluster already runs the applications of ${file}`)
-  const ending = current === undefined ? [] : [...endingGroups(current, model)].map(nameInDn)
+  const ending = current === undefined ? [] : [...endingGroups(current, asReplicated(model))].map(nameInDn)
   const effect =
     ending.length === 0 ? 'Nothing is restarted' : `Changed or removed, and therefore stopped: ${ending.join(', ')}`
   terminal.out(
@@ -51,7 +53,7 @@ export async function loadModelFile(
 }
 
 function findingsOf(model: AmfModel): readonly string[] {
-  return checkHost(model, HOST_FILES).map(({ message, help }) => `${message} (${help})`)
+  return checkHost(model, { ...HOST_FILES, runAgent: agentRunner() }).map(({ message, help }) => `${message} (${help})`)
 }
 
 /**

@@ -21,6 +21,7 @@ import { withHostCrypto } from '../runtime/executive/host-crypto.js'
 import { terminalLine } from '../runtime/log/format.js'
 import { DEFAULT_LOGGING } from '../runtime/log/settings.js'
 import { effectiveVotes, votesAtStart } from './effective-votes.js'
+import { agentRunner } from './run-agent.js'
 
 export interface TestOptions {
   /** The file named by -c. */
@@ -42,6 +43,7 @@ export function testConfiguration(options: TestOptions): number {
   const result = loadConfiguration({
     path: mainFilePath(options.path, options.environment, HOST_FILES.read),
     ...HOST_FILES,
+    runAgent: agentRunner(),
     host: options.host,
     environment: options.environment,
     openLogFile: path => closeSync(openSync(path, 'a')),

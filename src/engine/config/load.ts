@@ -3,6 +3,7 @@
 
 import { textBytes } from '../../base/wire/text.js'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
+import type { RunAgent } from './amf/check-resource-agents.js'
 import { errorText } from './errors.js'
 import { ExitCode } from './exit-codes.js'
 import type { HostInfo } from './localnode.js'
@@ -26,6 +27,8 @@ export interface LoadOptions {
   readonly list: (directory: string) => readonly string[]
   /** Permission bits of a file that was read, for warnings. Without this function they are not checked. */
   readonly modeOf?: (file: string) => number
+  /** Without this function, resource agents do not validate their parameters in amf.conf. */
+  readonly runAgent?: RunAgent
   readonly host: HostInfo
   readonly environment: Readonly<Record<string, string | undefined>>
   /** Opens (creates) a log file; throws a system error. Without this function log files are not checked. */

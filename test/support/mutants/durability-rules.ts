@@ -381,8 +381,13 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('availability/agent/guard-cleanups', {
     'reverse the starts': [['cleanups run in any order', set('cleanups-reverse-the-starts', 'all.slice(0, 0)')]],
-    'excuse a failed stop command': [['a stop command always succeeds', force('stop-may-find-nothing', true)]],
-    'remember that a stop': [['the next agent excuses a failed stop', force('failed-stop-is-remembered', false)]],
+    'excuse a failed stop command': [
+      ['a stop command always succeeds', force('stop-may-find-nothing', true)],
+      ['a failed start excuses a failed stop', skip('spawned-start-counts')],
+    ],
+    'whatever a health check says': [
+      ['a health check excuses a failed stop', set('health-check-proves-no-stop', 'component.monitor')],
+    ],
     'does not trust a monitor': [
       ['a remote reply gets the standby fenced', force('remote-reply-proves-nothing', true)],
     ],
@@ -395,10 +400,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('availability/agent/scripts', {
     'is stopped by its stop command': [['the stop command is skipped', force('stop-command-is-the-cleanup', false)]],
-    'blocks its work': [
-      ['a failed stop is excused', skip('started-is-known-to-run')],
-      ['a retry excuses a failed stop', set('retry-is-no-repair', '$2')],
-    ],
+    'blocks its work': [['a retry excuses a failed stop', set('retry-is-no-repair', '$2')]],
     'has started when its monitor': [['a start does not wait for the monitor', force('start-waits-for-monitor', true)]],
   }),
   ...caughtIn('availability/agent/process-guard', {

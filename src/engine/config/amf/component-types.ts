@@ -15,12 +15,20 @@ export const OCF_INTERVAL = `${OCF_PARAMETER}CRM_meta_interval`
 const SYSTEMCTL = '/bin/systemctl'
 const UNIT_SUFFIX = /\.(service|socket|target|mount|automount|swap|path|timer|slice)$/
 /** Exit codes of the OCF specification. */
+const OCF_INVALID_PARAMETER = 2
 const OCF_NOT_INSTALLED = 5
-const OCF_NOT_RUNNING = 7
+export const OCF_NOT_CONFIGURED = 6
+export const OCF_NOT_RUNNING = 7
+const OCF_STOPPED = [OCF_NOT_INSTALLED, OCF_NOT_RUNNING]
+/** The agent rejects its parameters, or lacks a program. */
+export const OCF_REFUSALS: readonly number[] = [OCF_INVALID_PARAMETER, OCF_NOT_INSTALLED, OCF_NOT_CONFIGURED]
+const OCF_DEGRADED = [190, 191]
+/** The exit code of UNIT_MONITOR while the unit starts or stops, or systemd re-executes itself and does not answer. */
+const UNIT_IN_TRANSITION = 1
 /** `systemctl is-active` has one exit code for a unit that has stopped and for one that is still stopping. */
 const UNIT_MONITOR =
   `state=$(${SYSTEMCTL} show --property=ActiveState --value -- "$0"); echo "$0 is $state"; ` +
-  `case $state in active|reloading) exit 0;; inactive|failed) exit ${OCF_NOT_RUNNING};; *) exit 1;; esac`
+  `case $state in active|reloading) exit 0;; inactive|failed) exit ${OCF_NOT_RUNNING};; *) exit ${UNIT_IN_TRANSITION};; esac`
 /** Pacemaker's default operation timeout, which resource agents are written for. */
 const COMMAND_MS = 20_000
 const MONITOR_INTERVAL_MS = 5000
@@ -100,10 +108,7 @@ function readOcf(reader: ObjectReader, timeouts: Timeouts): Partial<ComponentSet
   const parameters = Object.entries(reader.pairs('ocf', words)).map(([key, value]) => [OCF_PARAMETER + key, value])
   return {
     commands: { instantiate: action('start', timeouts.start), terminate: action('stop', timeouts.stop) },
-    monitor: monitorOf(action('monitor', timeouts.monitor, timeouts.interval), timeouts, [
-      OCF_NOT_INSTALLED,
-      OCF_NOT_RUNNING,
-    ]),
+    monitor: monitorOf(action('monitor', timeouts.monitor, timeouts.interval), timeouts, OCF_STOPPED),
     environment: {
       OCF_ROOT,
       OCF_RA_VERSION_MAJOR: '1',
@@ -148,6 +153,36 @@ function unitScripts(unit: string): Readonly<Record<'start' | 'stop', string>> {
       `systemd-run -qG -u ${hold} -p 'After=${unit}' -p KillSignal=CONT tail --pid=$PPID -f /dev/null; exit 0`,
     stop: `${SYSTEMCTL} kill ${hold} 2>/dev/null; exec ${SYSTEMCTL} stop -- '${unit}'`,
   }
+}
+
+/** What the exit codes of a monitor mean, besides its `stoppedCodes`. */
+export interface MonitorCodes {
+  /** The component runs, but is more likely to fail. */
+  readonly degradedCodes?: readonly number[]
+  /** The state is not known yet, so the monitor is repeated. */
+  readonly transientCode?: number
+}
+
+/**
+ * The monitor of the component's resource agent or unit, even if the key `monitor` has replaced it by a health check.
+ * It is derived from the stop command, so that the model of a file is the same in all releases.
+ */
+export function builtInMonitor({
+  commands,
+  environment,
+  monitor,
+}: Component): (PeriodicMonitor & MonitorCodes) | undefined {
+  const stop = commands.terminate
+  if (stop === undefined || monitor === undefined) return undefined
+  if (environment.OCF_RESOURCE_TYPE !== undefined && stop.arguments.join() === 'stop') {
+    const action = { ...stop, arguments: ['monitor'], timeoutMs: monitor.timeoutMs }
+    const replaced = monitor.stoppedCodes === undefined && { ...action, stoppedCodes: OCF_STOPPED }
+    return { ...monitor, ...replaced, degradedCodes: OCF_DEGRADED }
+  }
+  const unit = /'([^']+)'$/.exec(stop.arguments[1] ?? '')?.[1]
+  if (unit === undefined || stop.arguments[1] !== unitScripts(unit).stop) return undefined
+  const query = { path: stop.path, arguments: ['-c', UNIT_MONITOR, unit] }
+  return { ...monitor, ...query, stoppedCodes: [OCF_NOT_RUNNING], transientCode: UNIT_IN_TRANSITION }
 }
 
 function monitorOf(command: ComponentCommand, { interval }: Timeouts, stoppedCodes: number[]): PeriodicMonitor {

@@ -4,11 +4,13 @@
 import { randomUUID } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { builtInMonitor, OCF_NOT_RUNNING, OCF_REFUSALS } from '../../../engine/config/amf/component-types.js'
 import type { Component } from '../../../engine/config/amf/model.js'
 import { isPreinstantiable, unitDnOf } from '../manager/catalog.js'
-import { commandOf, guardKeyOf, KILL_MS, monitorOf, runMonitor } from './component-commands.js'
-import { type Cleanup, type MonitorVerdict, stopsBeforeKill } from './guard-messages.js'
+import { commandOf, guardKeyOf, KILL_MS, runMonitor, statusMonitorOf } from './component-commands.js'
+import { type Cleanup, type MonitorCommand, stopsBeforeKill } from './guard-messages.js'
 import { resultWithin } from './long-timer.js'
+import type { MonitorVerdict } from './monitor-results.js'
 import { dropCleanup, guardPid, hasCleanup, keepCleanup, runCleanup } from './process-guard.js'
 import { readProcess, signalGroup } from './process-table.js'
 import { type Leftover, openRunFolder, readLeftovers } from './run-records.js'
@@ -47,6 +49,8 @@ export class ComponentCleanups {
   readonly #warnings = new Set<string>()
   /** The cleanups, keyed by component name or by the record file of a leftover. */
   readonly #known = new Map<string, KnownCleanup>()
+  /** By component: the `refusalCode` from its probe. */
+  readonly #refusals = new Map<string, number | undefined>()
   /** The file name prefix of this node's run records. */
   #prefix = ''
 
@@ -102,22 +106,27 @@ export class ComponentCleanups {
    * Unless that is `stopped`, the component needs a cleanup. `isAlone`: an earlier component of its unit has stopped.
    */
   async probe(dn: string, component: Component, isAlone: boolean): Promise<MonitorVerdict | undefined> {
-    const monitor = monitorOf(dn, component)
+    const monitor = statusMonitorOf(dn, component)
     const isKnown = (): boolean => this.namesOf(dn).some(name => this.#known.has(name))
     if (monitor === undefined || cleanupCommandName(component) === undefined || isKnown()) return undefined
     createOcfFolder(component)
-    const { verdict, text } = await runMonitor(monitor)
+    const { verdict, outcome, text } = await runMonitor(monitor)
+    const isBuiltIn = builtInMonitor(component) !== undefined
+    const refusal = OCF_REFUSALS.find(code => isBuiltIn && code === outcome)
+    this.#refusals.set(dn, refusal)
     if (verdict === 'stopped' || isKnown()) return isKnown() ? undefined : verdict
     // If the service address is not on this host, a monitor that connects to it reaches the active node instead.
     // rule: remote-reply-proves-nothing
     const isTrusted = monitor.stoppedCodes !== undefined || !isAlone
     const isRunning = verdict === 'running' && isTrusted
+    // A typo or a missing package must not get every node fenced.
+    const hasFailed = isBuiltIn && refusal === undefined && !/^spawn .*E(NOENT|ACCES)/.test(`${outcome}`)
     this.warn(
       `it stops ${dn}, which ${isRunning ? 'is running' : `may be running (monitor ${text})`}, although the manager has not started it here`,
     )
     this.#keep(dn, component, {
       isStopCommand: true,
-      state: isRunning ? 'running' : 'unknown',
+      state: isRunning || hasFailed ? 'running' : 'unknown',
       ...(!isTrusted && { monitor: undefined }),
     })
     return verdict
@@ -143,18 +152,19 @@ export class ComponentCleanups {
       component: dn,
       unit,
       command,
-      monitor: command && monitorOf(dn, component),
+      monitor: command && monitorAfterStop(dn, component),
+      refusalCode: this.#refusals.get(dn),
       ...how,
       file,
     }
     this.#known.set(dn, { key, cleanup })
-    keepCleanup(key, cleanup)
+    keepCleanup(key, cleanup, [], how.state === 'starting')
   }
 
-  /** Sets the state of the component's cleanup to `to` if it is currently `from`. */
-  move(dn: string, from: Cleanup['state'], to: Cleanup['state']): void {
+  /** Sets the state of the component's cleanup to `to` if it is currently one of `from`. */
+  move(dn: string, from: readonly Cleanup['state'][], to: Cleanup['state']): void {
     const known = this.#known.get(dn)
-    if (known?.cleanup.state !== from) return
+    if (known === undefined || !from.includes(known.cleanup.state)) return
     known.cleanup = { ...known.cleanup, state: to }
     keepCleanup(known.key, known.cleanup)
   }
@@ -219,6 +229,12 @@ export class ComponentCleanups {
       return undefined
     }
   }
+}
+
+/** "Not installed" counts as stopped only in a probe: a package can be removed while its server runs. */
+function monitorAfterStop(dn: string, component: Component): MonitorCommand | undefined {
+  const monitor = statusMonitorOf(dn, component)
+  return monitor && builtInMonitor(component) ? { ...monitor, stoppedCodes: [OCF_NOT_RUNNING] } : monitor
 }
 
 function createOcfFolder({ environment }: Component): void {

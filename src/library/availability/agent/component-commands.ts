@@ -5,18 +5,12 @@
 // start command is the program itself, which runs until it receives SIGTERM.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { OCF_INTERVAL } from '../../../engine/config/amf/component-types.js'
+import { builtInMonitor, OCF_INTERVAL } from '../../../engine/config/amf/component-types.js'
 import type { CommandName, Component, ComponentCommand } from '../../../engine/config/amf/model.js'
 import { AGENT_VARIABLE } from './component-frames.js'
-import {
-  COMPONENT_VARIABLE,
-  type MonitorCommand,
-  type MonitorVerdict,
-  outcomeText,
-  type TimedCommand,
-  verdictOf,
-} from './guard-messages.js'
+import { COMPONENT_VARIABLE, type MonitorCommand, outcomeText, type TimedCommand } from './guard-messages.js'
 import { resultWithin } from './long-timer.js'
+import { askMonitor, type CommandEnd, type MonitorResult } from './monitor-results.js'
 import { ProcessGroup } from './process-group.js'
 import type { ProcessOutcome } from './process-table.js'
 
@@ -39,8 +33,18 @@ export function commandOf(
   return command && withEnvironment(dn, component, command, variables)
 }
 
+/** The periodic monitor. */
 export function monitorOf(dn: string, component: Component): MonitorCommand | undefined {
-  return component.monitor && { ...withEnvironment(dn, component, component.monitor), isQuiet: true }
+  const { monitor } = component
+  if (monitor?.stoppedCodes !== undefined) return statusMonitorOf(dn, component)
+  return monitor && { ...withEnvironment(dn, component, monitor), isQuiet: true }
+}
+
+/** The monitor that decides whether the component has stopped. A failed health check does not prove that. */
+export function statusMonitorOf(dn: string, component: Component): MonitorCommand | undefined {
+  // rule: health-check-proves-no-stop
+  const monitor = builtInMonitor(component) ?? component.monitor
+  return monitor && { ...withEnvironment(dn, component, monitor), isQuiet: true }
 }
 
 function withEnvironment(dn: string, component: Component, command: ComponentCommand, variables = {}): TimedCommand {
@@ -75,13 +79,6 @@ async function checkCommand(group: ProcessGroup, { commands }: Component, name: 
   if (outcome !== 0) throw new Error(text)
 }
 
-interface CommandEnd {
-  /** The exit status, or undefined after a timeout. */
-  readonly outcome: ProcessOutcome | undefined
-  /** A description of the result, for error messages. */
-  readonly text: string
-}
-
 async function awaitEnd(group: ProcessGroup, command: TimedCommand): Promise<CommandEnd> {
   const outcome = await resultWithin(command.timeoutMs, group.ended)
   // The guard reports the output when the process has exited.
@@ -94,15 +91,11 @@ export function runToEnd(command: TimedCommand): Promise<CommandEnd> {
   return awaitEnd(new ProcessGroup(command), command)
 }
 
-/** Runs the monitor command once. Without `key`, the run is a probe: the component is not expected to be running. */
-export async function runMonitor(
-  monitor: MonitorCommand,
-  key?: string,
-): Promise<CommandEnd & { readonly verdict: MonitorVerdict }> {
+/** Runs the monitor. Without `key`, the run is a probe: the component is not expected to be running. */
+export function runMonitor(monitor: MonitorCommand, key?: string): Promise<MonitorResult> {
   const probe = key === undefined && OCF_INTERVAL in monitor.environment && { [OCF_INTERVAL]: '0' }
   const command = { ...monitor, environment: { ...monitor.environment, ...probe } }
-  const end = await awaitEnd(new ProcessGroup(command, true, key), command)
-  return { ...end, verdict: verdictOf(monitor, end.outcome) }
+  return askMonitor(command, each => awaitEnd(new ProcessGroup(each, true, key), each))
 }
 
 /** Signals the process group and waits for it to exit. Rejects if a process survives. */

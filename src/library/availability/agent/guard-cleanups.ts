@@ -3,19 +3,12 @@
 
 import { existsSync, rmSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
-import {
-  type Cleanup,
-  type GuardedCommand,
-  outcomeText,
-  stopsBeforeKill,
-  type TimedCommand,
-  verdictOf,
-} from './guard-messages.js'
+import { type Cleanup, type GuardedCommand, outcomeText, stopsBeforeKill, type TimedCommand } from './guard-messages.js'
 import { logFromGuard } from './guard-output.js'
 import { killGroups, notStarted, type SpawnedGroup, spawnGroup } from './guard-processes.js'
 import { hostClock } from './host-clock.js'
 import { resultWithin } from './long-timer.js'
-import type { ProcessOutcome } from './process-table.js'
+import { askMonitor, type CommandEnd } from './monitor-results.js'
 import { identityOfProcess, writeRunRecord } from './run-records.js'
 
 interface KeptCleanup {
@@ -24,6 +17,8 @@ interface KeptCleanup {
   running: Promise<string | undefined> | undefined
   /** The stop command that the agent has already started for this component. Cleared if it fails. */
   stop?: SpawnedGroup | undefined
+  /** True until a process of the component has been spawned, and after its resource agent has refused to start. */
+  isBeforeStart: boolean
   isRecorded: boolean
   hasFailed: boolean
 }
@@ -43,9 +38,11 @@ export class GuardCleanups {
     return [...this.#kept.values()].some(({ hasFailed }) => hasFailed)
   }
 
-  keep(key: string, cleanup: Cleanup, groups: readonly number[] = []): void {
-    const fresh = { groups: new Map(), running: undefined, isRecorded: false, hasFailed: false }
+  keep(key: string, cleanup: Cleanup, groups: readonly number[] = [], isBeforeStart = false): void {
+    const fresh = { groups: new Map(), running: undefined, isBeforeStart, isRecorded: false, hasFailed: false }
     const kept = Object.assign(this.#kept.get(key) ?? fresh, { cleanup })
+    // rule: spawned-start-counts
+    kept.isBeforeStart &&= isBeforeStart
     this.#kept.set(key, kept)
     for (const group of groups) kept.groups.set(group, identityOfProcess(group))
     record(kept)
@@ -69,12 +66,19 @@ export class GuardCleanups {
     if (kept?.running !== undefined) return notStarted('it is being cleaned up')
     const spawned = spawnGroup(command)
     if (spawned.pid === undefined) return spawned
+    if (kept?.isBeforeStart) {
+      spawned.ended.then(outcome => Object.assign(kept, { isBeforeStart: outcome === kept.cleanup.refusalCode }))
+    }
     if (kept === undefined) this.#others.add(spawned.pid)
     else this.keep(key!, kept.cleanup, [spawned.pid])
     const stop = kept?.cleanup.isStopCommand ? kept.cleanup.command : undefined
     if (kept !== undefined && kept.cleanup.state !== 'starting' && stop !== undefined && isSameCommand(stop, command)) {
       kept.stop = spawned
-      spawned.ended.then(outcome => outcome !== 0 && Object.assign(kept, { stop: undefined }))
+      spawned.ended.then(outcome => {
+        if (outcome !== 0) kept.stop = undefined
+        // After a crash, the next agent repeats the command, which may then find nothing to stop.
+        else if (this.#kept.get(key!) === kept) this.keep(key!, { ...kept.cleanup, state: 'unknown' })
+      })
     }
     return spawned
   }
@@ -97,7 +101,6 @@ export class GuardCleanups {
     const kept = this.#kept.get(key)
     if (kept === undefined) return Promise.resolve(undefined)
     kept.running ??= cleanUp(kept, isInOrder ? this.#runLater(key) : undefined).then(failure => {
-      if (failure !== undefined) record(Object.assign(kept, { cleanup: { ...kept.cleanup, hasFailed: true } }))
       Object.assign(kept, { running: undefined, hasFailed: failure !== undefined })
       if (failure === undefined && this.#kept.get(key) === kept) this.drop(key)
       return failure
@@ -144,13 +147,10 @@ async function cleanUp(kept: KeptCleanup, turn: Promise<unknown> | undefined): P
   const left = await killGroups(groups.keys())
   for (const group of groups.keys()) if (!left.includes(group)) groups.delete(group)
   if (left.length > 0) return `process ${left[0]} or one of its descendants still runs after SIGKILL`
-  return result !== undefined && (await mayStillRun(cleanup, result)) ? result.text : undefined
+  return result !== undefined && (await mayStillRun(kept, result)) ? result.text : undefined
 }
 
-interface CommandResult {
-  /** The exit status, or undefined after a timeout. */
-  readonly outcome: ProcessOutcome | undefined
-  readonly text: string
+interface CommandResult extends CommandEnd {
   /** The unused part of the command's timeout. */
   readonly leftMs: number
 }
@@ -164,20 +164,20 @@ async function runWithin(command: TimedCommand, begun?: SpawnedGroup): Promise<C
 }
 
 async function mayStillRun(
-  { monitor, isStopCommand, state }: Cleanup,
+  { cleanup: { monitor, isStopCommand, state }, isBeforeStart }: KeptCleanup,
   { outcome, leftMs }: CommandResult,
 ): Promise<boolean> {
   if (outcome === 0 || outcome === undefined) return outcome === undefined
   if (monitor !== undefined) {
     // Limit the monitor to the rest of the command's timeout, because other nodes wait no longer before they take over.
-    const answer = await runWithin({ ...monitor, timeoutMs: Math.max(1, Math.min(monitor.timeoutMs, leftMs)) })
-    const verdict = verdictOf(monitor, answer.outcome)
+    const timeoutMs = Math.max(1, Math.min(monitor.timeoutMs, leftMs))
+    const { verdict } = await askMonitor({ ...monitor, timeoutMs }, runWithin)
     // rule: monitor-judges-failed-stop
     if (verdict !== 'unclear') return verdict === 'running'
   }
   // Stop commands fail if there is nothing to stop: `ip addr del` exits with 2.
   // rule: stop-may-find-nothing
-  if (isStopCommand && state !== 'running') return false
+  if (isStopCommand && (state === 'unknown' || isBeforeStart)) return false
   return true
 }
 

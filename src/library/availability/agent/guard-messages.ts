@@ -1,5 +1,6 @@
 // The messages between an agent and its guard (guard-program.ts): one JSON text per line.
 
+import type { MonitorCodes } from '../../../engine/config/amf/component-types.js'
 import { exitInWords, type ProcessOutcome } from './process-table.js'
 
 export const COMPONENT_VARIABLE = 'SA_AMF_COMPONENT_NAME'
@@ -21,17 +22,9 @@ export interface TimedCommand extends GuardedCommand {
   readonly timeoutMs: number
 }
 
-export interface MonitorCommand extends TimedCommand {
+export interface MonitorCommand extends TimedCommand, MonitorCodes {
   /** The exit codes that mean "stopped"; see PeriodicMonitor. */
   readonly stoppedCodes?: readonly number[]
-}
-
-export type MonitorVerdict = 'running' | 'stopped' | 'unclear'
-
-/** Interprets a monitor's exit status. `outcome` is undefined after a timeout. */
-export function verdictOf({ stoppedCodes }: MonitorCommand, outcome: ProcessOutcome | undefined): MonitorVerdict {
-  if (typeof outcome !== 'number') return 'unclear'
-  return outcome === 0 ? 'running' : (stoppedCodes?.includes(outcome) ?? true) ? 'stopped' : 'unclear'
 }
 
 const COMMAND_LENGTH_MAX = 200
@@ -59,10 +52,10 @@ export interface Cleanup {
   readonly monitor?: MonitorCommand | undefined
   /** True if `command` is the stop command, because the component has no cleanup command. */
   readonly isStopCommand: boolean
-  /** `unknown`: the component has started, but may have stopped since. */
+  /** `unknown`: the manager has not started the component, or its stop command or an administrator has stopped it. */
   readonly state: 'starting' | 'running' | 'unknown'
-  /** The command has failed before, while the component was known to run. */
-  readonly hasFailed?: true
+  /** The exit code with which the resource agent has refused its probe. A start with that code has done nothing. */
+  readonly refusalCode?: number | undefined
   /** The path of the component's run record (run-records.ts). */
   readonly file?: string | undefined
 }
@@ -95,9 +88,15 @@ export type GuardMessage =
   | { readonly do: 'forget'; readonly group: number }
   /**
    * Registers the cleanup to run when the lease expires or the agent exits. `groups`: process groups from an earlier
-   * guard.
+   * guard. `isBeforeStart`: the start command is still to come.
    */
-  | { readonly do: 'keep'; readonly key: string; readonly cleanup: Cleanup; readonly groups?: readonly number[] }
+  | {
+      readonly do: 'keep'
+      readonly key: string
+      readonly cleanup: Cleanup
+      readonly groups?: readonly number[]
+      readonly isBeforeStart?: boolean
+    }
   | { readonly do: 'drop'; readonly key: string }
   /** Runs the cleanup now. With `isInOrder`, the unit's components that started later are cleaned up first. */
   | { readonly do: 'cleanUp'; readonly id: number; readonly key: string; readonly isInOrder: boolean }

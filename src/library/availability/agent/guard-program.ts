@@ -83,7 +83,7 @@ function perform(message: GuardMessage): void {
       cleanups.forgetGroup(message.group)
       break
     case 'keep':
-      cleanups.keep(message.key, message.cleanup, message.groups)
+      cleanups.keep(message.key, message.cleanup, message.groups, message.isBeforeStart)
       break
     case 'drop':
       cleanups.drop(message.key)

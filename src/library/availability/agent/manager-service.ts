@@ -10,7 +10,7 @@ import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../manager/manager.js'
-import { readPlainText, writePlainText } from '../manager/plain-text.js'
+import { asReplicated } from '../manager/plain-text.js'
 import type { AmfOwner } from '../manager/state.js'
 
 const AMF_SERVICE = new FeatureKey<AmfService>()
@@ -69,7 +69,7 @@ export class AmfService {
     const { isDone, reason = '' } = await this.submit({ do: 'load', model })
     const loaded = this.manager.state?.model
     if (loaded === undefined) throw new ClusterError(CsError.INVALID_PARAM, reason)
-    return isDone || isDeepStrictEqual(loaded, readPlainText(writePlainText(model)))
+    return isDone || isDeepStrictEqual(loaded, asReplicated(model))
   }
 
   /**

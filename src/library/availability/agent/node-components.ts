@@ -18,7 +18,9 @@ import { ComponentRegistry } from './component-registry.js'
 import { ComponentRequests } from './component-requests.js'
 import { ComponentServer, type ComponentServerListener } from './component-server.js'
 import { ActiveHistory, standbyRankOf, workNameOf } from './component-work.js'
+import { ConsecutiveFailures } from './consecutive-failures.js'
 import type { CoordinationSocket } from './coordination-socket.js'
+import { hostClock } from './host-clock.js'
 import { LocalProgram } from './local-program.js'
 import { PolledProgram } from './polled-program.js'
 import { createSocketFolder, removeSocketFolder } from './process-guard.js'
@@ -61,6 +63,7 @@ export class NodeComponents {
   readonly #failedOrders = new Map<string, number>()
   /** The components that were probed before their first start, with their configuration at that time. */
   readonly #probed = new Map<string, Component>()
+  readonly #failures = new ConsecutiveFailures()
   readonly #history = new ActiveHistory()
   readonly #registry: ComponentRegistry
   readonly #requests: ComponentRequests
@@ -201,8 +204,8 @@ export class NodeComponents {
         if (this.#ends.get(dn) !== ends) throw new Error('it has to end before it has started')
         this.#cleanups.starting(dn, this.#runnable.get(dn)!)
         await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
-        // rule: started-is-known-to-run
-        if (this.#ends.get(dn) === ends) this.#cleanups.move(dn, 'starting', 'running')
+        this.#failures.started(dn, hostClock())
+        if (this.#ends.get(dn) === ends) this.#cleanups.move(dn, ['starting'], 'running')
         return
       }
       case 'terminate':
@@ -233,10 +236,12 @@ export class NodeComponents {
     // stopped the component by hand.
     // rule: retry-is-no-repair
     const isRepair = !isRetry && (this.#failedOrders.get(dn) ?? number) !== number
-    for (const name of isRepair ? names : []) this.#cleanups.move(name, 'running', 'unknown')
+    for (const name of isRepair ? names : []) this.#cleanups.move(name, ['starting', 'running'], 'unknown')
     try {
       await Promise.all(names.map(name => this.#cleanUp(name, false)))
     } catch (error) {
+      // A failed repair must not excuse a later retry.
+      for (const name of isRepair ? names : []) this.#cleanups.move(name, ['unknown'], 'running')
       this.#failedOrders.set(dn, number)
       throw error
     }
@@ -266,17 +271,17 @@ export class NodeComponents {
   }
 
   /** Reports a failure to the manager, retrying until it is committed or the component has been cleaned up. */
-  async #failed(component: string, recovery: ErrorRecovery, reason: string): Promise<void> {
+  async #failed(component: string, recommended: ErrorRecovery, reason: string): Promise<void> {
     if (this.#cleaning.has(component)) return
     const ends = this.#ends.get(component)
+    let recovery: ErrorRecovery | undefined
     while (this.#ends.get(component) === ends) {
       // The manager ignores failures until it has the answer to its order.
       if (this.#access.manager.state?.components.get(component)?.order?.kind === 'instantiate') {
         await pause(ANSWER_POLL_MS, undefined, { ref: false })
         continue
       }
-      // Without a monitor, mark the state as unknown. With one, the monitor is run again if the stop command fails.
-      if (this.#runnable.get(component)?.monitor === undefined) this.#cleanups.move(component, 'running', 'unknown')
+      recovery ??= this.#recoveryOf(component, recommended)
       try {
         await this.#access.submit({ do: 'error', component, recovery, reason })
         return
@@ -285,6 +290,14 @@ export class NodeComponents {
         await pause(AGAIN_MS, undefined, { ref: false })
       }
     }
+  }
+
+  /** Counts only failures on which the manager acts. */
+  #recoveryOf(dn: string, recommended: ErrorRecovery): ErrorRecovery {
+    const { state, catalog } = this.#access.manager
+    const { presence, order } = state?.components.get(dn) ?? {}
+    const isRunning = presence === 'instantiated' && order === undefined
+    return isRunning ? this.#failures.failed(catalog!, dn, recommended, hostClock()) : recommended
   }
 
   async #order(command: AmfCommand): Promise<void> {
@@ -308,7 +321,9 @@ export class NodeComponents {
     this.#runnable.set(dn, component)
     const failed = (reason: string) => this.#failed(dn, 'no_recommendation', reason)
     const create = (ended: (reason: string) => void) => this.#createProgram(dn, component, ended)
-    const program = component.monitor === undefined ? create(failed) : new PolledProgram(dn, component, create, failed)
+    const warn = (line: string): void => this.#access.warn(line)
+    const program =
+      component.monitor === undefined ? create(failed) : new PolledProgram(dn, component, create, failed, warn)
     const { startMonitor } = component.commands
     const monitorFailed = (reason: string) => failed(`monitor ${reason}`)
     const watched = startMonitor === undefined ? program : new MonitoredProgram(dn, component, program, monitorFailed)

@@ -16,6 +16,7 @@ interface Run {
   hasStarted: boolean
   /** The reason why the start has failed. */
   failure?: string
+  isDegraded: boolean
   timer?: ReturnType<typeof startLongTimer>
 }
 
@@ -24,6 +25,7 @@ export class PolledProgram implements ComponentProgram {
   readonly #component: Component
   readonly #program: ComponentProgram
   readonly #failed: (reason: string) => void
+  readonly #warn: (line: string) => void
   #run: Run | undefined
 
   constructor(
@@ -31,7 +33,9 @@ export class PolledProgram implements ComponentProgram {
     component: Component,
     create: (failed: (reason: string) => void) => ComponentProgram,
     failed: (reason: string) => void,
+    warn: (line: string) => void,
   ) {
+    this.#warn = warn
     this.#dn = dn
     this.#component = component
     this.#failed = failed
@@ -43,7 +47,7 @@ export class PolledProgram implements ComponentProgram {
 
   async instantiate(...work: Parameters<ComponentProgram['instantiate']>): Promise<void> {
     this.#stopPolling()
-    const run: Run = { hasStarted: false }
+    const run: Run = { hasStarted: false, isDegraded: false }
     this.#run = run
     const { commands, monitor } = this.#component
     const timeoutMs = commands.instantiate?.timeoutMs ?? monitor!.timeoutMs
@@ -77,7 +81,12 @@ export class PolledProgram implements ComponentProgram {
     const { verdict, outcome, text } = await runMonitor(monitor, guardKeyOf(this.#dn, this.#component))
     // The monitor cannot be spawned, so waiting would not help.
     if (`${outcome}`.startsWith('spawn ')) run.failure ??= `monitor ${text}`
-    return verdict === 'running' ? undefined : `monitor ${text}`
+    if (verdict !== 'running') return `monitor ${text}`
+    if (run.isDegraded !== (outcome !== 0)) {
+      run.isDegraded = !run.isDegraded
+      this.#warn(`${this.#dn} ${run.isDegraded ? `runs, but is degraded: monitor ${text}` : 'is no longer degraded'}`)
+    }
+    return undefined
   }
 
   #stopPolling(): void {

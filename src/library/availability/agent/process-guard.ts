@@ -194,10 +194,15 @@ export function removeSocketFolder(path: string): void {
  * Registers a cleanup with the guard, which runs it when the lease expires or this process exits, unless it is dropped
  * first.
  */
-export function keepCleanup(key: string, cleanup: Cleanup, groups: readonly number[] = []): void {
+export function keepCleanup(
+  key: string,
+  cleanup: Cleanup,
+  groups: readonly number[] = [],
+  isBeforeStart = false,
+): void {
   startGuard()
   cleanups.set(key, cleanup)
-  tell({ do: 'keep', key, cleanup, groups })
+  tell({ do: 'keep', key, cleanup, groups, isBeforeStart })
 }
 
 export function hasCleanup(key: string): boolean {

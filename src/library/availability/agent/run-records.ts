@@ -104,11 +104,7 @@ function leftoverOf(
   if (bootId !== BOOT_ID) return void rmSync(file, { force: true })
   if (network !== NETWORK) return undefined
   const own = groups.filter(group => isSameGroup(group, cleanup.component)).map(({ pid }) => pid)
-  // The component may have stopped since, unless a monitor can check it or its stop is known to fail.
-  // rule: failed-stop-is-remembered
-  const isKnown = cleanup.monitor !== undefined || cleanup.hasFailed === true
-  const state = cleanup.state === 'starting' || isKnown ? cleanup.state : 'unknown'
-  return { cleanup: { ...cleanup, state, file }, groups: own, guard: isRunning(guard) ? guard.pid : undefined }
+  return { cleanup: { ...cleanup, file }, groups: own, guard: isRunning(guard) ? guard.pid : undefined }
 }
 
 /**

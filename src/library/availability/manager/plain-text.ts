@@ -16,3 +16,8 @@ export function readPlainText(text: string): unknown {
     return value?.all === true ? Number.POSITIVE_INFINITY : value
   })
 }
+
+/** The data as a replica receives it, without undefined fields. Only this form compares equal to replicated data. */
+export function asReplicated<Data extends object>(data: Data): Data {
+  return readPlainText(writePlainText(data)) as Data
+}

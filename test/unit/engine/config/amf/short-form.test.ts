@@ -117,6 +117,44 @@ describe('the short form', () => {
     )
   })
 
+  it('is checked with the meta-data and the validation of its resource agents', () => {
+    const metadata = `<parameter unique-group='a' name='ip'/><parameter name="port" unique-group="a"><parameter name="pid" unique="1">`
+    const warnings = (second: string, code: number | undefined, actions = '') => {
+      const model = readModel(file('ocf = a:b ip=1 port=2 pid=3', file(`ocf = a:b ${second}`).replace('= s', '= t')))
+      const runAgent = (_: string, action: string) =>
+        action === 'meta-data' ? { code: 0, output: metadata + actions } : { code, output: '03:00 ERROR: Bad port.' }
+      return checkHost(model, { read: () => Buffer.of(), runAgent })
+        .map(({ message, help }) => `${message}: ${help}`)
+        .join('\n')
+    }
+    assert.equal(warnings('ip=1 port=4', 5), '')
+    assert.match(warnings('port=2 ip=1', 0), /^the components c of s and c of t both have ip=1 port=2: .*$/)
+    assert.match(warnings('pid=3', 0), /both have pid=3/)
+    assert.equal(warnings('', 6), 'b rejects the parameters of component c: Bad port')
+    assert.match(warnings('', undefined), /^component c cannot be validated/)
+    assert.match(warnings('', 0, '<action timeout="1" name="promote"/>'), /never promoted: use Pacemaker/)
+  })
+
+  it('has no warning for files that are on other nodes, or on a disk that is not mounted yet', () => {
+    const service = file('run = /mount\n}\ncomponent = d {\nocf = a:b config=/srv/a')
+    const runAgent = (_: string, action: string) => ({
+      code: action === 'meta-data' ? 0 : 6,
+      output: '<parameter name="config" unique="1">',
+    })
+    const count = (nodes: string) =>
+      checkHost(readModel(service + service.replace('= s', '= t').replace('n1 n2', nodes)), {
+        read: () => Buffer.of(),
+        runAgent,
+      }).length
+    assert.deepEqual([count('n3'), count('n2 n3')], [0, 1])
+  })
+
+  it('has a warning for a fabric fence agent', () => {
+    const model = readModel(file('run = /a', 'node = n1 {\nfence = fence_scsi\n}'))
+    const [warning] = checkHost(model, { read: () => Buffer.from('device_opt = ["fabric_fencing"]') })
+    assert.equal(warning?.message, 'the fence agent /usr/sbin/fence_scsi is not supported')
+  })
+
   it('is compared with the agents on the host', () => {
     const model = readModel(file('ocf = a:b adress=1', 'node = n1 {\nfence = fence_x\n}'))
     const read = (path: string) =>

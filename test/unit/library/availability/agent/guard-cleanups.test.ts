@@ -7,9 +7,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { ComponentCleanups } from '../../../../../src/library/availability/agent/component-cleanups.js'
+import {
+  monitorOf,
+  startCommand,
+  statusMonitorOf,
+} from '../../../../../src/library/availability/agent/component-commands.js'
 import { GuardCleanups } from '../../../../../src/library/availability/agent/guard-cleanups.js'
 import type { Cleanup } from '../../../../../src/library/availability/agent/guard-messages.js'
 import { killGroups, spawnGroup } from '../../../../../src/library/availability/agent/guard-processes.js'
+import { askMonitor } from '../../../../../src/library/availability/agent/monitor-results.js'
 import { openRunFolder, readLeftovers } from '../../../../../src/library/availability/agent/run-records.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
 import { eventually } from '../../../../support/processes/eventually.js'
@@ -44,7 +50,16 @@ describe('the cleanups of a guard', { timeout: 60_000 }, () => {
     assert.equal(readFileSync(join(FOLDER, 'order'), 'latin1'), 'server\naddress\n')
   })
 
-  it('excuse a failed stop command only if the component is not known to run', async () => {
+  it('excuse a failed stop command only if no start was attempted', async () => {
+    for (const [path, isExcused] of [
+      ['/bin/false', false],
+      ['/missing', true],
+    ] as const) {
+      const cleanups = new GuardCleanups()
+      cleanups.keep('c', stopWith('exit 2', { state: 'starting' }), [], true)
+      await cleanups.spawn('c', { ...shell(''), path }).ended
+      assert.equal((await cleanups.run('c', false)) === undefined, isExcused, path)
+    }
     assert.equal(await run(stopWith('exit 2', { state: 'unknown' })), undefined)
     assert.match((await run(stopWith('exit 2')))!, /exit 2': exit code 2$/)
     assert.match((await run(stopWith('exit 2', { state: 'unknown', isStopCommand: false })))!, /exit code 2$/)
@@ -56,7 +71,7 @@ describe('the cleanups of a guard', { timeout: 60_000 }, () => {
     const checked = (state: Cleanup['state'], code: number) =>
       run(stopWith('echo busy; exit 1', { state, monitor: { ...shell(`exit ${code}`), stoppedCodes: [7] } }))
     assert.deepEqual([await checked('running', 7), await checked('unknown', 1)], [undefined, undefined])
-    for (const failure of [await checked('unknown', 0), await checked('running', 1)]) {
+    for (const failure of [await checked('unknown', 0), await checked('starting', 1), await checked('running', 1)]) {
       assert.match(failure!, /exit code 1; last output: busy$/)
     }
   })
@@ -130,6 +145,78 @@ describe('a probe', { timeout: 60_000 }, () => {
   })
 })
 
+describe('the monitor of a resource agent or a unit', { timeout: 60_000 }, () => {
+  const componentOf = (lines: string) =>
+    readModel(`service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`).applications[0]!.groups[0]!.units[0]!
+      .components[0]!
+
+  /** Its start and its monitor exit with that code. Its stop and its health check fail. */
+  function agentWith(exitCode: number) {
+    process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'agents')
+    const path = join(FOLDER, `agent-${exitCode}`)
+    writeFileSync(path, `#!/bin/sh\n[ $1 != stop ] && exit ${exitCode}`, { mode: 0o755 })
+    const text = JSON.stringify(componentOf('ocf = a:b\nmonitor = /bin/false'))
+    return JSON.parse(text.replaceAll('/usr/lib/ocf/resource.d/a/b', path))
+  }
+
+  async function excusedCodes(prepare: (cleanups: ComponentCleanups, component: never) => Promise<unknown>) {
+    const excused: number[] = []
+    for (const code of [0, 1, 5, 6, 7, 190]) {
+      const cleanups = new ComponentCleanups(() => {})
+      await prepare(cleanups, agentWith(code) as never)
+      await cleanups
+        .run('c,u', false, () => undefined)
+        .then(
+          () => excused.push(code),
+          () => cleanups.stopped('c,u'),
+        )
+    }
+    return excused
+  }
+
+  it('must report "not running" after a failed stop, whatever a health check says', async () => {
+    const excused = await excusedCodes((cleanups, component) => {
+      cleanups.starting('c,u', component)
+      return startCommand('c,u', component, 'instantiate').ended
+    })
+    assert.deepEqual(excused, [7])
+  })
+
+  it('may refuse both the probe and the start', async () => {
+    const excused = await excusedCodes(async (cleanups, component) => {
+      await cleanups.probe('c,u', component, true)
+      cleanups.stopped('c,u')
+      cleanups.starting('c,u', component)
+      await startCommand('c,u', component, 'instantiate').ended
+    })
+    assert.deepEqual(excused, [5, 6, 7])
+  })
+
+  it('may report a wrong set-up where no start was attempted', async () => {
+    assert.deepEqual(await excusedCodes((cleanups, component) => cleanups.probe('c,u', component, true)), [5, 6, 7])
+  })
+
+  for (const [lines, codes, verdict] of [
+    ['ocf = a:b', [190], 'running'],
+    ['ocf = a:b', [1], 'unclear'],
+    ['ocf = a:b\nmonitor = /check', [190], 'stopped'],
+    ['systemd = db', [1, 1, 0], 'running'],
+    ['systemd = db', [1, 7], 'stopped'],
+    ['systemd = db\nmonitor_timeout = 1', [1], 'unclear'],
+  ] as const) {
+    it(`is ${verdict} after the exit codes ${codes} with ${JSON.stringify(lines)}`, async () => {
+      const left: number[] = [...codes]
+      const run = async () => ({ outcome: left.shift() ?? assert.fail('repeated'), text: '' })
+      assert.equal((await askMonitor(monitorOf('c,u', componentOf(lines))!, run)).verdict, verdict)
+    })
+  }
+
+  it('queries the unit although it has a health check', () => {
+    const monitor = statusMonitorOf('c,u', componentOf('systemd = db@main\nmonitor = /check'))!
+    assert.match(monitor.arguments.join(' '), /ActiveState.* db@main\.service$/)
+  })
+})
+
 describe('the records of running components', { timeout: 60_000 }, () => {
   /** Writes a record as a guard that has exited would leave it. */
   function leave(name: string, groups: object[], change: object = {}): string {
@@ -155,7 +242,7 @@ describe('the records of running components', { timeout: 60_000 }, () => {
     const leftovers = readLeftovers(FOLDER, 'n1+', line => warnings.push(line))
     await killGroups([pid])
     assert.deepEqual(leftovers[0], {
-      cleanup: stopWith('true', { state: 'unknown', file }),
+      cleanup: stopWith('true', { file }),
       groups: [pid],
       guard: undefined,
     })
@@ -167,11 +254,15 @@ describe('the records of running components', { timeout: 60_000 }, () => {
     assert.match(warnings.join('\n'), /^it ignores \S+n1\+4\.json, which it cannot read: .*$/)
   })
 
-  it('remember that a stop has failed, so that the next agent does not excuse it', async () => {
+  it('let the next agent excuse a failed stop only after a successful one', async () => {
     const cleanups = new GuardCleanups()
-    cleanups.keep('c', stopWith('exit 1', { file: join(FOLDER, 'n3+1.json') }))
-    await cleanups.run('c', false)
-    assert.match(`${await run(readLeftovers(FOLDER, 'n3+', assert.fail)[0]!.cleanup)}`, /exit code 1/)
+    const cleanup = stopWith('rm address', { file: join(FOLDER, 'n3+1.json') })
+    const repeat = () => run(readLeftovers(FOLDER, 'n3+', assert.fail)[0]!.cleanup)
+    cleanups.keep('c', cleanup)
+    assert.match(`${await repeat()}`, /exit code 1/)
+    writeFileSync(join(FOLDER, 'address'), '')
+    await cleanups.spawn('c', cleanup.command!).ended
+    assert.equal(await repeat(), undefined)
   })
 
   it('list a group without a leader only if a member names the component', async () => {

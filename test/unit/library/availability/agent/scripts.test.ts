@@ -145,7 +145,7 @@ describe('a component with scripts', { timeout: 30_000 }, () => {
     await is('instantiated')
   })
 
-  it('is restarted when its monitor reports a failure, although its stop command then fails', async t => {
+  it('is restarted when its monitor reports a failure, but not before its stop command succeeds', async t => {
     const startMonitor = 'until rm sick 2>/dev/null; do sleep 0.01; done; exit 1'
     const { until, lines, is, folder } = fixture(t, {
       instantiate: 'echo >> starts',
@@ -154,8 +154,10 @@ describe('a component with scripts', { timeout: 30_000 }, () => {
     })
     await is('instantiated')
     writeFileSync(join(folder, 'sick'), '')
+    await is('termination_failed')
+    assert.equal(lines('starts'), 1)
+    writeFileSync(join(folder, 'end'), '')
     await until(() => lines('starts') === 2)
     await is('instantiated')
-    writeFileSync(join(folder, 'end'), '')
   })
 })
