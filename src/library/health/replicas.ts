@@ -130,7 +130,7 @@ function whyBehind(driver: ReplicaDriver<unknown>, { nodeId, mustVote, mustStore
   // A replica without `control` runs the algorithm of older releases, which has no voters.
   if (mustVote && control !== undefined && !settledVoters?.includes(nodeId)) {
     if (!voters.includes(nodeId)) return 'this node is not a voter yet'
-    const cause = missingVoters.length === 0 ? '' : `; the state is missing on ${nodesInWords(missingVoters)}`
+    const cause = missingVoters.length === 0 ? '' : `; it waits for ${nodesInWords(missingVoters)}`
     return blockingReason?.text ?? `a change of the voters is not committed yet${cause}`
   }
   if (missingVoters.includes(nodeId))
