@@ -74,7 +74,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
         const active = await site.serving()
         site.describe(site.fencing)
         const server = await site.serverOf(active)
-        assert.match((await site.runExample(active, 'load')).stdout, /is in force/)
+        assert.match((await site.runExample(active, 'load')).stdout, /is in force\. Nothing is restarted/)
         await site.whole()
         assert.equal(await site.serverOf(active), server)
         await site.breakStop(active, 'fails')

@@ -155,7 +155,7 @@ function unitScripts(unit: string): Readonly<Record<'start' | 'stop', string>> {
   }
 }
 
-/** What the exit codes of a monitor mean, besides its `stoppedCodes`. */
+/** The special exit codes of a monitor, besides its `stoppedCodes`. */
 export interface MonitorCodes {
   /** The component runs, but is more likely to fail. */
   readonly degradedCodes?: readonly number[]
