@@ -50,8 +50,8 @@ export class LiveMap {
   readonly #values = new ConfigMap()
   readonly #computed = new Map<string, Computed>()
   readonly #readOnly = new Set<string>()
-  /** The trackers, oldest first. The array is copied on write, because listeners may track and untrack. */
-  #trackers: readonly MapTracker[] = []
+  /** The trackers, oldest first. A notification works on a copy, because listeners may track and untrack. */
+  #trackers: MapTracker[] = []
   #serial = 0
   /** Caches `computedTracked`; undefined if it must be recomputed. */
   #computedTracked: boolean | undefined
@@ -214,7 +214,7 @@ export class LiveMap {
   track(key: string, listener: MapListener, options: TrackerOptions = {}): MapTracker {
     const { mask = MAP_EVENTS_ALL, prefix = false } = options
     const tracker: MapTracker = { key, mask, prefix, listener, serial: ++this.#serial, gone: false }
-    this.#trackers = [...this.#trackers, tracker]
+    this.#trackers.push(tracker)
     this.#computedTracked = undefined
     return tracker
   }
