@@ -7,7 +7,7 @@ import { after, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import { type CampaignOptions, campaignKey, readState, runCampaign } from '../../src/cli/sim/campaign.js'
-import { refusalOf } from '../support/sim/refusal.js'
+import { refusalOf, simulate } from '../support/sim/command.js'
 
 const COMMAND = fileURLToPath(new URL('../../../bin/corosync-sim', import.meta.url))
 const folder = mkdtempSync(join(tmpdir(), 'corosync-sim-'))
@@ -22,13 +22,13 @@ function command(...args: string[]) {
 }
 
 describe('corosync-sim run', () => {
-  it('runs seeds, keeps the count, and goes on from there', () => {
+  it('runs seeds, keeps the count, and goes on from there', async () => {
     const state = join(folder, 'deep', 'state.json')
     const small = ['--nodes', '2', '--faults', 'crash', '--jobs', '2', '--resume', state]
     const first = command('run', '--seeds', '1..2', ...small)
     assert.equal(first.status, 0, first.stderr)
     assert.equal(first.stdout, '')
-    const second = command('run', '--seeds', '1..3', ...small)
+    const second = await simulate('run', '--seeds', '1..3', ...small)
     assert.equal(second.status, 0, second.stderr)
     const { campaigns } = JSON.parse(readFileSync(state, 'utf8'))
     const [record] = Object.values(campaigns) as { seeds: number; next: number; failures: number[] }[]
@@ -36,12 +36,12 @@ describe('corosync-sim run', () => {
     assert.deepEqual([record!.seeds, record!.next, record!.failures], [3, 4, []])
   })
 
-  it('holds votequorum against its model, keeps the count, and goes on from there', () => {
+  it('holds votequorum against its model, keeps the count, and goes on from there', async () => {
     const state = join(folder, 'votequorum.json')
-    const first = command('votequorum', '--histories', '40', '--scenarios', '1', '--resume', state)
+    const first = await simulate('votequorum', '--histories', '40', '--scenarios', '1', '--resume', state)
     assert.equal(first.status, 0, first.stderr)
     assert.match(first.stdout, /^40 histories, \d{3,} answers compared, 0 faults$/m)
-    const second = command('votequorum', '--histories', '60', '--scenarios', '2', '--resume', state)
+    const second = await simulate('votequorum', '--histories', '60', '--scenarios', '2', '--resume', state)
     assert.match(second.stdout, /^60 histories, /m)
     assert.match(second.stdout, /^2 scenarios on whole nodes, /m)
     const { nextHistory, nextScenario } = JSON.parse(readFileSync(state, 'utf8'))
@@ -61,17 +61,25 @@ describe('corosync-sim run', () => {
       assert.match(await refusalOf(['replicas', '--histories', '1', '--resume', file]), reason)
       assert.equal(readFileSync(file, 'utf8'), text)
     }
-    const { status, stderr } = command('run', '--seeds', '1..1', '--jobs', '1', '--resume', join(file, 'state.json'))
+    const { status, stderr } = await simulate(
+      'run',
+      '--seeds',
+      '1..1',
+      '--jobs',
+      '1',
+      '--resume',
+      join(file, 'state.json'),
+    )
     assert.deepEqual([status, /refused\.json/.test(stderr)], [2, true], stderr)
   })
 
-  it('runs histories of replicas, keeps the count, and tells one of them', () => {
+  it('runs histories of replicas, keeps the count, and tells one of them', async () => {
     const state = join(folder, 'replicas.json')
-    const first = command('replicas', '--histories', '2', '--resume', state)
+    const first = await simulate('replicas', '--histories', '2', '--resume', state)
     assert.equal(first.status, 0, first.stderr)
     assert.match(first.stdout, /^2 histories, \d{2,} entries committed, 0 faults$/m)
-    assert.match(command('replicas', '--histories', '3', '--resume', state).stdout, /^3 histories, /m)
-    const story = command('replicas', '3')
+    assert.match((await simulate('replicas', '--histories', '3', '--resume', state)).stdout, /^3 histories, /m)
+    const story = await simulate('replicas', '3')
     assert.equal(story.status, 0, story.stderr)
     const lines = [/^a ring of 1 2/m, /^ {2}\d:1:\d+ commits 1: /m, /^all is repaired$/m, /^seed 3: nothing is lost$/m]
     for (const line of lines) assert.match(story.stdout, line)
@@ -96,6 +104,7 @@ describe('corosync-sim run', () => {
       ['record', '--group', 'g', '--out', 'x', '--bytes', '4'],
       ['replay', '1', '--html'],
       ['run', '--html', 'run.html'],
+      ['replay', '1', '--nodes', '2', '--html', join(folder, 'missing', 'run.html')],
       ['repeat', '1'],
       ['votequorum', '--histories', 'all'],
       ['votequorum', '--seeds', '1..3'],
@@ -112,17 +121,15 @@ describe('corosync-sim run', () => {
     ]) {
       assert.match(await refusalOf(args), /^corosync-sim: /)
     }
-    for (const args of [[], ['replay', '1', '--nodes', '2', '--html', join(folder, 'missing', 'run.html')]]) {
-      const { status, stderr } = command(...args)
-      assert.equal(status, 2, args.join(' '))
-      assert.match(stderr, /^corosync-sim: /)
-    }
+    const { status, stderr } = command()
+    assert.equal(status, 2)
+    assert.match(stderr, /^corosync-sim: /)
   })
 })
 
 describe('corosync-sim fuzz', () => {
-  it('attacks a ring and counts by message type', () => {
-    const { status, stdout, stderr } = command('fuzz', '--packets', '6000', '--seed', '5', '--nodes', '3')
+  it('attacks a ring and counts by message type', async () => {
+    const { status, stdout, stderr } = await simulate('fuzz', '--packets', '6000', '--seed', '5', '--nodes', '3')
     assert.equal(status, 0, stdout + stderr)
     assert.match(stdout, /^datagrams +sent +refused +dropped +unmoved +acted$/m)
     assert.match(stdout, /^orf_token( +\d+){5}$/m)
@@ -130,16 +137,16 @@ describe('corosync-sim fuzz', () => {
     assert.match(stdout, /packets in 1 sessions and 5 rounds, .* 0 failures\n$/)
   })
 
-  it('runs only the rounds that are named', () => {
-    const { status, stdout } = command('fuzz', '--packets', '2000', '--rounds', 'garbage')
+  it('runs only the rounds that are named', async () => {
+    const { status, stdout } = await simulate('fuzz', '--packets', '2000', '--rounds', 'garbage')
     assert.equal(status, 0, stdout)
     assert.match(stdout, /packets in 1 sessions and 1 rounds/)
   })
 })
 
 describe('corosync-sim replay', () => {
-  it('tells the story of a seed', () => {
-    const { status, stdout } = command('replay', '3', '--nodes', '3', '--faults', 'crash')
+  it('tells the story of a seed', async () => {
+    const { status, stdout } = await simulate('replay', '3', '--nodes', '3', '--faults', 'crash')
     assert.equal(status, 0)
     assert.match(stdout, /^seed 3: /)
     assert.match(stdout, /node \d+ +GATHER/)
@@ -151,24 +158,25 @@ describe('corosync-sim replay', () => {
     assert.match(stdout, /seed 3 passed\n$/)
   })
 
-  it('says who declares whom failed, and why', () => {
-    const { stdout } = command('replay', '3', '--nodes', '3', '--faults', 'partition')
+  it('says who declares whom failed, and why', async () => {
+    const { stdout } = await simulate('replay', '3', '--nodes', '3', '--faults', 'partition')
     assert.match(stdout, /node \d+ +loses the token: none for \d+ ms/)
     assert.match(stdout, /node \d+ +declares \d+( \d+)? failed: no consensus/)
   })
 
-  it('tells more on request', () => {
-    const lines = (...more: string[]) => command('replay', '3', '--nodes', '1', '--faults', 'crash', ...more).stdout
-    const detailed = lines('--log', '--packets')
+  it('tells more on request', async () => {
+    const lines = async (...more: string[]) =>
+      (await simulate('replay', '3', '--nodes', '1', '--faults', 'crash', ...more)).stdout
+    const detailed = await lines('--log', '--packets')
     assert.match(detailed, /notice \[TOTEM\] A new membership/)
     assert.doesNotMatch(detailed, /debug \[/)
     assert.match(detailed, /delivers [0-9a-f]+ of [0-9a-f]+\.[0-9a-f]+, sent by \d+/)
-    assert.match(lines('--debug'), /debug \[TOTEM\] entering GATHER/)
+    assert.match(await lines('--debug'), /debug \[TOTEM\] entering GATHER/)
   })
 
-  it('draws a seed as one HTML file', () => {
+  it('draws a seed as one HTML file', async () => {
     const file = join(folder, 'run.html')
-    const { status, stdout } = command('replay', '3', '--nodes', '3', '--faults', 'crash', '--html', file)
+    const { status, stdout } = await simulate('replay', '3', '--nodes', '3', '--faults', 'crash', '--html', file)
     assert.equal(status, 0)
     assert.match(stdout, /run\.html: \d+ kB/)
     const html = readFileSync(file, 'utf8')

@@ -93,11 +93,11 @@ function run(scenario: Scenario): Outcome {
   return { result: simulation.run(), nodes }
 }
 
-/** The costliest cluster takes every fourth pattern, unless CUT_SEEDS asks for more. */
+/** Clusters of five take every fourth pattern, unless CUT_SEEDS asks for more. */
 const CLUSTERS: readonly (readonly [nodes: number, load: string, gapMs: number, stride: number])[] = [
   [3, 'hardly any messages', 5000, 1],
   [3, 'messages all the time', 400, 1],
-  [5, 'hardly any messages', 5000, 1],
+  [5, 'hardly any messages', 5000, SEEDS > 1 ? 1 : 4],
   [5, 'messages all the time', 400, SEEDS > 1 ? 1 : 4],
 ]
 

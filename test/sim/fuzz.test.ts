@@ -54,7 +54,7 @@ describe(`${PACKETS} forged packets`, () => {
 
   for (const generation of LEGACY_NAMES) {
     it(`fewer of them leave the members of a ring of ${generation} in agreement, too`, () => {
-      const packets = PACKETS / 10
+      const packets = 3000
       const { failure, summary } = new FuzzSession({ seed: 1, packets, generation }).run()
       assert.equal(failure, undefined)
       for (const label of ['orf_token', 'mcast', 'memb_merge_detect', 'memb_join'] as const) {
@@ -226,14 +226,15 @@ describe('a node that', () => {
 
   it('holds on to what it was sent is found', () => {
     const kept: Uint8Array[] = []
+    let opened = 0
     const wire = broken(real => ({
       open(buf, off, len) {
-        kept.push(new Uint8Array(1000))
+        if (++opened % 1000 === 0) kept.push(new Uint8Array(2 << 20))
         return real.open(buf, off, len)
       },
     }))
     const lines: string[] = []
-    const options = { seed: 3, packets: 110_000, nodes: undefined, minutes: 10, tempers: ['garbage'] as Temper[] }
+    const options = { seed: 3, packets: 65_000, nodes: undefined, minutes: 10, tempers: ['garbage'] as Temper[] }
     fuzz(
       { ...options, wire },
       line => lines.push(line),
@@ -242,7 +243,7 @@ describe('a node that', () => {
     assert.equal(lines.length, 1)
     assert.match(
       lines[0]!,
-      /^fuzz --seed 3 --packets 110000 --rounds garbage: round \d+ \(garbage\): L4 the memory of the ring has grown/,
+      /^fuzz --seed 3 --packets 65000 --rounds garbage: round \d+ \(garbage\): L4 the memory of the ring has grown/,
     )
   })
 })

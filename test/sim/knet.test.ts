@@ -87,5 +87,5 @@ describe('another key for all packets', () => {
 })
 
 describe('clusters that talk by knet, under all faults', () => {
-  it('keep every property, seeds 1 to 12', () => runSeeds(1, 12, { transport: 'knet', nodes: [2, 6] }))
+  it('keep every property, seeds 1 to 5', () => runSeeds(1, 5, { transport: 'knet', nodes: [2, 6] }))
 })

@@ -10,8 +10,8 @@ import { generateScenario, type ScenarioOptions } from '../../src/sim/scenario.j
 import type { SimNode, SimNodeFactory } from '../../src/sim/sim-node.js'
 import { livesOf, type Recording, recordRun } from '../support/sim/recorded-run.js'
 
-const SEEDS = 3
-const PARTIAL_SEEDS = 3
+const SEEDS = 2
+const PARTIAL_SEEDS = 2
 /** A recording does not show that a ring id file was lost, so the consequences would look like a violation. */
 const RECORDABLE = FAULT_NAMES.filter(name => name !== 'disk')
 

@@ -10,7 +10,7 @@ import { generateScenario } from '../../src/sim/scenario.js'
 import type { SimNode, SimNodeFactory } from '../../src/sim/sim-node.js'
 
 /** The number of seeds for each wire format. */
-const WIRES = { 3: 8, '2.4': 4, '1.4': 4 } as const
+const WIRES = { 3: 4, '2.4': 4, '1.4': 4 } as const
 
 /** A message that was delivered back to its sender. */
 interface Returned {

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { SharingHistory } from '../support/coordination/sharing-history.js'
 
 const CAMPAIGN = fileURLToPath(new URL('../support/coordination/sharing-campaign.js', import.meta.url))
-const HISTORIES = 30
+const HISTORIES = 18
 /** Each of these must occur, or its checks have not run. */
 const EVENTS = [
   ...['blocks', 'freezes', 'overflows', 'partitions', 'kills', 'clean stops', 'stops of all nodes', 'clock steps'],

@@ -11,7 +11,7 @@ import { factoryFor, runScenario } from '../../src/sim/run.js'
 import { generateScenario, type Scenario } from '../../src/sim/scenario.js'
 import { readScenario } from '../../src/sim/scenario-file.js'
 import { shrink } from '../../src/sim/shrink.js'
-import { refusalOf } from '../support/sim/refusal.js'
+import { refusalOf, simulate } from '../support/sim/command.js'
 
 const COMMAND = fileURLToPath(new URL('../../../bin/corosync-sim', import.meta.url))
 /** Six nodes, ten faults, among them an end and a new start, which the defect needs. */
@@ -72,7 +72,7 @@ function file(name: string, content: unknown): string {
 }
 
 describe('corosync-sim shrink', () => {
-  it('writes a smaller scenario, which replay and shrink take again, and stops when its time is up', () => {
+  it('writes a smaller scenario, which replay and shrink take again, and stops when its time is up', async () => {
     const scenario = unsettled()
     const out = join(folder, 'small.json')
     const shrunk = command('shrink', '--scenario', file('large.json', scenario), '--out', out)
@@ -86,7 +86,7 @@ describe('corosync-sim shrink', () => {
     const smaller = readScenario(JSON.parse(readFileSync(out, 'utf8')))
     assert.ok(smaller.faults.length < scenario.faults.length)
 
-    const replayed = command('replay', '--scenario', out)
+    const replayed = await simulate('replay', '--scenario', out)
     assert.equal(replayed.status, 1, replayed.stderr)
     const last = (text: string) => /trace [0-9a-f]+\n.*\n/.exec(text)?.[0]
     assert.ok(last(replayed.stdout) !== undefined)
@@ -98,8 +98,8 @@ describe('corosync-sim shrink', () => {
     assert.match(again.stderr, /out of time after \d+ tries/)
   })
 
-  it('says so when there is nothing to shrink', () => {
-    const { status, stdout } = command('shrink', '3', '--nodes', '2', '--faults', 'crash')
+  it('says so when there is nothing to shrink', async () => {
+    const { status, stdout } = await simulate('shrink', '3', '--nodes', '2', '--faults', 'crash')
     assert.deepEqual([status, stdout], [0, 'seed 3 passed: nothing to shrink\n'])
   })
 
@@ -123,7 +123,13 @@ describe('corosync-sim shrink', () => {
       assert.match(text, message)
       assert.doesNotMatch(text, /\n\s+at /, 'no stack')
     }
-    const { status, stderr } = command('shrink', '--scenario', good, '--out', join(folder, 'no', 'such', 'folder'))
+    const { status, stderr } = await simulate(
+      'shrink',
+      '--scenario',
+      good,
+      '--out',
+      join(folder, 'no', 'such', 'folder'),
+    )
     assert.equal(status, 2)
     assert.match(stderr, /ENOENT/)
     assert.doesNotMatch(stderr, /\n\s+at /, 'no stack')

@@ -30,7 +30,7 @@ import { runCampaign } from './campaign.js'
 import { check } from './check.js'
 import { type FuzzOptions, runFuzz } from './fuzz.js'
 import { LEAST_LOAD_BYTES, MOST_LOAD_BYTES, MOST_LOAD_PER_SECOND, record } from './record.js'
-import { replay } from './replay.js'
+import { type Print, replay } from './replay.js'
 import { type ReplicasOptions, runReplicas, tellReplicas } from './replicas.js'
 import { loadScenario, ScenarioFileError } from './scenario-file.js'
 import { shrinkCommand } from './shrink.js'
@@ -117,9 +117,13 @@ export async function main(argv: readonly string[]): Promise<void> {
 }
 
 /** Runs a command, and returns its exit status. */
-export async function simulatorStatus(argv: readonly string[], writeError: (text: string) => void): Promise<number> {
+export async function simulatorStatus(
+  argv: readonly string[],
+  writeError: (text: string) => void,
+  print: Print = line => process.stdout.write(`${line}\n`),
+): Promise<number> {
   try {
-    return await dispatch(argv)
+    return await dispatch(argv, print)
   } catch (error) {
     if (!(error instanceof UsageError || error instanceof ScenarioFileError || error instanceof StateFileError))
       throw error
@@ -128,15 +132,14 @@ export async function simulatorStatus(argv: readonly string[], writeError: (text
   }
 }
 
-async function dispatch(argv: readonly string[]): Promise<number> {
+async function dispatch(argv: readonly string[], print: Print): Promise<number> {
   if (argv[0] === 'fuzz' && !argv.includes('--help') && !argv.includes('-h')) {
-    return runFuzz(fuzzOptions(argv.slice(1)), line => process.stdout.write(`${line}\n`))
+    return runFuzz(fuzzOptions(argv.slice(1)), print)
   }
   if (argv[0] === 'votequorum' && !argv.includes('--help') && !argv.includes('-h')) {
-    return runVotequorum(votequorumOptions(argv.slice(1)), line => process.stdout.write(`${line}\n`))
+    return runVotequorum(votequorumOptions(argv.slice(1)), print)
   }
   if (Object.hasOwn(HISTORY_KINDS, argv[0] ?? '') && !argv.includes('--help') && !argv.includes('-h')) {
-    const print = (line: string) => process.stdout.write(`${line}\n`)
     const options = replicasOptions(argv[0]!, argv.slice(1))
     const kind = HISTORY_KINDS[argv[0] as keyof typeof HISTORY_KINDS]
     return typeof options === 'number' ? tellReplicas(kind, options, print) : runReplicas(kind, options, print)
@@ -144,7 +147,7 @@ async function dispatch(argv: readonly string[]): Promise<number> {
   const { values, positionals } = readArguments(argv)
   const [command, ...rest] = positionals
   if (values.help || command === 'help') {
-    process.stdout.write(USAGE)
+    print(USAGE.trimEnd())
     return 0
   }
   const scenario = scenarioOptions(values)
@@ -161,24 +164,20 @@ async function dispatch(argv: readonly string[]): Promise<number> {
         minutes: values.minutes === undefined ? Number.POSITIVE_INFINITY : positive('--minutes', values.minutes),
         resume: values.resume,
       },
-      line => process.stdout.write(`${line}\n`),
+      print,
     )
   }
   if (command === 'replay') {
-    return replay(oneScenario('replay', rest, values.scenario, scenario), storyDetail(values), values.html)
+    return replay(oneScenario('replay', rest, values.scenario, scenario), storyDetail(values), values.html, print)
   }
   if (command === 'shrink') {
     refuse(values, 'shrink', ['html', 'packets', 'log', 'debug'])
     const minutes = values.minutes === undefined ? DEFAULT_SHRINK_MINUTES : positive('--minutes', values.minutes)
-    return shrinkCommand(oneScenario('shrink', rest, values.scenario, scenario), { minutes, out: values.out })
+    return shrinkCommand(oneScenario('shrink', rest, values.scenario, scenario), { minutes, out: values.out }, print)
   }
   if (command === 'check') {
     if (rest.length === 0) throw new UsageError('check needs at least one recording')
-    return check(
-      rest,
-      line => process.stdout.write(`${line}\n`),
-      line => process.stderr.write(`corosync-sim: ${line}\n`),
-    )
+    return check(rest, print, line => process.stderr.write(`corosync-sim: ${line}\n`))
   }
   if (command === 'record') {
     const { group, out, load, bytes } = values

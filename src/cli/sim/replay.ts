@@ -14,26 +14,26 @@ import { formatFailure, formatStoryLine } from '../../sim/trace.js'
 import { UsageError } from '../usage-error.js'
 import { timelineHead, writeTimeline } from './timeline.js'
 
-const print = (line: string) => process.stdout.write(`${line}\n`)
+export type Print = (line: string) => void
 
 /** If `html` names a file, a timeline is written to it instead of printing the events. */
-export function replay(scenario: Scenario, detail: StoryDetail, html: string | undefined): number {
+export function replay(scenario: Scenario, detail: StoryDetail, html: string | undefined, print: Print): number {
   const plan = describeScenario(scenario)
   for (const line of plan) print(line)
   print('')
-  const result = html === undefined ? tell(scenario, detail) : draw(scenario, detail, plan, html)
-  printResult(result)
+  const result = html === undefined ? tell(scenario, detail, print) : draw(scenario, detail, plan, html, print)
+  printResult(result, print)
   return result.violations.length === 0 ? 0 : 1
 }
 
-function tell(scenario: Scenario, detail: StoryDetail): RunResult {
+function tell(scenario: Scenario, detail: StoryDetail, print: Print): RunResult {
   const narrator = new Narrator((now, nodeId, text) => print(formatStoryLine(now, nodeId, text)), detail)
   const result = runScenario(scenario, { observe: narrator.observe })
   print('')
   return result
 }
 
-function draw(scenario: Scenario, detail: StoryDetail, plan: readonly string[], file: string): RunResult {
+function draw(scenario: Scenario, detail: StoryDetail, plan: readonly string[], file: string, print: Print): RunResult {
   const collector = new TimelineCollector(scenario.nodeIds, detail)
   const result = runScenario(scenario, { observe: collector.observe })
   try {
@@ -45,7 +45,7 @@ function draw(scenario: Scenario, detail: StoryDetail, plan: readonly string[], 
   return result
 }
 
-export function printResult(result: RunResult): void {
+export function printResult(result: RunResult, print: Print): void {
   print(
     `${(result.virtualMs / 1000).toFixed(3)} s, ${result.events} events, ${result.packetsDelivered} packets delivered, ` +
       `${result.installations} installations; trace ${result.hash}`,

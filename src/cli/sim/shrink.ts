@@ -7,15 +7,13 @@ import type { Scenario } from '../../sim/scenario.js'
 import { shrink } from '../../sim/shrink.js'
 import type { RunResult } from '../../sim/simulation.js'
 import { formatFailure, formatStoryLine } from '../../sim/trace.js'
-import { describeScenario, printResult } from './replay.js'
+import { describeScenario, type Print, printResult } from './replay.js'
 import { saveScenario } from './scenario-file.js'
 
 /** The number of event lines shown before the violation. */
 const STORY_LINES = 30
 /** See ShrinkOptions. */
 const OTHER_SEEDS = 5
-
-const print = (line: string) => process.stdout.write(`${line}\n`)
 
 export interface ShrinkCommandOptions {
   /** The time limit, in minutes of real time. */
@@ -24,7 +22,7 @@ export interface ShrinkCommandOptions {
   readonly out: string | undefined
 }
 
-export function shrinkCommand(scenario: Scenario, { minutes, out }: ShrinkCommandOptions): number {
+export function shrinkCommand(scenario: Scenario, { minutes, out }: ShrinkCommandOptions, print: Print): number {
   const first = runScenario(scenario)
   if (first.violations.length === 0) {
     print(`${formatFailure(first)}: nothing to shrink`)
@@ -49,7 +47,7 @@ export function shrinkCommand(scenario: Scenario, { minutes, out }: ShrinkComman
     },
   })
   progress(`${complete ? 'nothing smaller found' : 'out of time'} after ${tries} tries`)
-  tell(smallest)
+  tell(smallest, print)
   if (out !== undefined) print(`corosync-sim replay --scenario ${out}`)
   return 1
 }
@@ -68,7 +66,7 @@ function sizeOf({ faults, nodeIds, engine, faultEndMs }: Scenario): string {
   )
 }
 
-function tell(scenario: Scenario): void {
+function tell(scenario: Scenario, print: Print): void {
   const lines: string[] = []
   const result = runScenario(scenario, {
     story: (now, nodeId, text) => lines.push(formatStoryLine(now, nodeId, text)),
@@ -78,5 +76,5 @@ function tell(scenario: Scenario): void {
   if (lines.length > STORY_LINES) print(`... ${lines.length - STORY_LINES} lines before`)
   for (const line of lines.slice(-STORY_LINES)) print(line)
   print('')
-  printResult(result)
+  printResult(result, print)
 }

@@ -30,7 +30,7 @@ async function site(t: TestContext, transport: string, links: number) {
     await Promise.all(children.map(child => child.stop()))
     rmSync(folder, { recursive: true })
   })
-  // Pings to 3000 dead links would keep the daemon busy.
+  // Pings and merge checks on 3000 dead links would keep the daemon busy.
   const pings = transport === 'knet' ? 'knet_ping_interval: 100000\nknet_ping_timeout: 200000\n' : ''
   const perLink = (text: (link: number) => string) => Array.from({ length: links }, (_, link) => text(link)).join('')
   const node = (id: number) =>
@@ -38,7 +38,7 @@ async function site(t: TestContext, transport: string, links: number) {
   const list = (ids: readonly number[]) =>
     writeFileSync(
       file,
-      `totem {\nversion: 2\ntransport: ${transport}\n` +
+      `totem {\nversion: 2\ntransport: ${transport}\nmerge: 100000\n` +
         `${perLink(link => `interface {\nlinknumber: ${link}\nmcastport: ${port}\n${pings}}\n`)}}\n` +
         `nodelist {\n${ids.map(node).join('')}}\nquorum {\nprovider: corosync_votequorum\n}\n` +
         `uidgid {\nuid: ${process.getuid?.()}\n}\nsystem {\nstate_dir: ${folder}\nsched_rr: no\n}\n` +

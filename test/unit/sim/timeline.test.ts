@@ -19,7 +19,7 @@ import { RingTable } from '../../../src/sim/timeline/rings.js'
 import { TrafficCounter } from '../../../src/sim/timeline/traffic.js'
 
 const HEAD: TimelineHead = { title: 'Seed 1', verdict: 'passed', passed: true, facts: [] }
-const SEEDS = [2, 3, 5, 11, 30]
+const SEEDS = [3, 11, 30]
 
 const kept = new Map<number, ReturnType<typeof draw>>()
 

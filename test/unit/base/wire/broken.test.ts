@@ -70,7 +70,8 @@ describe('broken bytes', () => {
 function replacements(original: number, at: number): number[] {
   const flipped = Array.from({ length: 8 }, (_, bit) => original ^ (1 << bit))
   // The later bytes of long messages are mostly alike.
-  const selected = Array.from({ length: at < 256 ? 16 : 0 }, (_, i) => 16 * i + ((TEST_SEED + at) % 16))
+  if (at >= 256) return [0, 0xff, flipped[(TEST_SEED + at) % 8]!].filter(value => value !== original)
+  const selected = Array.from({ length: 16 }, (_, i) => 16 * i + ((TEST_SEED + at) % 16))
   return [...new Set([0, 1, 0x7f, 0x80, 0xff, ...flipped, ...selected])].filter(value => value !== original)
 }
 

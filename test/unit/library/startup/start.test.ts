@@ -151,7 +151,10 @@ describe('a node where the native engine fails', () => {
     return { engine: cluster.engine, log: lines.join('\n') }
   }
   before(() => {
-    cpSync(fileURLToPath(new URL('../../../../src', import.meta.url)), join(copy, 'src'), { recursive: true })
+    cpSync(fileURLToPath(new URL('../../../../src', import.meta.url)), join(copy, 'src'), {
+      recursive: true,
+      filter: path => !/\.(map|d\.ts)$/.test(path),
+    })
     writeFileSync(join(copy, 'package.json'), '{ "type": "module" }')
   })
 

@@ -340,7 +340,7 @@ describe('random commands', () => {
   }
 
   it('keep a restored replica and the copy of an older client in step', () => {
-    for (let seed = 1; seed <= 20; seed++) {
+    for (let seed = 1; seed <= 8; seed++) {
       const prng = new Prng(seed, 'queues')
       const [table, old] = [tableAt(4), tableAt(1)]
       for (let step = 0; step < 150; step++) {

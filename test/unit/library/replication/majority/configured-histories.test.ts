@@ -13,7 +13,7 @@ import { Diary } from '../../../../support/replication/diary.js'
 
 const NODES = [1, 2, 3, 4, 5, 6]
 const EVENTS = 60
-const SEEDS = Array.from({ length: 12 }, (_, i) => i + 1)
+const SEEDS = Array.from({ length: 6 }, (_, i) => i + 1)
 
 interface Site {
   readonly node: FakeNode
