@@ -385,6 +385,11 @@ export function* backupAndRestore(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, checker } = cluster
   if (!operator.isDurable) return
+  // Only an old directory with a write is refused below, and locks reach the disks in the background.
+  if (cluster.plan.commitsInMemory) {
+    yield* operator.expect('the disks work', () => nodes.every(node => node.diskStalledUntil <= cluster.turns))
+    yield* operator.wait(TURNS_PER_SECOND)
+  }
   cluster.tell('a backup')
   checker.sights.add('restore')
   const { state } = prng.pick(cluster.processes)
