@@ -65,6 +65,10 @@ describe('replicas under an operator', () => {
     assert.ok(sights.has('locks recovered'))
   })
 
+  it('recover when a ring ends at a takeover or a departure', async () => {
+    for (const seed of [58_157, 83_856]) assert.equal((await runOnStorage(seed)).fault, undefined)
+  })
+
   it('repeat a history from its seed', () => {
     const story = () => {
       const lines: string[] = []

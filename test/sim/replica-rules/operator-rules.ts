@@ -390,6 +390,31 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     'a node is alone and returns before the other has formed a ring',
     skip('returning-voter-ends-sync'),
   ],
+  [
+    'a voter ignores a takeover that a non-voter follows',
+    'a ring ends at a takeover on the voter',
+    set('interrupted-takeover-is-followed', 'isCertain'),
+  ],
+  [
+    'a departure after a takeover leaves the last copy unsure',
+    'a ring ends at a takeover on the non-voter',
+    skip('departure-settles-takeover'),
+  ],
+  [
+    'an interrupted takeover is followed beside another voter',
+    'a ring ends at a takeover that a voter misses',
+    rewrite('interrupted-takeover-has-no-rival', 'return true'),
+  ],
+  [
+    'a departure at the end of a ring leaves the last copy unsure',
+    'a ring ends at the last departure',
+    skip('departure-counts-at-ring-end'),
+  ],
+  [
+    'a departure at the end of a ring hides a partitioned copy',
+    'a ring ends at a departure, in a partition',
+    skip('partitioned-copies-still-count'),
+  ],
 ]
 
 export const BROKEN_OPERATOR_RULES: readonly BrokenRule[] = TABLE.map(([words, shown, change, firstSeed = 1]) => ({

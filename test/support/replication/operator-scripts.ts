@@ -1,6 +1,7 @@
 // Scripted operator histories that each depend on one rule of the built-in services. A script fixes the steps, and a
 // seed the timing. The checker checks every step; a script adds only the checks that the checker cannot make.
 
+import { V0_1_LEVEL } from '../../../src/library/replication/consensus/features.js'
 import { EntryKind } from '../../../src/library/replication/consensus/log.js'
 import { decodeGroupMessage, GroupMessage } from '../../../src/library/replication/consensus/messages.js'
 import { restoredImage } from '../../../src/library/replication/majority/restored.js'
@@ -17,6 +18,7 @@ import { runOperatorHistory } from '../../../src/sim/replicas/operator/run.js'
 import { writeMissingIn } from '../../../src/sim/replicas/operator/state-tree.js'
 import * as founding from './founding-scripts.js'
 import * as levels from './level-scripts.js'
+import * as ringEnd from './ring-end-scripts.js'
 import { forgottenTakeover, lateSickReplica, restartBesideOldTerm } from './takeover-scripts.js'
 import * as twoClusters from './two-cluster-scripts.js'
 
@@ -67,6 +69,14 @@ function watchForOpen({ host }: OperatedNode): () => boolean {
   const sent = messages.length
   return () =>
     messages.slice(sent).some(message => message.kind === 'message' && message.bytes[3] === GroupMessage.OPEN)
+}
+
+function* newDiskDuringTakeover(operator: Operator, [one, two]: Nodes): Turns {
+  const hasOpened = watchForOpen(two)
+  operator.cluster.kill(one)
+  yield* operator.expect('2 opens a term', hasOpened)
+  operator.cluster.renewRing(two)
+  operator.cluster.replaceDisk(one)
 }
 
 /** Node 1 gets the device's vote in a partition. */
@@ -302,13 +312,17 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   'a ring change voids a takeover, and the other voter gets a new disk': {
     plan: { ...DEVICE, ...DAEMONS, nodes: THREE },
-    *play(operator, [one, two]) {
-      const hasOpened = watchForOpen(two)
-      operator.cluster.kill(one)
-      yield* operator.expect('2 opens a term', hasOpened)
-      operator.cluster.renewRing(two)
-      operator.cluster.replaceDisk(one)
+    startsNodes: true,
+    *play(operator, nodes) {
+      for (const node of nodes) node.release = { maxLevel: () => V0_1_LEVEL }
+      yield* operator.recover()
+      yield* newDiskDuringTakeover(operator, nodes)
     },
+  },
+
+  'a ring ends at a takeover, and the other voter gets a new disk': {
+    plan: { ...WITH_NON_VOTER, ...DAEMONS },
+    play: newDiskDuringTakeover,
   },
 
   'a voter with a new disk learns of the quorum late': {
@@ -672,6 +686,21 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
   'a write follows a forgotten takeover': { plan: WITH_NON_VOTER, play: forgottenTakeover('during') },
   'a write precedes a forgotten takeover': { plan: WITH_NON_VOTER, play: forgottenTakeover('before') },
   'a forgotten takeover misses a write': { plan: WITH_NON_VOTER, play: forgottenTakeover('partitioned') },
+
+  'a ring ends at a takeover on the voter': {
+    plan: { ...WITH_NON_VOTER, onDisk: [] },
+    play: ringEnd.takeoverLateOnVoter,
+  },
+  'a ring ends at a takeover on the non-voter': {
+    plan: { ...WITH_NON_VOTER, onDisk: [] },
+    play: ringEnd.takeoverLateOnNonVoter,
+  },
+  'a ring ends at a takeover that a voter misses': { plan: DEVICE, play: ringEnd.takeoverMissesVoter },
+  'a ring ends at the last departure': { plan: MEMORY, play: ringEnd.lateDeparture },
+  'a ring ends at a departure, in a partition': {
+    plan: { ...MEMORY, ...DAEMONS },
+    play: ringEnd.lateDepartureInPartition,
+  },
 
   'the disk of a lone node hangs while the other regains its vote': {
     plan: { ...DEVICE, commitsInMemory: true },

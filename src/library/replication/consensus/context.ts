@@ -174,6 +174,8 @@ export interface ReplicaContext {
   readonly nodes: readonly number[]
   /** True while every delivered message is known to have reached all nodes of the ring. */
   readonly isCertain: boolean
+  /** While the ring ends: its nodes that move on with this one. Undefined if the members have changed since. */
+  readonly survivors: readonly number[] | undefined
   readonly send: (message: AnyGroupMessage) => void
   /** Stops this replica because it has durable storage and the group's state is not durable, or vice versa. */
   readonly refuse: (isStateDurable: boolean) => void

@@ -82,6 +82,7 @@ export class ConsensusCore implements ReplicaContext {
   readonly group: ReplicaGroup
   readonly pending = new PendingCommands()
   nodes: readonly number[] = []
+  survivors: readonly number[] | undefined
   isCertain = false
   isQuorate = true
   /** True if messages may be missing from here until the next ring. */
@@ -331,7 +332,18 @@ export class ConsensusCore implements ReplicaContext {
     // A replica that has just received the state cannot know which others have copies, so it relies on the sender.
     // rule: departure-passes-on-certainty
     const hasAll = memory.remembers && (this.follows || sameLog(point, memory.log.point))
-    if (isSure && hasAll && this.isCertain) memory.copies.reset(group.staying)
+    if (!isSure || !hasAll) return
+    if (this.isCertain) {
+      memory.copies.reset(group.staying)
+      return
+    }
+    // The sender may have had a safe delivery of its message, and will not repeat it then.
+    // rule: departure-counts-at-ring-end
+    if (this.survivors !== undefined && (this.follows || !this.hasOpenTerm)) {
+      memory.copies.reset(group.staying)
+      // rule: partitioned-copies-still-count
+      memory.copies.ringEnds(this.survivors)
+    }
   }
 
   // Calls from the application.
@@ -480,8 +492,11 @@ export class ConsensusCore implements ReplicaContext {
     const before = this.group.members.length
     const left = this.group.update(members)
     this.#mustReportRelease ||= members.length > before - left.length
-    // Between two rings there is nothing to do: the next ring starts with the full member list.
-    if (!this.isCertain) return
+    // The next ring starts with the full member list.
+    if (!this.isCertain) {
+      this.survivors = undefined
+      return
+    }
     for (const member of left) this.memory.copies.remove(member)
     this.memory.copies.add(this.group.staying)
     this.#election?.membersChanged(left, members.length > before - left.length)
@@ -493,6 +508,7 @@ export class ConsensusCore implements ReplicaContext {
   ringChanged(ring: { readonly nodeId: number; readonly seq: number }, nodes: readonly number[]): void {
     this.memory.leaveRing()
     this.nodes = nodes
+    this.survivors = nodes
     this.isCertain = true
     this.#isTorn = false
     this.#control.length = 0
@@ -506,6 +522,7 @@ export class ConsensusCore implements ReplicaContext {
   /** The ring is ending, so later messages may not have reached all nodes. Only `nodes` move on to the next ring. */
   uncertain(nodes: readonly number[]): void {
     this.isCertain = false
+    this.survivors = this.survivors?.filter(node => nodes.includes(node))
     this.#term?.ringEnds()
     this.memory.ringEnds(nodes)
   }

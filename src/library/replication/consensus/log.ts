@@ -5,7 +5,7 @@
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { isBookkeeping } from './command-parts.js'
-import { BASE_LEVEL, isBaseLevel, LogFeatures } from './features.js'
+import { BASE_LEVEL, isBaseLevel, LogFeatures, V0_2_LEVEL } from './features.js'
 import { LoggedMembers, type LoggedMembersChange } from './logged-members.js'
 import {
   REPLICA_ID_BYTES,
@@ -161,6 +161,13 @@ export class ReplicaLog {
   get isRecovering(): boolean {
     const first = this.#tail[this.#votersAt - this.#committed - 1]
     return first?.kind === EntryKind.OPEN && first.number === 1
+  }
+
+  /** True from level 5 on, if the only uncommitted change of voters is one node's takeover of a memory-only state. */
+  get isTakingOverInMemory(): boolean {
+    if (this.#isDurable || this.features.level < V0_2_LEVEL || this.#announced !== undefined) return false
+    const first = this.#tail[this.#votersAt - this.#committed - 1]
+    return first?.kind === EntryKind.OPEN && first.number === 0 && this.#votersAt > 1 && this.#voters.length === 1
   }
 
   /** Returns the number of this log's committed entries that the other log also contains. */

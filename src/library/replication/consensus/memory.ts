@@ -58,11 +58,14 @@ export class ReplicaMemory {
   }
 
   /**
-   * True if nothing can have been committed without this replica since it last started to follow a log. Always false
-   * while a change of voters may be in progress.
+   * True if nothing can have been committed without this replica since it last started to follow a log. False while a
+   * change of voters may be in progress, except for a takeover in memory whose copies are all accounted for.
    */
   get isSure(): boolean {
-    if (!this.#remembers || this.log.votersMayChange) return false
+    if (!this.#remembers) return false
+    // rule: departure-settles-takeover
+    if (this.log.isTakingOverInMemory && this.copies.areAccountedFor) return true
+    if (this.log.votersMayChange) return false
     // rule: sure-after-departures
     if (this.copies.areAccountedFor) return true
     // rule: sure-replica

@@ -5,6 +5,7 @@ import type { ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
 import { Donor } from './donor.js'
 import { BASE_LEVEL, V0_2_LEVEL } from './features.js'
+import { followsInterruptedTakeover } from './interrupted-takeover.js'
 import { type CommittedEntry, EntryKind, type EntryKindCode } from './log.js'
 import {
   type CatchUpMarker,
@@ -167,7 +168,9 @@ export class OpenTerm {
     if (isHolder && isBeginning && !this.#fits(directoryIds.length > 0)) return
     // Create a state only if the other replicas are certain to learn of it. Otherwise its only holder would block the
     // creation of a later state.
-    const isNamed = isHolder && hasLog && /* rule: new-state-must-be-known */ (isCertain || !isBeginning)
+    // rule: interrupted-takeover-is-followed
+    const mayBegin = isCertain || followsInterruptedTakeover(this.#context, message, statuses)
+    const isNamed = isHolder && hasLog && /* rule: new-state-must-be-known */ (mayBegin || !isBeginning)
     // This replica has the log too, but reported too late to be named as a holder. It must have been a member: for one
     // that has just joined, this may not be the first OPEN of the round.
     // rule: late-follower-was-member
