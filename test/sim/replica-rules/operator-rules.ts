@@ -391,6 +391,11 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     skip('returning-voter-ends-sync'),
   ],
   [
+    'a handover does not wait for the quorum decision',
+    'the only copy closes before a quorum decision',
+    skip('new-directories-wait-for-quorum'),
+  ],
+  [
     'a voter ignores a takeover that a non-voter follows',
     'a ring ends at a takeover on the voter',
     set('interrupted-takeover-is-followed', 'isCertain'),

@@ -696,6 +696,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     play: ringEnd.takeoverLateOnNonVoter,
   },
   'a ring ends at a takeover that a voter misses': { plan: DEVICE, play: ringEnd.takeoverMissesVoter },
+  'the only copy closes before a quorum decision': { plan: { ...DEVICE, ...DAEMONS }, play: ringEnd.closeBeforeQuorum },
   'a ring ends at the last departure': { plan: MEMORY, play: ringEnd.lateDeparture },
   'a ring ends at a departure, in a partition': {
     plan: { ...MEMORY, ...DAEMONS },

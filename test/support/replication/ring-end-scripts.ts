@@ -92,3 +92,26 @@ export function* lateDepartureInPartition(operator: Operator, [one, two, three]:
   if (yield* operator.tryWrites([one], TURNS_PER_SECOND)) throw new CommitViolation('node 1 writes')
   operator.mayForce = true
 }
+
+/** The ring ends while 2 records the new directory of 1. Node 2 closes before the next quorum decision. */
+export function* closeBeforeQuorum(operator: Operator, [one, two]: Nodes): Turns {
+  const { cluster } = operator
+  const { replica, decisions } = two.process!
+  cluster.giveVote(one)
+  one.process!.replica.depart()
+  yield* operator.expect('node 1 departs', () => one.process!.replica.hasDeparted)
+  cluster.kill(one)
+  cluster.formRings([[one.host], [two.host]])
+  cluster.replaceDisk(one)
+  yield* operator.start([one])
+  const { stateId } = replica.status
+  cluster.followNetwork()
+  yield* operator.expect('node 2 opens a term', () => replica.status.stateId !== stateId)
+  cluster.renewRing(two)
+  const late = decisions.splice(0)
+  cluster.stop(two)
+  yield* operator.wait(TURNS_PER_SECOND / 2)
+  decisions.push(...late)
+  yield* operator.stop([two])
+  cluster.replaceDisk(two)
+}

@@ -286,6 +286,9 @@ export class ConsensusCore implements ReplicaContext {
       return 'busy'
     // rule: last-directory-waits
     if (hasLastNeededDirectory(this)) return 'last'
+    // A new ring has no quorum decision at first. It may never become quorate, so the wait is brief.
+    // rule: new-directories-wait-for-quorum
+    if (waitsFor === 'quorum' && awaitsNewDirectories(this)) return 'last'
     const hasCopy = (member: ReplicaAddress): boolean => {
       if (this.follows)
         return group.holders.some(holder => keepsState(holder) && compareAddresses(holder, member) === 0)
