@@ -9,7 +9,9 @@ import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../manager/manager.js'
+import { newerKeysOf } from '../manager/model-level.js'
 import { asReplicated } from '../manager/plain-text.js'
 import type { AmfOwner } from '../manager/state.js'
 
@@ -64,8 +66,18 @@ export class AmfService {
     return this.replica.submit(amfCommand(command, Date.now()))
   }
 
+  /** Rejects if the model has settings that some nodes would ignore. */
+  async checkLevel(model: AmfModel): Promise<void> {
+    const keys = newerKeysOf(model)
+    if (keys.length === 0) return
+    // The level of a new cluster is known only after its first election.
+    await this.sync()
+    if (this.replica.level < V0_2_LEVEL) throw this.replica.unsupported(`a configuration with ${keys.join(' and ')}`)
+  }
+
   /** Loads the model unless the manager has one. Resolves with false if a different model was loaded earlier. */
   async load(model: AmfModel): Promise<boolean> {
+    await this.checkLevel(model)
     const { isDone, reason = '' } = await this.submit({ do: 'load', model })
     const loaded = this.manager.state?.model
     if (loaded === undefined) throw new ClusterError(CsError.INVALID_PARAM, reason)
@@ -83,13 +95,21 @@ export class AmfService {
     return true
   }
 
-  /** Like `load`, but retries until the cluster is quorate. */
+  /** Like `load`, but retries until the cluster is quorate, and either supports the model or has another. */
   async loadWhenQuorate(model: AmfModel): Promise<boolean> {
+    let logged: string | undefined
     for (;;) {
       try {
         return await this.load(model)
       } catch (error) {
-        if (this.#isOver || !isPassing(error)) throw error
+        const isTooNew =
+          error instanceof ClusterError && error.number === CsError.NOT_SUPPORTED && newerKeysOf(model).length > 0
+        if (this.#isOver || !(isTooNew || isPassing(error))) throw error
+        if (isTooNew && error.message !== logged) {
+          logged = error.message
+          this.replica.cluster.context.log('warning', `The applications of this node are not loaded: ${logged}.`)
+        }
+        if (isTooNew && this.manager.state !== undefined) return false
         await pause(AGAIN_MS)
       }
     }

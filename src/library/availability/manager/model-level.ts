@@ -1,0 +1,35 @@
+// The settings that version 0.1.0 would ignore. A model that has one is not loaded below feature level 5. In: a model.
+// Out: the keys of amf.conf that need that level.
+
+import type { AmfModel, AmfNode, Component, FenceAgent, ServiceGroup } from '../../../engine/config/amf/model.js'
+
+/** For each field of the model, the key that sets it. */
+type Keys<Entity> = { readonly [Field in keyof Entity]?: string }
+
+const CLUSTER_KEYS: Keys<AmfModel> = {}
+
+const NODE_KEYS: Keys<AmfNode> = {}
+
+const FENCE_KEYS: Keys<FenceAgent> = {}
+
+const GROUP_KEYS: Keys<ServiceGroup> = {}
+
+const COMPONENT_KEYS: Keys<Component> = {}
+
+export function newerKeysOf(model: AmfModel): readonly string[] {
+  const fences = model.nodes.flatMap(({ fence }) => fence ?? [])
+  const groups = model.applications.flatMap(application => application.groups)
+  const components = groups.flatMap(({ units }) => units.flatMap(unit => unit.components))
+  return [
+    ...usedKeys(CLUSTER_KEYS, [model]),
+    ...usedKeys(NODE_KEYS, model.nodes),
+    ...usedKeys(FENCE_KEYS, fences),
+    ...usedKeys(GROUP_KEYS, groups),
+    ...usedKeys(COMPONENT_KEYS, components),
+  ]
+}
+
+function usedKeys<Entity>(keys: Keys<Entity>, entities: readonly Entity[]): readonly string[] {
+  const rows = Object.entries(keys) as [keyof Entity, string][]
+  return rows.filter(([field]) => entities.some(entity => entity[field] !== undefined)).map(([, key]) => key)
+}
