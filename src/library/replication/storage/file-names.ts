@@ -23,6 +23,11 @@ export function spareFile(name: string): string {
   return name.startsWith('log-') ? logFile(0) : stateFile(0)
 }
 
+/** The empty file that becomes this state or log file if the volume has no free inode. */
+export function inodeFile(name: string): string {
+  return `${RESERVE_FILE}-${name.startsWith('log-') ? 'log' : 'state'}`
+}
+
 /** The files that a manifest lists. */
 export function listedFiles({ state, logs }: { readonly state: number; readonly logs: readonly number[] }): string[] {
   return state === 0 ? [] : [stateFile(state), ...logs.map(logFile)]

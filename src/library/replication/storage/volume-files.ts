@@ -3,7 +3,7 @@
 // have room, it fails instead, while this replica still has the room to write a new image later.
 // On a full volume, small files are reused instead of removed, because another program may take any freed space.
 
-import { fileNumber, logFile, spareFile, stateFile } from './file-names.js'
+import { fileNumber, inodeFile, logFile, spareFile, stateFile } from './file-names.js'
 import { isNearlyFull, type StorageFile, type StorageFiles, type StorageReader, type StorageSpace } from './files.js'
 import { Reserve, sizeOfFile } from './reserve.js'
 import type { Volume, VolumeShare } from './volume.js'
@@ -51,6 +51,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   readonly #opened = new Set<string>()
   /** The names of the open files. A late read or write must not reach a file that has been reused. */
   readonly #namesInUse: string[] = []
+  #hasInodes = false
   #openImage: string | undefined
   /** True if the open image only compacts the log, so that the replica can do without it. */
   #isImageOptional = false
@@ -109,15 +110,6 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
     return this.#volume.unreservedBytes < this.#volume.logReserveBytes / 4 ? RELEASE_BYTES_MIN : undefined
   }
 
-  /** A restart of all nodes needs a new image and a new log for the locks. */
-  async reserveInodes(): Promise<void> {
-    for (const name of [stateFile(0), logFile(0)]) {
-      if (!this.user?.hasState || this.#sizes.has(name)) continue
-      await (await this.#files.open(name)).close()
-      if (!this.#sizes.has(name)) this.#setSize(name, 0)
-    }
-  }
-
   limitHistory(): void {
     this.user?.limitHistory()
   }
@@ -160,6 +152,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   }
 
   async #readSizes(): Promise<void> {
+    this.#hasInodes = false
     this.#volume.delete(this)
     // The recovery reports files that cannot be read.
     for (const name of [...this.#sizes.keys(), ...(await this.list().catch(() => []))]) {
@@ -173,7 +166,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   async open(name: string, isSynced?: boolean): Promise<StorageFile> {
     const file = await this.#inUse(name, async () => {
       await this.#takeSpare(name).catch(() => {})
-      return this.#withReserve(0, () => this.#files.open(name, isSynced))
+      return this.#withReserve(0, () => this.#openWithInode(name, isSynced))
     })
     this.#opened.add(name)
     // A copy-on-write file system needs space for that, too.
@@ -194,6 +187,24 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
         return this.#close(name, file)
       },
     }
+  }
+
+  async #openWithInode(name: string, isSynced: boolean | undefined): Promise<StorageFile> {
+    if (fileNumber(name) === undefined) return this.#files.open(name, isSynced)
+    await this.#reserveInodes().catch(() => {})
+    return this.#files.open(name, isSynced).catch(async (error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOSPC' || (await this.list()).includes(name)) throw error
+      this.#hasInodes = false
+      await this.#files.rename(inodeFile(name), name).catch(() => Promise.reject(error))
+      return this.#files.open(name, isSynced)
+    })
+  }
+
+  /** A restart of all nodes needs a new image and a new log for the locks. */
+  async #reserveInodes(): Promise<void> {
+    if (this.#hasInodes || this.#volume.lacksInodes) return
+    for (const name of [stateFile(0), logFile(0)]) await (await this.#files.open(inodeFile(name))).close()
+    this.#hasInodes = true
   }
 
   async #inUse<T>(name: string, open: () => Promise<T>): Promise<T> {

@@ -22,8 +22,6 @@ const GARBAGE_BYTES_MIN = 64 << 10
 const SMALL_FILE_BYTES = 32 << 10
 /** A compaction creates two files, and several services may compact at once. */
 const INODES_MIN = 8
-/** Below this, each directory creates its next files in advance. */
-const INODES_LOW = 50_000
 const MEASURE_MS = 1000
 const AMPLE_MEASURE_MS = 5000
 
@@ -40,7 +38,6 @@ export interface VolumeShare extends Pick<StorageFiles, 'space'> {
   readonly isCompacting: boolean
   readonly mayCompact: boolean
   readonly reserve: Reserve | undefined
-  reserveInodes(): Promise<void>
   limitHistory(): void
   compact(): void
 }
@@ -202,8 +199,6 @@ export class Volume {
     const measured = space.freeBytes + this.#sum(share => share.fileBytes + (share.reserve?.bytes ?? 0))
     const error = this.#startedBytes - endedBytes
     this.capacityBytes = Math.min(Math.max(this.capacityBytes, measured - error), measured + error)
-    if (this.lacksInodes || (space.freeInodes ?? INODES_LOW) >= INODES_LOW) return
-    for (const share of this.#shares) await share.reserveInodes()
   }
 
   #measured(): void {

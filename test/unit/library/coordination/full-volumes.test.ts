@@ -214,7 +214,6 @@ describe('a small volume', () => {
 
   it('without inodes grants locks after restarts, and keeps its reserve', () =>
     onSmallVolumes({ sizes: [16] }, async ({ cluster, volumes: [volume] }) => {
-      volume!.freeInodes = 1000
       await cluster.advanceUntil(cluster.node(1).lock('l'))
       await cluster.advance(2100)
       volume!.freeInodes = 0

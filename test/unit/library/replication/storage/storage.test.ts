@@ -208,7 +208,12 @@ describe('the files of a replica', () => {
     for (const name of ['log-1', 'log-2', 'log-0']) await space.remove(name)
     for (const name of ['log-3', 'log-4']) await space.open(name)
     await space.unlock()
-    assert.deepEqual(Object.fromEntries(files.contents), { 'log-3': Uint8Array.of(3), 'log-4': Uint8Array.of(2) })
+    assert.deepEqual(Object.fromEntries(files.contents), {
+      'log-3': Uint8Array.of(3),
+      'log-4': Uint8Array.of(2),
+      'reserve-log': Uint8Array.of(),
+      'reserve-state': Uint8Array.of(),
+    })
   })
 
   it('stay few, however often the replica starts', async () => {
