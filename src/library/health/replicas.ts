@@ -66,6 +66,7 @@ function sizeOf(cluster: ClusterHandle, service: string): ReplicaReading['size']
     refusedWrites: refusals,
     quotaBytes: quota?.bytes,
     volumeBytes,
+    reserveBytes: volume.reserve?.bytes,
   }
 }
 

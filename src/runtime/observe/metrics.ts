@@ -40,6 +40,7 @@ interface SizeReading {
   /** The limits on all services together: the quota in effect, and what fits this node's volume. */
   readonly quotaBytes: number | undefined
   readonly volumeBytes: number | undefined
+  readonly reserveBytes: number | undefined
 }
 
 /** An IntervalHistogram as plain data. */
@@ -226,6 +227,7 @@ function storageMetrics(out: Writer, replicas: readonly ReplicaReading[]): void 
     ['replica_state_limit_bytes', 'Fixed limit on the data of the service.', each(({ size }) => size?.limitBytes)],
     ['state_quota_bytes', 'Quota in effect for all services together.', lowest(each(({ size }) => size?.quotaBytes))],
     ['state_volume_limit_bytes', "Data that fits this node's volume.", lowest(each(({ size }) => size?.volumeBytes))],
+    ['state_reserve_bytes', 'Disk space left in the reserve file.', lowest(each(({ size }) => size?.reserveBytes))],
   ]
   for (const [name, help, samples] of gauges) out.family(`corosync_${name}`, 'gauge', help, samples)
   const refused = each(({ size }) => size?.refusedWrites)
