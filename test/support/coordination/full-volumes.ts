@@ -21,6 +21,8 @@ class SmallVolume {
   foreignBytes = 0
   /** The other program takes freed space of at least this size at once. */
   takenBytesMin = Number.POSITIVE_INFINITY
+  /** The other program also takes the free space before each write to an image beyond that size. */
+  starvesLargeImages = false
   freeInodes: number | undefined
   readonly #totalBytes: number
   readonly #sizes = new Map<string, number>()
@@ -64,6 +66,7 @@ class SmallVolume {
         return {
           write: async (bytes, at) => {
             if (name.startsWith('state-') && bytes.length > PAGE_BYTES) await delay()
+            if (this.starvesLargeImages && name.startsWith('state-') && at >= this.takenBytesMin) this.fill()
             resize(name, Math.max(sizeOf(name), at + bytes.length))
             await file.write(bytes, at)
           },

@@ -326,6 +326,14 @@ export class ServiceSpace implements AdmissionRules, VolumeUser {
     return others.length >= this.#neededDisks
   }
 
+  get blocksCommits(): boolean | undefined {
+    const { isDurable, missingVoters } = this.#options.driver.status
+    const running = this.#runningVoters
+    if (!isDurable || this.#options.followsQuorum || !running.includes(this.#nodeId)) return undefined
+    const storing = running.filter(voter => voter !== this.#nodeId && !missingVoters.includes(voter))
+    return storing.length > 0 && running.length >= this.#neededDisks ? storing.length < this.#neededDisks : undefined
+  }
+
   compact(): void {
     this.#options.directory?.compact()
   }

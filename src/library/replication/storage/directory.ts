@@ -41,6 +41,8 @@ const RETRY_BYTES_PER_MS = 4000
 
 /** The callbacks through which the storage reports to the replica's core. */
 export interface StoredCore {
+  /** For a durable state: the length of the log that a majority has on disk. */
+  readonly securedLength?: number
   stored(log: number, length: number): void
   promiseStored(term: Term): void
   renewImage(): void
@@ -98,6 +100,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   readonly isSynced: boolean
   readonly #batchMs: number
   readonly #salt: number
+  readonly #log: DirectoryOptions['log']
   #found: FoundFiles | undefined
   #core: StoredCore | undefined
   /** The offset of the attached core's log numbers. Each core counts from 0. */
@@ -133,6 +136,8 @@ export class ReplicaDirectory implements ReplicaStorage {
   #listed: ReadonlySet<string>
   /** The number of the log that the manifest lists. Only that log counts as stored. */
   #goodLog = 0
+  /** The length of that log. No commit beyond it has counted this disk. */
+  #goodLength: number
   /** Rotations with a lower number predate a disk error, and are obsolete. */
   #firstNumber = 0
   #imageBytes: number
@@ -169,14 +174,15 @@ export class ReplicaDirectory implements ReplicaStorage {
    */
   static async open(files: StorageFiles, options: DirectoryOptions): Promise<ReplicaDirectory> {
     const watch = new DiskWatch(files, options)
-    const opening = ReplicaDirectory.#open(watch, options)
+    const opening = ReplicaDirectory.openWatched(watch, options)
     const directory = await watch.unlessStuck(opening, () => options.isCancelled?.() === true)
     if (directory !== undefined) return directory
     opening.then(late => late.close()).catch(() => {})
     throw new ReplicaFilesError(CsError.TIMEOUT, `${files.path} cannot be used: the disk hangs`)
   }
 
-  static async #open(watch: DiskWatch, options: DirectoryOptions): Promise<ReplicaDirectory> {
+  // Not a #method: in a class with this many private names, Node.js 24 can fail the receiver check of a static one.
+  private static async openWatched(watch: DiskWatch, options: DirectoryOptions): Promise<ReplicaDirectory> {
     const { files } = watch
     await lockDirectory(files)
     try {
@@ -196,6 +202,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.isSynced = options.isSynced
     this.#batchMs = options.batchMs ?? 0
     this.#salt = options.self.incarnation
+    this.#log = options.log
     this.#found = found
     this.#resumable = found.resumable
     const foundFillerBytes = found.resumable ? found.resumable.size - found.resumable.id.end : 0
@@ -211,6 +218,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#startNumber = (this.#logFiles.at(-1) ?? manifest.found.state) + 1
     this.#lastNumber = this.#startNumber
     this.#writtenLength = found.length
+    this.#goodLength = found.length
     this.#loggedBytes = found.logBytes
     this.#imageBytes = found.stateBytes
     files.onRemoved?.(() => {
@@ -440,6 +448,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   #report(): void {
     // rule: report-only-listed-log
     if (!this.#isListed || this.#isIdle) return
+    this.#goodLength = this.#writtenLength
     this.#core?.stored(this.#writtenLog - this.#firstLog, this.#writtenLength)
     this.#listener?.wake()
   }
@@ -505,6 +514,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#lacksIdentity = false
     this.#logFiles = logs
     this.#goodLog = turn.log
+    if (this.space !== undefined) this.space.lacksImage = false
     this.#imageBytes = bytes
     this.#loggedBytes = 0
     this.#isRenewing = false
@@ -595,7 +605,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   /** Creates the directory again if it was removed. This process still has everything that the files held. */
   async #reclaim(): Promise<void> {
     if (await this.#files.reclaim?.()) this.#isRemoved = true
-    if (!this.#isRemoved) return
+    if (!this.#isRemoved) return this.#removeOutdated().catch(() => {})
     await this.#writing
     await this.#promising
     this.#lacksIdentity = await lacksIdentity(this.#files, this.#identity)
@@ -603,6 +613,30 @@ export class ReplicaDirectory implements ReplicaStorage {
     await this.#promiseRecord.write(this.#lastPromise)
     await this.#files.syncNames()
     this.#isRemoved = false
+  }
+
+  /**
+   * Makes room for an image that does not fit beside the old files. The manifest still lists them, so a crash before
+   * the image is complete counts as damage, and the directory loses its vote.
+   */
+  async #removeOutdated(): Promise<void> {
+    if (!this.space?.needsRoomOfFiles(this.#snapshotBytes)) return
+    await this.#writing
+    await this.#imaging
+    // rule: remove-only-outdated-files
+    const isOutdated = (this.#core?.securedLength ?? 0) > this.#goodLength
+    const isFull = (this.#trouble as NodeJS.ErrnoException).code === 'ENOSPC'
+    if (!isOutdated || !isFull || this.#manifest.unreadable !== undefined || this.#isClosed) return
+    this.#log?.(
+      'warning',
+      `${this.path} has no room for a second snapshot, so its outdated one is removed. ` +
+        'Do not restart this node until it is ready.',
+    )
+    await this.#writer?.close()
+    this.#writer = undefined
+    this.space.lacksImage = true
+    for (const name of this.#listed) await this.#files.remove(name)
+    await this.#files.syncNames()
   }
 
   #startAgain(): void {

@@ -28,6 +28,8 @@ export interface VolumeUser {
   readonly isOverfull: boolean
   /** True if the other nodes have the room to commit without this one. */
   readonly isDispensable: boolean
+  /** Whether durable commits wait for this disk. Undefined if that is unknown, or if it would not be enough. */
+  readonly blocksCommits: boolean | undefined
   /** Fits the optional part of a snapshot to the free space. */
   limitHistory(): void
   compact(): void
@@ -41,6 +43,8 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   readonly reserve: Reserve | undefined
   user: VolumeUser | undefined
   fileBytes = 0
+  /** True from the removal of an outdated image until the next one is complete. */
+  lacksImage = false
   /** The preallocated space of the current log file. */
   fillerBytes = (): number => 0
   readonly #files: StorageFiles
@@ -108,6 +112,17 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   /** Limits the preallocation of a log that lives on the reserve. */
   get logGrowthBytes(): number | undefined {
     return this.#volume.unreservedBytes < this.#volume.logReserveBytes / 4 ? RELEASE_BYTES_MIN : undefined
+  }
+
+  /** True if a snapshot of this size fits only in place of the current files, and is worth their removal. */
+  needsRoomOfFiles(snapshotBytes: number): boolean {
+    const { spareBytes, logReserveBytes, isContested, lacksInodes } = this.#volume
+    const blocksCommits = this.user?.blocksCommits
+    if (snapshotBytes === 0 || isContested || lacksInodes || blocksCommits === undefined) return false
+    // Without room to compact afterwards, the volume would soon be full again.
+    if (!blocksCommits && snapshotBytes > this.fileBytes / 3) return false
+    const lackingBytes = snapshotBytes + EMPTY_BYTES + RELEASE_BYTES_MIN - spareBytes
+    return lackingBytes > 0 && lackingBytes + logReserveBytes / 2 <= this.fileBytes
   }
 
   limitHistory(): void {
@@ -179,7 +194,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
     }
     return {
       write: (bytes, at) =>
-        at + bytes.length <= this.#sizeOf(name) ? overwrite(bytes, at) : this.#extend(name, file, bytes, at),
+        at + bytes.length <= this.#sizeOf(name) ? overwrite(bytes, at) : this.#extendInSteps(name, file, bytes, at),
       sync: () => file.sync(),
       truncate: length => file.truncate(length).then(() => this.#resized(name, length)),
       close: () => {
@@ -238,6 +253,16 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
     if (this.#sizes.has(spare) || this.#namesInUse.includes(name)) return false
     await this.rename(name, spare)
     return true
+  }
+
+  /** Another program may take what the reserve releases for one write, so that must be a small part of it. */
+  async #extendInSteps(name: string, file: StorageFile, bytes: Uint8Array, at: number): Promise<void> {
+    const { isFull, freeBytes, logReserveBytes } = this.#volume
+    const fits = bytes.length + logReserveBytes / 4 <= freeBytes
+    const step = isFull && fits ? RELEASE_BYTES_MIN * Math.max(1, logReserveBytes >> 20) : bytes.length
+    for (let done = 0; done < bytes.length; done += step) {
+      await this.#extend(name, file, bytes.subarray(done, done + step), at + done)
+    }
   }
 
   async #extend(name: string, file: StorageFile, bytes: Uint8Array, at: number): Promise<void> {
@@ -311,6 +336,7 @@ export class VolumeFiles implements StorageFiles, VolumeShare {
   }
 
   async #givesUp(lacksRoom: () => boolean): Promise<boolean> {
+    if (this.lacksImage) return false
     // The return needs an image, whose space another program may take.
     if (this.#volume.isContested || !lacksRoom() || !this.user?.isDispensable) return false
     await this.#volume.timers.pause(SPACE_REPORT_MS)

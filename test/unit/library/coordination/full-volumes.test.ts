@@ -7,7 +7,12 @@ import { NODE_LIST_MAP } from '../../../../src/library/coordination/maps/command
 import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
 import { spaceOf } from '../../../../src/library/coordination/replica/service-space.js'
 import { ReplicaDirectory } from '../../../../src/library/replication/storage/directory.js'
-import { isStored, onSmallVolumes, runVolumeHistory } from '../../../support/coordination/full-volumes.js'
+import {
+  isStored,
+  onSmallVolumes,
+  runVolumeHistory,
+  type SmallSite,
+} from '../../../support/coordination/full-volumes.js'
 
 const AMPLE = [2 ** 20, 2 ** 20, 2 ** 20]
 
@@ -146,6 +151,7 @@ describe('a small volume', () => {
       await cluster.advance(1100)
       volume!.fill()
       volume!.takenBytesMin = 150_000
+      volume!.starvesLargeImages = true
       await cluster.advance(5000)
       await cluster.advanceUntil(burst(300, i => node.map('m').delete(`${i}`.padEnd(200))))
       await cluster.advanceUntil(node.map('m').clear())
@@ -218,7 +224,8 @@ describe('a small volume', () => {
       await cluster.advance(2100)
       volume!.freeInodes = 0
       for (const _ of [1, 2, 3]) await cluster.advanceUntil((await cluster.restart(1)).lock('l', { waitMs: 60_000 }))
-      assert.ok(spaceOf(cluster.node(1)).volume.reserve!.bytes >= 2 ** 20)
+      const [, bytes] = /^corosync_state_reserve_bytes (\d+)$/m.exec(await cluster.node(1).health.metrics())!
+      assert.ok(Number(bytes) >= 2 ** 20)
     }))
 
   it('is named as the cause if its reserve is gone', () =>
@@ -242,7 +249,53 @@ describe('a small volume', () => {
       await cluster.advanceUntil(node.ready({ waitMs: 20_000 }))
     }))
 
+  it('stores missed writes beside a program that takes any large free space', () =>
+    onSmallVolumes({ sizes: [8, 8, 8] }, async ({ cluster, volumes: [, , volume] }) => {
+      await cluster.advance(1100)
+      await cluster.kill(3)
+      await cluster.advanceUntil(set(cluster.node(1), 0, 200_000))
+      await cluster.kill(2)
+      volume!.fill()
+      volume!.takenBytesMin = 150_000
+      await cluster.advanceUntil((await cluster.restart(3)).map('m').clear())
+    }))
+
   it('keeps every acknowledged write in a random history', async () => {
     assert.ok((await runVolumeHistory(1)) > 0)
   })
+})
+
+describe('a full volume without room for a second snapshot', () => {
+  const REMOVED = /^3: .*outdated one is removed/m
+
+  /** Node 3 has stored ten entries, and has less free space than they take. */
+  async function fillNode3({ cluster, volumes }: SmallSite): Promise<void> {
+    await cluster.advanceUntil(burst(10, i => set(cluster.node(1), i, 60_000)))
+    await cluster.advance(1100)
+    await spaceOf(cluster.node(3)).volume.release(2 ** 30, 500_000)
+    volumes[2]!.fill()
+  }
+
+  it('replaces its outdated one when a commit needs it', () =>
+    onSmallVolumes({ sizes: [8, 8, 8] }, async site => {
+      const { cluster, lines } = site
+      await fillNode3(site)
+      await cluster.advanceUntil(burst(10, i => set(cluster.node(1), i, 60_000)))
+      await cluster.advance(5000)
+      assert.doesNotMatch(lines.join('\n'), REMOVED)
+      await cluster.kill(2)
+      await cluster.advanceUntil(cluster.node(1).map('m').clear())
+      assert.match(lines.join('\n'), REMOVED)
+      await cluster.advanceUntil((await cluster.restart(3)).map('m').delete('0'))
+    }))
+
+  it('keeps files that the last commit has counted', t =>
+    onSmallVolumes({ sizes: [8, 8, 8] }, async site => {
+      const { cluster, lines } = site
+      await cluster.kill(2)
+      await fillNode3(site)
+      t.mock.method(spaceOf(cluster.node(1)).services.get('maps')!, 'refusalOf', () => undefined)
+      await assert.rejects(cluster.advanceUntil(set(cluster.node(1), 0, 1_000_000)), /disk writes/)
+      assert.doesNotMatch(lines.join('\n'), REMOVED)
+    }))
 })
