@@ -4,7 +4,8 @@
 // A thread costs about 10 MB and 30 ms, so a process starts with one. It gets more for large files and while calls
 // wait behind a slow disk, and these exit when they are idle.
 
-import { clearInterval, setInterval } from 'node:timers'
+import { performance } from 'node:perf_hooks'
+import { clearInterval, setImmediate, setInterval } from 'node:timers'
 import { isMainThread, Worker } from 'node:worker_threads'
 
 /** The most bytes that one call reads or writes. They pass through shared memory, which leaves no garbage. */
@@ -18,6 +19,8 @@ const THREADS_MAX = 12
 const BLOCKED_SAMPLES = 5
 const SAMPLE_MS = 20
 const IDLE_MS = 30_000
+/** Node.js handles up to 1000 replies in a row, including those to the calls that they cause. This limits their time. */
+const REPLIES_MS = 3
 
 /** The indexes of a thread's shared words. `CALLS` counts the calls that it has been given and has not begun. */
 const CALLS = 0
@@ -96,6 +99,8 @@ class DiskThreads {
   #limit = THREADS_MAX
   #sampler: NodeJS.Timeout | undefined
   #blockedSamples = 0
+  /** The time of the first reply in this turn of the event loop. */
+  #repliesBeganAt: number | undefined
   /**
    * An application may terminate its own worker at any time, and the locks of its files must end with it. There, each
    * descriptor belongs to the thread that has opened it, and Node.js closes it when that thread exits.
@@ -233,14 +238,26 @@ class DiskThreads {
   #finish(thread: DiskThread, result: unknown, error: NodeJS.ErrnoException | undefined): void {
     const running = thread.calls.shift()
     thread.isReady = true
-    if (error !== undefined) running?.reject(Object.assign(new Error(error.message), error))
+    if (error !== undefined) this.#settle(() => running?.reject(Object.assign(new Error(error.message), error)))
     else if (running !== undefined) {
       const { request, bytes } = running.call
       if (request[0] === 'read') bytes?.set(thread.bytes.subarray(0, result as number))
       if (request[0] === 'open') this.#owners?.set(result, thread)
-      running.resolve(result)
+      this.#settle(() => running.resolve(result))
     }
     this.#dispatch()
+  }
+
+  #settle(settle: () => void): void {
+    const now = performance.now()
+    if (this.#repliesBeganAt === undefined) {
+      this.#repliesBeganAt = now
+      setImmediate(() => {
+        this.#repliesBeganAt = undefined
+      })
+    }
+    if (now - this.#repliesBeganAt < REPLIES_MS) settle()
+    else setImmediate(settle)
   }
 }
 

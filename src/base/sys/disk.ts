@@ -14,6 +14,10 @@ const LARGE_FILE_BYTES = 512 << 10
  * replies of a thread in a row, so a caller that encodes between quick calls would otherwise never yield.
  */
 export const DISK_YIELD_BYTES = 16 << 10
+/** Freeing 100 MB at once takes about 100 ms. Where the blocks are discarded, all syncs of the device wait for that. */
+export const FREE_STEP_BYTES = 4 << 20
+/** Each step may wait for a turn of a busy application, and a removal must not look like a hang. */
+const FREE_STEPS_MS_MAX = 700
 
 export interface DiskStats extends Readonly<Pick<Stats, 'dev' | 'ino' | 'size' | 'mode'>> {
   readonly isFile: boolean
@@ -215,6 +219,17 @@ export class DiskFile {
 
   truncate(length: number): Promise<void> {
     return this.#handle?.truncate(length) ?? this.#call('ftruncate', [length])
+  }
+
+  /** Frees a large file in steps, unless it still has a name, such as a hard link. `close` frees the rest. */
+  async freeIfUnlinked(): Promise<void> {
+    const { size, nlink } = await (this.#handle?.stat() ?? this.#call<Stats>('fstat'))
+    if (nlink !== 0) return
+    this.#movedBytes += size
+    const until = performance.now() + FREE_STEPS_MS_MAX
+    for (let length = size - FREE_STEP_BYTES; length > 0 && performance.now() < until; length -= FREE_STEP_BYTES) {
+      await this.truncate(length)
+    }
   }
 
   async stat(): Promise<DiskStats> {

@@ -52,7 +52,7 @@ async function flush(on: Disk, path: string, flags: 'r' | 'r+' | 'w', text = '')
 }
 
 /** A large file is synced in parts of this size. One long sync would delay those of the logs, and look like a hang. */
-const SYNC_BYTES = 8 << 20
+const SYNC_BYTES = 2 << 20
 
 /** True if a file that is written from front to back must be synced after this write. */
 export function isSyncDue(at: number, length: number): boolean {

@@ -3,7 +3,7 @@
 
 import { constants, type FSWatcher, watch } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { Disk } from '../../../base/sys/disk.js'
+import { Disk, type DiskFile, FREE_STEP_BYTES } from '../../../base/sys/disk.js'
 import { hasSyncedWrites, isSyncDue, renameFile, syncDirectory } from '../../../base/sys/durable-files.js'
 import { DirectoryLock, isLockName, LOCK_FILE } from './lock.js'
 
@@ -20,7 +20,7 @@ export interface StorageFile {
   close(): Promise<void>
 }
 
-/** A file that is open for reading. It stays readable after it has been removed. */
+/** A file that is open for reading. It stays readable after the same StorageFiles has removed it. */
 export interface StorageReader {
   readonly size: number
   /** Returns exactly these bytes in a new buffer, or rejects. */
@@ -67,6 +67,8 @@ export class DirectoryFiles implements StorageFiles {
   #lock: DirectoryLock | undefined
   /** The file system on which the directory was first locked. */
   #device: number | undefined
+  /** The files that are open for reading, or being opened. */
+  readonly #readers = new Set<Promise<DiskFile>>()
   #watcher: FSWatcher | undefined
   #onRemoved: (() => void) | undefined
 
@@ -156,16 +158,21 @@ export class DirectoryFiles implements StorageFiles {
   }
 
   async openReader(name: string): Promise<StorageReader> {
-    const file = await this.#disk.open(this.#at(name), 'r')
+    const opening = this.#disk.open(this.#at(name), 'r')
+    const forget = (): boolean => this.#readers.delete(opening)
+    this.#readers.add(opening)
+    opening.catch(forget)
+    const file = await opening
+    const close = (): Promise<void> => file.close().finally(forget)
     const read = async (at: number, length: number): Promise<Uint8Array> => {
       const bytes = await file.read(at, length)
       if (bytes.length < length) throw new Error(`${this.#at(name)} has become shorter`)
       return bytes
     }
     try {
-      return { size: (await file.stat()).size, read, close: () => file.close() }
+      return { size: (await file.stat()).size, read, close }
     } catch (error) {
-      await file.close()
+      await close()
       throw error
     }
   }
@@ -200,10 +207,28 @@ export class DirectoryFiles implements StorageFiles {
   }
 
   async remove(name: string): Promise<void> {
-    await this.#checkInPlace()
-    return this.#disk.unlink(this.#at(name)).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') throw error
-    })
+    const large = await this.#openIfLarge(name).catch(() => undefined)
+    try {
+      await this.#checkInPlace()
+      await this.#disk.unlink(this.#at(name)).catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== 'ENOENT') throw error
+      })
+      // After an error, `close` frees the rest.
+      if (large !== undefined && this.#readers.size === 0) await this.#free(large).catch(() => {})
+    } finally {
+      await large?.close()
+    }
+  }
+
+  async #openIfLarge(name: string): Promise<DiskFile | undefined> {
+    const { size } = await this.#disk.stat(this.#at(name))
+    return size > FREE_STEP_BYTES ? this.#disk.open(this.#at(name), 'r+') : undefined
+  }
+
+  async #free(removed: DiskFile): Promise<void> {
+    // A power cut must not bring back the name with a part of the content.
+    await this.syncNames()
+    await removed.freeIfUnlinked()
   }
 
   syncNames(): Promise<void> {

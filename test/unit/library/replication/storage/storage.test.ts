@@ -2,13 +2,24 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import {
+  closeSync,
+  fstatSync,
+  linkSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { crc32 } from 'node:zlib'
+import { FREE_STEP_BYTES } from '../../../../../src/base/sys/disk.js'
 import { viewOf } from '../../../../../src/library/codecs/snapshot-view.js'
 import { SYSTEM_TIMERS } from '../../../../../src/library/core/timers.js'
 import { type Replica, type ReplicaOptions, replicate } from '../../../../../src/library/replication/replicate.js'
@@ -49,6 +60,27 @@ async function checkLeft(files: StorageFiles, { storedLength, promised }: Writer
 }
 
 describe('the files of a replica', () => {
+  it('are freed in steps, unless a reader or a hard link needs them', async t => {
+    const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
+    t.after(() => rmSync(path, { recursive: true }))
+    const files = new DirectoryFiles(path)
+    await files.lock()
+    const sizes: number[] = []
+    for (const name of ['read', 'linked', 'unused']) {
+      const file = await files.open(name)
+      await file.truncate(FREE_STEP_BYTES + 1).finally(() => file.close())
+      const reader = name === 'read' ? await files.openReader(name) : undefined
+      if (name === 'linked') linkSync(join(path, name), join(path, 'copy'))
+      const fd = openSync(join(path, name), 'r')
+      await files.remove(name)
+      sizes.push(fstatSync(fd).size)
+      closeSync(fd)
+      await reader?.close()
+    }
+    await files.unlock()
+    assert.deepEqual([sizes, await files.list()], [[FREE_STEP_BYTES + 1, FREE_STEP_BYTES + 1, 1], ['copy']])
+  })
+
   it('have what was written, and are used by one replica at a time', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
