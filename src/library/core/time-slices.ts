@@ -10,6 +10,7 @@ const SLICE_MS_MAX = 12
 const SHARE_OF_WAIT = 1 / 8
 /** A backlog that lasts this many turns may take as much time as the application. */
 const BACKLOG_TURNS = 32
+const LAST_WAIT_WEIGHT = 1 / 8
 /** Ends a slice on a clock that does not advance, such as a test's. */
 const STEPS_MAX = 512
 
@@ -20,14 +21,16 @@ let slicedMs = 0
 type Step = () => boolean
 
 /** How long work may run that last yielded `waitedMs` ago. */
-export function sliceMsAfter(waitedMs: number, share = SHARE_OF_WAIT): number {
-  return Math.min(Math.max(SLICE_MS_MIN, waitedMs * share), SLICE_MS_MAX)
+export function sliceMsAfter(waitedMs: number): number {
+  return Math.min(Math.max(SLICE_MS_MIN, waitedMs * SHARE_OF_WAIT), SLICE_MS_MAX)
 }
 
 export class TimeSlices {
   readonly #clock: Pick<Timers, 'now'>
   readonly #waiting: Step[] = []
   #busyTurns = 0
+  /** A moving average, so that a single pause, such as a garbage collection, is not followed by a long slice. */
+  #usualWaitMs = 0
   /** The time of the work that has started at once since the last slice. */
   #directMs = 0
 
@@ -54,7 +57,9 @@ export class TimeSlices {
 
   #runSlice(waitedMs: number): void {
     const steps = this.#waiting.splice(0)
-    const sliceMs = sliceMsAfter(waitedMs, this.#busyTurns < BACKLOG_TURNS ? SHARE_OF_WAIT : 1)
+    this.#usualWaitMs += (waitedMs - this.#usualWaitMs) * LAST_WAIT_WEIGHT
+    const backlogMs = this.#busyTurns < BACKLOG_TURNS ? 0 : Math.min(waitedMs, this.#usualWaitMs, SLICE_MS_MAX)
+    const sliceMs = Math.max(sliceMsAfter(waitedMs), backlogMs)
     const partMs = sliceMs / steps.length
     const until = slicedMs + sliceMs
     const skipped: Step[] = []

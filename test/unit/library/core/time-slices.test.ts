@@ -51,6 +51,13 @@ describe('time slices', () => {
     assert.equal((await turn(10)).length, 10)
   })
 
+  it('do not take a single pause for a busy application', async () => {
+    const { start, turn } = loop()
+    start('a', 2 + 32 * 2 + 4)
+    for (let i = 0; i < 32; i++) await turn()
+    assert.deepEqual([await turn(16), await turn()], ['aa', 'aa'])
+  })
+
   it('do not grow with each other', async () => {
     const { create, start, taken, turn } = loop()
     for (const name of 'abc') start(name, 2 + 40 * 2, create())
