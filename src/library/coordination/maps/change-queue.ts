@@ -60,6 +60,8 @@ export class ChangeQueue {
   readonly #blocks = new RecordTree()
   #open = new FieldWriter()
   #openBlock = 0
+  /** Slots share this string. Each command has its own copy, and V8 grows its young generation if those survive. */
+  #lastMap = ''
 
   mapAt(index: number): string {
     return this.#slot(index).map
@@ -84,7 +86,8 @@ export class ChangeQueue {
     const fields = this.#open
     const slot = this.#slot(this.length++)
     slot.revision = revision
-    slot.map = map
+    if (map !== this.#lastMap) this.#lastMap = map
+    slot.map = this.#lastMap
     slot.bytes = bytes
     slot.block = this.#openBlock
     slot.start = fields.length
