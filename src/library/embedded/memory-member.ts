@@ -4,6 +4,7 @@
 import type { CsErrorCode } from '../../base/cs-errors.js'
 import { decodeAddresses, decodeNodeIds, EventKind } from '../../runtime/executive/mailbox.js'
 import type { RingReader } from '../../runtime/ipc/ring-buffer.js'
+import { separateCopy } from '../codecs/pooled-bytes.js'
 import { Assembly } from '../core/assembly.js'
 import { toMember, toMemberChange } from '../core/events.js'
 import { assembledEvent, type ConnectionEvent, type MemberConnection } from '../core/member-connection.js'
@@ -72,7 +73,7 @@ export class MemoryMemberConnection implements MemberConnection {
     const { kind, a, b, c, buf, off, len } = record
     switch (kind) {
       case EventKind.DELIVER:
-        return { type: 'message', nodeId: a, pid: b, data: buf.slice(off, off + len) }
+        return { type: 'message', nodeId: a, pid: b, data: separateCopy(buf, off, len) }
       case EventKind.PARTIAL_FIRST:
         this.#assembly.first(a, b, c, buf.slice(off, off + len))
         return undefined

@@ -61,7 +61,7 @@ export interface ReplicaDriverOptions<Result> {
   /** While this returns false, the warning about blocked replicas is suppressed. */
   readonly isInUse?: () => boolean
   /** While this returns true, the election of a new ring may start late, so that other groups finish theirs first. */
-  readonly mayDelayElection?: () => boolean
+  readonly mayDelayElection?: (hasRingGrown: boolean) => boolean
 }
 
 export class ReplicaDriver<Result> implements Leaver {
@@ -89,6 +89,9 @@ export class ReplicaDriver<Result> implements Leaver {
   readonly #changes: ReplicaChanges
   #failure: Error | undefined
   #wasActive = false
+  #ringNodes: readonly number[] = []
+  /** True if the last ring has added nodes, and lost none. */
+  #hasRingGrown = false
 
   constructor(cluster: ClusterHandle, name: string, options: ReplicaDriverOptions<Result>) {
     this.name = name
@@ -168,7 +171,9 @@ export class ReplicaDriver<Result> implements Leaver {
     return this.#groups.hasBacklog && this.ringSeq < this.presence.ringSeq
   }
 
-  ringChanged(ringSeq: number): void {
+  ringChanged(ringSeq: number, nodes: readonly number[]): void {
+    this.#hasRingGrown = nodes.length > this.#ringNodes.length && this.#ringNodes.every(node => nodes.includes(node))
+    this.#ringNodes = nodes
     this.ringSeq = ringSeq
     this.#options.onRing?.()
   }
@@ -180,7 +185,7 @@ export class ReplicaDriver<Result> implements Leaver {
   get delaysElection(): boolean {
     const { control, state, pending } = this.algorithm
     const isIdle = state === 'active' && pending === 0 && control?.isPartitioned === false
-    return isIdle && this.#options.mayDelayElection?.() === true
+    return isIdle && this.#options.mayDelayElection?.(this.#hasRingGrown) === true
   }
 
   /** The algorithm that currently accepts commands. */

@@ -2,15 +2,17 @@
 // Messages are taken from the algorithm as fast as the ring accepts them, and events are passed to it.
 
 import { CsError } from '../../base/cs-errors.js'
+import { releaseBytes } from '../codecs/pooled-bytes.js'
 import { FeatureKey } from '../core/context.js'
 import { ClusterError, SlowConsumerError } from '../core/errors.js'
-import type { SafeGroupEvent } from '../core/events.js'
+import type { MessageEvent, SafeGroupEvent } from '../core/events.js'
 import { EARLY_RECEIPTS, type Group, NO_REJOIN, type SafeJoinOptions, TIME_SLICES } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { TimeSlices } from '../core/time-slices.js'
 import type { Timer } from '../core/timers.js'
 import type { ReplicationAlgorithm } from './machine/types.js'
 import { ReplicaPresence } from './presence.js'
+import { isStateChunk } from './upgrade/messages.js'
 import { routeMessage } from './upgrade/routing.js'
 
 /** Maximum number of messages, and of bytes, that are sent before the ring accepts the first one. */
@@ -26,7 +28,7 @@ export interface Algorithms {
   readonly algorithm: ReplicationAlgorithm<unknown>
   readonly survivesOverflow: boolean
   readonly delaysElection: boolean
-  ringChanged(ringSeq: number): void
+  ringChanged(ringSeq: number, nodes: readonly number[]): void
 }
 
 export class ReplicaGroups {
@@ -45,6 +47,8 @@ export class ReplicaGroups {
   #rejoining: Promise<void> | undefined
   #unacceptedMessages = 0
   #unacceptedBytes = 0
+  /** Without safe delivery, the algorithm retains messages until they are confirmed. */
+  #isSafe = false
   #pumping = false
   #awaitsSlice = false
   /** Nothing is sent while this timer runs. To the algorithm, that is the same as a full send window. */
@@ -80,6 +84,7 @@ export class ReplicaGroups {
 
   async #join(delivery: 'agreed' | 'safe'): Promise<void> {
     const { cpg } = this.#cluster
+    this.#isSafe = delivery === 'safe'
     // Join the presence group first, so that other replicas recognize this process when it joins the message group.
     await this.presence.join()
     const onEnd = (error: Error | undefined): void => this.#ended(delivery, error)
@@ -98,16 +103,25 @@ export class ReplicaGroups {
 
   readonly #onEvent = (event: SafeGroupEvent): void => {
     const { front } = this.#algorithms
-    if (event.type === 'message') routeMessage(front, event, event.data)
+    if (event.type === 'message') this.#deliver(event)
     else if (event.type === 'membership') front.membershipChanged(event.members, event.left, event.joined)
     else if (event.type === 'ring') front.ringChanged?.(event.ring, event.members)
     else front.uncertain?.(event.nodes, event.torn)
-    if (event.type === 'ring') this.#algorithms.ringChanged(event.ring.seq)
+    if (event.type === 'ring') this.#algorithms.ringChanged(event.ring.seq, event.members)
     // Any later event ends the delay, such as the first message of a replica that has a call waiting.
     if (this.#delay !== undefined) this.#endDelay()
     else if (event.type === 'ring' && this.#algorithms.delaysElection) {
       this.#delay = this.#cluster.context.timers.after(ELECTION_DELAY_MS, () => this.#endDelay()).unref()
     }
+  }
+
+  /** Every member gets the chunks of a transfer, but only a receiver retains them. */
+  #deliver(event: MessageEvent): void {
+    const { front } = this.#algorithms
+    const control = this.#isSafe && isStateChunk(event.data) ? front.successor?.control : undefined
+    const isUnused = control !== undefined && control.activity !== 'receiving'
+    routeMessage(front, event, event.data)
+    if (isUnused) releaseBytes(event.data)
   }
 
   #endDelay(): void {
@@ -183,6 +197,7 @@ export class ReplicaGroups {
     group.post(message, this.#isWindowOpen, algorithm.placed).then(() => {
       this.#unacceptedMessages--
       this.#unacceptedBytes -= message.length
+      if (isStateChunk(message)) releaseBytes(message)
       this.wake()
     })
     return true

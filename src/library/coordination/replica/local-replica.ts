@@ -151,7 +151,8 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         create: output => createAlgorithm(cluster, setup, output),
         commitsInMemory,
         survivesOverflow: true,
-        mayDelayElection: () => lease.coversRemovals && !followsQuorum && !callbacks.isInUse(),
+        mayDelayElection: hasRingGrown =>
+          (hasRingGrown || lease.coversRemovals) && !followsQuorum && !callbacks.isInUse(),
         get quorumTimeoutMs(): number | undefined {
           return lease.coversRemovals ? lease.callSeconds * 1000 : undefined
         },

@@ -73,6 +73,10 @@ export function concernsUpgrade(bytes: Uint8Array): boolean {
   return type >= UpgradeMessage.PRESENT || type === GroupMessage.STATUS || type === ViewMessage.HELLO
 }
 
+export function isStateChunk(bytes: Uint8Array): boolean {
+  return bytes[3] === GroupMessage.CHUNK && versionOf(bytes) === 2
+}
+
 /** True if the sender of this message has a log, or has seen one start. */
 export function showsLog(bytes: Uint8Array): boolean {
   if (bytes[3] === UpgradeMessage.PRESENT) return bytes[8] === 1

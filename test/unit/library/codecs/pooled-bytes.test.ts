@@ -2,11 +2,30 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { encodeWith, REST } from '../../../../src/library/codecs/codecs.js'
 import { FieldWriter } from '../../../../src/library/codecs/fields.js'
-import { withHeader } from '../../../../src/library/codecs/pooled-bytes.js'
+import { pooledBytes, releaseBytes, separateCopy, withHeader } from '../../../../src/library/codecs/pooled-bytes.js'
 import { directCommand, stampedCommand } from '../../../../src/library/coordination/state/connections.js'
 import { splitCommand } from '../../../../src/library/replication/consensus/command-parts.js'
 
 const VALUE = new Uint8Array(5000).fill(7)
+
+describe('a released array', () => {
+  it('is reused once, without its content', () => {
+    for (const allocate of [() => pooledBytes(5000), () => separateCopy(new Uint8Array(5002).fill(1, 0, 1), 1, 5000)]) {
+      const released = VALUE.slice()
+      releaseBytes(released)
+      const [first, second] = [allocate(), allocate()]
+      assert.deepEqual([first.buffer === released.buffer, second.buffer === released.buffer], [true, false])
+      assert.deepEqual(first, new Uint8Array(5000))
+    }
+  })
+
+  it('is dropped if it shares its buffer, or exceeds the limit', () => {
+    for (const bytes of [VALUE.subarray(1), new Uint8Array(2 ** 20 + 1)]) {
+      releaseBytes(bytes)
+      assert.notEqual(pooledBytes(bytes.buffer.byteLength).buffer, bytes.buffer)
+    }
+  })
+})
 
 describe('a header in front of a large command', () => {
   it('costs no copy on the way to the log', () => {

@@ -14,7 +14,7 @@ describe('a heartbeat', () => {
     const { ringSeq } = driver
     driver.ringSeq--
     t.mock.getter(Group.prototype, 'hasBacklog', () => true)
-    const pause = t.mock.method(driver.timers, 'pause', async () => driver.ringChanged(ringSeq))
+    const pause = t.mock.method(driver.timers, 'pause', async () => driver.ringChanged(ringSeq, []))
     await replica.heartbeat()
     assert.equal(pause.mock.callCount(), 1)
   })
