@@ -19,7 +19,7 @@ const THREADS_MAX = 12
 const BLOCKED_SAMPLES = 5
 const SAMPLE_MS = 20
 const IDLE_MS = 30_000
-/** Node.js handles up to 1000 replies in a row, including those to the calls that they cause. This limits their time. */
+/** Node.js handles up to 1000 replies in a row, including those to the calls that they cause. */
 const REPLIES_MS = 3
 
 /** The indexes of a thread's shared words. `CALLS` counts the calls that it has been given and has not begun. */

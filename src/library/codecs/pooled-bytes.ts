@@ -2,6 +2,8 @@
 // separate ArrayBuffer costs several times as much to allocate and collect. A slice keeps its whole block alive, so
 // a caller that retains one must copy it.
 
+import { takeSpare } from '../../base/spare-bytes.js'
+
 const BLOCK_BYTES = 64 * 1024
 /** Larger arrays are allocated separately. */
 const PIECE_BYTES_MAX = 4 * 1024
@@ -9,8 +11,6 @@ const PIECE_BYTES_MAX = 4 * 1024
 const HEADER_BYTES = 64
 /** Enough for the headers that all layers put in front of a command. */
 const HEADROOM_BYTES = 128
-/** More than the chunks that a transfer has in flight. */
-const SPARE_BYTES_MAX = 1 << 20
 
 class HeadroomBuffer extends ArrayBuffer {
   /** No array covers the bytes before this offset. */
@@ -19,31 +19,10 @@ class HeadroomBuffer extends ArrayBuffer {
 
 let block = new ArrayBuffer(BLOCK_BYTES)
 let used = 0
-/** Released arrays, all of one length. */
-const spares: Uint8Array[] = []
 
 /** Prepares a view for retention: copies it unless it covers at least half of its buffer, not counting headers. */
 export function keptBytes(part: Uint8Array): Uint8Array {
   return 2 * part.length + HEADER_BYTES >= part.buffer.byteLength ? part : part.slice()
-}
-
-/** Takes ownership of an array, for reuse. V8 lets tens of megabytes of dropped buffers pile up before it frees them. */
-export function releaseBytes(bytes: Uint8Array): void {
-  const { length } = bytes
-  if (spares[0]?.length !== length) spares.length = 0
-  const isSeparate = length > PIECE_BYTES_MAX && length === bytes.buffer.byteLength
-  if (isSeparate && (spares.length + 1) * length <= SPARE_BYTES_MAX) spares.push(new Uint8Array(bytes.buffer))
-}
-
-function takeSpare(length: number): Uint8Array | undefined {
-  return spares[0]?.length === length ? spares.pop() : undefined
-}
-
-/** Copies a range into an array that has its buffer to itself. */
-export function separateCopy(source: Uint8Array, at: number, length: number): Uint8Array {
-  const spare = takeSpare(length)
-  spare?.set(source.subarray(at, at + length))
-  return spare ?? source.slice(at, at + length)
 }
 
 /** Allocates a zero-filled array, from the pool if it is small. */

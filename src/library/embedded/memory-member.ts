@@ -2,9 +2,9 @@
 // Out: events in their public form. Partial messages are reassembled here.
 
 import type { CsErrorCode } from '../../base/cs-errors.js'
+import { separateCopy } from '../../base/spare-bytes.js'
 import { decodeAddresses, decodeNodeIds, EventKind } from '../../runtime/executive/mailbox.js'
 import type { RingReader } from '../../runtime/ipc/ring-buffer.js'
-import { separateCopy } from '../codecs/pooled-bytes.js'
 import { Assembly } from '../core/assembly.js'
 import { toMember, toMemberChange } from '../core/events.js'
 import { assembledEvent, type ConnectionEvent, type MemberConnection } from '../core/member-connection.js'

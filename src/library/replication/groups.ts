@@ -2,7 +2,7 @@
 // Messages are taken from the algorithm as fast as the ring accepts them, and events are passed to it.
 
 import { CsError } from '../../base/cs-errors.js'
-import { releaseBytes } from '../codecs/pooled-bytes.js'
+import { releaseBytes } from '../../base/spare-bytes.js'
 import { FeatureKey } from '../core/context.js'
 import { ClusterError, SlowConsumerError } from '../core/errors.js'
 import type { MessageEvent, SafeGroupEvent } from '../core/events.js'

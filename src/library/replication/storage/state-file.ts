@@ -59,6 +59,7 @@ async function* encodeImage(
     fields.u53(history.length)
     fields.u53(state.byteLength)
   })
+  if (state.byteLength > BLOCK_BYTES) await pace.urgentWork?.()
   const buffer = new FieldWriter()
   let yieldedAt = pace.now()
   for (const view of [viewOf(history), viewOf(state)]) {

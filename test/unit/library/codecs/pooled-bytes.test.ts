@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { releaseBytes, separateCopy } from '../../../../src/base/spare-bytes.js'
 import { encodeWith, REST } from '../../../../src/library/codecs/codecs.js'
 import { FieldWriter } from '../../../../src/library/codecs/fields.js'
-import { pooledBytes, releaseBytes, separateCopy, withHeader } from '../../../../src/library/codecs/pooled-bytes.js'
+import { pooledBytes, withHeader } from '../../../../src/library/codecs/pooled-bytes.js'
 import { directCommand, stampedCommand } from '../../../../src/library/coordination/state/connections.js'
 import { splitCommand } from '../../../../src/library/replication/consensus/command-parts.js'
 

@@ -113,6 +113,22 @@ describe('an unused service after a removal', () => {
   })
 })
 
+describe('an unused service without totem.remove_slow_nodes', () => {
+  it('delays its election only in a ring that has lost no node', () => {
+    const fixture = new Fixture('maps', { removesSlowNodes: false, kind: 'embedded', isDurable: true })
+    return fixture.play(async () => {
+      await Promise.all(fixture.hosts.map(host => fixture.on(host, holdServicesOnVoter)))
+      await fixture.sleep(SHORT_MS)
+      const replicas = await fixture.on(fixture.hosts[1], async cluster => loadedReplicas(cluster))
+      for (const absent of [[[1]], []]) {
+        fixture.stage.deployment.ring.partition(absent)
+        await fixture.sleep(2 * LEASE_MS)
+        assert.equal(replicas.get('queues')!.driver!.delaysElection, absent.length === 0)
+      }
+    })
+  })
+})
+
 describe('a removed node', () => {
   it('keeps its place among the waiters', () => {
     const fixture = new Removals('locks')
