@@ -93,12 +93,11 @@ describe('a command under a lock', { skip: interopSkip(), concurrency: 2 }, () =
     assert.match(program.stderr, /stopping its background processes.*SIGKILL.*--kill-after/s)
   })
 
-  it('does not leave the lock to a daemon that has inherited the connection', async () => {
+  it('leaves no daemon of another user to the next holder if the wrapper is killed', async () => {
     const { wrapper } = await site.holder('daemon', {
-      background: 'read < <(setsid sh -c "echo; sleep 1000"); sleep 1000',
+      background: 'read < <(env -i su nobody -s /bin/sh -c "setsid -f sleep 1000; echo"); sleep 1000',
     })
-    await site.output(`kill -KILL ${wrapper}; $cs lock daemon -- true`)
-    assert.equal((await site.run('flock -n daemon true')).code, 1, 'the daemon still runs')
+    await site.output(`kill -KILL ${wrapper}; $cs lock daemon -- flock -n daemon true`)
   })
 
   it('gets the signals of the wrapper, and keeps the lock while it handles them', async () => {

@@ -1,5 +1,5 @@
 // System calls for supervising process groups that Node.js lacks. In: process ids. Out: a signal that the kernel sends
-// when this process exits, and session ids.
+// when this process exits.
 
 import { constants } from 'node:os'
 import { bindFunctions, checkResult } from './native.js'
@@ -12,7 +12,6 @@ const O_ASYNC = 0x2000
 
 interface GroupFunctions {
   fcntl(fd: number, command: number, argument: number): number
-  getsid(pid: number): number
 }
 
 let functions: GroupFunctions | undefined
@@ -20,7 +19,6 @@ let functions: GroupFunctions | undefined
 function libc(): GroupFunctions {
   functions ??= bindFunctions<GroupFunctions>(null, {
     fcntl: ['int', ['int', 'int', 'long']],
-    getsid: ['int', ['int']],
   })
   return functions
 }
@@ -37,9 +35,4 @@ export function killGroupOnExit(group: number): void {
     checkResult(fcntl(fd, F_SETSIG, constants.signals.SIGKILL), 'fcntl')
     checkResult(fcntl(fd, F_SETFL, O_ASYNC), 'fcntl')
   }
-}
-
-/** Returns -1 if the process does not exist. */
-export function processSessionId(pid: number): number {
-  return libc().getsid(pid)
 }

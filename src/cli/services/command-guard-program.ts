@@ -1,18 +1,19 @@
 // The guard of a supervised command (command-guard.ts). It keeps the wrapper's connection open, and with it the lock,
 // until the command is gone. It kills the command when the wrapper exits, the lease ends or the server exits.
-// In: the server's path; the connection as descriptor 3; lines `SESSION LEASE_END`. Out: one line when it is ready.
+// In: the server's path; the connection as descriptor 3; CommandWatch as JSON lines. Out: a line when it is ready.
 
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { hostClock } from '../../library/availability/agent/host-clock.js'
+import { type FamilyIdentity, ProcessFamily } from '../../library/availability/agent/process-family.js'
 import { CallClient } from '../../library/calls/client.js'
-import { killSession } from './command-session.js'
+import type { CommandWatch } from './command-guard.js'
 
 const CONNECTION_FD = 3
 /** The clock is polled because timers do not count the time for which the host is suspended. */
 const CHECK_MS = 100
 
-let session: number | undefined
+let family: FamilyIdentity | undefined
 let leaseEnd = Number.POSITIVE_INFINITY
 
 // A service manager signals all processes of a unit. The command may then need time to shut down.
@@ -23,9 +24,11 @@ await new Promise<unknown>(resolve => {
   new CallClient(process.argv[2]!).closed.then(resolve)
   const lines = createInterface(process.stdin).on('close', resolve).on('error', resolve)
   lines.on('line', line => {
-    const [id, end] = line.split(' ')
-    session = Number(id)
-    leaseEnd = Number(end)
+    try {
+      ;({ family, leaseEnd } = JSON.parse(line) as CommandWatch)
+    } catch {
+      // A killed wrapper may leave a partial line.
+    }
   })
   const check = (): void => {
     if (hostClock() + CHECK_MS >= leaseEnd) resolve(undefined)
@@ -34,6 +37,6 @@ await new Promise<unknown>(resolve => {
   lines.once('line', () => setInterval(() => setImmediate(check), CHECK_MS))
   process.stdout.on('error', resolve).write('ready\n')
 })
-if (session !== undefined) await killSession(session)
-// Closing is not enough: a stopped wrapper, or a daemon that the command started, may have the descriptor too.
+if (family !== undefined) await new ProcessFamily(family).kill()
+// Closing is not enough: a stopped wrapper has the descriptor too.
 new Socket({ fd: CONNECTION_FD, readable: false }).on('error', () => process.exit()).end(() => process.exit())

@@ -1,17 +1,24 @@
 // Starts the guard process (command-guard-program.ts), which acts for a wrapper that is killed or stopped. In: the
-// connection that owns the lock, the command's session, and the end of the lease. Out: the guard's readiness and exit.
+// connection that owns the lock, the command's family, and the end of the lease. Out: the guard's readiness and exit.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { inheritedNodeFlags } from '../../base/sys/jit.js'
+import type { FamilyIdentity } from '../../library/availability/agent/process-family.js'
 import type { ShellConnection } from './shell-connection.js'
+
+export interface CommandWatch {
+  readonly family: FamilyIdentity
+  /** A time of `hostClock`. */
+  readonly leaseEnd: number
+}
 
 export class CommandGuard {
   /** Stays pending if the guard fails to start. */
   readonly ready: Promise<unknown>
   /** Resolves with the reason if the guard fails. After a normal exit, the connection closes instead. */
   readonly failed: Promise<string>
-  readonly #child: ChildProcess
+  readonly child: ChildProcess
 
   constructor({ path, fd }: ShellConnection) {
     const program = fileURLToPath(new URL('./command-guard-program.js', import.meta.url))
@@ -21,7 +28,7 @@ export class CommandGuard {
       stdio: ['pipe', 'pipe', 'inherit', fd],
       detached: true,
     })
-    this.#child = child
+    this.child = child
     child.stdin?.on('error', () => {})
     this.ready = new Promise(resolve => child.stdout?.once('data', resolve))
     this.failed = new Promise(resolve => {
@@ -32,13 +39,12 @@ export class CommandGuard {
     })
   }
 
-  /** `leaseEnd` is a time of `hostClock`. */
-  watch(session: number, leaseEnd: number): void {
-    this.#child.stdin?.write(`${session} ${leaseEnd}\n`)
+  watch(watch: CommandWatch): void {
+    this.child.stdin?.write(`${JSON.stringify(watch)}\n`)
   }
 
   /** Call this only when no process of the command is left. */
   stop(): void {
-    this.#child.kill('SIGKILL')
+    this.child.kill('SIGKILL')
   }
 }

@@ -1,5 +1,5 @@
 // The first process of a supervised command. It waits in a shell until `start`, so that the command never runs without
-// supervision. In: the command line, its environment and input. Out: its session id and how it exited.
+// supervision. In: the command line, its environment and input. Out: its processes and how it exited.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -9,7 +9,8 @@ import { constants } from 'node:os'
 import { type ReapedChild, reapChild } from '../../base/sys/child-exit.js'
 import { killGroupOnExit } from '../../base/sys/group-kill.js'
 import { openPipe } from '../../base/sys/pipe.js'
-import { signalSession } from './command-session.js'
+import type { ProcessFamily } from '../../library/availability/agent/process-family.js'
+import type { ProcessSupervisor } from '../../library/availability/agent/process-supervisor.js'
 import { SERVICES_PROGRAM, servicesFailure } from './options.js'
 
 /** The shell also searches PATH, and exits with 126 or 127 if it cannot run the command. */
@@ -19,6 +20,8 @@ const CONNECTION_FD = 19
 /** Shells report death by a signal as this plus the signal's number. */
 export const SIGNAL_STATUS = 128
 const FORWARDED = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 'SIGWINCH', 'SIGCONT'] as const
+/** Other signals stay in the command's session, because servers use them for other purposes in their workers. */
+const FOR_ALL: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGSTOP', 'SIGCONT']
 
 export interface WrappedCommand {
   readonly words: readonly string[]
@@ -30,7 +33,7 @@ export interface WrappedCommand {
 export type CommandExit = number | NodeJS.Signals
 
 export interface CommandProcess {
-  readonly session: number
+  readonly family: ProcessFamily
   readonly exited: Promise<CommandExit>
   start(): void
 }
@@ -52,26 +55,31 @@ function inputPipe(input: Uint8Array): number {
 }
 
 /** With `connectionFd`, the command keeps the lock until it exits, even if the wrapper and its guard are killed. */
-export async function prepareCommand(command: WrappedCommand, connectionFd: number): Promise<CommandProcess> {
+export async function prepareCommand(
+  command: WrappedCommand,
+  connectionFd: number,
+  supervisor: ProcessSupervisor,
+): Promise<CommandProcess> {
   const [shell, ...flags] = gateShell()
   const stdin = command.input === undefined ? 0 : inputPipe(command.input)
   const stdio: (number | 'pipe' | 'ignore')[] = [stdin, 1, 2, 'pipe']
   while (stdio.length < CONNECTION_FD) stdio.push('ignore')
-  const child = spawn(shell, [...flags, '-c', GATE, SERVICES_PROGRAM, ...command.words], {
-    env: { ...process.env, ...command.variables },
-    stdio: [...stdio, connectionFd],
-    detached: true,
-  })
+  const { child, family } = supervisor.spawn(marks =>
+    spawn(shell, [...flags, '-c', GATE, SERVICES_PROGRAM, ...command.words], {
+      env: { ...process.env, ...command.variables, ...marks },
+      stdio: [...stdio, connectionFd],
+      detached: true,
+    }),
+  )
   if (stdin !== 0) closeSync(stdin)
-  const session = child.pid
-  if (session === undefined) {
+  if (family === undefined) {
     const [error] = await once(child, 'error')
     throw servicesFailure(`cannot start the command: ${error.message}`)
   }
-  killGroupOnExit(session)
+  killGroupOnExit(family.pid)
   const gate = (child.stdio[3] as Socket).on('error', () => {})
   return {
-    session,
+    family,
     exited: reapChild(child).then(commandExitOf),
     start: () => gate.end('\n'),
   }
@@ -84,9 +92,9 @@ function commandExitOf(child: ReapedChild): CommandExit {
   return names.find(name => constants.signals[name] === child.signal) ?? SIGNAL_STATUS + child.signal
 }
 
-/** Passes this process's signals to the session. Returns a function that restores their default actions. */
-export function forwardSignals(session: number): () => void {
-  const forward = (signal: NodeJS.Signals): unknown => signalSession(session, signal)
+/** Passes this process's signals to the command. Returns a function that restores their default actions. */
+export function forwardSignals(family: ProcessFamily): () => void {
+  const forward = (signal: NodeJS.Signals): void => family.signal(signal, FOR_ALL.includes(signal) ? 'all' : 'session')
   const suspend = (): void => {
     // The kernel discards SIGTSTP for a group whose parent is in another session.
     forward('SIGSTOP')

@@ -2,9 +2,10 @@
 // Out: how the command exited, once all its processes are gone. Must not know what the handle stands for.
 
 import { hostClock } from '../../library/availability/agent/host-clock.js'
+import type { ProcessFamily } from '../../library/availability/agent/process-family.js'
+import { ProcessSupervisor } from '../../library/availability/agent/process-supervisor.js'
 import type { CommandGuard } from './command-guard.js'
 import { type CommandExit, forwardSignals, prepareCommand, type WrappedCommand } from './command-process.js'
-import { killSession, sessionExits, signalSession } from './command-session.js'
 import { ShellOutcome } from './options.js'
 import type { ShellConnection } from './shell-connection.js'
 
@@ -31,7 +32,7 @@ export interface SupervisorOptions {
 export class CommandSupervisor {
   readonly #options: SupervisorOptions
   /** Undefined before the command's start, and when it is gone. */
-  #session: number | undefined
+  #family: ProcessFamily | undefined
   #leaseEnd = 0
   #renewAt = 0
   #killAt = Number.POSITIVE_INFINITY
@@ -43,22 +44,25 @@ export class CommandSupervisor {
 
   /** Throws a ShellOutcome with STOPPED_STATUS if the command had to be stopped. */
   async run(command: WrappedCommand): Promise<CommandExit> {
-    const { connection, guard } = this.#options
+    const { connection, guard, warn } = this.#options
+    const processes = new ProcessSupervisor(warn)
+    processes.exempt(guard.child)
+    processes.start()
     // The lease in the grant counts from the request, which may have waited for hours.
     await connection.unlessFrozen(this.#renew())
-    const { session, exited, start } = await prepareCommand(command, connection.fd)
-    this.#session = session
-    guard.watch(session, this.#leaseEnd)
+    const { family, exited, start } = await prepareCommand(command, connection.fd, processes)
+    this.#family = family
+    guard.watch({ family: family.identity, leaseEnd: this.#leaseEnd })
     this.#watchOwnership()
-    const stopForwarding = forwardSignals(session)
+    const stopForwarding = forwardSignals(family)
     const timer = setInterval(() => this.#tick(), TICK_MS)
     this.#tick()
     if (this.#stopReason === undefined) start()
     const exit = await exited
     if (exit === 'SIGKILL') await this.#checkGuardKill()
     const reason = this.#stopReason
-    await this.#stopLeftovers(session)
-    this.#session = undefined
+    await this.#stopLeftovers(family)
+    this.#family = undefined
     clearInterval(timer)
     stopForwarding()
     if (reason !== undefined) throw new ShellOutcome(`stopped the command: ${reason}`, STOPPED_STATUS)
@@ -85,7 +89,7 @@ export class CommandSupervisor {
     if (this.#hasExpired) this.#stop(LEASE_EXPIRED, 0)
     this.#leaseEnd = sentAt + validMs
     this.#renewAt = sentAt + RENEW_MS
-    if (this.#session !== undefined) guard.watch(this.#session, this.#leaseEnd)
+    if (this.#family !== undefined) guard.watch({ family: this.#family.identity, leaseEnd: this.#leaseEnd })
   }
 
   /** True if the lease ends before the next tick. */
@@ -102,9 +106,9 @@ export class CommandSupervisor {
   }
 
   #stop(reason: string, graceMs: number): void {
-    if (this.#session === undefined) return
-    if (graceMs === 0) signalSession(this.#session, 'SIGKILL')
-    else if (this.#stopReason === undefined) signalSession(this.#session, 'SIGTERM')
+    if (this.#family === undefined) return
+    if (graceMs === 0) this.#family.signal('SIGKILL')
+    else if (this.#stopReason === undefined) this.#family.signal('SIGTERM')
     // After a stall of this process, the expiry is the cause of whatever it notices first.
     this.#stopReason ??= this.#hasExpired ? LEASE_EXPIRED : reason
     this.#killAt = Math.min(this.#killAt, hostClock() + graceMs)
@@ -117,14 +121,13 @@ export class CommandSupervisor {
     await this.#options.connection.request('ping', {}).catch(error => this.#stop(error.message, 0))
   }
 
-  async #stopLeftovers(session: number): Promise<void> {
+  async #stopLeftovers(family: ProcessFamily): Promise<void> {
     const { killAfterMs, warn } = this.#options
-    if (this.#stopReason === undefined && !(await sessionExits(session, LINGER_MS))) {
-      signalSession(session, 'SIGTERM')
+    if (this.#stopReason === undefined && !(await family.exits(LINGER_MS))) {
+      family.signal('SIGTERM')
       warn('the command has exited; stopping its background processes')
     }
-    if (!(await sessionExits(session, killAfterMs)))
-      warn('sending SIGKILL to the remaining processes; see --kill-after')
-    await killSession(session)
+    if (!(await family.exits(killAfterMs))) warn('sending SIGKILL to the remaining processes; see --kill-after')
+    await family.kill()
   }
 }

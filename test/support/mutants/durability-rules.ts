@@ -404,6 +404,13 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'blocks its work': [['a retry excuses a failed stop', set('retry-is-no-repair', '$2')]],
     'has started when its monitor': [['a start does not wait for the monitor', force('start-waits-for-monitor', true)]],
   }),
+  ...caughtIn('availability/agent/process-supervisor', {
+    'without its supervisor': [['marks are ignored', skip('marked-orphan-is-a-member')]],
+    'has lost its marks': [['an unmarked orphan survives', set('unmarked-orphan-is-a-member', '[]')]],
+    'the scope of the guard': [['any cgroup is used', skip('only-own-scope-is-changed')]],
+    'ends at the deadline': [['a stop outlasts the lease', set('grace-ends-before-takeover', '() => end')]],
+    'their timeouts': [['a program uses the time of stop commands', set('grace-leaves-time-for-commands', '0')]],
+  }),
   ...caughtIn('availability/agent/process-guard', {
     'is replaced when': [['a frozen guard stays', skip('silent-guard-is-replaced')]],
   }),

@@ -56,7 +56,7 @@ const scope: Scenario = async (node, passed) => {
   await node.start()
   const group = await cgroupOf(node, GUARD_PID)
   assert.match(group, /^\/system.slice\/corosync-amf-.*\.scope$/)
-  assert.equal(await cgroupOf(node, WORKER_PID), group)
+  assert.match(await cgroupOf(node, WORKER_PID), new RegExp(`^${group}/command-`))
   const limits = (path: string): Promise<string> =>
     guest.run(`cd /sys/fs/cgroup${path}; echo $(cat pids.max memory.swap.max)`)
   assert.equal(await limits(group), 'max max')

@@ -1,6 +1,7 @@
 // Checks a model for dangling references, dependency cycles, and components that lack the capability their group
 // requires. In: a model, from a file or a client. Out: problems.
 
+import { builtInMonitor } from './component-types.js'
 import type {
   AmfApplication,
   AmfModel,
@@ -55,12 +56,25 @@ function* problemsOf(application: AmfApplication, nodes: ReadonlySet<string>): G
     for (const { name, node, components } of group.units) {
       if (!nodes.has(node)) yield dangling(`safSu = ${name}`, 'saAmfSUHostedByNode', 'safAmfNode', node)
       for (const component of components) yield* capabilityProblems(component, group)
+      for (const component of components) yield* userProblems(component)
     }
   }
   yield* proxyProblems(application)
   for (const instance of application.instances) yield* instanceProblems(instance, application)
   const links = application.instances.map(({ name, dependencies }) => [name, dependencies.map(each => each.instance)])
   yield* circleProblems('safSi', new Map(links as [string, string[]][]))
+}
+
+function* userProblems(component: Component): Generator<AmfProblem> {
+  const { name, user, category, commands } = component
+  if (user === undefined) return
+  if (!/^[^\s:-][^\s:]*$/.test(user)) {
+    yield problem(`'${user}' in component ${name} is not a user name`, 'write one name or id, such as user = redis')
+  }
+  if (category !== 'local' || commands.instantiate === undefined || builtInMonitor(component) !== undefined) {
+    const help = 'user is for local components with run or start; resource agents and units have settings of their own'
+    yield problem(`component ${name} cannot have a user`, help)
+  }
 }
 
 function* capabilityProblems({ name, capability }: Component, group: ServiceGroup): Generator<AmfProblem> {

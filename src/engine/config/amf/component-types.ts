@@ -4,7 +4,7 @@
 import type { Component, ComponentCommand, PeriodicMonitor } from './model.js'
 import { describeObject, type ObjectReader } from './object-reader.js'
 
-export type ComponentSetup = Pick<Component, 'commands' | 'environment' | 'monitor' | 'stopTimeoutMs'>
+export type ComponentSetup = Pick<Component, 'commands' | 'environment' | 'monitor' | 'stopTimeoutMs' | 'user'>
 
 export const COMPONENT_TYPES = ['run', 'start', 'ocf', 'systemd'] as const
 export const OCF_ROOT = '/usr/lib/ocf'
@@ -63,6 +63,7 @@ export function readComponentSetup(reader: ObjectReader): ComponentSetup {
   const monitor = readCommand(reader, 'monitor', timeouts.monitor)
   return {
     ...setup,
+    ...(reader.has('user') && { user: reader.words('user')?.join(' ') ?? '' }),
     commands: { ...setup.commands, ...(cleanup && { cleanup }) },
     environment: { ...setup.environment, ...reader.pairs('env', reader.words('env') ?? []) },
     ...(monitor && { monitor: { ...monitor, intervalMs: timeouts.interval } }),

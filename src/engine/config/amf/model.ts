@@ -133,6 +133,8 @@ export interface Component {
   readonly monitor?: PeriodicMonitor
   /** The time between SIGTERM and SIGKILL for a program without a stop command. Defaults to the start timeout. */
   readonly stopTimeoutMs?: number
+  /** The name or id of the user that runs all its commands. Defaults to the agent's user. */
+  readonly user?: string
   readonly environment: Readonly<Record<string, string>>
   readonly healthchecks: readonly Healthcheck[]
   readonly callbacks: Readonly<Record<CallbackName, number>>

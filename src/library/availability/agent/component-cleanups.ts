@@ -7,13 +7,24 @@ import { join } from 'node:path'
 import { builtInMonitor, OCF_NOT_RUNNING, OCF_REFUSALS } from '../../../engine/config/amf/component-types.js'
 import type { Component } from '../../../engine/config/amf/model.js'
 import { isPreinstantiable, unitDnOf } from '../manager/catalog.js'
-import { commandOf, guardKeyOf, KILL_MS, runMonitor, statusMonitorOf } from './component-commands.js'
+import { commandOf, graceMsOf, guardKeyOf, KILL_MS, runMonitor, statusMonitorOf } from './component-commands.js'
 import { type Cleanup, type MonitorCommand, stopsBeforeKill } from './guard-messages.js'
+import { hostClock } from './host-clock.js'
 import { resultWithin } from './long-timer.js'
 import type { MonitorVerdict } from './monitor-results.js'
-import { dropCleanup, guardPid, hasCleanup, keepCleanup, runCleanup } from './process-guard.js'
+import {
+  dropCleanup,
+  GUARD_ENDED,
+  guardPid,
+  hasCleanup,
+  keepCleanup,
+  killDeadlineOf,
+  runCleanup,
+  sweepProcesses,
+} from './process-guard.js'
 import { readProcess, signalGroup } from './process-table.js'
 import { type Leftover, openRunFolder, readLeftovers } from './run-records.js'
+import { awaitUntil } from './stop-deadlines.js'
 
 interface KnownCleanup {
   readonly key: string
@@ -152,6 +163,7 @@ export class ComponentCleanups {
       component: dn,
       unit,
       command,
+      graceMs: graceMsOf(component, 'instantiate', 'terminate'),
       monitor: command && monitorAfterStop(dn, component),
       refusalCode: this.#refusals.get(dn),
       ...how,
@@ -167,6 +179,21 @@ export class ComponentCleanups {
     if (known === undefined || !from.includes(known.cleanup.state)) return
     known.cleanup = { ...known.cleanup, state: to }
     keepCleanup(known.key, known.cleanup)
+  }
+
+  /** Makes the next cleanup skip SIGTERM. */
+  endGrace(dn: string): void {
+    const known = this.#known.get(dn)
+    if (known === undefined) return
+    known.cleanup = { ...known.cleanup, graceMs: undefined }
+    keepCleanup(known.key, known.cleanup)
+  }
+
+  /** Stops what any command of a stopped component has left behind. Rejects if a process may still run. */
+  async sweep(dn: string): Promise<void> {
+    const known = this.#known.get(dn)
+    const outcome = known === undefined ? 0 : await sweepProcesses(known.key)
+    if (outcome !== 0) throw new Error(`${outcome}`)
   }
 
   stopped(dn: string): void {
@@ -187,16 +214,20 @@ export class ComponentCleanups {
       known.needsProbe = false
       if ((await runMonitor(cleanup.monitor)).verdict === 'stopped') return this.stopped(name)
     }
-    if (!stopsBeforeKill(cleanup)) await kill()
-    if (cleanup.command !== undefined || key === cleanup.file) {
-      const all = [...this.#known.values()].filter(each => each.cleanup.unit === cleanup.unit)
-      const limitMs = all.reduce((sum, each) => sum + (each.cleanup.command?.timeoutMs ?? 0), 0)
-      const running = runCleanup(key, isInOrder)
-      let outcome = await resultWithin(limitMs, running)
-      if (stopsBeforeKill(cleanup)) await kill()
-      outcome ??= (await resultWithin(limitMs + KILL_MS, running)) ?? 'the guard does not respond'
-      if (outcome !== 0) throw new Error(`${outcome}`)
+    const all = [...this.#known.values()].map(each => each.cleanup).filter(({ unit }) => unit === cleanup.unit)
+    const limitMs = all.reduce((sum, each) => sum + (each.command?.timeoutMs ?? 0), 0)
+    const allMs = all.reduce((sum, each) => sum + (each.graceMs ?? 0), limitMs)
+    const since = hostClock()
+    const earliest = stopsBeforeKill(cleanup) ? since + limitMs : 0
+    const running = runCleanup(key, isInOrder)
+    if (stopsBeforeKill(cleanup) || (!cleanup.isStopCommand && cleanup.graceMs !== undefined)) {
+      await awaitUntil(running, () => Math.max(earliest, Math.min(since + allMs, killDeadlineOf(key))))
     }
+    await kill()
+    const needsGuard = cleanup.command !== undefined || key === cleanup.file
+    const outcome = await resultWithin((needsGuard ? allMs : 0) + KILL_MS, running)
+    const isUnanswered = outcome === undefined || outcome === GUARD_ENDED
+    if (isUnanswered ? needsGuard : outcome !== 0) throw new Error(`${outcome ?? 'the guard does not respond'}`)
     if (this.#known.get(name) === known) this.stopped(name)
   }
 

@@ -49,7 +49,8 @@ export function statusMonitorOf(dn: string, component: Component): MonitorComman
 
 function withEnvironment(dn: string, component: Component, command: ComponentCommand, variables = {}): TimedCommand {
   const all = { PATH: process.env.PATH ?? '', ...variables, ...command.environment, ...component.environment }
-  return { ...command, environment: { ...all, [COMPONENT_VARIABLE]: dn } }
+  const { user } = component
+  return { ...command, ...(user !== undefined && { user }), environment: { ...all, [COMPONENT_VARIABLE]: dn } }
 }
 
 /** The key that identifies the component in the guard, which may serve several agents. */
@@ -98,6 +99,21 @@ export function runMonitor(monitor: MonitorCommand, key?: string): Promise<Monit
   return askMonitor(command, each => awaitEnd(new ProcessGroup(each, true, key), each))
 }
 
+/** Rejects if commands cannot run as the component's user on this host. */
+export async function checkUser({ user, commands }: Component): Promise<void> {
+  if (user === undefined) return
+  const timeoutMs = commands.instantiate?.timeoutMs ?? KILL_MS
+  const command = { path: '/bin/true', arguments: [], environment: {}, user, timeoutMs, isQuiet: true }
+  const group = new ProcessGroup(command)
+  const { outcome, text } = await awaitEnd(group, command)
+  if (outcome !== 0) throw new Error(group.output() || `cannot run as user ${user}: ${text}`)
+}
+
+/** The time between SIGTERM and SIGKILL. */
+export function graceMsOf({ commands, stopTimeoutMs }: Component, start: CommandName, stop: CommandName): number {
+  return commands[stop]?.timeoutMs ?? stopTimeoutMs ?? commands[start]?.timeoutMs ?? KILL_MS
+}
+
 /** Signals the process group and waits for it to exit. Rejects if a process survives. */
 export async function endGroup(group: ProcessGroup | undefined, signal: 'SIGTERM' | 'SIGKILL', withinMs: number) {
   if (group === undefined || (await group.end(signal, withinMs))) return
@@ -141,7 +157,7 @@ export class StartedByCommand {
     else {
       await group.started
       const outcome = await Promise.race([group.ended, pause(STARTED_MS, undefined)])
-      if (outcome !== undefined && (outcome !== 0 || !group.isAlive)) {
+      if (outcome !== undefined && (outcome !== 0 || !group.isAttached)) {
         const hint = outcome === 0 ? '. A program without a stop command must stay in the foreground' : ''
         throw new Error(`${this.#exitText(group, outcome)}${hint}`)
       }
@@ -150,8 +166,8 @@ export class StartedByCommand {
     // rule: monitor-decides
     const isMonitored =
       this.#start === 'instantiate' && (this.#component.monitor ?? this.#component.commands.startMonitor)
-    // The launched program may have left the process group. Its exit then goes unnoticed.
-    if (group.isAlive && !isMonitored) this.#watch(group, group.gone)
+    // A detached process may be a helper that exits by design, so only a monitor notices the exit of a daemon.
+    if (group.isAttached && !isMonitored) this.#watch(group, group.gone)
   }
 
   async #watch(group: ProcessGroup, end: Promise<unknown>): Promise<void> {
@@ -165,9 +181,9 @@ export class StartedByCommand {
 
   async stop(): Promise<void> {
     this.#isEnding = true
-    const { [this.#start]: start, [this.#stop]: stop } = this.#component.commands
+    const stop = this.#component.commands[this.#stop]
     if (stop !== undefined) await runCommand(this.#dn, this.#component, this.#stop)
-    return this.#end('SIGTERM', stop?.timeoutMs ?? this.#component.stopTimeoutMs ?? start?.timeoutMs ?? KILL_MS)
+    return this.#end('SIGTERM', graceMsOf(this.#component, this.#start, this.#stop))
   }
 
   /** Kills the processes with SIGKILL, without running the stop command. */

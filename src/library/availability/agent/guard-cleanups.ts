@@ -1,19 +1,33 @@
 // Runs component cleanups in the guard process. No other process runs them, so a cleanup never runs twice concurrently.
-// In: cleanups and process groups by key. Out: commands, signals, run records on the host, and cleanup errors.
+// In: cleanups and processes by key. Out: commands, signals, run records on the host, and cleanup errors.
 
 import { existsSync, rmSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import { type Cleanup, type GuardedCommand, outcomeText, stopsBeforeKill, type TimedCommand } from './guard-messages.js'
 import { logFromGuard } from './guard-output.js'
-import { killGroups, notStarted, type SpawnedGroup, spawnGroup } from './guard-processes.js'
+import {
+  guardSupervisor,
+  killFamilies,
+  notStarted,
+  type SpawnedGroup,
+  spawnGroup,
+  terminateFamilies,
+} from './guard-processes.js'
 import { hostClock } from './host-clock.js'
 import { resultWithin } from './long-timer.js'
 import { askMonitor, type CommandEnd } from './monitor-results.js'
-import { identityOfProcess, writeRunRecord } from './run-records.js'
+import type { FamilyIdentity, ProcessFamily } from './process-family.js'
+import { writeRunRecord } from './run-records.js'
+import { awaitUntil } from './stop-deadlines.js'
+
+/** The time between SIGTERM and SIGKILL for what the monitors and the stop command have left behind. */
+const SWEEP_MS = 1000
+
+type KillDeadline = (key: string, cleanups: ReadonlyMap<string, Cleanup>) => number
 
 interface KeptCleanup {
   cleanup: Cleanup
-  readonly groups: Map<number, ReturnType<typeof identityOfProcess>>
+  readonly groups: Set<ProcessFamily>
   running: Promise<string | undefined> | undefined
   /** The stop command that the agent has already started for this component. Cleared if it fails. */
   stop?: SpawnedGroup | undefined
@@ -26,8 +40,13 @@ interface KeptCleanup {
 export class GuardCleanups {
   /** The registered cleanups, in the order in which their components started. */
   readonly #kept = new Map<string, KeptCleanup>()
-  /** Process groups that belong to no component. */
-  readonly #others = new Set<number>()
+  /** Processes that belong to no component. */
+  readonly #others = new Set<ProcessFamily>()
+  readonly #killDeadline: KillDeadline
+
+  constructor(killDeadline: KillDeadline = () => 0) {
+    this.#killDeadline = killDeadline
+  }
 
   /** True if no component can still be running. */
   get isEmpty(): boolean {
@@ -38,13 +57,19 @@ export class GuardCleanups {
     return [...this.#kept.values()].some(({ hasFailed }) => hasFailed)
   }
 
-  keep(key: string, cleanup: Cleanup, groups: readonly number[] = [], isBeforeStart = false): void {
-    const fresh = { groups: new Map(), running: undefined, isBeforeStart, isRecorded: false, hasFailed: false }
+  keep(key: string, cleanup: Cleanup, groups: readonly FamilyIdentity[] = [], isBeforeStart = false): void {
+    const fresh = {
+      groups: new Set<ProcessFamily>(),
+      running: undefined,
+      isBeforeStart,
+      isRecorded: false,
+      hasFailed: false,
+    }
     const kept = Object.assign(this.#kept.get(key) ?? fresh, { cleanup })
     // rule: spawned-start-counts
     kept.isBeforeStart &&= isBeforeStart
     this.#kept.set(key, kept)
-    for (const group of groups) kept.groups.set(group, identityOfProcess(group))
+    for (const group of groups) this.#track(kept.groups, guardSupervisor.adopt(group))
     record(kept)
   }
 
@@ -52,7 +77,7 @@ export class GuardCleanups {
     const kept = this.#kept.get(key)
     if (kept === undefined) return
     this.#kept.delete(key)
-    for (const group of kept.groups.keys()) this.#others.add(group)
+    for (const group of kept.groups) this.#track(this.#others, group)
     try {
       if (kept.cleanup.file !== undefined) rmSync(kept.cleanup.file, { force: true })
     } catch (error) {
@@ -60,17 +85,22 @@ export class GuardCleanups {
     }
   }
 
-  /** Starts a command of the agent, and notes its process group. */
+  /** Starts a command of the agent, and tracks its processes. */
   spawn(key: string | undefined, command: GuardedCommand): SpawnedGroup {
     const kept = this.#kept.get(key ?? '')
     if (kept?.running !== undefined) return notStarted('it is being cleaned up')
     const spawned = spawnGroup(command)
-    if (spawned.pid === undefined) return spawned
+    const { family } = spawned
+    if (family === undefined) return spawned
     if (kept?.isBeforeStart) {
       spawned.ended.then(outcome => Object.assign(kept, { isBeforeStart: outcome === kept.cleanup.refusalCode }))
     }
-    if (kept === undefined) this.#others.add(spawned.pid)
-    else this.keep(key!, kept.cleanup, [spawned.pid])
+    this.#track(kept?.groups ?? this.#others, family)
+    if (kept !== undefined) this.keep(key!, kept.cleanup)
+    // The record then names the daemons that the command has left.
+    spawned.ended.then(() => {
+      if (kept?.groups.has(family) && this.#kept.get(key!) === kept) record(kept)
+    })
     const stop = kept?.cleanup.isStopCommand ? kept.cleanup.command : undefined
     if (kept !== undefined && kept.cleanup.state !== 'starting' && stop !== undefined && isSameCommand(stop, command)) {
       kept.stop = spawned
@@ -83,13 +113,24 @@ export class GuardCleanups {
     return spawned
   }
 
-  forgetGroup(group: number): void {
-    this.#others.delete(group)
-    for (const kept of this.#kept.values()) if (kept.groups.delete(group)) record(kept)
+  #track(families: Set<ProcessFamily>, family: ProcessFamily): void {
+    families.add(family)
+    family.gone.then(() => {
+      this.#others.delete(family)
+      for (const kept of this.#kept.values()) if (kept.groups.delete(family)) record(kept)
+    })
+  }
+
+  /** Stops the remaining processes of a component. Resolves with the reason if one still runs. */
+  async sweep(key: string): Promise<string | undefined> {
+    const families = [...(this.#kept.get(key)?.groups ?? [])]
+    const end = hostClock() + SWEEP_MS
+    await terminateFamilies(families, () => end)
+    return killFamilies(families)
   }
 
   async runAll(): Promise<void> {
-    const killing = killGroups(this.#others)
+    const killing = killFamilies(this.#others)
     this.#others.clear()
     await Promise.all([killing, ...[...this.#kept.keys()].map(key => this.run(key, true))])
   }
@@ -100,7 +141,9 @@ export class GuardCleanups {
   run(key: string, isInOrder: boolean): Promise<string | undefined> {
     const kept = this.#kept.get(key)
     if (kept === undefined) return Promise.resolve(undefined)
-    kept.running ??= cleanUp(kept, isInOrder ? this.#runLater(key) : undefined).then(failure => {
+    const deadline = (): number =>
+      this.#killDeadline(key, new Map([...this.#kept].map(([each, { cleanup }]) => [each, cleanup])))
+    kept.running ??= cleanUp(kept, isInOrder ? this.#runLater(key) : undefined, deadline).then(failure => {
       Object.assign(kept, { running: undefined, hasFailed: failure !== undefined })
       if (failure === undefined && this.#kept.get(key) === kept) this.drop(key)
       return failure
@@ -121,32 +164,57 @@ function record(kept: KeptCleanup): void {
   const { cleanup, groups, hasFailed } = kept
   if (cleanup.file === undefined || hasFailed) return
   try {
-    writeRunRecord(cleanup.file, cleanup, [...groups.values()])
+    writeRunRecord(
+      cleanup.file,
+      cleanup,
+      [...groups].map(({ identity }) => identity),
+    )
     kept.isRecorded = true
   } catch (error) {
     logFromGuard(`cannot record that ${cleanup.component} runs: ${(error as Error).message}`)
   }
 }
 
-async function cleanUp(kept: KeptCleanup, turn: Promise<unknown> | undefined): Promise<string | undefined> {
+/** Sends SIGTERM, and waits for the component's grace period, at most until the deadline. */
+async function terminate({ cleanup: { graceMs }, groups }: KeptCleanup, deadline: () => number): Promise<void> {
+  if (graceMs === undefined) return
+  const end = hostClock() + graceMs
+  // rule: grace-ends-before-takeover
+  const limit = (): number => Math.min(end, deadline())
+  await terminateFamilies(groups, limit)
+}
+
+async function cleanUp(
+  kept: KeptCleanup,
+  turn: Promise<unknown> | undefined,
+  deadline: () => number,
+): Promise<string | undefined> {
   const { cleanup, groups } = kept
   // By deleting the record, an administrator confirms that the component has stopped.
   const isConfirmed = kept.hasFailed && kept.isRecorded && !existsSync(cleanup.file!)
-  if (!stopsBeforeKill(cleanup)) await killGroups(groups.keys())
+  if (!stopsBeforeKill(cleanup)) {
+    if (!cleanup.isStopCommand && cleanup.graceMs !== undefined) {
+      // Later components stop first, but may use only half of this one's time.
+      const since = hostClock()
+      await awaitUntil(turn, () => (since + deadline()) / 2)
+      await terminate(kept, deadline)
+    }
+    await killFamilies(groups)
+  }
   await turn
   // rule: stop-runs-once
   const begun = kept.stop
   const { command } = cleanup
-  let result = isConfirmed || command === undefined ? undefined : await runWithin(command, begun)
+  let result = isConfirmed || command === undefined ? undefined : await runWithin(groups, command, begun)
   // A stop command may hang on a frozen process, so kill it and retry. Ordered cleanups have no time for a retry.
   // rule: hung-stop-is-repeated
   if (result !== undefined && result.outcome === undefined && stopsBeforeKill(cleanup) && turn === undefined) {
-    await killGroups(groups.keys())
-    result = await runWithin(command!)
+    await killFamilies(groups)
+    result = await runWithin(groups, command!)
   }
-  const left = await killGroups(groups.keys())
-  for (const group of groups.keys()) if (!left.includes(group)) groups.delete(group)
-  if (left.length > 0) return `process ${left[0]} or one of its descendants still runs after SIGKILL`
+  if (result?.outcome !== undefined) await terminate(kept, deadline)
+  const failure = await killFamilies(groups)
+  if (failure !== undefined) return failure
   return result !== undefined && (await mayStillRun(kept, result)) ? result.text : undefined
 }
 
@@ -155,23 +223,29 @@ interface CommandResult extends CommandEnd {
   readonly leftMs: number
 }
 
-async function runWithin(command: TimedCommand, begun?: SpawnedGroup): Promise<CommandResult> {
+async function runWithin(
+  groups: Set<ProcessFamily>,
+  command: TimedCommand,
+  begun?: SpawnedGroup,
+): Promise<CommandResult> {
   const deadline = hostClock() + command.timeoutMs
-  const { pid, ended, output } = begun ?? spawnGroup(command)
+  const { family, ended, output } = begun ?? spawnGroup(command)
+  if (family !== undefined) groups.add(family)
+  family?.gone.then(() => groups.delete(family))
   const outcome = await resultWithin(command.timeoutMs, ended)
-  if (outcome === undefined) await killGroups([pid!])
+  if (outcome === undefined) await killFamilies([family!])
   return { outcome, text: outcomeText(command, outcome, output()), leftMs: deadline - hostClock() }
 }
 
 async function mayStillRun(
-  { cleanup: { monitor, isStopCommand, state }, isBeforeStart }: KeptCleanup,
+  { cleanup: { monitor, isStopCommand, state }, isBeforeStart, groups }: KeptCleanup,
   { outcome, leftMs }: CommandResult,
 ): Promise<boolean> {
   if (outcome === 0 || outcome === undefined) return outcome === undefined
   if (monitor !== undefined) {
     // Limit the monitor to the rest of the command's timeout, because other nodes wait no longer before they take over.
     const timeoutMs = Math.max(1, Math.min(monitor.timeoutMs, leftMs))
-    const { verdict } = await askMonitor({ ...monitor, timeoutMs }, runWithin)
+    const { verdict } = await askMonitor({ ...monitor, timeoutMs }, each => runWithin(groups, each))
     // rule: monitor-judges-failed-stop
     if (verdict !== 'unclear') return verdict === 'running'
   }

@@ -17,7 +17,7 @@ let scope: readonly string[] | undefined
 
 function findScope(unit: string): readonly string[] {
   // At shutdown, the scope is stopped after the daemon, which stops the components in order.
-  const properties = [`Before=${unit}`, 'After=network-online.target', 'TasksMax=infinity']
+  const properties = [`Before=${unit}`, 'After=network-online.target', 'TasksMax=infinity', 'Delegate=yes']
   const common = ['--scope', '--quiet', '--collect', '--description=Components of the corosync availability manager']
   let reason = ''
   // Retry without OOMPolicy. A systemd that does not support it for scopes does not stop them after an OOM kill.
@@ -41,8 +41,9 @@ export function launchGuard(mayUseScope: boolean): ChildProcess {
   const program = fileURLToPath(new URL('./guard-program.js', import.meta.url))
   const guard = [process.execPath, ...inheritedNodeFlags(), ...FLAGS, program, `${process.pid}`]
   if (unit !== undefined) scope ??= findScope(unit)
-  const name = `--unit=corosync-amf-${process.pid}-${Date.now().toString(36)}`
-  const [path, ...words] = mayUseScope && scope?.length ? [SYSTEMD_RUN, ...scope, name, '--', ...guard] : guard
+  const name = `corosync-amf-${process.pid}-${Date.now().toString(36)}`
+  const [path, ...words] =
+    mayUseScope && scope?.length ? [SYSTEMD_RUN, ...scope, `--unit=${name}`, '--', ...guard, name] : guard
   // Use a separate process group, so that signals to the agent's group miss the guard. The systemd unit discards
   // stderr.
   return spawn(path!, words, { cwd: '/', env: {}, stdio: ['pipe', 1, unit ? 1 : 2, 'pipe'], detached: true })

@@ -1,6 +1,7 @@
 // The messages between an agent and its guard (guard-program.ts): one JSON text per line.
 
 import type { MonitorCodes } from '../../../engine/config/amf/component-types.js'
+import type { FamilyIdentity } from './process-family.js'
 import { exitInWords, type ProcessOutcome } from './process-table.js'
 
 export const COMPONENT_VARIABLE = 'SA_AMF_COMPONENT_NAME'
@@ -12,6 +13,7 @@ export interface GuardedCommand {
   readonly path: string
   readonly arguments: readonly string[]
   readonly environment: Readonly<Record<string, string>>
+  readonly user?: string
   /** The text to write to the command's standard input. */
   readonly input?: string
   /** If true, the command's output appears only in error messages. */
@@ -48,6 +50,8 @@ export interface Cleanup {
   /** The components of one unit are cleaned up in the reverse order of their starts. */
   readonly unit: string
   readonly command?: TimedCommand | undefined
+  /** The time between SIGTERM and SIGKILL, as far as the lease allows. If absent, there is no SIGTERM. */
+  readonly graceMs?: number | undefined
   /** The monitor decides whether the component still runs if the cleanup command fails. */
   readonly monitor?: MonitorCommand | undefined
   /** True if `command` is the stop command, because the component has no cleanup command. */
@@ -84,24 +88,24 @@ export type GuardMessage =
       readonly isEnding: boolean
       readonly key: string | undefined
     }
-  /** Forgets a process group whose processes have all exited. */
-  | { readonly do: 'forget'; readonly group: number }
+  /** Stops the processes that any command of a stopped component has left behind. */
+  | { readonly do: 'sweep'; readonly id: number; readonly key: string }
   /**
-   * Registers the cleanup to run when the lease expires or the agent exits. `groups`: process groups from an earlier
+   * Registers the cleanup to run when the lease expires or the agent exits. `groups`: processes from an earlier
    * guard. `isBeforeStart`: the start command is still to come.
    */
   | {
       readonly do: 'keep'
       readonly key: string
       readonly cleanup: Cleanup
-      readonly groups?: readonly number[]
+      readonly groups?: readonly FamilyIdentity[]
       readonly isBeforeStart?: boolean
     }
   | { readonly do: 'drop'; readonly key: string }
   /** Runs the cleanup now. With `isInOrder`, the unit's components that started later are cleaned up first. */
   | { readonly do: 'cleanUp'; readonly id: number; readonly key: string; readonly isInOrder: boolean }
   /** Sets the lease deadline, after which the guard stops all components. Null removes the deadline. */
-  | { readonly do: 'lease'; readonly key: string; readonly until: number | null }
+  | { readonly do: 'lease'; readonly key: string; readonly until: number | null; readonly stopBy?: number | undefined }
   /** Arms the watchdog device, or disarms the current one. The outcome is the timeout in ms, or an error text. */
   | { readonly do: 'watchdog'; readonly id: number; readonly setting?: WatchdogSetting | undefined }
   /** A liveness check, which the guard answers with `pong`. */
@@ -112,9 +116,14 @@ export type GuardMessage =
   | { readonly do: 'awake'; readonly until: number }
 
 export type GuardReport =
-  | { readonly id: number; readonly pid: number }
+  | { readonly id: number; readonly started: FamilyIdentity }
   /** The exit code of a process, or why it has none, and its last output. For a cleanup: 0, or why it has failed. */
-  | { readonly id: number; readonly outcome: ProcessOutcome; readonly output?: string }
+  | {
+      readonly id: number
+      readonly outcome: ProcessOutcome
+      readonly output?: string
+      readonly family?: FamilyIdentity | undefined
+    }
   | { readonly pong: true }
   /** The guard stops all components, because one of these leases has expired. */
   | { readonly expired: readonly string[] }

@@ -1,35 +1,43 @@
-// Starts and kills process groups in the guard. In: commands. Out: process ids and outcomes.
+// Starts and kills commands in the guard. In: commands. Out: process ids and outcomes.
 
 import { type StdioOptions, spawn } from 'node:child_process'
 import { closeSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { constants, getPriority, setPriority } from 'node:os'
-import { setTimeout as pause } from 'node:timers/promises'
 import { openPipe } from '../../../base/sys/pipe.js'
 import type { GuardedCommand } from './guard-messages.js'
-import { followOutput } from './guard-output.js'
-import { GroupLife, type ProcessOutcome, signalGroup } from './process-table.js'
+import { followOutput, logFromGuard } from './guard-output.js'
+import { asItsUser } from './guard-user.js'
+import type { ProcessFamily } from './process-family.js'
+import { ProcessSupervisor } from './process-supervisor.js'
+import type { ProcessOutcome } from './process-table.js'
+import { pollUntil } from './stop-deadlines.js'
 
 /** How long to wait for killed processes to exit. */
 const KILLED_MS = 1000
-const GONE_MS = 5
 const USUAL_PRIORITY = getPriority()
 
+export const guardSupervisor = new ProcessSupervisor(logFromGuard)
+
 export interface SpawnedGroup {
-  /** The process id, or undefined if the command could not be started. */
-  readonly pid: number | undefined
+  /** Undefined if the command could not be started. */
+  readonly family: ProcessFamily | undefined
   readonly ended: Promise<ProcessOutcome>
   /** The last lines of the command's output so far. */
   output(): string
 }
 
-/** Starts a command in its own process group; never throws. Its output is merged with the agent's. */
-export function spawnGroup({ path, arguments: words, environment, input, isQuiet }: GuardedCommand): SpawnedGroup {
+/** Starts a command in its own session; never throws. Its output is merged with the agent's. */
+export function spawnGroup(command: GuardedCommand): SpawnedGroup {
+  const { path, arguments: words, environment, input, isQuiet } = asItsUser(command)
   const pipes = [realPipe(), realPipe()]
   prioritize(USUAL_PRIORITY)
   try {
     const stdio: StdioOptions = [input === undefined ? 'ignore' : 'pipe', ...pipes.map(pipe => pipe?.writeFd ?? 'pipe')]
-    const child = spawn(path, words, { cwd: '/', env: environment, stdio, detached: true })
+    const { child, family } = guardSupervisor.spawn(
+      marks => spawn(path, words, { cwd: '/', env: { ...environment, ...marks }, stdio, detached: true }),
+      isQuiet,
+    )
     child.stdin?.on('error', () => {}).end(input)
     const output = followOutput([pipes[0]?.reader ?? child.stdout, pipes[1]?.reader ?? child.stderr], isQuiet !== true)
     const ended = new Promise<ProcessOutcome>(resolve => {
@@ -37,7 +45,7 @@ export function spawnGroup({ path, arguments: words, environment, input, isQuiet
       // The final output is read in the next turn of the event loop. A descendant may keep the pipes open forever.
       child.on('exit', (code, signal) => setImmediate(() => setImmediate(resolve, code ?? `ended by ${signal}`)))
     })
-    return { pid: child.pid, ended, output }
+    return { family, ended, output }
   } catch (error) {
     for (const pipe of pipes) pipe?.reader.destroy()
     // Node.js throws most errors, such as ETXTBSY, and emits only a few.
@@ -49,7 +57,7 @@ export function spawnGroup({ path, arguments: words, environment, input, isQuiet
 }
 
 export function notStarted(reason: string): SpawnedGroup {
-  return { pid: undefined, ended: Promise.resolve(reason), output: () => '' }
+  return { family: undefined, ended: Promise.resolve(reason), output: () => '' }
 }
 
 /** Opens an operating system pipe. Returns undefined where the C library cannot be called. */
@@ -71,12 +79,16 @@ export function prioritize(priority: number = constants.priority.PRIORITY_HIGHES
   }
 }
 
-/** Sends SIGKILL to the process groups. Resolves with those that are still running after KILLED_MS. */
-export async function killGroups(groups: Iterable<number>): Promise<readonly number[]> {
-  let left = [...groups].filter(group => signalGroup(group, 'SIGKILL')).map(id => ({ id, life: new GroupLife(id) }))
-  for (let waitedMs = 0; waitedMs < KILLED_MS && left.length > 0; waitedMs += GONE_MS) {
-    await pause(GONE_MS)
-    left = left.filter(({ life }) => life.isThere)
-  }
-  return left.map(({ id }) => id)
+/** Sends SIGKILL. Resolves with the reason if a process is still running after KILLED_MS. */
+export async function killFamilies(families: Iterable<ProcessFamily>): Promise<string | undefined> {
+  const results = await Promise.all([...families].map(async family => ((await family.kill(KILLED_MS)) ? [] : [family])))
+  const left = results.flat()[0]?.identity
+  return left && `process ${(left.roots?.[0] ?? left).pid} or one of its descendants still runs after SIGKILL`
+}
+
+/** Sends SIGTERM, and waits until all processes have exited or the deadline has passed. */
+export function terminateFamilies(families: Iterable<ProcessFamily>, deadline: () => number): Promise<void> {
+  const all = [...families]
+  for (const family of all) family.terminate()
+  return pollUntil(() => !all.some(family => family.isAlive), deadline)
 }

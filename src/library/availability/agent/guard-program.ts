@@ -1,7 +1,7 @@
 // The guard: a helper process that starts an agent's components, and stops them when the agent exits or its lease
-// expires, even if the agent hangs. In: messages on standard input, and the agent's process id as its argument. Out:
-// reports on descriptor 3. It listens on a named socket until all components have stopped, so other agents can detect
-// it.
+// expires, even if the agent hangs. In: messages on standard input; as arguments, the agent's process id and the name
+// of its systemd scope, if any. Out: reports on descriptor 3. It listens on a named socket until all components have
+// stopped, so other agents can detect it.
 
 import { createWriteStream, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -10,9 +10,11 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { GuardCleanups } from './guard-cleanups.js'
 import type { GuardMessage, GuardReport } from './guard-messages.js'
 import { flushOutput, logFromGuard } from './guard-output.js'
-import { prioritize } from './guard-processes.js'
+import { guardSupervisor, prioritize } from './guard-processes.js'
 import { GuardWatchdog } from './guard-watchdog.js'
 import { hostClock } from './host-clock.js'
+import { delegatedCgroup } from './process-cgroups.js'
+import { killDeadline, type LeaseDeadlines } from './stop-deadlines.js'
 
 /** The clock is read at least this often: timers stall while the host is suspended. */
 const CHECK_MS = 250
@@ -20,11 +22,13 @@ const FLUSH_MS = 1000
 const OWNER = Number(process.argv[2])
 const REPORTS = createWriteStream('', { fd: 3 }).on('error', () => {})
 
-const cleanups = new GuardCleanups()
+const cleanups = new GuardCleanups((key, all) => killDeadline(key, all, deadlines.values(), watchdog.isArmed))
 const watchdog = new GuardWatchdog(logFromGuard)
 const folders = new Set<string>()
 /** The lease deadline of each agent in the parent process. */
 const leases = new Map<string, number>()
+/** Unlike `leases`, these remain after they have expired. */
+const deadlines = new Map<string, LeaseDeadlines>()
 /** Messages that wait until the leases are checked. */
 const inbox: GuardMessage[] = []
 /** A lease has expired, and none has been renewed since. */
@@ -47,8 +51,9 @@ function receive(message: GuardMessage | undefined): void {
   if (message === undefined) return
   if (message.do === 'awake') awakeUntil = message.until
   else if (message.do !== 'lease') inbox.push(message)
-  else if (message.until === null) leases.delete(message.key)
+  else if (message.until === null) for (const map of [leases, deadlines]) map.delete(message.key)
   else {
+    deadlines.set(message.key, { until: message.until, stopBy: message.stopBy })
     leases.set(message.key, message.until)
     if (message.until > hostClock()) isOver = false
   }
@@ -79,8 +84,8 @@ function perform(message: GuardMessage): void {
     case 'start':
       start(message)
       break
-    case 'forget':
-      cleanups.forgetGroup(message.group)
+    case 'sweep':
+      cleanups.sweep(message.key).then(failure => report({ id: message.id, outcome: failure ?? 0 }))
       break
     case 'keep':
       cleanups.keep(message.key, message.cleanup, message.groups, message.isBeforeStart)
@@ -120,9 +125,9 @@ function start({ id, command, isEnding, key }: GuardMessage & { do: 'start' }): 
     report({ id, outcome: 'the lease of the node has expired' })
     return
   }
-  const { pid, ended, output } = cleanups.spawn(key, command)
-  if (pid !== undefined) report({ id, pid })
-  ended.then(outcome => report({ id, outcome, output: output() }))
+  const { family, ended, output } = cleanups.spawn(key, command)
+  if (family !== undefined) report({ id, started: family.identity })
+  ended.then(outcome => report({ id, outcome, output: output(), family: family?.identity }))
 }
 
 function checkDeadlines(): void {
@@ -142,17 +147,19 @@ function checkDeadlines(): void {
 }
 
 prioritize()
+guardSupervisor.start(delegatedCgroup(process.argv[3]))
 // A service manager may send these signals to all processes of a service. The guard must exit last.
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1'] as const) process.on(signal, () => {})
 createInterface({ input: process.stdin })
   .on('line', line => receive(parse(line)))
   .on('close', async () => {
     for (const message of inbox.splice(0)) if (message.do !== 'start') perform(message)
-    leases.clear()
     awakeUntil = Number.POSITIVE_INFINITY
     // Keep the event loop alive, because the cleanup timers are unreferenced.
     setInterval(() => {}, CHECK_MS)
     await cleanups.runAll()
+    // Until here, the rest of the lease has kept the watchdog fed, so that components had time to exit.
+    leases.clear()
     for (const folder of folders) rmSync(folder, { recursive: true, force: true })
     // An exit would feed the watchdog once more, so after a failure the guard stays until the reset.
     while (watchdog.isArmed && watchdog.use(undefined, isSafe()) !== 0) {

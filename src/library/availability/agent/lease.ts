@@ -9,6 +9,7 @@
 import { hostClock } from './host-clock.js'
 import { GUARD_LATE_MS, type LeaseTimes } from './lease-times.js'
 import { guardUntil } from './process-guard.js'
+import { stopByOf } from './stop-deadlines.js'
 
 /** The retry delay after a heartbeat that was not committed. */
 const AGAIN_MS = 20
@@ -28,6 +29,8 @@ export class NodeLease {
   readonly #owner: LeaseOwner
   /** The lease deadline on the host's clock. Undefined while there is no lease. */
   #until: number | undefined
+  /** See LeaseDeadlines. */
+  #stopBy = 0
   /** Incremented whenever a lease starts or ends, so that stale renewals are ignored. */
   #term = 0
   #renewal: NodeJS.Timeout | undefined
@@ -64,9 +67,10 @@ export class NodeLease {
     clearTimeout(this.#end)
   }
 
-  #extend(until: number): void {
+  #extend(until: number, stopBy = 0): void {
+    this.#stopBy = stopBy
     this.#until = until
-    guardUntil(this.#key, until + GUARD_LATE_MS, () => this.#expire())
+    guardUntil(this.#key, until + GUARD_LATE_MS, () => this.#expire(), stopBy)
     clearTimeout(this.#end)
     this.#end = setTimeout(() => this.#expire(), Math.max(until - hostClock(), 0)).unref()
   }
@@ -91,11 +95,13 @@ export class NodeLease {
     const term = this.#term
     // This heartbeat may shorten the time that other nodes wait, so shorten the local lease first.
     if (since + leaseMs < (this.#until ?? 0)) this.#extend(since + leaseMs)
+    const stopBy = stopByOf(since, { leaseMs, endsWithinMs })
+    if (stopBy < this.#stopBy && this.#until !== undefined) this.#extend(this.#until, stopBy)
     const isOurs = await this.#owner.renew(endsWithinMs).catch(() => undefined)
     if (this.#term !== term) return
     if (isOurs === false) this.#expire()
     else if (isOurs) {
-      this.#extend(since + leaseMs)
+      this.#extend(since + leaseMs, stopBy)
       this.#renewAt(since)
     } else this.#renewal = setTimeout(() => this.#renew(), AGAIN_MS).unref()
   }

@@ -11,6 +11,7 @@ import { isPreinstantiable, nodeDnOf, unitDnOf } from '../manager/catalog.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
 import { AwareProgram } from './aware-program.js'
 import { type CleanupFailure, ComponentCleanups } from './component-cleanups.js'
+import { checkUser } from './component-commands.js'
 import { AGENT_VARIABLE, type ComponentWork } from './component-frames.js'
 import { MonitoredProgram } from './component-monitor.js'
 import type { ComponentProgram } from './component-program.js'
@@ -201,6 +202,8 @@ export class NodeComponents {
         const ends = this.#ends.get(dn)
         // Ignore socket errors here, because only some components need the sockets.
         await Promise.allSettled([this.#listenToComponents(), this.#sharing?.listen()])
+        // With an unknown user, the stop command would fail too, and block the service or get the node fenced.
+        await checkUser(this.#runnable.get(dn)!)
         if (this.#ends.get(dn) !== ends) throw new Error('it has to end before it has started')
         this.#cleanups.starting(dn, this.#runnable.get(dn)!)
         await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
@@ -226,12 +229,20 @@ export class NodeComponents {
 
   async #terminate(dn: string, program: ComponentProgram): Promise<void> {
     const ends = this.#ends.get(dn)
-    await program.terminate()
+    await program.terminate().catch(error => {
+      // A program without a stop command has already had SIGTERM, and its time.
+      const hasStop = this.#runnable.get(dn)?.commands.terminate !== undefined
+      if (this.#ends.get(dn) === ends && !hasStop) this.#cleanups.endGrace(dn)
+      throw error
+    })
+    if (this.#ends.get(dn) === ends) await this.#cleanups.sweep(dn)
     if (this.#ends.get(dn) === ends) this.#cleanups.stopped(dn)
   }
 
   async #cleanUpByOrder(dn: string, number: number, isRetry: boolean): Promise<void> {
     const names = this.#cleanups.namesOf(dn)
+    // The cleanup of a failed SA-aware component is abrupt (spec: ais 9.4), so that its hot standby takes over at once.
+    if (this.#aware.has(dn) && !this.#cleaning.has(dn)) this.#cleanups.endGrace(dn)
     // After a failed cleanup, a new order that is not a retry comes from `repair`, so the administrator may have
     // stopped the component by hand.
     // rule: retry-is-no-repair

@@ -12,11 +12,13 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { BUNDLE_ADVICE, isInPlace } from '../../../base/sys/bundle.js'
 import { launchGuard } from './guard-launcher.js'
 import type { Cleanup, GuardedCommand, GuardMessage, GuardReport, WatchdogSetting } from './guard-messages.js'
-import { signalGroup } from './process-table.js'
+import { type FamilyIdentity, ProcessFamily } from './process-family.js'
+import { isProcessRunning } from './run-records.js'
+import { killDeadline, type LeaseDeadlines } from './stop-deadlines.js'
 
 export interface GuardedProcess {
-  /** Resolves with the process id, which is also the group id, or with undefined if the start failed. */
-  readonly started: Promise<number | undefined>
+  /** Resolves with undefined if the start failed. */
+  readonly started: Promise<ProcessFamily | undefined>
   /** Resolves with the exit code, or the reason why there is none. */
   readonly ended: Promise<number | string>
   /** The last lines of output, once the process has exited. */
@@ -24,7 +26,9 @@ export interface GuardedProcess {
 }
 
 interface OpenProcess {
-  readonly started: (pid: number | undefined) => void
+  readonly key: string | undefined
+  family?: ProcessFamily
+  readonly started: (family: ProcessFamily | undefined) => void
   readonly ended: (outcome: number | string, output: string) => void
 }
 
@@ -33,14 +37,17 @@ const SILENT_SECONDS = 10
 const START_SECONDS = 50
 const RESTART_MS = 100
 const READY_MS = 10
+const ADOPTED_POLL_MS = 200
+/** The outcome of the requests that a guard had not answered when it exited. */
+export const GUARD_ENDED = 'its guard has ended'
 
 /** The name of this process's guard, which listens under it until everything that this process started has exited. */
 export const GUARD_NAME = randomUUID()
 const processes = new Map<number, OpenProcess>()
-/** The process groups that may still have members, even if their first process has exited. */
-const groups = new Set<number>()
+/** The commands that may still have processes, with the keys of their cleanups. */
+const families = new Map<ProcessFamily, string | undefined>()
 const cleanups = new Map<string, Cleanup>()
-const leases = new Map<string, { readonly until: number; readonly expired: (() => void) | undefined }>()
+const leases = new Map<string, LeaseDeadlines & { readonly expired: (() => void) | undefined }>()
 const folders = new Set<string>()
 let lastId = 0
 let guard: ChildProcess | undefined
@@ -94,8 +101,11 @@ function startGuard(): void {
   ;(child.stdin as Socket | null)?.unref()
   reports?.unref()
   tell({ do: 'listen', name: placeOf(GUARD_NAME) })
-  for (const [key, cleanup] of cleanups) tell({ do: 'keep', key, cleanup })
-  for (const [key, { until }] of leases) tell({ do: 'lease', key, until })
+  for (const [key, cleanup] of cleanups) {
+    const groups = [...families].flatMap(([family, owner]) => (owner === key ? [family.identity] : []))
+    tell({ do: 'keep', key, cleanup, groups })
+  }
+  for (const [key, { until, stopBy }] of leases) tell({ do: 'lease', key, until, stopBy })
   for (const path of folders) tell({ do: 'folder', path })
   if (watchdog !== undefined) tell({ do: 'watchdog', id: 0, setting: watchdog })
   tell({ do: 'ping' })
@@ -109,6 +119,7 @@ function ping(): void {
 
 /**
  * Handles an unexpected exit of the guard. Kills the processes that it started, because nothing else would stop them.
+ * Daemons that have a stop or cleanup command pass to the next guard instead.
  */
 function lost(child: ChildProcess): void {
   if (guard !== child) return
@@ -117,8 +128,11 @@ function lost(child: ChildProcess): void {
   mayUseScope = silentSeconds >= 0
   // Restart the guard soon, because the watchdog keeps counting down.
   if (watchdog !== undefined) setTimeout(startGuard, RESTART_MS).unref()
-  for (const group of groups) signalGroup(group, 'SIGKILL')
-  for (const id of processes.keys()) take({ id, outcome: 'its guard has ended' })
+  for (const [family, key] of families) {
+    const mayHaveDaemon = cleanups.get(key ?? '')?.command !== undefined && !isProcessRunning(family.identity)
+    family.signal('SIGKILL', mayHaveDaemon ? 'session' : 'all')
+  }
+  for (const id of processes.keys()) take({ id, outcome: GUARD_ENDED })
 }
 
 function take(report: GuardReport): void {
@@ -132,11 +146,12 @@ function take(report: GuardReport): void {
   }
   const open = processes.get(report.id)
   if (open === undefined) return
-  if ('pid' in report) {
-    groups.add(report.pid)
-    open.started(report.pid)
+  if ('started' in report) {
+    open.family = track(report.started, open.key)
+    open.started(open.family)
     return
   }
+  if (report.family !== undefined) open.family?.learn(report.family)
   processes.delete(report.id)
   if (processes.size === 0) for (const handle of [guard, reportsOf(guard)]) handle?.unref()
   open.started(undefined)
@@ -148,14 +163,30 @@ function take(report: GuardReport): void {
  * cleanup.
  */
 export function startGuarded(command: GuardedCommand, isEnding = false, key?: string): GuardedProcess {
-  return request(id => ({ do: 'start', id, command, isEnding, key }))
+  return request(id => ({ do: 'start', id, command, isEnding, key }), key)
 }
 
-function request(messageOf: (id: number) => GuardMessage): GuardedProcess {
+/** Watches a command that is already running. Pass it to `keepCleanup` too, so that the guard stops it. */
+export function adoptGuarded(identity: FamilyIdentity, key?: string): GuardedProcess {
+  const watch = async (): Promise<string> => {
+    while (isProcessRunning(identity)) await pause(ADOPTED_POLL_MS, undefined, { ref: false })
+    return 'has ended'
+  }
+  return { started: Promise.resolve(track(identity, key)), ended: watch(), output: () => '' }
+}
+
+function track(identity: FamilyIdentity, key: string | undefined): ProcessFamily {
+  const family = new ProcessFamily(identity)
+  families.set(family, key)
+  family.gone.then(() => families.delete(family))
+  return family
+}
+
+function request(messageOf: (id: number) => GuardMessage, key?: string): GuardedProcess {
   startGuard()
   const id = ++lastId
   let setStarted: OpenProcess['started'] = () => {}
-  const started = new Promise<number | undefined>(resolve => {
+  const started = new Promise<ProcessFamily | undefined>(resolve => {
     setStarted = resolve
   })
   let output = ''
@@ -164,17 +195,21 @@ function request(messageOf: (id: number) => GuardMessage): GuardedProcess {
       output = lines
       resolve(outcome)
     }
-    processes.set(id, { started: setStarted, ended: setEnded })
+    processes.set(id, { key, started: setStarted, ended: setEnded })
   })
   for (const handle of [guard, reportsOf(guard)]) handle?.ref()
   tell(messageOf(id))
   return { started, ended, output: () => output }
 }
 
-/** Forgets a process group that has no processes left, because its id may be reused. */
-export function releaseGroup(group: number): void {
-  groups.delete(group)
-  tell({ do: 'forget', group })
+/** Stops the processes that a stopped component has left. Resolves with 0, or with the reason why one may still run. */
+export function sweepProcesses(key: string): Promise<number | string> {
+  return request(id => ({ do: 'sweep', id, key })).ended
+}
+
+/** The latest time on the host's clock at which that component must get SIGKILL. */
+export function killDeadlineOf(key: string): number {
+  return killDeadline(key, cleanups, leases.values(), watchdog !== undefined)
 }
 
 /** Creates a folder for sockets, which is removed however this process exits. */
@@ -197,7 +232,7 @@ export function removeSocketFolder(path: string): void {
 export function keepCleanup(
   key: string,
   cleanup: Cleanup,
-  groups: readonly number[] = [],
+  groups: readonly FamilyIdentity[] = [],
   isBeforeStart = false,
 ): void {
   startGuard()
@@ -229,11 +264,11 @@ export function runCleanup(key: string, isInOrder: boolean): Promise<number | st
  * Sets the lease deadline for `key` on the host's clock; undefined removes it. The guard stops everything at the
  * earliest deadline of all keys, and `expired` is called when it starts to do so.
  */
-export function guardUntil(key: string, until: number | undefined, expired?: () => void): void {
+export function guardUntil(key: string, until: number | undefined, expired?: () => void, stopBy?: number): void {
   if (until !== undefined) {
     startGuard()
-    leases.set(key, { until, expired })
-    tell({ do: 'lease', key, until })
+    leases.set(key, { until, stopBy, expired })
+    tell({ do: 'lease', key, until, stopBy })
   } else if (leases.delete(key)) tell({ do: 'lease', key, until: null })
 }
 

@@ -10,6 +10,7 @@ export type ProcessOutcome = number | string
 export interface ListedProcess {
   readonly parent: number
   readonly group: number
+  readonly session: number
   /** The start time, which distinguishes processes that reuse an id. */
   readonly startTime: string
   /** The ProcessEnd bit of an exited process. Undefined while it runs. */
@@ -22,6 +23,8 @@ export interface ListedProcess {
 const STATE = 0
 const PARENT = 1
 const GROUP = 2
+const SESSION = 3
+const THREADS = 17
 const START_TIME = 19
 const EXIT_CODE = 49
 const SIGNAL_BITS = 0x7f
@@ -29,21 +32,37 @@ const SIGNAL_BITS = 0x7f
 /** Only Linux has /proc/PID/stat. */
 const hasTable = existsSync('/proc/self/stat')
 
+/** Reads a file in /proc/PID. Returns an empty text if that fails. */
+export function readProcessFile(pid: number, name: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${name}`, 'utf8')
+  } catch {
+    return ''
+  }
+}
+
+/** Returns undefined if /proc exists, but cannot be listed. */
+export function listProcessIds(): readonly number[] | undefined {
+  try {
+    return readdirSync('/proc').map(Number).filter(Number.isInteger)
+  } catch {
+    return hasTable ? undefined : []
+  }
+}
+
 /** Returns undefined if the process does not exist. */
 export function readProcess(pid: number): ListedProcess | undefined {
-  let text: string
-  try {
-    text = readFileSync(`/proc/${pid}/stat`, 'latin1')
-  } catch {
-    return undefined
-  }
+  const text = readProcessFile(pid, 'stat')
+  if (text === '') return undefined
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
   const status = Number(fields[EXIT_CODE])
   const outcome = (status & SIGNAL_BITS) === 0 ? status >> 8 : 'signal'
-  const hasEnded = fields[STATE] === 'Z' || fields[STATE] === 'X'
+  // The state is that of the main thread, which may exit before the others.
+  const hasEnded = (fields[STATE] === 'Z' || fields[STATE] === 'X') && Number(fields[THREADS]) <= 1
   return {
     parent: Number(fields[PARENT]),
     group: Number(fields[GROUP]),
+    session: Number(fields[SESSION]),
     startTime: fields[START_TIME] ?? '',
     ends: hasEnded ? endOf(outcome) : undefined,
     isStopped: fields[STATE] === 'T',
@@ -52,11 +71,11 @@ export function readProcess(pid: number): ListedProcess | undefined {
 
 /** Returns all processes, keyed by process id. */
 export function readProcesses(): ReadonlyMap<number, ListedProcess> {
-  const ids = readdirSync('/proc').filter(name => /^\d+$/.test(name))
+  const ids = listProcessIds() ?? []
   return new Map(
     ids.flatMap(id => {
-      const process = readProcess(Number(id))
-      return process === undefined ? [] : [[Number(id), process]]
+      const process = readProcess(id)
+      return process === undefined ? [] : [[id, process]]
     }),
   )
 }

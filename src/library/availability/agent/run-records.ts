@@ -14,13 +14,8 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Cleanup, COMPONENT_VARIABLE } from './guard-messages.js'
-import { readProcess, readProcesses } from './process-table.js'
-
-/** The start time distinguishes a process from a later one with the same id. */
-interface ProcessIdentity {
-  readonly pid: number
-  readonly startTime: string | undefined
-}
+import { type FamilyIdentity, ProcessFamily, type ProcessIdentity } from './process-family.js'
+import { readProcess, readProcesses, readProcessFile } from './process-table.js'
 
 interface RunRecord {
   readonly version: 1
@@ -28,13 +23,13 @@ interface RunRecord {
   /** The network namespace, because containers may share the folder. */
   readonly network: string
   readonly guard: ProcessIdentity
-  readonly groups: readonly ProcessIdentity[]
+  readonly groups: readonly FamilyIdentity[]
   readonly cleanup: Cleanup
 }
 
 export interface Leftover {
   readonly cleanup: Cleanup & { readonly file: string }
-  readonly groups: readonly number[]
+  readonly groups: readonly FamilyIdentity[]
   /** The process id of the component's guard, if it is still running. */
   readonly guard: number | undefined
 }
@@ -66,12 +61,12 @@ export function openRunFolder(): string {
   return folder
 }
 
-export function identityOfProcess(pid: number): ProcessIdentity {
+function identityOfProcess(pid: number): ProcessIdentity {
   return { pid, startTime: readProcess(pid)?.startTime }
 }
 
 /** Writes the record atomically. Only the guard calls this. */
-export function writeRunRecord(file: string, cleanup: Cleanup, groups: readonly ProcessIdentity[]): void {
+export function writeRunRecord(file: string, cleanup: Cleanup, groups: readonly FamilyIdentity[]): void {
   const guard = identityOfProcess(process.pid)
   const record: RunRecord = { version: 1, bootId: BOOT_ID, network: NETWORK, guard, groups, cleanup }
   writeFileSync(`${file}.new`, JSON.stringify(record), { mode: 0o600 })
@@ -103,8 +98,10 @@ function leftoverOf(
   if (version !== 1) throw new Error(`its version is ${version}`)
   if (bootId !== BOOT_ID) return void rmSync(file, { force: true })
   if (network !== NETWORK) return undefined
-  const own = groups.filter(group => isSameGroup(group, cleanup.component)).map(({ pid }) => pid)
-  return { cleanup: { ...cleanup, file }, groups: own, guard: isRunning(guard) ? guard.pid : undefined }
+  const own = groups
+    .map(group => (isSameGroup(group, cleanup.component) ? group : { ...group, hasLeftSession: true }))
+    .filter(group => new ProcessFamily(group).isAlive)
+  return { cleanup: { ...cleanup, file }, groups: own, guard: isProcessRunning(guard) ? guard.pid : undefined }
 }
 
 /**
@@ -115,12 +112,12 @@ function isSameGroup({ pid, startTime }: ProcessIdentity, component: string): bo
   const leader = readProcess(pid)
   if (leader !== undefined) return leader.startTime === startTime
   const members = [...readProcesses()].filter(([, { group }]) => group === pid)
-  const variablesOf = (id: number): string[] => orEmpty(() => readFileSync(`/proc/${id}/environ`, 'utf8')).split('\0')
+  const variablesOf = (id: number): string[] => readProcessFile(id, 'environ').split('\0')
   // rule: reused-group-is-spared
   return members.some(([id]) => variablesOf(id).includes(`${COMPONENT_VARIABLE}=${component}`))
 }
 
-function isRunning({ pid, startTime }: ProcessIdentity): boolean {
+export function isProcessRunning({ pid, startTime }: ProcessIdentity): boolean {
   // Without /proc there is no way to tell whether the guard has exited, so assume that it is running.
   if (startTime === undefined) return true
   const found = readProcess(pid)

@@ -169,6 +169,7 @@ class Describer {
     const given = this.#complete('a component', { ...least, types }, description, ['name', 'category'], {
       monitor: {},
       stopTimeoutMs: 0,
+      user: '',
     })
     const where = `of component ${given.name}`
     this.#checkWord(`category ${where}`, given.category, CATEGORIES)

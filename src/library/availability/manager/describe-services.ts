@@ -44,6 +44,8 @@ export interface ServiceComponentDescription {
   readonly systemd?: string
   readonly monitor?: readonly string[]
   readonly cleanup?: readonly string[]
+  /** The user that runs its commands. Only with `run` or `start`. */
+  readonly user?: string
   readonly env?: ParameterValues
   readonly startTimeoutMs?: number
   readonly stopTimeoutMs?: number
@@ -77,7 +79,7 @@ const FIELDS: Readonly<Record<string, Readonly<Record<string, Field>>>> = {
                retryAfterMs: 'number' },
   component: { name: 'string', run: COMMAND, start: COMMAND, stop: COMMAND, ocf: 'string', parameters: PAIRS,
                systemd: 'string', monitor: COMMAND, cleanup: COMMAND, env: PAIRS, startTimeoutMs: 'number',
-               stopTimeoutMs: 'number', monitorTimeoutMs: 'number', monitorIntervalMs: 'number' },
+               stopTimeoutMs: 'number', monitorTimeoutMs: 'number', monitorIntervalMs: 'number', user: 'string' },
   node:      { name: 'string', fence: 'string', parameters: PAIRS, fenceTimeoutMs: 'number', watchdog: 'string',
                watchdogTimeoutMs: 'number' },
 }

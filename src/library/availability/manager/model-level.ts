@@ -14,7 +14,7 @@ const FENCE_KEYS: Keys<FenceAgent> = {}
 
 const GROUP_KEYS: Keys<ServiceGroup> = {}
 
-const COMPONENT_KEYS: Keys<Component> = {}
+const COMPONENT_KEYS: Keys<Component> = { user: 'user' }
 
 export function newerKeysOf(model: AmfModel): readonly string[] {
   const fences = model.nodes.flatMap(({ fence }) => fence ?? [])

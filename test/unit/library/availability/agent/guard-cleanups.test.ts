@@ -14,7 +14,7 @@ import {
 } from '../../../../../src/library/availability/agent/component-commands.js'
 import { GuardCleanups } from '../../../../../src/library/availability/agent/guard-cleanups.js'
 import type { Cleanup } from '../../../../../src/library/availability/agent/guard-messages.js'
-import { killGroups, spawnGroup } from '../../../../../src/library/availability/agent/guard-processes.js'
+import { killFamilies, spawnGroup } from '../../../../../src/library/availability/agent/guard-processes.js'
 import { askMonitor } from '../../../../../src/library/availability/agent/monitor-results.js'
 import { openRunFolder, readLeftovers } from '../../../../../src/library/availability/agent/run-records.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
@@ -34,7 +34,11 @@ function stopWith(script: string, others: Partial<Cleanup> = {}): Cleanup {
 
 function run(cleanup: Cleanup, groups: number[] = []): Promise<string | undefined> {
   const cleanups = new GuardCleanups()
-  cleanups.keep('c', cleanup, groups)
+  cleanups.keep(
+    'c',
+    cleanup,
+    groups.map(pid => ({ pid })),
+  )
   return cleanups.run('c', false)
 }
 
@@ -78,7 +82,7 @@ describe('the cleanups of a guard', { timeout: 60_000 }, () => {
 
   it('kill an unfinished start before the stop command, and other processes after it', async () => {
     for (const state of ['starting', 'running'] as const) {
-      const pid = spawnGroup(shell('exec sleep 1000')).pid!
+      const pid = spawnGroup(shell('exec sleep 1000')).family!.pid
       const script = `if grep -qs '^State:.[RSD]' /proc/${pid}/status; then echo running; else echo starting; fi > seen`
       assert.equal(await run(stopWith(script, { state }), [pid]), undefined)
       assert.equal(readFileSync(join(FOLDER, 'seen'), 'latin1').trim(), state)
@@ -99,7 +103,7 @@ describe('the cleanups of a guard', { timeout: 60_000 }, () => {
   })
 
   it('repeat a hung stop command after a frozen process is killed', async t => {
-    const pid = spawnGroup(shell('exec sleep 1000')).pid!
+    const pid = spawnGroup(shell('exec sleep 1000')).family!.pid
     const command = shell(`! grep -qs '^State:.[RSD]' /proc/${pid}/status || { touch hung; sleep 1000; }`)
     const timers = t.mock.method(globalThis, 'setTimeout')
     const cleaning = run(stopWith('', { command }), [pid])
@@ -228,7 +232,8 @@ describe('the records of running components', { timeout: 60_000 }, () => {
   }
 
   it('are taken over only from a dead guard of this boot, without processes that have reused an id', async () => {
-    const pid = spawnGroup(shell('exec sleep 1000')).pid!
+    const family = spawnGroup(shell('exec sleep 1000')).family!
+    const { pid } = family
     const startTime = readFileSync(`/proc/${pid}/stat`, 'latin1').split(' ')[21]
     const file = leave('n1+1.json', [
       { pid, startTime },
@@ -240,10 +245,10 @@ describe('the records of running components', { timeout: 60_000 }, () => {
     new GuardCleanups().keep('c', stopWith('true', { file: join(FOLDER, 'n1+5.json') }))
     const warnings: string[] = []
     const leftovers = readLeftovers(FOLDER, 'n1+', line => warnings.push(line))
-    await killGroups([pid])
+    await killFamilies([family])
     assert.deepEqual(leftovers[0], {
       cleanup: stopWith('true', { file }),
-      groups: [pid],
+      groups: [{ pid, startTime }],
       guard: undefined,
     })
     assert.deepEqual(
@@ -271,15 +276,15 @@ describe('the records of running components', { timeout: 60_000 }, () => {
     const groups = ['c', 'another'].map(name =>
       spawnGroup({ ...shell(script), environment: { SA_AMF_COMPONENT_NAME: name } }),
     )
-    const pids = groups.map(({ pid }) => pid!)
+    const pids = groups.map(({ family }) => family!.pid)
     await Promise.all(groups.map(({ ended }) => ended))
     leave(
       'n2+1.json',
       pids.map(pid => ({ pid, startTime: '1' })),
     )
     const leftovers = readLeftovers(FOLDER, 'n2+', assert.fail)
-    await killGroups(pids)
-    assert.deepEqual(leftovers[0]?.groups, [pids[0]])
+    await killFamilies(groups.map(({ family }) => family!))
+    assert.deepEqual(leftovers[0]?.groups, [{ pid: pids[0], startTime: '1' }])
   })
 
   it('are never in a folder that others can write', () => {
