@@ -14,6 +14,7 @@ import { hostClock } from '../library/availability/agent/host-clock.js'
 import { RingChangeTime } from '../library/availability/agent/lease-times.js'
 import { cleanUpLeftovers } from '../library/availability/agent/leftovers.js'
 import { amfServiceOf } from '../library/availability/agent/manager-service.js'
+import { reportModelFile } from '../library/availability/agent/model-file.js'
 import { loadAmfModel } from '../library/availability/agent/model-source.js'
 import { killUnlessAwake } from '../library/availability/agent/process-guard.js'
 import { availabilityReport } from '../library/availability/agent/report.js'
@@ -85,10 +86,11 @@ async function open(cluster: Cluster, say: Say): Promise<Availability> {
   const file = amfFilePath({ read: path => readFileSync(path), environment: process.env })
   const own = readModel(file, say)
   if (own === undefined) while (service.manager.state === undefined) await wait()
-  else if (!(await service.loadWhenQuorate(own))) {
-    const advice = `'corosync-amf load ${file}' applies it`
+  else if (!(await service.loadWhenQuorate(own, 'file'))) {
+    const advice = `copy the current file to this node, or apply this one with 'corosync-amf load ${file}'`
     say('warning', `${file} differs from the applications that the cluster runs, and was not loaded: ${advice}.`)
   }
+  reportModelFile(service, file).catch(({ message }: Error) => say('error', `Cannot watch ${file}: ${message}.`))
   await cleaning
   const names = await ownNames(cluster)
   for (let isFirst = true; ; isFirst = false) {

@@ -32,6 +32,11 @@ export function* availabilityLines(overview: AmfOverview): Generator<string> {
       for (const unit of group.units) yield* unitLines(unit)
     }
   }
+  if (overview.pendingModel !== undefined) yield `The loaded file is not in force yet: ${overview.pendingModel}.`
+  if (overview.differingFiles !== undefined) {
+    const ids = overview.differingFiles.join(', ')
+    yield `amf.conf differs from the loaded configuration on node id ${ids}. Copy the loaded file there, or load that one.`
+  }
   const odd = applications.flatMap(({ instances, groups }) => [
     ...instances.filter(({ active }) => active.length === 0),
     ...groups.flatMap(({ units }) => units).filter(unit => unit.readiness === 'out_of_service'),

@@ -1,15 +1,18 @@
 // `corosync-amf load`: checks a file against this host and the nodelist before it stops any service. In: the path, the
-// cluster. Out: warnings, a refusal, or the new model in force.
+// cluster. Out: warnings, a refusal, or what the new model does.
 
 import { resolve } from 'node:path'
+import { escapeControls } from '../base/printable.js'
 import { checkHost } from '../engine/config/amf/check-host.js'
 import type { AmfModel } from '../engine/config/amf/model.js'
-import { amfServiceOf } from '../library/availability/agent/manager-service.js'
+import { managerChanges } from '../library/availability/agent/manager-changes.js'
+import { type AmfService, amfServiceOf } from '../library/availability/agent/manager-service.js'
 import { loadAmfModel } from '../library/availability/agent/model-source.js'
 import type { Availability } from '../library/availability/api.js'
-import { nameInDn } from '../library/availability/manager/overview.js'
-import { asReplicated } from '../library/availability/manager/plain-text.js'
-import { endingGroups } from '../library/availability/manager/replace-model.js'
+import { unitDnOf } from '../library/availability/manager/catalog.js'
+import { digestOf } from '../library/availability/manager/model-copies.js'
+import { type AmfOverview, nameInDn } from '../library/availability/manager/overview.js'
+import { hasOrders } from '../library/availability/manager/progress.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { readNodeKeys } from '../library/core/node-keys.js'
 import { HOST_FILES } from '../runtime/executive/host.js'
@@ -17,23 +20,30 @@ import { agentRunner } from './run-agent.js'
 import { Failure, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-amf'
+const MS_PER_S = 1000
+const EFFECTS = ['restarted', 'stopped', 'suspended', 'updated', 'added', 'removed'] as const
 
 export interface LoadRequest {
   readonly file: string
   /** Load the file even if the checks find problems. */
   readonly isForced: boolean
+  readonly isDryRun: boolean
+  /** How long to wait for the restarts; 0: not at all. */
+  readonly timeoutS: number
 }
 
 export async function loadModelFile(
   cluster: Cluster,
   availability: Availability,
-  { file, isForced }: LoadRequest,
+  { file, isForced, isDryRun, timeoutS }: LoadRequest,
   terminal: Terminal,
 ): Promise<void> {
   const path = resolve(file)
   const warn = (line: string): void => terminal.err(`${PROGRAM}: warning: ${line}`)
   const model = loadAmfModel(path, warn)
-  const current = (await amfServiceOf(cluster).sync()).state?.model
+  const service = amfServiceOf(cluster)
+  await service.checkLevel(model)
+  const current = (await service.sync()).state?.model
   const findings = [...findingsOf(model), ...(await unknownNodes(cluster, model, current))]
   const before = current === undefined || findings.length === 0 ? [] : findingsOf(current)
   for (const finding of findings) warn(`${file}: ${finding}`)
@@ -42,14 +52,71 @@ export async function loadModelFile(
   if (isShort && !isForced && findings.some(finding => !before.includes(finding))) {
     throw new Failure(`${PROGRAM}: ${file} was not loaded, and nothing has changed. Correct it, or use --force`)
   }
-  if (!(await availability.replaceModel(model)))
-    return terminal.out(`the cluster already runs the applications of ${file}`)
-  const ending = current === undefined ? [] : [...endingGroups(current, asReplicated(model))].map(nameInDn)
-  const effect =
-    ending.length === 0 ? 'Nothing is restarted' : `Changed or removed, and therefore stopped: ${ending.join(', ')}`
-  terminal.out(
-    `${file} is in force. ${effect}. Keep amf.conf the same on all nodes: it is read again after a full cluster stop.`,
+  if (current === undefined) {
+    if (!isDryRun) await service.replace(model)
+    return terminal.out(`${file} ${isDryRun ? 'would be' : 'is in force as'} the first configuration of this cluster.`)
+  }
+  const preview = await availability.previewModel(model)
+  if (preview.blockedBy !== undefined && !isForced) {
+    const advice = 'Resolve that first, or use --force to have it applied afterwards'
+    throw new Failure(`${PROGRAM}: ${file} was not loaded, and nothing has changed: ${preview.blockedBy}. ${advice}`)
+  }
+  const earlier = await availability.state()
+  if (!isDryRun) await service.replace(model)
+  if (!preview.isChanged) return terminal.out(`the cluster already runs the applications of ${file}`)
+  for (const effect of EFFECTS) {
+    const names = preview[effect].map(dn => `${nameInDn(dn)} of ${nameInDn(unitDnOf(dn))}`)
+    if (names.length > 0) terminal.out(escapeControls(`To be ${effect}: ${names.join(', ')}.`))
+  }
+  const interrupted = [...preview.restarted, ...preview.stopped, ...preview.suspended]
+  const calm = interrupted.length > 0 ? '' : ` Nothing ${isDryRun ? 'would be' : 'is'} restarted.`
+  if (isDryRun) return terminal.out(`${file} can be loaded.${calm} This was a dry run.`)
+  if (timeoutS === 0 || preview.blockedBy !== undefined)
+    return terminal.out(`${file} was accepted. ${PROGRAM} status shows if it is still waiting.`)
+  const groups = new Set(EFFECTS.flatMap(effect => preview[effect]).map(groupDnOf))
+  const isDone = await completion(service, groups, timeoutS)
+  const later = await availability.state()
+  if (later.pendingModel !== undefined)
+    throw new Failure(`${PROGRAM}: ${file} was accepted, but is not in force yet: ${later.pendingModel}`)
+  if (digestOf((await service.sync()).state!.model) !== digestOf(model))
+    throw new Failure(`${PROGRAM}: ${file} was replaced by a later load`)
+  const problems = [
+    ...failuresSince(earlier, later, groups),
+    ...(isDone ? [] : [`Components are still starting or stopping after ${timeoutS} s.`]),
+  ]
+  if (problems.length > 0)
+    throw new Failure([`${PROGRAM}: ${file} is in force, but:`, ...problems].map(escapeControls).join('\n'))
+  terminal.out(`${file} is in force.${calm} Keep amf.conf the same on all nodes.`)
+}
+
+function groupDnOf(dn: string): string {
+  return dn.slice(dn.indexOf('safSg='))
+}
+
+/** Waits until the model is in force, and the nodes have carried out all orders for these groups. */
+async function completion(service: AmfService, groups: ReadonlySet<string>, timeoutS: number): Promise<boolean> {
+  for await (const { state } of managerChanges(service, AbortSignal.timeout(timeoutS * MS_PER_S))) {
+    if (state !== undefined && state.next === undefined && !hasOrders(state, groups)) return true
+  }
+  return false
+}
+
+/** The failures of these groups between two states, unless a retry has made up for them. */
+function failuresSince(earlier: AmfOverview, later: AmfOverview, groups: ReadonlySet<string>): readonly string[] {
+  const last = earlier.events.at(-1)?.number ?? 0
+  const events = later.events.filter(({ number, name, isBad }) => number > last && isBad && groups.has(groupDnOf(name)))
+  const served = earlier.applications.flatMap(({ instances }) => instances).filter(({ active }) => active.length > 0)
+  const down = later.applications.flatMap(({ dn: application, instances }) =>
+    instances.filter(
+      ({ dn, group, active }) =>
+        active.length === 0 && groups.has(`safSg=${group},${application}`) && served.some(each => each.dn === dn),
+    ),
   )
+  if (down.length === 0 && !events.some(({ what }) => what === 'failed_over')) return []
+  return [
+    ...new Set(events.map(({ text }) => text)),
+    ...down.map(({ name }) => `Instance ${name} has no active unit (${PROGRAM} explain ${name}).`),
+  ]
 }
 
 function findingsOf(model: AmfModel): readonly string[] {

@@ -28,7 +28,8 @@ const USAGE = `usage: ${PROGRAM} [status] [--json]     show what runs where
        ${PROGRAM} explain [--json] NAME  explain the state of NAME, what blocks it, and what to do next
        ${PROGRAM} watch                 print recent events, then follow new ones until interrupted
        ${PROGRAM} OPERATION [--timeout SECONDS] NAME
-       ${PROGRAM} load [--force] FILE   apply another amf.conf; changed services are restarted
+       ${PROGRAM} load [--dry-run] [--force] [--timeout SECONDS] FILE
+                                          apply another amf.conf; only changed components are restarted
        ${PROGRAM} agent                 run the applications of this node (started by corosync)
 
 operations:
@@ -37,7 +38,7 @@ operations:
   lock-instantiation    stop the processes of a locked NAME; unlock-instantiation starts them
   restart               restart the processes of NAME
   repair                re-enable a unit or node that was disabled after failures
-  swap                  exchange the active and standby units of a service instance
+  swap NAME [TARGET]    move a service instance to its standby, or to the node or unit TARGET
   adjust                move the assignments of a service group to its highest-ranked units
   confirm-down          confirm that a lost node is powered off or runs nothing, so that other nodes take over
 
@@ -46,7 +47,7 @@ An operation waits for completion for at most SECONDS (default ${TIMEOUT_S}; 0: 
 
 exit status: 0; 1 after an error, or if the state may be out of date`
 
-type Order = (availability: Availability, name: string) => Promise<boolean>
+type Order = (availability: Availability, name: string, target: string | undefined) => Promise<boolean>
 
 const ORDERS: Readonly<Record<string, Order>> = {
   lock: (availability, name) => availability.lock(name),
@@ -56,7 +57,7 @@ const ORDERS: Readonly<Record<string, Order>> = {
   'unlock-instantiation': (availability, name) => availability.unlockInstantiation(name),
   restart: (availability, name) => availability.restart(name),
   repair: (availability, name) => availability.repair(name),
-  swap: (availability, name) => availability.swap(name),
+  swap: (availability, name, to) => availability.swap(name, { to }),
   'confirm-down': (availability, name) => availability.confirmDown(name),
   adjust: (availability, name) => availability.adjust(name),
 }
@@ -74,13 +75,15 @@ interface Request {
   readonly name: string | undefined
   readonly json: boolean
   readonly isForced: boolean
+  readonly isDryRun: boolean
+  readonly target: string | undefined
   readonly timeoutS: number | undefined
 }
 
 async function run(args: readonly string[], terminal: Terminal): Promise<number> {
   const { options, operands } = getopt(PROGRAM, args, {
     short: 'h',
-    long: { help: 'h', json: 'json', force: 'force' },
+    long: { help: 'h', json: 'json', force: 'force', 'dry-run': 'dry-run' },
     longWithArgument: ['timeout'],
   })
   let json = false
@@ -96,8 +99,19 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
     timeoutS = wholeNumber(value, 0, TIMEOUT_MAX_S)
     if (timeoutS === undefined) throw wrongUse(`--timeout must be 0 to ${TIMEOUT_MAX_S} seconds, not '${value}'`)
   }
-  const [command, name, extra] = operands.length === 1 && operands[0] === 'status' ? [] : operands
-  const request = { command, name, json, timeoutS, isForced: options.some(option => option.name === 'force') }
+  const target = operands[0] === 'swap' ? operands[2] : undefined
+  const isDryRun = options.some(option => option.name === 'dry-run')
+  const [command, name, ...others] = operands.length === 1 && operands[0] === 'status' ? [] : operands
+  const extra = others[target === undefined ? 0 : 1]
+  const request = {
+    command,
+    name,
+    target,
+    isDryRun,
+    json,
+    timeoutS,
+    isForced: options.some(option => option.name === 'force'),
+  }
   if (extra !== undefined) throw wrongUse(`unexpected argument: '${extra}'`)
   checkRequest(request)
   const cluster = await connect()
@@ -114,7 +128,7 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   }
 }
 
-function checkRequest({ command, name, json, timeoutS, isForced }: Request): void {
+function checkRequest({ command, name, json, timeoutS, isForced, isDryRun }: Request): void {
   const isOrder = command !== undefined && Object.hasOwn(ORDERS, command)
   if (command !== undefined && !['explain', 'watch', 'load'].includes(command) && !isOrder) {
     throw wrongUse(`unknown command: '${command}'`)
@@ -122,7 +136,8 @@ function checkRequest({ command, name, json, timeoutS, isForced }: Request): voi
   if ((isOrder || command === 'explain') && name === undefined) throw wrongUse(`${command} needs a name`)
   if (command === 'load' && name === undefined) throw wrongUse('load needs a file')
   if (command === 'watch' && name !== undefined) throw wrongUse(`unexpected argument: '${name}'`)
-  if (timeoutS !== undefined && !isOrder) throw wrongUse('--timeout is for operations only')
+  if (timeoutS !== undefined && !isOrder && command !== 'load') throw wrongUse('--timeout is for operations only')
+  if (isDryRun && command !== 'load') throw wrongUse('--dry-run is for load only')
   if (isForced && command !== 'load') throw wrongUse('--force is for load only')
   if (json && command !== undefined && command !== 'explain') throw wrongUse(`${command} has no --json`)
 }
@@ -146,11 +161,16 @@ async function checkRunning(cluster: Cluster): Promise<void> {
 }
 
 async function perform(cluster: Cluster, request: Request, terminal: Terminal): Promise<void> {
-  const { command, name, json, isForced } = request
+  const { command, name, json, timeoutS = TIMEOUT_S } = request
   const availability = await cluster.availability()
   if (command === 'watch') await watch(availability, terminal)
   else if (command === 'load')
-    await (await import('./amf-load.js')).loadModelFile(cluster, availability, { file: name!, isForced }, terminal)
+    await (await import('./amf-load.js')).loadModelFile(
+      cluster,
+      availability,
+      { ...request, file: name!, timeoutS },
+      terminal,
+    )
   else if (command !== undefined && command !== 'explain') await give(availability, request, terminal)
   else if (name === undefined) {
     await show(local => availability.state({ local }), json, availabilityLines, terminal)
@@ -182,7 +202,7 @@ async function give(availability: Availability, request: Request, terminal: Term
   const { command, timeoutS = TIMEOUT_S } = request
   const name = request.name!
   const last = lastEvent(await availability.state())
-  const isChanged = await ORDERS[command!]!(availability, name)
+  const isChanged = await ORDERS[command!]!(availability, name, request.target)
   if (!isChanged) terminal.out(`${command} ${name}: already in that state`)
   if (timeoutS === 0) return
   const isDone = await availability.settled(name, { signal: AbortSignal.timeout(timeoutS * MS_PER_S) })

@@ -50,6 +50,16 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
         assert.match((await site.sh(1, script)).stderr, /IPAddr2 is not on this host.*nothing has changed/s)
       })
 
+      it('restarts nothing in a dry run', async () => {
+        await site.whole()
+        const active = await site.serving()
+        const server = await site.serverOf(active)
+        const edit = `sed '/component = server/a env = NEW=1' /etc/corosync/amf.conf >/run/new`
+        const { stdout } = await site.sh(1, `${edit}; corosync-amf load --dry-run /run/new`)
+        assert.match(stdout, new RegExp(`^To be restarted: server of redis-n${active}\\.$`, 'm'))
+        assert.equal(await site.serverOf(active), server)
+      })
+
       it('keeps running while a standby stops and returns', async () => {
         await site.whole()
         const active = await site.serving()

@@ -13,7 +13,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import type { Strictness } from '../core/ignored-input.js'
 import { checkOptions, unchecked } from '../core/options.js'
 import { checkName } from '../core/values.js'
-import { isBaseLevel } from '../replication/consensus/features.js'
+import { isBaseLevel, V0_2_LEVEL } from '../replication/consensus/features.js'
 import { AmfAgent } from './agent/agent.js'
 import { managerChanges } from './agent/manager-changes.js'
 import { type AmfService, amfServiceOf } from './agent/manager-service.js'
@@ -22,10 +22,13 @@ import { guardProblem } from './agent/process-guard.js'
 import type { DeprecatedManager } from './deprecated-manager.js'
 import type { AmfOperation } from './manager/administration.js'
 import type { Catalog } from './manager/catalog.js'
+import { ManagerContext } from './manager/context.js'
 import { explainAmf } from './manager/explain.js'
 import type { AmfAnswer } from './manager/manager.js'
+import { type ModelPreview, previewModel } from './manager/model-preview.js'
 import { AmfNames } from './manager/names.js'
 import { type AmfOverview, nameInDn, overviewOfAmf } from './manager/overview.js'
+import { asReplicated } from './manager/plain-text.js'
 import { isAmfSettled } from './manager/progress.js'
 import type { AmfState } from './manager/state.js'
 
@@ -208,9 +211,16 @@ export class Availability {
     return this.#administer('repaired', name)
   }
 
-  /** Swaps the roles of a service instance's active and standby units. */
-  swap(name: string): Promise<boolean> {
-    return this.#administer('swap', name)
+  /** Swaps the roles of a service instance's active and standby units. `to`: the unit or node that becomes active. */
+  async swap(name: string, options: { readonly to?: string | undefined } = {}): Promise<boolean> {
+    checkOptions(options, { to: checkText }, 'availability.swap', this.#strictness)
+    const { to } = options
+    if (to === undefined) return this.#administer('swap', name)
+    checkText('name', name)
+    const dn = findName((await this.#managed()).catalog, name, 'swap')
+    const { replica } = this.#service
+    if (replica.level < V0_2_LEVEL) throw replica.unsupported('swap with a target')
+    return resultOf(await this.#service.submit({ do: 'swap', name: dn, to }), `swap ${name}`)
   }
 
   /** Moves the work of a service group to its preferred units, according to their ranks. */
@@ -231,12 +241,21 @@ export class Availability {
   }
 
   /**
-   * Replaces the cluster's model. Unchanged service groups keep running; the others are stopped, and restarted under
-   * the new model. Resolves with false if the model is unchanged.
+   * Replaces the cluster's model. Changed components are restarted, with those that depend on them. Resolves when the
+   * model is committed, with false if it is unchanged. `state()` has `pendingModel` until it is in force.
    */
   replaceModel(model: ModelSource): Promise<boolean> {
     checkModel('model', model)
     return this.#service.replace(loadAmfModel(model, this.#warn))
+  }
+
+  /** Validates a model, and returns what `replaceModel` would do now. */
+  async previewModel(model: ModelSource): Promise<ModelPreview> {
+    checkModel('model', model)
+    const next = asReplicated(loadAmfModel(model, this.#warn))
+    await this.#service.checkLevel(next)
+    const { state, catalog } = await this.#managed()
+    return previewModel(new ManagerContext(catalog, state), next, this.#service.replica.level >= V0_2_LEVEL)
   }
 
   /** Closes this handle, and stops the components that this process has started. */

@@ -7,7 +7,9 @@ import assert from 'node:assert/strict'
 import { AMF_OPERATIONS } from '../../../src/library/availability/manager/administration.js'
 import { Catalog } from '../../../src/library/availability/manager/catalog.js'
 import type { AmfOrder } from '../../../src/library/availability/manager/manager.js'
+import { V0_1_LEVEL, V0_2_LEVEL } from '../../../src/library/replication/consensus/features.js'
 import { Prng } from '../../../src/sim/prng.js'
+import { randomEdit } from './amf-random-edit.js'
 import { type RandomModel, randomAmfModel } from './amf-random-model.js'
 import { AmfWorld, type Outcome } from './amf-world.js'
 
@@ -25,6 +27,7 @@ export class AmfHistory {
   readonly #site: RandomModel
   readonly #catalog: Catalog
   readonly #curse: Curse
+  readonly #level: number
 
   constructor(seed: number, tell: (line: string) => void = () => {}) {
     const prng = new Prng(seed, 'amf')
@@ -32,7 +35,8 @@ export class AmfHistory {
     this.#site = randomAmfModel(prng)
     const { model, redundancy, units, work } = this.#site
     this.#catalog = new Catalog(model)
-    this.world = new AmfWorld(model)
+    this.#level = seed % 3 === 0 ? V0_2_LEVEL : V0_1_LEVEL
+    this.world = new AmfWorld(model, this.#level)
     this.world.isWatched = prng.chance(0.5)
     this.world.tell = line => tell(`${(this.world.now / 1000).toFixed(3).padStart(8)} s  ${line}`)
     const { recovery, capability } = this.#catalog.components.values().next().value!.component
@@ -50,7 +54,8 @@ export class AmfHistory {
     world.join(...world.nodes.filter(() => this.#prng.chance(0.9)))
     const pauseMs = this.#prng.pick([100, 1000, 5000])
     for (let i = 0; i < FAULTS; i++) {
-      this.#disturb()
+      if (this.#level >= V0_2_LEVEL && this.#prng.chance(0.2)) this.#change()
+      else this.#disturb()
       world.run(this.#prng.int(pauseMs))
       look(world)
     }
@@ -146,6 +151,18 @@ export class AmfHistory {
     this.world.tell('another model')
   }
 
+  /** Loads an edited model, or moves an instance to a random unit. */
+  #change(): void {
+    const prng = this.#prng
+    const [name, to] = [prng.pick([...this.#catalog.instances.keys()]), prng.pick(this.#site.units)]
+    const isSwap = prng.chance(0.4)
+    this.world.tell(isSwap ? `swap ${name} to ${to}` : 'an edited model')
+    const { isDone } = this.world.submit(
+      isSwap ? { do: 'swap', name, to } : { do: 'replace', model: randomEdit(prng, this.#site.model) },
+    )
+    if (isDone) this.#count(isSwap ? 'swaps to a target' : 'edited models')
+  }
+
   /** Submits unsolicited or stale commands. */
   #lie(): void {
     this.#count('lies')
@@ -168,6 +185,11 @@ export class AmfHistory {
     // Keep operations fast, because the restart limits count failures per time window.
     world.durationOf = () => this.#prng.int(100)
     for (const node of world.nodes) if (!world.isThere(node)) world.join(node)
+    if (this.#level >= V0_2_LEVEL) {
+      assert.ok(world.submit({ do: 'replace', model: this.#site.model }).isDone)
+      world.run(REST_MS)
+      assert.ok(world.manager.state!.next === undefined, 'the model is never applied')
+    }
     for (const name of this.#catalog.lockable) {
       for (const operation of ['unlock-instantiation', 'unlock'] as const)
         world.submit({ do: 'administer', operation, name })

@@ -51,7 +51,7 @@ export class AmfWork {
     if (order.to !== 'active' || !hasAll) return
     const roleOf = (part: string) =>
       own.map(({ work }) => work.get(`${order.instance} ${part}`)).find(role => role !== undefined)
-    for (const needed of parts.find(({ name }) => name === order.part)!.dependencies)
+    for (const needed of parts.find(({ name }) => name === order.part)?.dependencies ?? [])
       assert.equal(roleOf(needed), 'active', `${order.part} becomes active on ${unit} before ${needed}`)
   }
 

@@ -105,5 +105,6 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     }
     assert.match(await refused('lock', 'u4'), /there is no 'u4' for lock/)
     assert.match(await refused('repair', 'u2'), /^repair u2: nothing of it was given up$/m)
+    assert.match(await refused('swap', 'w', 'n2'), /^swap w: u3 is not ready to take over/m)
   })
 })

@@ -11,6 +11,7 @@ export const OCF_ROOT = '/usr/lib/ocf'
 export const OCF_PARAMETER = 'OCF_RESKEY_'
 /** The variable for the monitor interval. It is 0 for a probe, where the agent expects the component to be stopped. */
 export const OCF_INTERVAL = `${OCF_PARAMETER}CRM_meta_interval`
+export const OCF_TIMEOUT = `${OCF_PARAMETER}CRM_meta_timeout`
 
 const SYSTEMCTL = '/bin/systemctl'
 const UNIT_SUFFIX = /\.(service|socket|target|mount|automount|swap|path|timer|slice)$/
@@ -104,7 +105,7 @@ function readOcf(reader: ObjectReader, timeouts: Timeouts): Partial<ComponentSet
     path: `${OCF_ROOT}/resource.d/${provider}/${type}`,
     arguments: [word],
     timeoutMs,
-    environment: { [`${OCF_PARAMETER}CRM_meta_timeout`]: `${timeoutMs}`, [OCF_INTERVAL]: `${intervalMs}` },
+    environment: { [OCF_TIMEOUT]: `${timeoutMs}`, [OCF_INTERVAL]: `${intervalMs}` },
   })
   const parameters = Object.entries(reader.pairs('ocf', words)).map(([key, value]) => [OCF_PARAMETER + key, value])
   return {

@@ -74,6 +74,10 @@ export class AmfAgent {
   /** The model that was last checked for components that already run. Orders wait until that is done. */
   #probedModel: AmfModel | undefined
   #isProbing = false
+  /** The last model for whose stop timeouts the other nodes are known to wait. */
+  #coveredModel: AmfModel | undefined
+  /** The `endsWithinMs` of the latest heartbeat, which may still be in flight. */
+  #announcedMs = Number.POSITIVE_INFINITY
   #hasWarnedOfLevel = false
 
   /** `path`: the socket on which `listen` accepts clients that this agent did not start. */
@@ -197,6 +201,7 @@ export class AmfAgent {
   async #renew(endsWithinMs: number): Promise<boolean> {
     const context = AmfManager.contextOf(this.manager)
     const isBusy = this.#units.some(({ dn }) => context!.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
+    this.#announcedMs = endsWithinMs
     const answer = this.submit({ do: 'alive', ...this.#facts, endsWithinMs, isBusy })
     // The model may have changed, or a cleanup that had failed at the join may have succeeded.
     // Without a state, the model is unknown, not empty.
@@ -286,6 +291,7 @@ export class AmfAgent {
   /** Reacts to the manager's current state. Called after every state change. */
   #review(): void {
     this.#components.review()
+    const isCovered = this.#followTimeouts()
     if (!this.#isActive || this.manager.state === undefined) return
     this.#timers.review(this.manager.timers)
     this.#events.review(this.manager.state, this.manager.catalog!, this.#failures.length > 0)
@@ -300,10 +306,25 @@ export class AmfAgent {
     const orders = this.manager.ordersOf(this.#service.self)
     for (const number of this.#begun) if (orders.every(order => order.number !== number)) this.#begun.delete(number)
     for (const order of orders) {
-      if (this.#begun.has(order.number)) continue
+      if (this.#begun.has(order.number) || (order.kind === 'instantiate' && !isCovered)) continue
       this.#begun.add(order.number)
       this.#obey(order)
     }
+  }
+
+  /**
+   * Passes the settings of a new model to the running components. If they take longer to stop, a heartbeat must first
+   * extend the wait of the other nodes. Returns false until then.
+   */
+  #followTimeouts(): boolean {
+    const { model, nodes } = this.manager.state ?? {}
+    if (model === this.#coveredModel) return true
+    const waitMs = Math.min(nodes?.get(nodeDnOf(this.#node))?.endsWithinMs ?? 0, this.#announcedMs)
+    // rule: takeover-wait-grows-first
+    if (waitMs < this.#times.endsWithinMs) return false
+    this.#coveredModel = model
+    this.#components.updateSettings()
+    return true
   }
 
   #warnOfLevel({ nodes }: AmfModel): void {

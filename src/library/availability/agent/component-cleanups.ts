@@ -149,6 +149,17 @@ export class ComponentCleanups {
     this.#keep(dn, component, { isStopCommand: cleanupCommandName(component) === 'terminate', state: 'starting' })
   }
 
+  /** Gives the guard the new timeouts and monitor of a component that may be running. */
+  update(dn: string, component: Component): void {
+    const known = this.#known.get(dn)
+    if (known === undefined) return
+    const name = cleanupCommandName(component)
+    const monitor = known.cleanup.monitor && monitorAfterStop(dn, component)
+    const graceMs = known.cleanup.graceMs && graceMsOf(component, 'instantiate', 'terminate')
+    known.cleanup = { ...known.cleanup, command: name && commandOf(dn, component, name), monitor, graceMs }
+    keepCleanup(known.key, known.cleanup, [], known.cleanup.state === 'starting')
+  }
+
   #keep(dn: string, component: Component, how: Pick<Cleanup, 'isStopCommand' | 'state' | 'monitor'>): void {
     const name = cleanupCommandName(component)
     const command = name && commandOf(dn, component, name)

@@ -11,6 +11,7 @@ import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../manager/manager.js'
+import type { CopyKind } from '../manager/model-copies.js'
 import { newerKeysOf } from '../manager/model-level.js'
 import { asReplicated } from '../manager/plain-text.js'
 import type { AmfOwner } from '../manager/state.js'
@@ -76,10 +77,10 @@ export class AmfService {
   }
 
   /** Loads the model unless the manager has one. Resolves with false if a different model was loaded earlier. */
-  async load(model: AmfModel): Promise<boolean> {
+  async load(model: AmfModel, kind: CopyKind = 'program'): Promise<boolean> {
     await this.checkLevel(model)
-    const { isDone, reason = '' } = await this.submit({ do: 'load', model })
-    const loaded = this.manager.state?.model
+    const { isDone, reason = '' } = await this.submit({ do: 'load', model, kind })
+    const loaded = this.manager.state?.next ?? this.manager.state?.model
     if (loaded === undefined) throw new ClusterError(CsError.INVALID_PARAM, reason)
     return isDone || isDeepStrictEqual(loaded, asReplicated(model))
   }
@@ -89,18 +90,24 @@ export class AmfService {
    * stopped and then restarted.
    */
   async replace(model: AmfModel): Promise<boolean> {
-    if (await this.load(model)) return false
+    await this.checkLevel(model)
+    const { state } = await this.sync()
+    if (state === undefined || this.replica.level < V0_2_LEVEL) {
+      if (await this.load(model)) return false
+    }
+    // Even an unchanged model is submitted, because it supersedes earlier edits of the nodes' files.
+    const isChanged = !isDeepStrictEqual(state?.next ?? state?.model, asReplicated(model))
     const { isDone, reason = '' } = await this.submit({ do: 'replace', model })
     if (!isDone) throw new ClusterError(CsError.INVALID_PARAM, reason)
-    return true
+    return isChanged
   }
 
   /** Like `load`, but retries until the cluster is quorate, and either supports the model or has another. */
-  async loadWhenQuorate(model: AmfModel): Promise<boolean> {
+  async loadWhenQuorate(model: AmfModel, kind?: CopyKind): Promise<boolean> {
     let logged: string | undefined
     for (;;) {
       try {
-        return await this.load(model)
+        return await this.load(model, kind)
       } catch (error) {
         const isTooNew =
           error instanceof ClusterError && error.number === CsError.NOT_SUPPORTED && newerKeysOf(model).length > 0

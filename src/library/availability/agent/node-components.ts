@@ -9,6 +9,7 @@ import type { Component, ErrorRecovery } from '../../../engine/config/amf/model.
 import { ClosedError, ClusterError } from '../../core/errors.js'
 import { isPreinstantiable, nodeDnOf, unitDnOf } from '../manager/catalog.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
+import { needsRestart } from '../manager/model-diff.js'
 import { AwareProgram } from './aware-program.js'
 import { type CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { checkUser } from './component-commands.js'
@@ -54,6 +55,7 @@ export class NodeComponents {
   readonly #configured = new Map<string, Component>()
   /** Each component's configuration, with this agent's environment variables added. */
   readonly #runnable = new Map<string, Component>()
+  readonly #polled = new Map<string, PolledProgram>()
   readonly #aware = new Map<string, AwareProgram>()
   /** The number of cleanups of each component, used to discard errors from before the latest one. */
   readonly #ends = new Map<string, number>()
@@ -155,7 +157,11 @@ export class NodeComponents {
       let hasGap = false
       // Probe sequentially in model order, so that the cleanups run in the reverse of that order.
       for (const { dn, component } of components) {
-        if (component.monitor === undefined || isDeepStrictEqual(component, this.#probed.get(dn))) continue
+        if (component.monitor === undefined) continue
+        if (isDeepStrictEqual(component, this.#probed.get(dn))) {
+          hasGap ||= !this.#cleanups.names.includes(dn)
+          continue
+        }
         this.#probed.set(dn, component)
         const verdict = await this.#cleanups.probe(dn, this.#withVariables(component), hasGap)
         if (verdict === 'stopped') hasGap = true
@@ -317,6 +323,19 @@ export class NodeComponents {
     throw new ClusterError(refusal === undefined ? CsError.NOT_EXIST : REFUSALS[refusal], reason)
   }
 
+  /** Applies the settings of the current model that need no restart, such as timeouts. */
+  updateSettings(): void {
+    for (const [dn, old] of this.#configured) {
+      const next = this.#access.manager.componentOf(dn)
+      if (next === undefined || isDeepStrictEqual(old, next) || needsRestart(old, next)) continue
+      this.#configured.set(dn, next)
+      // The component's programs share this object, and read it whenever they run a command.
+      const runnable = Object.assign(this.#runnable.get(dn)!, { stopTimeoutMs: undefined }, this.#withVariables(next))
+      this.#cleanups.update(dn, runnable)
+      this.#polled.get(dn)?.reschedule()
+    }
+  }
+
   /** Called before a component starts. Discards its program if the model has changed its configuration. */
   #followModel(dn: string): void {
     const configured = this.#access.manager.componentOf(dn)
@@ -335,6 +354,7 @@ export class NodeComponents {
     const warn = (line: string): void => this.#access.warn(line)
     const program =
       component.monitor === undefined ? create(failed) : new PolledProgram(dn, component, create, failed, warn)
+    if (program instanceof PolledProgram) this.#polled.set(dn, program)
     const { startMonitor } = component.commands
     const monitorFailed = (reason: string) => failed(`monitor ${reason}`)
     const watched = startMonitor === undefined ? program : new MonitoredProgram(dn, component, program, monitorFailed)

@@ -66,8 +66,16 @@ export class PolledProgram implements ComponentProgram {
     this.#poll(run)
   }
 
+  /** Restarts the pause before the next run of the monitor, whose interval may have changed. */
+  reschedule(): void {
+    if (this.#run?.timer === undefined) return
+    this.#run.timer.cancel()
+    this.#poll(this.#run)
+  }
+
   #poll(run: Run): void {
     run.timer = startLongTimer(this.#component.monitor!.intervalMs, async () => {
+      delete run.timer
       const failure = await this.#check(run)
       if (this.#run !== run) return
       if (failure === undefined) this.#poll(run)

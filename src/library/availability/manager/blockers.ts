@@ -134,9 +134,11 @@ export class Blockers {
     return words[strictest]
   }
 
-  #ofModel({ groupDn }: CatalogUnit): UnitBlocker | undefined {
-    if (!this.#context.ending.has(groupDn)) return undefined
-    return { cause: `${this.words(groupDn)} is stopping, because the new model changes or removes it` }
+  #ofModel(unit: CatalogUnit): UnitBlocker | undefined {
+    const outdated = unit.components.find(({ dn }) => this.#context.isOutdated(dn))
+    if (outdated === undefined && !this.#context.isEnding(unit)) return undefined
+    const dn = this.#context.ending.has(unit.groupDn) ? unit.groupDn : (outdated ?? unit).dn
+    return { cause: `${this.words(dn)} is stopping, because the new model changes or removes it` }
   }
 
   #ofFailure(unit: CatalogUnit): UnitBlocker | undefined {

@@ -1,8 +1,10 @@
 // Queries on the manager's state, and the primitive changes that all decisions use: orders and timers. Must not know:
 // why an order is issued.
 
-import type { Catalog, CatalogComponent, CatalogUnit } from './catalog.js'
+import { Catalog, type CatalogComponent, type CatalogUnit } from './catalog.js'
 import { dependentParts, isServing } from './dependencies.js'
+import { changeBlocker } from './model-change.js'
+import { diffModels, type ModelDiff } from './model-diff.js'
 import { endingGroups } from './replace-model.js'
 import {
   ADMIN_STATES,
@@ -25,6 +27,7 @@ export class ManagerContext {
   readonly state: AmfState
   /** The groups that are being stopped, because the next model removes or changes them. */
   readonly ending: ReadonlySet<string>
+  readonly #diff: ModelDiff | undefined
   /** True if an order or decision was made since this flag was last cleared. */
   isChanged = false
   /** True if the feature level is 4 or higher. */
@@ -36,8 +39,24 @@ export class ManagerContext {
     this.hasFailoverRules = hasFailoverRules
     this.catalog = catalog
     this.state = state
-    this.ending = state.next === undefined ? new Set() : endingGroups(state.model, state.next)
+    this.#diff = state.next && state.isNextInPlace && diffModels(catalog, new Catalog(state.next))
+    this.ending = state.next === undefined || state.isNextInPlace ? new Set() : endingGroups(state.model, state.next)
     for (const part of state.parts.values()) this.#own(part)
+  }
+
+  /** What is being stopped for a change of the model in place. Undefined while that change is blocked. */
+  get stopping(): ModelDiff | undefined {
+    return this.#diff && changeBlocker(this, this.#diff) === undefined ? this.#diff : undefined
+  }
+
+  /** True if the unit gives up its work for the next model. */
+  isEnding({ dn, groupDn }: CatalogUnit): boolean {
+    return this.ending.has(groupDn) || (this.#diff?.units.has(dn) === true && this.stopping !== undefined)
+  }
+
+  /** True if the component stops for the next model, while its unit keeps its role. */
+  isOutdated(dn: string): boolean {
+    return this.#diff?.components.has(dn) === true && this.stopping !== undefined
   }
 
   node({ nodeDn }: CatalogUnit): AmfNodeState {
@@ -75,7 +94,7 @@ export class ManagerContext {
       this.isReachable(unit) &&
       node.isEnabled &&
       !node.isLeaving &&
-      !this.ending.has(unit.groupDn) &&
+      !this.isEnding(unit) &&
       isEnabled &&
       this.adminOf(...unit.around) !== 'locked_instantiation'
     )

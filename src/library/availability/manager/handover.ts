@@ -111,6 +111,7 @@ export class Handover {
     return (
       this.#context.adminOf(...unit.around) === 'unlocked' &&
       unit.components.every(component => {
+        if (this.#context.isOutdated(component.dn)) return true
         const { presence } = this.#context.component(component)
         return !component.isPreinstantiable || presence === 'instantiated' || presence === 'restarting'
       })
@@ -149,6 +150,7 @@ export class Handover {
       const unitDn = `safSu=${unit},${group.dn}`
       for (const { component, part } of wanted) {
         const key = partKey({ unit: unitDn, instance: dn, part })
+        if (this.#context.isOutdated(`safComp=${component},${unitDn}`)) continue
         planned.set(key, role)
         if (this.#context.state.parts.has(key)) continue
         this.#context.addPart({

@@ -65,6 +65,7 @@ function causeOf(context: ManagerContext, command: AmfCommand): AmfCause | undef
     if (component?.presence !== 'instantiated' || component.order !== undefined) return undefined
     return { what: 'failed', name: command.component, reason: command.reason }
   }
+  if (command.do === 'swap') return { what: 'administered', name: command.name, reason: command.do }
   if (command.do === 'administer') return { what: 'administered', name: command.name, reason: command.operation }
   if (command.do !== 'answer' || command.isDone) return undefined
   const { components, parts } = context.state

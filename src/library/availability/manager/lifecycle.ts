@@ -40,7 +40,8 @@ export class Lifecycle {
     if (state.presence === 'termination_failed' && this.#context.hasFailoverRules) {
       this.#context.startTimer(`cleanup ${component.dn}`, backoffMs(state.attempts))
     }
-    const isWanted = isUnitWanted && (component.isPreinstantiable || this.#hasWork(component))
+    const isWanted =
+      isUnitWanted && (component.isPreinstantiable ? !this.#context.isOutdated(component.dn) : this.#hasWork(component))
     const { level } = component.component
     if (state.presence === 'uninstantiated' || state.presence === 'restarting') {
       if (!isWanted) {
@@ -68,7 +69,10 @@ export class Lifecycle {
   #othersAre(unit: CatalogUnit, presence: 'instantiated' | 'uninstantiated', isLevel: (level: number) => boolean) {
     return unit.components.every(each => {
       if (!isLevel(each.component.level) || !each.isPreinstantiable) return true
-      return this.#context.component(each).presence === presence
+      const current = this.#context.component(each).presence
+      // A component that has failed to start must not hold up a change of the model.
+      const isOff = current === 'instantiation_failed' && this.#context.state.isNextInPlace
+      return (isOff ? 'uninstantiated' : current) === presence
     })
   }
 

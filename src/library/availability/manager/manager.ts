@@ -15,6 +15,8 @@ import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost, quorumRuleOf 
 import { Handover } from './handover.js'
 import { causesOf, recordHistory } from './history.js'
 import { Lifecycle } from './lifecycle.js'
+import { underChangedModel } from './model-change.js'
+import { type CopyKind, noteCopy, noteDepartures, noteLoad, noteStart } from './model-copies.js'
 import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
 import { needsSubstitute, olderSnapshot } from './older-clients.js'
 import { readPlainText, writePlainText } from './plain-text.js'
@@ -31,11 +33,16 @@ import {
   type TimerState,
   writeAmfState,
 } from './state.js'
+import { swapTo } from './swap-target.js'
 
 export type AmfCommand =
   /** Loads the initial model. The first model wins. */
-  | { readonly do: 'load'; readonly model: AmfModel }
-  /** Replaces the model. Service groups that are the same in both keep running. */
+  | { readonly do: 'load'; readonly model: AmfModel; readonly kind?: CopyKind | undefined }
+  /** Reports the content of the sender's amf.conf. */
+  | { readonly do: 'file'; readonly digest: string }
+  /** Moves a service instance to that unit or node. */
+  | { readonly do: 'swap'; readonly name: string; readonly to: string }
+  /** Replaces the model. What is the same in both keeps running. */
   | { readonly do: 'replace'; readonly model: AmfModel }
   /** The sender becomes the agent of that node. */
   | ({ readonly do: 'join' } & JoinRequest)
@@ -111,7 +118,7 @@ const STARTUP = 'startup'
 const CLOCK = 'clock'
 /** The limit on decision rounds per event, which is far more than any event needs. */
 const ROUNDS_MAX = 10_000
-const BOOKKEEPING: readonly AmfCommand['do'][] = ['load', 'join', 'withdraw', 'leave', 'time', 'fence']
+const BOOKKEEPING: readonly AmfCommand['do'][] = ['load', 'file', 'join', 'withdraw', 'leave', 'time', 'fence']
 const FAILOVER_COMMANDS: readonly AmfCommand['do'][] = ['fence', 'fenced', 'confirm-down']
 
 export class AmfManager {
@@ -123,6 +130,7 @@ export class AmfManager {
       needsSubstitute(this.#lastCommand) ? amfCommand({ do: 'alive' }) : undefined,
   }
   #context: ManagerContext | undefined
+  #changesInPlace = false
   #hasFailoverRules = false
   #keepsAbsentAgents = false
   #lastCommand: AmfCommand['do'] | undefined
@@ -155,8 +163,7 @@ export class AmfManager {
     if (!this.#hasFailoverRules && FAILOVER_COMMANDS.includes(command.do)) throw unknownCommand(command)
     if (!this.#keepsAbsentAgents && command.do === 'absent') throw unknownCommand(command)
     if (!this.#keepsAbsentAgents) Reflect.deleteProperty(command, 'leaseMs')
-    // Clients of version 0.1.0 do not know this command, and cannot compute what follows from it.
-    if (command.do === 'absent') this.legacy.level = V0_2_LEVEL
+    if (!this.#changesInPlace && (command.do === 'file' || command.do === 'swap')) throw unknownCommand(command)
     const causes = this.#context === undefined ? [] : causesOf(this.#context, command, owner)
     const answer = this.#perform(command, owner)
     // Heartbeats are frequent and change no decision, so skip the decision step.
@@ -176,6 +183,9 @@ export class AmfManager {
   }
 
   featureLevelChanged(level: number): void {
+    this.#changesInPlace = level >= V0_2_LEVEL
+    // Clients of version 0.1.0 cannot compute what follows from the commands of this level.
+    if (level >= V0_2_LEVEL) this.legacy.level = V0_2_LEVEL
     this.#hasFailoverRules = !isBaseLevel(level)
     this.#keepsAbsentAgents = level >= V0_2_LEVEL
     if (this.#context !== undefined) this.#context.hasFailoverRules = this.#hasFailoverRules
@@ -203,6 +213,7 @@ export class AmfManager {
     const context = this.#context
     this.#lastCommand = undefined
     if (context !== undefined) new NodeAgents(context).left(owners)
+    if (context !== undefined) noteDepartures(context.state, owners)
     this.#decide()
     if (context !== undefined && recordHistory(context, undefined)) context.startTimer(CLOCK, 0)
     this.#decided()
@@ -221,18 +232,24 @@ export class AmfManager {
     if (context === undefined) return false
     context.state.isStarted = false
     context.state.awaitsModel = true
+    noteDepartures(context.state)
     context.stopTimer(STARTUP)
     context.startTimer(STARTUP, context.state.model.startupTimeoutMs)
     return true
   }
 
   #perform(command: AmfCommand, owner: AmfOwner): AmfAnswer {
-    if (command.do === 'load') return this.#load(command.model)
+    if (command.do === 'load') return this.#load(command.model, command.kind, owner)
     const context = this.#context
     if (context === undefined) return refused('there is no model')
     switch (command.do) {
       case 'replace':
         return this.#replace(context, command.model)
+      case 'file':
+        noteCopy(context.state, owner, 'file', command.digest)
+        return DONE
+      case 'swap':
+        return swapTo(context, this.#lifecycle(context), command.name, command.to)
       case 'join':
         return answerOf(new NodeAgents(context).join(command, owner))
       case 'alive':
@@ -270,26 +287,32 @@ export class AmfManager {
     }
   }
 
-  #load(model: AmfModel): AmfAnswer {
-    if (this.#context !== undefined) return this.#reload(this.#context, model)
+  #load(model: AmfModel, kind: CopyKind | undefined, owner: AmfOwner): AmfAnswer {
+    if (this.#context !== undefined) return this.#reload(this.#context, model, kind, owner)
     const [problem] = checkAmfModel(model)
     if (problem !== undefined) return refused(problem.message)
     const catalog = new Catalog(model)
     this.#context = new ManagerContext(catalog, createAmfState(model, catalog), this.#hasFailoverRules)
     this.#context.startTimer(STARTUP, model.startupTimeoutMs)
+    if (this.#changesInPlace) noteStart(this.#context.state, owner, kind, model)
     return DONE
   }
 
-  #reload(context: ManagerContext, model: AmfModel): AmfAnswer {
+  #reload(context: ManagerContext, model: AmfModel, kind: CopyKind | undefined, owner: AmfOwner): AmfAnswer {
     const { state } = context
-    if (!state.awaitsModel) return refused('there is a model')
+    const applies = this.#changesInPlace ? noteStart(state, owner, kind, model) : state.awaitsModel
     delete state.awaitsModel
+    if (!applies) return refused('there is a model')
     return isDeepStrictEqual(state.next ?? state.model, model) ? DONE : this.#replace(context, model)
   }
 
   #replace({ catalog, state }: ManagerContext, model: AmfModel): AmfAnswer {
     const [problem] = checkAmfModel(model)
     if (problem !== undefined) return refused(problem.message)
+    if (this.#changesInPlace) {
+      noteLoad(state)
+      state.isNextInPlace = true
+    }
     state.next = model
     this.#context = new ManagerContext(catalog, state, this.#hasFailoverRules)
     return DONE
@@ -302,7 +325,8 @@ export class AmfManager {
     if (context === undefined || next === undefined) return false
     const units = [...context.catalog.units.values()].filter(({ groupDn }) => context.ending.has(groupDn))
     if (!units.every(unit => context.hasEnded(unit) && context.partsOf({ unit: unit.dn }).length === 0)) return false
-    const state = underNextModel(context.state, next)
+    const state = context.state.isNextInPlace ? underChangedModel(context, next) : underNextModel(context.state, next)
+    if (state === undefined) return false
     this.#context = new ManagerContext(new Catalog(next), state, this.#hasFailoverRules)
     new NodeAgents(this.#context).modelChanged()
     return true
@@ -474,7 +498,6 @@ export class AmfManager {
     const state = snapshot.length === 0 ? undefined : readAmfState(new TextDecoder().decode(snapshot))
     this.#context =
       state === undefined ? undefined : new ManagerContext(new Catalog(state.model), state, this.#hasFailoverRules)
-    if ([...(state?.nodes.values() ?? [])].some(({ isAbsent }) => isAbsent)) this.legacy.level = V0_2_LEVEL
   }
 }
 

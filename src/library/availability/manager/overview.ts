@@ -7,6 +7,8 @@ import { ManagerContext } from './context.js'
 import { amfEventLines } from './event-lines.js'
 import { isLost } from './fencing.js'
 import { isDoneNow } from './history.js'
+import { differingFiles } from './model-copies.js'
+import { pendingReason } from './model-preview.js'
 import type { AdminState, AmfEventKind, AmfOwner, AmfState, PartState, Presence } from './state.js'
 
 export type OperationalState = 'enabled' | 'disabled'
@@ -24,6 +26,10 @@ export interface AmfOverview extends NamedThing {
   readonly administrative: AdminState
   /** False during startup, while units may still be starting and no work is assigned. */
   readonly isStarted: boolean
+  /** Set while a loaded model is not in force yet: the reason. */
+  readonly pendingModel?: string
+  /** The ids of the running nodes whose amf.conf is missing, or is not the loaded model. Absent if there are none. */
+  readonly differingFiles?: readonly number[]
   readonly nodes: readonly AmfNodeInfo[]
   readonly applications: readonly AmfApplicationInfo[]
   /** The most recent events, oldest first. */
@@ -129,11 +135,15 @@ class Overview {
   all(): AmfOverview {
     const { catalog, state } = this.#context
     const { model } = state
+    const pendingModel = pendingReason(this.#context)
+    const files = differingFiles(state)
     return {
       name: model.name,
       dn: catalog.clusterDn,
       administrative: this.#admin(catalog.clusterDn),
       isStarted: state.isStarted,
+      ...(pendingModel !== undefined && { pendingModel }),
+      ...(files.length > 0 && { differingFiles: files }),
       nodes: Array.from(catalog.nodes, ([dn, { name }]) => {
         const { owner, isEnabled, isLeaving } = state.nodes.get(dn)!
         const operational = isEnabled ? 'enabled' : 'disabled'

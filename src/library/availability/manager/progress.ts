@@ -1,7 +1,7 @@
 // Checks whether all decided actions have completed. In: the manager's state, a distinguished name. Out: the result for
 // the service groups that the name refers to.
 
-import { Catalog, type CatalogGroup } from './catalog.js'
+import { Catalog, type CatalogGroup, type CatalogUnit } from './catalog.js'
 import { ManagerContext } from './context.js'
 import type { AmfState } from './state.js'
 
@@ -13,6 +13,19 @@ export function isAmfSettled(state: AmfState, dn: string): boolean {
   )
 }
 
+/** True if a node with an agent still has something to do for one of these groups. Lost nodes do not count. */
+export function hasOrders(state: AmfState, groups: ReadonlySet<string>): boolean {
+  const context = new ManagerContext(new Catalog(state.model), state)
+  return [...context.catalog.units.values()].some(unit => groups.has(unit.groupDn) && isBusy(context, unit))
+}
+
+function isBusy(context: ManagerContext, unit: CatalogUnit): boolean {
+  if (!context.isReachable(unit)) return false
+  const components = unit.components.map(component => context.component(component))
+  const hasOrder = [...components, ...context.partsOf({ unit: unit.dn })].some(({ order }) => order !== undefined)
+  return hasOrder || components.some(({ isDelayed }) => isDelayed)
+}
+
 function isAbout({ instances, clusterDn }: Catalog, group: CatalogGroup, dn: string): boolean {
   const isAround = dn === clusterDn || dn === group.dn || group.dn.endsWith(`,${dn}`)
   if (isAround || instances.get(dn)?.groupDn === group.dn) return true
@@ -20,12 +33,7 @@ function isAbout({ instances, clusterDn }: Catalog, group: CatalogGroup, dn: str
 }
 
 function isAtRest(context: ManagerContext, { dn, units, instances }: CatalogGroup): boolean {
-  const components = units.filter(unit => context.isReachable(unit)).flatMap(unit => unit.components)
-  const isBusy = components.some(component => {
-    const { order, isDelayed } = context.component(component)
-    return order !== undefined || isDelayed
-  })
-  if (isBusy) return false
+  if (units.some(unit => isBusy(context, unit))) return false
   const plan = context.state.plans.get(dn) ?? []
   return instances.every(({ dn: instance, instance: { name } }) => {
     const parts = context.partsOf({ instance })

@@ -1,6 +1,6 @@
-// Replaces the model of a running cluster. Unchanged service groups keep running; the others are stopped, and restarted
-// under the new model. In: the old and the new model, the state. Out: the groups to stop; the state under the new
-// model.
+// Replaces the model of a running cluster below feature level 5; model-change.ts has the later rules. Unchanged service
+// groups keep running; the others are stopped, and restarted under the new model. In: the old and the new model, the
+// state. Out: the groups to stop; the state under the new model.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { AmfModel } from '../../../engine/config/amf/model.js'

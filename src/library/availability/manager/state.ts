@@ -169,10 +169,26 @@ export interface AmfEvent {
   readonly reason?: string | undefined
 }
 
+/** A node's own copy of the model (model-copies.ts). */
+export interface ModelCopy {
+  readonly nodeId: number
+  readonly kind: 'file' | 'program'
+  /** The process that has reported it, until that leaves. */
+  pid?: number
+  digest: string
+  /** True if it has changed since the last load. */
+  isEdit: boolean
+}
+
 export interface AmfState {
   readonly model: AmfModel
   /** The model that replaces the current one once all removed or changed groups have stopped. */
   next: AmfModel | undefined
+  /** Set if only the components that differ stop for the next model (model-change.ts). */
+  isNextInPlace?: true
+  copies?: readonly ModelCopy[]
+  /** The digests of the models that were replaced, oldest first. */
+  replaced?: readonly string[]
   /** True once work is being assigned. Before that, units have the startup timeout in which to start. */
   isStarted: boolean
   /**

@@ -6,6 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
+import { ServiceReplica } from '../../../../src/library/coordination/service/service-replica.js'
+import { V0_1_LEVEL } from '../../../../src/library/replication/consensus/features.js'
 import { amfModel } from '../../../support/availability/amf-models.js'
 import { fakeCluster, runUntil, settled, turn } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'
@@ -73,6 +75,15 @@ describe('the availability manager for programs', { timeout: 60_000 }, () => {
     // The first model stays.
     await assert.rejects(ask(cluster.availability({ node: 'n1', model: MODEL })), /no node 'n1' .* has n2/)
     await ask(cluster.close())
+  })
+
+  it('starts a new cluster with keys of level 5, and refuses them below it', async t => {
+    const { cluster, ask } = oneNode()
+    const model = 'service = s {\nnodes = n1\ncomponent = c {\nrun = /bin/true\nuser = nobody\n}\n}'
+    const availability = await ask(cluster.availability({ model }))
+    assert.equal((await ask(availability.previewModel(model))).isChanged, false)
+    t.mock.getter(ServiceReplica.prototype, 'level', () => V0_1_LEVEL)
+    await assert.rejects(ask(availability.replaceModel(model)), /a configuration with user is not available until/)
   })
 
   it('replaces the model', async () => {

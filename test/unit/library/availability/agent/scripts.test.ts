@@ -9,6 +9,8 @@ import { describe, it, type TestContext } from 'node:test'
 import { AmfAgent } from '../../../../../src/library/availability/agent/agent.js'
 import { RingChangeTime } from '../../../../../src/library/availability/agent/lease-times.js'
 import { loadAmfModel } from '../../../../../src/library/availability/agent/model-source.js'
+import { NodeComponents } from '../../../../../src/library/availability/agent/node-components.js'
+import { readPlainText, writePlainText } from '../../../../../src/library/availability/manager/plain-text.js'
 import { keepReplica } from '../../../../../src/library/services/services.js'
 import { fakeCluster, runUntil } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
@@ -53,6 +55,12 @@ function fixture(t: TestContext, { monitor, ...scripts }: Readonly<Record<string
     folder,
     cpg,
     log,
+    agent,
+    /** Loads the model with a part of its text replaced. */
+    edit: (old: string | RegExp, text: string) =>
+      settle(
+        agent.submit({ do: 'replace', model: readPlainText(writePlainText(model).replace(old, text)) as typeof model }),
+      ),
     until,
     has: (name: string) => existsSync(join(folder, name)),
     lines: (name: string) => (existsSync(join(folder, name)) ? readFileSync(join(folder, name), 'latin1').length : 0),
@@ -64,6 +72,29 @@ function fixture(t: TestContext, { monitor, ...scripts }: Readonly<Record<string
 
 describe('a component with scripts', { timeout: 30_000 }, () => {
   const ADDRESS = { instantiate: 'touch address', terminate: 'echo >> stops; test ! -e stuck && rm address' }
+
+  it('takes over a new monitor while it runs, and is stopped by its old command', async t => {
+    const { is, until, has, lines, edit } = fixture(t, { ...ADDRESS, monitor: 'test -e address' })
+    await is('instantiated')
+    await edit('test -e', 'touch monitored; test -e')
+    await until(() => has('monitored'))
+    assert.equal(lines('stops'), 0)
+    await edit(/address/g, 'other')
+    await until(() => has('other'))
+    assert.deepEqual([has('address'), lines('stops')], [false, 1])
+  })
+
+  it('gets a longer stop timeout only when the other nodes wait for it', async t => {
+    const { is, until, lines, edit, agent } = fixture(t, ADDRESS)
+    await is('instantiated')
+    const waits: number[] = []
+    t.mock.method(NodeComponents.prototype, 'updateSettings', function (this: NodeComponents) {
+      if (this.mayRunOthersThan([])) waits.push(agent.manager.state!.nodes.get('safAmfNode=n1')!.endsWithinMs)
+    })
+    await edit(/"timeoutMs":\d+/g, '"timeoutMs":5000000')
+    await until(() => waits.length > 0)
+    assert.deepEqual([waits[0]! > 5_000_000, lines('stops')], [true, 0])
+  })
 
   it('is stopped by its stop command when its node is partitioned', async t => {
     const { cpg, is, until, has, lines, folder } = fixture(t, ADDRESS)

@@ -10,6 +10,11 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     fault: /are active for/,
   },
   {
+    words: 'a new model applies while components of the old one still run',
+    change: skip('old-components-stop-first'),
+    fault: /are active for|does not know/,
+  },
+  {
     words: 'nobody waits until a lost node has stopped',
     change: rewrite('wait-for-lost-node', 'this.#release(nodeDn)'),
     fault: /are active for/,

@@ -1,0 +1,38 @@
+// Reports the content of this node's amf.conf to the manager, which shows the files that differ from its model, and
+// tells edits from stale copies (manager/model-copies.ts). In: the path. Out: a command whenever the content changes.
+
+import { readFile } from 'node:fs/promises'
+import { setTimeout as pause } from 'node:timers/promises'
+import { textFileText, withPlainBlanks } from '../../../base/wire/text-file.js'
+import { readAmfModel } from '../../../engine/config/amf/read-model.js'
+import { V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { copyOf, digestOf } from '../manager/model-copies.js'
+import type { AmfService } from './manager-service.js'
+
+const POLL_MS = 1000
+/** The digest of a file that is missing, or has errors. */
+const INVALID = 'invalid'
+
+/** Runs until the cluster handle closes. */
+export async function reportModelFile(service: AmfService, path: string): Promise<void> {
+  let lastText = ''
+  let digest = INVALID
+  while (!service.replica.cluster.context.departure.isClosed) {
+    const text = await readFile(path)
+      .then(textFileText)
+      .catch(() => '')
+    if (text !== lastText) {
+      const reading = readAmfModel(withPlainBlanks(text))
+      digest = 'model' in reading ? digestOf(reading.model) : INVALID
+      lastText = text
+    }
+    const { manager, self, isActive, replica } = service
+    if (isActive && manager.state !== undefined && replica.level >= V0_2_LEVEL) {
+      const known = copyOf(manager.state, self.nodeId, 'file')
+      // The next round repeats a report that was not committed.
+      if (known?.digest !== digest || known.pid === undefined)
+        await service.submit({ do: 'file', digest }).catch(() => {})
+    }
+    await pause(POLL_MS, undefined, { ref: false })
+  }
+}
