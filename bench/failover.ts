@@ -1,6 +1,6 @@
-// How long Redis at a floating address takes to return after a fault, under our availability manager and under
-// Pacemaker (failover/managers.ts). Every loss of a node gets a new cluster, and the two sides take turns.
-// In: the number of rounds. Out: a table of medians, and each sample on stderr. Needs root, as test/interop does.
+// How long Redis at a floating address takes to return after a fault, under our availability manager, Pacemaker
+// and keepalived (failover/). Every loss of a node gets a new cluster, and the two sides take turns.
+// In: the number of rounds, and the peer. Out: tables of medians, and each sample on stderr. Needs root.
 
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
@@ -9,14 +9,14 @@ import { fileURLToPath } from 'node:url'
 import { ADDRESS, CLIENT, RedisSite } from '../test/support/failover/redis-site.js'
 import { interopSkipReason, pause, until } from '../test/support/testbed/testbed.js'
 import type { ServerSeen } from './failover/client.js'
-import { type StartManager, startOurs, startPacemaker } from './failover/managers.js'
+import { KEEPALIVED, startKeepalived } from './failover/keepalived.js'
+import { type StartManager, startOurs, startPacemaker, startUnfenced } from './failover/managers.js'
 import { benchCommand, readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'
 import { machine, record } from './record.js'
 
 const CLIENT_PROGRAM = fileURLToPath(new URL('failover/client.js', import.meta.url))
-const NEEDED = ['/usr/bin/redis-server', '/usr/sbin/fence_ipmilan', '/usr/lib/ocf/resource.d/heartbeat/IPaddr2']
 const RETURN_MS = 120_000
 /**
  * Each fault follows a random pause of one to two times this, so that it hits monitors and ring timers at a random
@@ -38,8 +38,18 @@ const FAULTS = {
     await site.power.off(node)
     return faultMs
   },
+  'the public cable is pulled': async (site, node) => {
+    const faultMs = Date.now()
+    site.host(node).cut()
+    return faultMs
+  },
 } satisfies Record<string, (site: RedisSite, node: number, pid: number) => Promise<number>>
-const MANAGERS = { ours: startOurs, Pacemaker: startPacemaker } satisfies Record<string, StartManager>
+const MANAGERS = {
+  ours: startOurs,
+  Pacemaker: startPacemaker,
+  unfenced: startUnfenced,
+  keepalived: startKeepalived,
+} satisfies Record<string, StartManager>
 
 type Fault = keyof typeof FAULTS
 type Side = keyof typeof MANAGERS
@@ -53,10 +63,15 @@ interface Sample {
   readonly outageMs: number
 }
 
-/** Kills Redis a few times in a new cluster, and then causes `nodeFault`. */
+/** Causes `nodeFault` in a new cluster. With fencing, Redis is killed a few times first. */
 async function measure(side: Side, nodeFault: Fault): Promise<Sample[]> {
+  const isFenced = side === 'ours' || side === 'Pacemaker'
   // A real host takes longer to boot than a takeover lasts, so a host that was reset stays down.
-  const site = await RedisSite.create('three nodes', () => {})
+  const site = await RedisSite.create('three nodes', {
+    boot: () => {},
+    hasRingNetwork: !isFenced,
+    hasPageTimeouts: !isFenced,
+  })
   try {
     const idle = await MANAGERS[side](site)
     const client = site.host(CLIENT).spawn(process.execPath, [CLIENT_PROGRAM, ADDRESS, 'change-me'])
@@ -73,7 +88,7 @@ async function measure(side: Side, nodeFault: Fault): Promise<Sample[]> {
         () => client.stderr + site.logs(),
       )
     const samples: Sample[] = []
-    for (const fault of [...Array<Fault>(KILLS_PER_CLUSTER).fill('Redis is killed'), nodeFault]) {
+    for (const fault of [...Array<Fault>(isFenced ? KILLS_PER_CLUSTER : 0).fill('Redis is killed'), nodeFault]) {
       await idle()
       await serverAt(0)
       await pause(PHASE_MS * (1 + Math.random()))
@@ -81,59 +96,114 @@ async function measure(side: Side, nodeFault: Fault): Promise<Sample[]> {
       const faultMs = await FAULTS[fault](site, node, before.at(-1)!.pid)
       const { firstReplyMs, previousReplyMs } = await serverAt(before.length)
       if (fault === 'Redis is killed') assert.deepEqual(site.holders, [node], 'Redis was not restarted in place')
-      if (fault === 'corosync is killed') assert.ok(site.power.fenced.includes(node), 'the node was not fenced')
+      if (isFenced && fault === 'corosync is killed')
+        assert.ok(site.power.fenced.includes(node), 'the node was not fenced')
       samples.push({ side, fault, recoveryMs: firstReplyMs - faultMs, outageMs: firstReplyMs - previousReplyMs })
       console.error(JSON.stringify(samples.at(-1)))
     }
-    assert.deepEqual(site.violations, [], 'two hosts had the address')
+    if (side !== 'keepalived') assert.deepEqual(site.violations, [], 'two hosts had the address')
     return samples
   } finally {
     await site.down()
   }
 }
 
-function row(samples: readonly Sample[], title: string, fault: Fault, key: 'recoveryMs' | 'outageMs'): string[] {
-  const timesOf = (side: Side) =>
-    samples.filter(each => each.side === side && each.fault === fault).map(each => each[key])
+function timesOf(
+  samples: readonly Sample[],
+  side: Side,
+  fault: Fault,
+  key: 'recoveryMs' | 'outageMs' = 'recoveryMs',
+): number[] {
+  return samples.filter(each => each.side === side && each.fault === fault).map(each => each[key])
+}
+
+function row(title: string, ours: number[], theirs: number[], baseline = theirs): string[] {
   const seconds = (ms: number) => (ms / 1000).toFixed(2)
   const cell = (times: number[]) =>
     `${seconds(median(times))} (${seconds(Math.min(...times))} to ${seconds(Math.max(...times))})`
-  const [ours, theirs] = [timesOf('ours'), timesOf('Pacemaker')]
-  return [title, cell(ours), cell(theirs), (median(ours) / median(theirs)).toFixed(2)]
+  return [title, cell(ours), cell(theirs), (median(ours) / median(baseline)).toFixed(2)]
 }
 
-function blockerTo(rounds: number): string | undefined {
+interface Comparison {
+  /** The table's place in the measurements page. */
+  readonly place: string
+  readonly sides: readonly Side[]
+  readonly faults: readonly Fault[]
+  readonly needed: readonly string[]
+  table(samples: readonly Sample[]): string
+}
+
+const COMPARISONS: Readonly<Record<string, Comparison>> = {
+  pacemaker: {
+    place: 'failover',
+    sides: ['ours', 'Pacemaker'],
+    faults: ['corosync is killed', 'the host loses power'],
+    needed: ['/usr/sbin/fence_ipmilan', '/usr/lib/ocf/resource.d/heartbeat/IPaddr2'],
+    table(samples) {
+      const rowOf = (fault: Fault, title: string = fault, key?: 'outageMs') =>
+        row(title, timesOf(samples, 'ours', fault, key), timesOf(samples, 'Pacemaker', fault, key))
+      return markdownTable(
+        ['fault', 'ours, s', 'Pacemaker, s', 'ratio'],
+        [
+          rowOf('Redis is killed'),
+          ...this.faults.map(fault => rowOf(fault)),
+          rowOf('corosync is killed', 'corosync is killed: only the time without replies', 'outageMs'),
+        ],
+      )
+    },
+  },
+  keepalived: {
+    place: 'keepalived',
+    sides: ['unfenced', 'keepalived'],
+    faults: ['corosync is killed', 'the host loses power', 'the public cable is pulled'],
+    needed: [KEEPALIVED],
+    table(samples) {
+      const deadHost = timesOf(samples, 'keepalived', 'the host loses power')
+      const rows = this.faults.map(fault =>
+        row(
+          fault.replace('corosync', 'the daemon'),
+          timesOf(samples, 'unfenced', fault),
+          timesOf(samples, 'keepalived', fault),
+          deadHost,
+        ),
+      )
+      return markdownTable(['fault', 'ours, s', 'keepalived, s', "ratio to keepalived's dead host (goal: ≤ 1.5)"], rows)
+    },
+  },
+}
+
+function blockerTo(rounds: number, chosen: readonly Comparison[]): string | undefined {
   if (!Number.isInteger(rounds) || rounds < 1) return '--rounds must be a positive integer'
-  const missing = NEEDED.filter(path => !existsSync(path))
+  if (chosen.length === 0) return `--only must be ${Object.keys(COMPARISONS).join(' or ')}`
+  const missing = ['/usr/bin/redis-server', ...chosen.flatMap(({ needed }) => needed)].filter(path => !existsSync(path))
   if (missing.length > 0) return `not installed: ${missing.join(', ')} (scripts/install-interop.sh installs them)`
   return interopSkipReason()
 }
 
-const options = readOptions({ rounds: { type: 'string', default: '3' }, write: { type: 'boolean' } })
+const options = readOptions({
+  rounds: { type: 'string', default: '3' },
+  only: { type: 'string' },
+  write: { type: 'boolean' },
+})
 const rounds = Number(options.rounds)
-const blocker = blockerTo(rounds)
+const chosen = Object.entries(COMPARISONS).flatMap(([name, each]) => ((options.only ?? name) === name ? [each] : []))
+const blocker = blockerTo(rounds, chosen)
 if (blocker !== undefined) {
   console.error(blocker)
   process.exit(1)
 }
 
-const samples: Sample[] = []
-const loads: number[] = []
-for (let round = 0; round < rounds; round++)
-  for (const fault of ['corosync is killed', 'the host loses power'] as const)
-    for (const side of ['ours', 'Pacemaker'] as const) {
-      samples.push(...(await measure(side, fault)))
-      loads.push(loadavg()[0]!)
-    }
-
-const table = markdownTable(
-  ['fault', 'ours, s', 'Pacemaker, s', 'ratio'],
-  [
-    ...(Object.keys(FAULTS) as Fault[]).map(fault => row(samples, fault, fault, 'recoveryMs')),
-    row(samples, 'corosync is killed: only the time without replies', 'corosync is killed', 'outageMs'),
-  ],
-)
-const how = `medians and ranges of ${rounds} rounds in turns, at a load average of ${median(loads).toFixed(1)}`
-const text = `\`${benchCommand()}\`: ${how}; ${machine()}.\n\n${table}`
-console.log(text)
-if (options.write) record('failover', text)
+for (const comparison of chosen) {
+  const samples: Sample[] = []
+  const loads: number[] = []
+  for (let round = 0; round < rounds; round++)
+    for (const fault of comparison.faults)
+      for (const side of comparison.sides) {
+        samples.push(...(await measure(side, fault)))
+        loads.push(loadavg()[0]!)
+      }
+  const how = `medians and ranges of ${rounds} rounds in turns, at a load average of ${median(loads).toFixed(1)}`
+  const text = `\`${benchCommand()}\`: ${how}; ${machine()}.\n\n${comparison.table(samples)}`
+  console.log(text)
+  if (options.write) record(comparison.place, text)
+}

@@ -16,7 +16,7 @@ const OTHERS = [
   { name: 'churn', what: 'whether memory and disk use level off while keys, jobs, locks and channels come and go' },
   { name: 'pulls', what: 'replicated state under pulled cables, kills and freezes' },
   { name: 'removals', what: 'locks and writes with remove_slow_nodes, beside CPU hogs' },
-  { name: 'failover', what: 'failover time of a service, beside Pacemaker' },
+  { name: 'failover', what: 'failover time of a service, beside Pacemaker and keepalived' },
   { name: 'crypto', what: 'encryption and decryption of a packet', usage: '' },
   { name: 'threads', what: 'the encrypted send path of one node, with and without totem.threads' },
   { name: 'loopback', what: 'the cost of one datagram, by driver', usage: '[DATAGRAMS]' },

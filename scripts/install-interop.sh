@@ -7,7 +7,7 @@ set -euo pipefail
 packages=(
   corosync libcpg-dev libcmap-dev libcfg-dev libquorum-dev libvotequorum-dev libqb-dev libqb-tools gcc libc6-dev make
   corosync-notifyd corosync-qdevice corosync-qnetd
-  pacemaker pacemaker-cli-utils pacemaker-resource-agents resource-agents fence-agents redis-server nginx-light
+  pacemaker pacemaker-cli-utils pacemaker-resource-agents resource-agents fence-agents redis-server nginx-light keepalived
   dbus snmptrapd smitools procps systemd
   tshark iproute2 nftables ethtool util-linux chromium prometheus openssl dnsmasq-base
   augeas-tools rpm rpmlint dnf zypper python3 librdmacm-dev libibverbs-dev

@@ -11,7 +11,7 @@ const COSTS = {
   upgrade: [200, 0.9],
   knet: [120, 0.45],
   comparison: [110, 0.9],
-  'floating-address': [95, 0.4],
+  'floating-address': [105, 0.4],
   libraries: [90, 0.2],
   client: [85, 0.75],
   pacemaker: [80, 0.35],

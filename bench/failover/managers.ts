@@ -51,6 +51,12 @@ ${site.fencing}`
   return () => site.whole()
 }
 
+/** Runs the guide's service as it is. */
+export const startUnfenced: StartManager = async site => {
+  site.start()
+  return () => site.whole()
+}
+
 /** Converts `NAME=VALUE ...` to CIB nvpair elements. */
 function nvpairs(id: string, pairs: string): string {
   return pairs.replace(/([^ =]+)=(\S+)/g, `<nvpair id="${id}-$1" name="$1" value="$2"/>`)

@@ -3,11 +3,19 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { RedisSite } from '../support/failover/redis-site.js'
+import { ADDRESS, AGENT_ADDRESS, CLIENT, RedisSite } from '../support/failover/redis-site.js'
 import { interopSkip, until } from '../support/testbed/testbed.js'
 import { exampleOf } from '../support/tools/page-examples.js'
 
 const WAIT_MS = 120_000
+const ADDRESS_V6 = 'fd77::100'
+const OPTIONS = {
+  'three nodes': {
+    hasRingNetwork: true,
+    address: `address = ${ADDRESS}/24\n}\ncomponent = v6 {\naddress = ${ADDRESS_V6}/64`,
+  },
+  'quorum device': { address: AGENT_ADDRESS },
+}
 
 const logs = (site: RedisSite, node: number, pattern: RegExp) =>
   until(
@@ -26,7 +34,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
     describe(kind, () => {
       let site: RedisSite
       before(async () => {
-        site = await RedisSite.create(kind)
+        site = await RedisSite.create(kind, OPTIONS[kind])
       })
       after(() => site?.down())
 
@@ -46,7 +54,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
       })
 
       it('refuses to load a misspelt agent', async () => {
-        const script = `sed s/IPaddr2/IPAddr2/ /etc/corosync/amf.conf >/run/typo; ! corosync-amf load /run/typo`
+        const script = `sed -E 's/(ocf|address) = .*/ocf = heartbeat:IPAddr2/' /etc/corosync/amf.conf >/run/typo; ! corosync-amf load /run/typo`
         assert.match((await site.sh(1, script)).stderr, /IPAddr2 is not on this host.*nothing has changed/s)
       })
 
@@ -74,12 +82,39 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
       it('fails over from a partitioned node without fencing', async () => {
         await site.whole()
         const active = await site.serving()
-        site.host(active).cut()
+        site.host(active).cut(site.testbed.links - 1)
         await site.serving(node => node !== active)
-        site.host(active).heal()
+        site.testbed.healAll()
       })
 
-      it('gets fencing without a restart, and fences a node whose stop fails', async () => {
+      if (kind === 'three nodes') {
+        it('leaves a node without a carrier, and repeats its announcements', async () => {
+          await site.whole()
+          const active = await site.serving()
+          site.host(active).cut()
+          const next = await site.serving(node => node !== active)
+          await logs(site, active, /cannot be active: interface eth0 has no carrier/)
+          site.host(active).heal()
+          const [{ address: mac }] = JSON.parse((await site.sh(next, 'ip -j link show eth0')).stdout)
+          await site.sh(
+            CLIENT,
+            `for ip in ${ADDRESS} ${ADDRESS_V6}; do ip neigh replace $ip dev eth0 lladdr 2:0:0:0:0:1 nud stale; done
+            for ip in ${ADDRESS} ${ADDRESS_V6}; do until ip neigh show $ip | grep -q ${mac}; do sleep 0.1; done; done`,
+          )
+          assert.doesNotMatch((await site.sh(next, 'ip -6 route')).stdout, /expires/)
+        })
+
+        it('loses its addresses while all processes are frozen', async () => {
+          await site.whole()
+          const active = await site.serving()
+          await site.signal(active, { daemon: 'STOP', agent: 'STOP', guard: 'STOP', keeper: 'STOP' })
+          await site.serving(node => node !== active)
+          assert.equal((await site.sh(active, `ip address show to ${ADDRESS_V6}`)).stdout, '')
+          await site.thaw(active)
+        })
+      }
+
+      it('gets fencing without a restart, and fences a node that is lost or whose stop fails', async () => {
         await site.whole()
         const active = await site.serving()
         site.describe(site.fencing)
@@ -87,11 +122,14 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
         assert.match((await site.runExample(active, 'load')).stdout, /is in force\. Nothing is restarted/)
         await site.whole()
         assert.equal(await site.serverOf(active), server)
-        await site.breakStop(active, 'fails')
-        await site.sh(active, 'corosync-amf swap --timeout 0 redis')
+        if (kind === 'three nodes') await site.signal(active, { daemon: 'KILL' })
+        else {
+          await site.breakStop(active, 'fails')
+          await site.sh(active, 'corosync-amf swap --timeout 0 redis')
+        }
         await site.serving(node => node !== active)
         assert.deepEqual(site.power.fenced, [active])
-        await logs(site, active, /IPaddr2 stop': exit code 1; last output: cannot stop/)
+        if (kind === 'quorum device') await logs(site, active, /IPaddr2 stop': exit code 1; last output: cannot stop/)
       })
 
       it('never had the address on two hosts', () => assert.deepEqual(site.violations, []))

@@ -1,8 +1,8 @@
 // The host's addresses and the state of the interfaces that carry them, from rtnetlink: a list on request and a
 // descriptor that becomes readable when something about them changed. Unlike node:os this also shows an interface's
-// administrative state apart from its cable.
+// administrative state apart from its cable. It also adds and deletes addresses.
 
-import { Errno } from './errno.js'
+import { Errno, type SysError } from './errno.js'
 import { Socket } from './layout.js'
 import { checkResult, errno, NativeMemory, native, sysError } from './native.js'
 import { closeFd, closeWithThread } from './thread-fd.js'
@@ -21,17 +21,29 @@ export interface InterfaceAddress {
 const RTM_NEWLINK = 16
 const RTM_GETLINK = 18
 const RTM_NEWADDR = 20
+const RTM_DELADDR = 21
 const RTM_GETADDR = 22
 const NLMSG_ERROR = 2
 const NLMSG_DONE = 3
 const NLM_F_REQUEST_DUMP = 0x301
+const NLM_F_REQUEST_ACK = 0x5
+const NLM_F_CREATE_REPLACE = 0x500
 /** The netlink notification groups to subscribe to: RTMGRP_LINK, RTMGRP_IPV4_IFADDR and RTMGRP_IPV6_IFADDR. */
 const GROUPS = 0x1 | 0x10 | 0x100
 const IFF_UP = 0x1
+const IFF_NOARP = 0x80
+/** IFF_RUNNING and IFF_LOWER_UP. */
+const IFF_CARRIER = 0x10040
+const IFLA_ADDRESS = 1
 const IFLA_IFNAME = 3
 const IFA_ADDRESS = 1
 const IFA_LOCAL = 2
+const IFA_CACHEINFO = 6
 const IFA_FLAGS = 8
+const IFA_F_NODAD = 0x2
+const IFA_F_NOPREFIXROUTE = 0x200
+const LIFETIME_FOREVER = 0xffff_ffff
+const MAC_BYTES = 6
 /** An IPv6 address still being checked for duplicates cannot be bound to. */
 const IFA_F_TENTATIVE = 0x40
 
@@ -47,14 +59,18 @@ const NLM_F_DUMP_INTR = 0x10
 /** Maximum number of attempts when a dump is interrupted. */
 const DUMP_ATTEMPTS_MAX = 5
 
-interface Link {
+export interface NetworkLink {
   readonly name: string
+  readonly index: number
   readonly up: boolean
+  readonly hasCarrier: boolean
+  /** Set for an Ethernet interface whose neighbours resolve addresses. */
+  readonly mac: Uint8Array | undefined
 }
 
 /** Parses and accumulates the kernel's replies to a dump request. Pure. */
 export class InterfaceDump {
-  readonly #links = new Map<number, Link>()
+  readonly #links = new Map<number, NetworkLink>()
   readonly #addresses: (Omit<InterfaceAddress, 'name' | 'up'> & { readonly tentative: boolean })[] = []
   /** True if the interfaces changed during the dump, which must then be repeated. */
   interrupted = false
@@ -83,15 +99,22 @@ export class InterfaceDump {
     })
   }
 
+  get links(): readonly NetworkLink[] {
+    return [...this.#links.values()]
+  }
+
   #readLink(bytes: Uint8Array, view: DataView, at: number, end: number): void {
     if (this.#links.size >= ENTRIES_MAX) return
     const index = view.getInt32(at + HEADER + 4, true)
-    const up = (view.getUint32(at + HEADER + 8, true) & IFF_UP) !== 0
+    const flags = view.getUint32(at + HEADER + 8, true)
+    let mac: Uint8Array | undefined
     let name = ''
     forEachAttribute(view, at + HEADER + LINK_MESSAGE, end, (kind, off, len) => {
+      if (kind === IFLA_ADDRESS && len === MAC_BYTES && (flags & IFF_NOARP) === 0) mac = bytes.slice(off, off + len)
       if (kind === IFLA_IFNAME) name = new TextDecoder().decode(bytes.subarray(off, off + Math.max(len - 1, 0)))
     })
-    this.#links.set(index, { name, up })
+    const hasCarrier = (flags & IFF_CARRIER) === IFF_CARRIER
+    this.#links.set(index, { name, index, up: (flags & IFF_UP) !== 0, hasCarrier, mac })
   }
 
   #readAddress(bytes: Uint8Array, view: DataView, at: number, end: number): void {
@@ -169,9 +192,65 @@ export class InterfaceMonitor {
 
 /** Returns a snapshot of all addresses of this host, in the same order as getifaddrs. */
 export function listAddresses(): InterfaceAddress[] {
+  return readInterfaces().list(true)
+}
+
+export function readInterfaces(): InterfaceDump {
   const fd = openNetlink(0)
   try {
-    return readDump(fd, new NativeMemory(BUFFER_SIZE)).list(true)
+    return readDump(fd, new NativeMemory(BUFFER_SIZE))
+  } finally {
+    closeFd(fd)
+  }
+}
+
+type AddressEntry = Pick<InterfaceAddress, 'index' | 'address' | 'prefixLength'>
+
+/**
+ * Adds an address, or sets its lifetime, which may be Infinity. An IPv6 address can be bound to at once, and is not
+ * preferred as a source. `hasRoute`: another address owns the route to the subnet, which must not get this lifetime.
+ */
+export function replaceAddress(entry: AddressEntry, lifetimeSeconds: number, hasRoute: boolean): void {
+  const valid = Math.min(lifetimeSeconds, LIFETIME_FOREVER)
+  const isV6 = entry.address.length === 16
+  changeAddress(RTM_NEWADDR, NLM_F_CREATE_REPLACE, entry, [
+    attributeOf(IFA_CACHEINFO, Uint32Array.of(isV6 ? 0 : valid, valid, 0, 0)),
+    attributeOf(IFA_FLAGS, Uint32Array.of(isV6 ? IFA_F_NODAD | (hasRoute ? IFA_F_NOPREFIXROUTE : 0) : 0)),
+  ])
+}
+
+/** Succeeds if the address or its interface is gone already. */
+export function deleteAddress(entry: AddressEntry): void {
+  try {
+    changeAddress(RTM_DELADDR, 0, entry, [])
+  } catch (error) {
+    const reason = (error as SysError).errno
+    if (reason !== Errno.EADDRNOTAVAIL && reason !== Errno.ENODEV) throw error
+  }
+}
+
+function attributeOf(kind: number, { buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {
+  return Uint8Array.of(4 + byteLength, 0, kind, 0, ...new Uint8Array(buffer, byteOffset, byteLength))
+}
+
+function changeAddress(type: number, flags: number, entry: AddressEntry, attributes: readonly Uint8Array[]): void {
+  const { index, address, prefixLength } = entry
+  const message = Buffer.concat([
+    Buffer.alloc(HEADER + ADDRESS_MESSAGE),
+    attributeOf(IFA_LOCAL, address),
+    ...attributes,
+  ])
+  message.writeUInt32LE(message.length, 0)
+  message.writeUInt16LE(type, 4)
+  message.writeUInt16LE(NLM_F_REQUEST_ACK | flags, 6)
+  message.set([address.length === 4 ? Socket.AF_INET : Socket.AF_INET6, prefixLength], HEADER)
+  message.writeUInt32LE(index, HEADER + 4)
+  const fd = openNetlink(0)
+  try {
+    checkResult(native().send(fd, message, message.length, 0), 'send(netlink)')
+    checkResult(native().recv(fd, message, message.length, Socket.MSG_DONTWAIT), 'recv(netlink)')
+    const reason = -message.readInt32LE(HEADER)
+    if (reason !== 0) throw sysError(reason, 'netlink')
   } finally {
     closeFd(fd)
   }

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Prng } from '../../../src/sim/prng.js'
 import { pause } from '../testbed/testbed.js'
-import { type ProcessRole, RedisSite, type SiteKind } from './redis-site.js'
+import { AGENT_ADDRESS, type ProcessRole, RedisSite, type SiteKind } from './redis-site.js'
 
 const CLUSTERS: readonly (readonly [SiteKind, hasFencing: boolean])[] = [
   ['three nodes', true],
@@ -38,7 +38,7 @@ function signals(site: RedisSite, prng: Prng, node: number, roles: readonly Proc
 }
 
 function randomFault(site: RedisSite, prng: Prng, node: number, hasFencing: boolean): Fault {
-  const roles: readonly ProcessRole[] = ['component', 'agent', 'daemon', ...(hasFencing ? (['guard'] as const) : [])]
+  const roles: readonly ProcessRole[] = ['component', 'agent', 'daemon', hasFencing ? 'guard' : 'keeper']
   const cut: Fault = { text: 'cut', begin: async () => site.host(node).cut() }
   const roll = prng.int(hasFencing ? 20 : 16)
   if (roll < 9) return signals(site, prng, node, roles)
@@ -80,7 +80,7 @@ async function runCluster(index: number, faults: number, seed: number): Promise<
   const [kind, hasFencing] = CLUSTERS[index]!
   const title = titleOf(index)
   const prng = new Prng(seed, title)
-  const site = await RedisSite.create(kind)
+  const site = await RedisSite.create(kind, hasFencing ? { address: AGENT_ADDRESS } : {})
   let done = 0
   try {
     site.describe(hasFencing ? site.fencing : '')

@@ -20,12 +20,27 @@ const IPADDR2 = '/usr/lib/ocf/resource.d/heartbeat/IPaddr2'
 
 /** `two_node` is not on the page: it has two nodes, and no third host. */
 export type SiteKind = 'three nodes' | 'quorum device' | 'two_node'
-export type ProcessRole = 'component' | 'guard' | 'agent' | 'daemon'
+export type ProcessRole = 'component' | 'guard' | 'keeper' | 'agent' | 'daemon'
+
+export interface SiteOptions {
+  /** Replaces the start of our daemon on a host that is powered on. */
+  readonly boot?: (host: Host) => void
+  /** Replaces the line of the page that defines the address. */
+  readonly address?: string
+  /** The ring uses eth1, so that eth0 is a public interface. */
+  readonly hasRingNetwork?: boolean
+  /** By default, the token timeout is longer than on the page, because the machine may be starved. */
+  readonly hasPageTimeouts?: boolean
+}
+
+/** An `address` with which `breakStop` works. */
+export const AGENT_ADDRESS = `ocf = heartbeat:IPaddr2 ip=${ADDRESS} cidr_netmask=24\nstop_timeout = 3000`
 
 /** The pgrep arguments that find each role. */
 const ROLES: Readonly<Record<ProcessRole, string>> = {
   component: '-x redis-server',
   guard: "-f '[g]uard-program'",
+  keeper: "-f '[a]ddress-keeper-program'",
   agent: '-x corosync-amf',
   daemon: '-x corosync',
 }
@@ -43,12 +58,16 @@ export class RedisSite {
   /** When two hosts had the address, and which. */
   readonly violations: string[] = []
   readonly #devices = new Map<number, HostProcess>()
+  readonly #options: SiteOptions
   readonly #observer: NodeJS.Timeout
   #hasViolation = false
 
-  /** `boot` replaces the start of our daemon on a host that is powered on. */
-  static async create(kind: SiteKind, boot?: (host: Host) => void): Promise<RedisSite> {
-    const site = new RedisSite(await Testbed.create({ hosts: CLIENT }), kind, boot)
+  static async create(kind: SiteKind, options: SiteOptions = {}): Promise<RedisSite> {
+    const site = new RedisSite(
+      await Testbed.create({ hosts: CLIENT, links: options.hasRingNetwork ? 2 : 1 }),
+      kind,
+      options,
+    )
     await site.#configure().catch(async error => {
       await site.down()
       throw error
@@ -56,16 +75,19 @@ export class RedisSite {
     return site
   }
 
-  private constructor(testbed: Testbed, kind: SiteKind, boot?: (host: Host) => void) {
+  private constructor(testbed: Testbed, kind: SiteKind, options: SiteOptions) {
+    this.#options = options
     this.testbed = testbed
     this.kind = kind
     this.nodes = kind === 'three nodes' ? [1, 2, 3] : [1, 2]
-    this.power = new PowerSwitches(testbed, boot ?? (host => this.startMissing(host.index)))
+    this.power = new PowerSwitches(testbed, options.boot ?? (host => this.startMissing(host.index)))
     this.#observer = setInterval(() => this.#observe(), OBSERVE_MS).unref()
   }
 
   async #configure(): Promise<void> {
     let conf = example('three-nodes')
+    if (!this.#options.hasPageTimeouts) conf = conf.replace(/token: \d+\s+token_coefficient: 0/, 'token: 1000')
+    if (this.#options.hasRingNetwork) conf = conf.replaceAll('10.77.0.', '10.77.1.')
     if (this.kind !== 'three nodes') {
       const quorum =
         this.kind === 'two_node' ? 'quorum {\nprovider: corosync_votequorum\ntwo_node: 1\n}\n' : example('device')
@@ -96,7 +118,9 @@ export class RedisSite {
 
   /** Writes amf.conf on all nodes: the service of the page, followed by `more`. */
   describe(more = ''): void {
-    const service = example('service').replace('n1 n2 n3', this.nodes.map(node => `n${node}`).join(' '))
+    const service = example('service')
+      .replace(/address = .*/, this.#options.address ?? '$&')
+      .replace('n1 n2 n3', this.nodes.map(node => `n${node}`).join(' '))
     for (const node of this.nodes) this.#write(node, 'corosync/amf.conf', service + more)
   }
 

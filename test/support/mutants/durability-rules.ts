@@ -412,6 +412,16 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'ends at the deadline': [['a stop outlasts the lease', set('grace-ends-before-takeover', '() => end')]],
     'their timeouts': [['a program uses the time of stop commands', set('grace-leaves-time-for-commands', '0')]],
   }),
+  ...caughtIn('availability/agent/address-lifetime', {
+    'ends before the takeover': [
+      ["the kernel's delay is ignored", set('address-expires-before-takeover', 'endsWithinMs')],
+    ],
+    'is not refreshed': [['a late refresh reaches the kernel', skip('late-refresh-is-killed')]],
+  }),
+  ...caughtIn('availability/manager/fitness', {
+    'is awaited': [['an unchecked unit becomes active', skip('activation-awaits-fitness')]],
+    'moves the service': [['an unfit unit is chosen', skip('unfit-unit-is-not-chosen')]],
+  }),
   ...caughtIn('availability/agent/process-guard', {
     'is replaced when': [['a frozen guard stays', skip('silent-guard-is-replaced')]],
   }),

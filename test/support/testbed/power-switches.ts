@@ -30,7 +30,8 @@ while :; do
   kill -KILL $others
   sleep 0.005
 done
-ip -4 address flush dev eth0 secondary; rm -rf /run/* /dev/shm/*; mkdir /run/lock`
+ip -4 address flush dev eth0 secondary; ip -6 address flush dev eth0 deprecated
+rm -rf /run/* /dev/shm/*; mkdir /run/lock`
 const POWER_OFF_MS = 60_000
 
 export class PowerSwitches {
@@ -76,11 +77,10 @@ export class PowerSwitches {
       if (!this.isOn(index)) return
       this.#off.add(index)
       const host = this.#testbed.host(index)
-      host.network(
-        'nft',
-        ['-f', '-'],
-        'table netdev off { chain out { type filter hook egress device eth0 priority 0; drop; }; }\n',
-      )
+      for (let link = 0; link < this.#testbed.links; link++) {
+        const chain = `chain out${link} { type filter hook egress device eth${link} priority 0; drop; }`
+        host.network('nft', ['-f', '-'], `table netdev off { ${chain}; }\n`)
+      }
       // The wrapper of a frozen daemon is frozen too, and must resume to reap it.
       const waking = setInterval(() => host.daemon?.child.kill('SIGCONT'), POLL_MS)
       await host.run('sh', ['-c', POWER_OFF], POWER_OFF_MS).finally(() => clearInterval(waking))

@@ -3,7 +3,7 @@
 
 import { checkResourceAgents, type HostWarning, type RunAgent } from './check-resource-agents.js'
 import { OCF_PARAMETER } from './component-types.js'
-import type { AmfModel, AmfNode, Component } from './model.js'
+import type { AmfModel, AmfNode, Component, ServiceGroup } from './model.js'
 import type { AmfProblem } from './object-reader.js'
 
 type ReadFile = (path: string) => Uint8Array
@@ -28,20 +28,16 @@ export function checkHost(model: AmfModel, files: HostFiles): readonly AmfProble
   const warnings = new Map([
     ...checkResourceAgents(model, path => textOf(path, files.read), files.runAgent),
     ...units.flatMap(({ components }) => checkPrograms(components, files)),
+    ...applications.flatMap(({ groups }) => groups.flatMap(group => checkStandbyCheck(group, files))),
     ...nodes.flatMap(node => checkFenceAgent(node, files.read)),
   ])
   return Array.from(warnings, ([message, help]) => ({ line: 0, message, help }))
 }
 
-function checkPrograms(components: readonly Component[], { modeOf }: HostFiles): readonly HostWarning[] {
+function checkPrograms(components: readonly Component[], files: HostFiles): readonly HostWarning[] {
   const mounts = components.flatMap(({ environment }) => environment[`${OCF_PARAMETER}directory`] ?? [])
-  const isMissing = (path: string): boolean => {
-    try {
-      return modeOf !== undefined && (modeOf(path) & EXECUTABLE) === 0 && !mounts.some(mount => path.startsWith(mount))
-    } catch {
-      return false
-    }
-  }
+  const isMissing = (path: string): boolean =>
+    lacksProgram(path, files) && !mounts.some(mount => path.startsWith(mount))
   return components.flatMap(({ name, commands, monitor, environment }) => {
     const paths = [...Object.values(commands), ...(monitor ? [monitor] : [])].map(({ path }) => path)
     const missing = environment.OCF_RESOURCE_TYPE === undefined ? paths.filter(isMissing) : []
@@ -52,6 +48,20 @@ function checkPrograms(components: readonly Component[], { modeOf }: HostFiles):
       ],
     )
   })
+}
+
+function checkStandbyCheck({ name, standbyCheck }: ServiceGroup, files: HostFiles): readonly HostWarning[] {
+  if (standbyCheck === undefined || !lacksProgram(standbyCheck.path, files)) return []
+  const message = `${standbyCheck.path}, the standby_check of ${name}, is not a program on this host`
+  return [[message, 'correct it, unless only other nodes run it']]
+}
+
+function lacksProgram(path: string, { modeOf }: HostFiles): boolean {
+  try {
+    return modeOf !== undefined && (modeOf(path) & EXECUTABLE) === 0
+  } catch {
+    return false
+  }
 }
 
 function checkFenceAgent({ name, fence }: AmfNode, read: ReadFile): readonly HostWarning[] {

@@ -2,6 +2,7 @@
 // requires. In: a model, from a file or a client. Out: problems.
 
 import { builtInMonitor } from './component-types.js'
+import { checkFloatingAddresses } from './floating-address.js'
 import type {
   AmfApplication,
   AmfModel,
@@ -31,7 +32,11 @@ const FENCE_ACTIONS: readonly string[] = ['reboot', 'off']
 export function checkAmfModel(model: AmfModel): readonly AmfProblem[] {
   const nodes = new Set(model.nodes.map(({ name }) => name))
   const ofApplications = model.applications.flatMap(application => [...problemsOf(application, nodes)])
-  return [...model.nodes.flatMap(node => [...fencingProblems(node)]), ...ofApplications]
+  return [
+    ...model.nodes.flatMap(node => [...fencingProblems(node)]),
+    ...ofApplications,
+    ...checkFloatingAddresses(model),
+  ]
 }
 
 function* fencingProblems({ name, fence, watchdog }: AmfNode): Generator<AmfProblem> {

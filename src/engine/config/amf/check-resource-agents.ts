@@ -98,7 +98,8 @@ function shareNode(a: ServiceGroup, b: ServiceGroup): boolean {
 
 /** False if an earlier component, such as a mount, may provide files that the validation looks for. */
 function isSelfContained(component: Component, { components }: ServiceUnit): boolean {
-  const isAddress = ({ environment }: Component): boolean => /^IP(v6)?addr/.test(environment.OCF_RESOURCE_TYPE ?? '')
+  const isAddress = ({ address, environment }: Component): boolean =>
+    address !== undefined || /^IP(v6)?addr/.test(environment.OCF_RESOURCE_TYPE ?? '')
   return isAddress(component) || components.slice(0, components.indexOf(component)).every(isAddress)
 }
 

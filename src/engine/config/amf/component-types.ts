@@ -1,12 +1,13 @@
-// The keys that say how a component is started, stopped and monitored: `run`, `start` and `stop`, `ocf` or `systemd`.
+// The keys that give a component its type: `run`, `start` and `stop`, `ocf`, `systemd` or `address`.
 // In: one component of amf.conf, in either form. Out: its commands, its monitor and their environment.
 
-import type { Component, ComponentCommand, PeriodicMonitor } from './model.js'
+import { readAddress } from './floating-address.js'
+import type { Component, ComponentCommand, PeriodicMonitor, ServiceGroup } from './model.js'
 import { describeObject, type ObjectReader } from './object-reader.js'
 
-export type ComponentSetup = Pick<Component, 'commands' | 'environment' | 'monitor' | 'stopTimeoutMs' | 'user'>
+export type ComponentSetup = Pick<Component, 'address' | 'commands' | 'environment' | 'monitor' | 'stopTimeoutMs' | 'user'>
 
-export const COMPONENT_TYPES = ['run', 'start', 'ocf', 'systemd'] as const
+export const COMPONENT_TYPES = ['run', 'start', 'ocf', 'systemd', 'address'] as const
 export const OCF_ROOT = '/usr/lib/ocf'
 export const OCF_PARAMETER = 'OCF_RESKEY_'
 /** The variable for the monitor interval. It is 0 for a probe, where the agent expects the component to be stopped. */
@@ -60,15 +61,24 @@ export function readComponentSetup(reader: ObjectReader): ComponentSetup {
     interval: reader.whole('monitor_interval', MONITOR_INTERVAL_MS, 1),
   }
   const setup = { ...readPrograms(reader, timeouts), ...readOcf(reader, timeouts), ...readUnit(reader, timeouts) }
+  const address = readAddress(reader)
   const cleanup = readCommand(reader, 'cleanup', timeouts.stop)
   const monitor = readCommand(reader, 'monitor', timeouts.monitor)
   return {
     ...setup,
     ...(reader.has('user') && { user: reader.words('user')?.join(' ') ?? '' }),
+    ...(address && { address, stopTimeoutMs: timeouts.stop }),
     commands: { ...setup.commands, ...(cleanup && { cleanup }) },
     environment: { ...setup.environment, ...reader.pairs('env', reader.words('env') ?? []) },
     ...(monitor && { monitor: { ...monitor, intervalMs: timeouts.interval } }),
   }
+}
+
+/** Reads the keys of a service or a service group. */
+export function readStandbyCheck(reader: ObjectReader): Pick<ServiceGroup, 'standbyCheck'> {
+  const command = readCommand(reader, 'standby_check', reader.whole('standby_check_timeout', COMMAND_MS, 1))
+  const intervalMs = reader.whole('standby_check_interval', MONITOR_INTERVAL_MS, 1)
+  return command === undefined ? {} : { standbyCheck: { ...command, intervalMs } }
 }
 
 function readCommand(reader: ObjectReader, key: string, timeoutMs: number): ComponentCommand | undefined {

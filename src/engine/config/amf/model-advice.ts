@@ -40,7 +40,9 @@ function adviceOnComponent({ name, category, commands, monitor }: Component): re
 
 /** Warns about monitor commands. Only a component with a stop or cleanup command is probed on the standby. */
 function adviceOnMonitors({ components }: ServiceUnit): readonly Advice[] {
-  const addresses = components.flatMap(({ environment }) => environment[`${OCF_PARAMETER}ip`] ?? [])
+  const addresses = components.flatMap(
+    ({ address, environment }) => address?.ip ?? environment[`${OCF_PARAMETER}ip`] ?? [],
+  )
   return components.flatMap(({ name, monitor, commands }) => {
     const words = commands.terminate || commands.cleanup ? (monitor?.arguments.join(' ').split(/[^\w.]+/) ?? []) : []
     const used = addresses.filter(address => words.includes(address))

@@ -75,6 +75,8 @@ export interface ServiceGroup {
   readonly isRepaired: boolean
   /** The delay before a unit that was disabled after failures is retried. If absent, the unit waits for `repair`. */
   readonly retryAfterMs?: number
+  /** Runs on the node of each unit that is not active. While it fails, that unit is out of service. */
+  readonly standbyCheck?: PeriodicMonitor
   readonly units: readonly ServiceUnit[]
 }
 
@@ -129,6 +131,8 @@ export interface Component {
   readonly proxyInstance: string | undefined
   /** Components of lower levels start first. */
   readonly level: number
+  /** Set for the built-in address component, which has no commands and no monitor. */
+  readonly address?: FloatingAddress
   readonly commands: Readonly<Partial<Record<CommandName, ComponentCommand>>>
   readonly monitor?: PeriodicMonitor
   /** The time between SIGTERM and SIGKILL for a program without a stop command. Defaults to the start timeout. */
@@ -145,6 +149,13 @@ export interface Component {
     readonly startMonitor: number
     readonly stopMonitor: number
   }
+}
+
+export interface FloatingAddress {
+  readonly ip: string
+  readonly prefixLength: number
+  /** By default, the interface that has another address of the subnet. */
+  readonly interface?: string
 }
 
 export type CommandName = 'instantiate' | 'terminate' | 'cleanup' | 'startMonitor' | 'stopMonitor'

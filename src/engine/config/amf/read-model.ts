@@ -2,7 +2,7 @@
 // that span several objects are in check-model.ts.
 
 import { checkAmfModel } from './check-model.js'
-import { COMPONENT_TYPES, readComponentSetup } from './component-types.js'
+import { COMPONENT_TYPES, readComponentSetup, readStandbyCheck } from './component-types.js'
 import { readClusterFencing, readNodeFencing } from './fencing-keys.js'
 import { type AmfObject, AmfSyntaxError, parseAmf } from './grammar.js'
 import {
@@ -190,6 +190,7 @@ function readGroup(reader: ObjectReader, outer: CommandFolder): ServiceGroup {
     isRepaired: reader.flag('saAmfSGAutoRepair', true),
     units: reader.objects('safSu', unit => readUnit(unit, folder)),
     ...(retryAfterMs > 0 && { retryAfterMs }),
+    ...readStandbyCheck(reader),
   }
   warnOfUnusedKeys(reader, 'group', group)
   return group

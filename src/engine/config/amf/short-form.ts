@@ -1,7 +1,7 @@
 // The short form of amf.conf: each service lists its nodes, and its components in start order. In: the file, and a
 // model with the defaults of the long form. Out: a model with one application, 2n group and instance for each service.
 
-import { COMPONENT_TYPES, readComponentSetup } from './component-types.js'
+import { COMPONENT_TYPES, readComponentSetup, readStandbyCheck } from './component-types.js'
 import { readClusterFencing, readNodeFencing } from './fencing-keys.js'
 import type { AmfApplication, AmfModel, AmfNode, Component } from './model.js'
 import { describeObject, type ObjectReader } from './object-reader.js'
@@ -56,6 +56,8 @@ function readService(reader: ObjectReader, defaults: AmfApplication): AmfApplica
   const nodes = readNodes(reader)
   const components = reader.objects('component', component => readComponent(component, name, unit.components[0]!))
   if (components.length === 0) reader.report(`service = ${name} has no component`, 'write component = NAME {')
+  const check = readStandbyCheck(reader)
+  warnOfUnusedKeys(reader, 'group', { ...group, ...check })
   const parts = components.map((component, i) => ({
     name: component.name,
     type: component.name,
@@ -73,6 +75,7 @@ function readService(reader: ObjectReader, defaults: AmfApplication): AmfApplica
         unitRestarts: { ...group.unitRestarts, max: 0 },
         isRepaired: false,
         retryAfterMs: reader.whole('retry_after', RETRY_AFTER_MS, 1),
+        ...check,
         units: nodes.map((node, i) => ({ ...unit, name: `${name}-${node}`, node, rank: i + 1, components })),
       },
     ],
@@ -98,7 +101,7 @@ function readComponent(reader: ObjectReader, service: string, defaults: Componen
   checkName(reader, name)
   const setup = readComponentSetup(reader)
   if (!COMPONENT_TYPES.some(key => reader.has(key))) {
-    const help = 'write run, ocf, systemd, or start and stop'
+    const help = 'write run, ocf, systemd, address, or start and stop'
     reader.report(`${describeObject(reader.object)} does not say what to start`, help)
   }
   // OCF resource agents name their state files after OCF_RESOURCE_INSTANCE, so each component needs its own value.

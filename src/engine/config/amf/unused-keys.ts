@@ -28,6 +28,7 @@ const RULES: { readonly [Kind in keyof Things]: readonly Rule<Things[Kind]>[] } 
     [/^watchdog_timeout$/, ({ watchdog }) => watchdog === undefined, 'without watchdog'],
   ],
   group: [
+    [/^standby_check_(interval|timeout)$/, ({ standbyCheck }) => standbyCheck === undefined, 'without standby_check'],
     [/^saAmfSGAutoAdjustProb$/, ({ isAdjusted }) => !isAdjusted, 'without saAmfSGAutoAdjust'],
     [/^saAmfSGNumPrefAssignedSUs$/, group => group.assignedUnits < group.inServiceUnits, 'in this release'],
     [/^saAmfSGNumPrefActiveSUs$/, group => group.redundancy !== 'nplusm' && group.activeUnits > 1, 'except in nplusm'],
@@ -40,6 +41,8 @@ const RULES: { readonly [Kind in keyof Things]: readonly Rule<Things[Kind]>[] } 
   ],
   unit: [[/^saAmfSUIsExternal$/, ({ isExternal }) => isExternal, 'in this release']],
   component: [
+    [/^interface$/, ({ address }) => address === undefined, 'without address'],
+    [/^(env|start_timeout)$/, ({ address }) => address !== undefined, 'on an address'],
     [
       /^saAmfCompInstantiationLevel$/,
       component => isPlain(component) && component.level > 0,

@@ -10,15 +10,18 @@ import type { ClusterHandle } from '../../core/handle.js'
 import { isBaseLevel } from '../../replication/consensus/features.js'
 import { type CatalogComponent, type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
+import { addressesOfUnit } from '../manager/fitness.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
 import type { AgentFacts } from '../manager/node-agents.js'
 import { isSameOwner } from '../manager/state.js'
 import { AGENT_CLOSE_MS, stopTimeOf } from '../manager/times.js'
 import { seconds } from '../manager/words.js'
+import { addressGoneWithinMs, addressLeaseOf } from './address-lifetime.js'
 import { type CleanupFailure, cleanupCommandName } from './component-cleanups.js'
 import { CoordinationSocket } from './coordination-socket.js'
 import { EventLog } from './event-log.js'
 import { Fencer } from './fencer.js'
+import { FitnessReporter } from './fitness-reporter.js'
 import { hostClock } from './host-clock.js'
 import { NodeLease } from './lease.js'
 import { type LeaseTimes, leaseTimesOf, RingChangeTime } from './lease-times.js'
@@ -49,6 +52,8 @@ export class AmfAgent {
     activeChanged: (isActive, keepsOwnership) => this.#activeChanged(isActive, keepsOwnership),
   }
   readonly #lease = new NodeLease(randomUUID(), {
+    extended: (since, { leaseMs, endsWithinMs }) =>
+      this.#components.addresses.extend(addressLeaseOf(since, leaseMs, endsWithinMs)),
     times: () => this.#times,
     renew: endsWithinMs => this.#renew(endsWithinMs),
     expired: () => this.#expired(),
@@ -57,6 +62,7 @@ export class AmfAgent {
   readonly #watchdog = new NodeWatchdog((level, words) => this.#log(level, words))
   readonly #fencer: Fencer
   readonly #events: EventLog
+  readonly #fitness: FitnessReporter
   readonly #adopting: Promise<boolean>
   #ending: Promise<boolean> | undefined
   /** The failed cleanups that have already been logged. */
@@ -87,6 +93,7 @@ export class AmfAgent {
     this.#ringChange = new RingChangeTime(cluster)
     const sharing = cluster.engine === 'daemon' ? undefined : new CoordinationSocket(cluster, openService)
     this.#components = new NodeComponents(node, this, path, sharing)
+    this.#fitness = new FitnessReporter(node, this, this.#components.addresses, () => this.#isJoined && !this.#isClosed)
     this.#events = new EventLog(node, (level, message) => cluster.context.log(level, message))
     this.#fencer = new Fencer(node, this, { members: () => cluster.members, isJoined: () => this.#isJoined })
     cluster.on('ring', this.#reviewFences)
@@ -281,7 +288,10 @@ export class AmfAgent {
     const sums = this.#units.map(({ components }) => components.reduce((sum, each) => sum + timeoutOf(each), 0))
     const { timeoutMs } = this.#watchdog
     const stopMs = timeoutMs === undefined ? Math.max(0, ...sums) : WATCHDOG_TIMEOUTS * timeoutMs
-    return leaseTimesOf(this.#ringChange.ms, stopMs, this.#ringChange.decisionMs)
+    const times = leaseTimesOf(this.#ringChange.ms, stopMs, this.#ringChange.decisionMs)
+    // The kernel removes an address while the other components stop.
+    const addressMs = this.#units.flatMap(addressesOfUnit).length > 0 ? addressGoneWithinMs(times.leaseMs) : 0
+    return { ...times, endsWithinMs: Math.max(times.endsWithinMs, addressMs, this.#components.addresses.goneWithinMs) }
   }
 
   #log(level: LogLevel, words: string): void {
@@ -290,6 +300,7 @@ export class AmfAgent {
 
   /** Reacts to the manager's current state. Called after every state change. */
   #review(): void {
+    this.#fitness.review()
     this.#components.review()
     const isCovered = this.#followTimeouts()
     if (!this.#isActive || this.manager.state === undefined) return

@@ -155,7 +155,7 @@ export class GuardCleanups {
     const all = [...this.#kept].filter(([, { cleanup }]) => cleanup.unit === this.#kept.get(key)!.cleanup.unit)
     // rule: cleanups-reverse-the-starts
     const later = all.slice(all.findIndex(([each]) => each === key) + 1)
-    return Promise.all(later.map(([each]) => this.run(each, true)))
+    return Promise.all(later.filter(([, { cleanup }]) => !cleanup.expires).map(([each]) => this.run(each, true)))
   }
 }
 

@@ -49,6 +49,8 @@ export interface Cleanup {
   readonly component: string
   /** The components of one unit are cleaned up in the reverse order of their starts. */
   readonly unit: string
+  /** True for an address that the kernel removes in time. Its command's timeout delays no takeover and no cleanup. */
+  readonly expires?: true
   readonly command?: TimedCommand | undefined
   /** The time between SIGTERM and SIGKILL, as far as the lease allows. If absent, there is no SIGTERM. */
   readonly graceMs?: number | undefined

@@ -22,6 +22,8 @@ export interface LeaseOwner {
   renew(endsWithinMs: number): Promise<boolean>
   /** The lease has expired, so the components must stop now. */
   expired(): void
+  /** The lease now counts from `since`. */
+  extended?(since: number, times: LeaseTimes): void
 }
 
 export class NodeLease {
@@ -46,6 +48,7 @@ export class NodeLease {
   begin(since: number): void {
     this.#stop()
     this.#extend(since + this.#owner.times().leaseMs)
+    this.#owner.extended?.(since, this.#owner.times())
     this.#renewAt(since)
   }
 
@@ -102,6 +105,7 @@ export class NodeLease {
     if (isOurs === false) this.#expire()
     else if (isOurs) {
       this.#extend(since + leaseMs, stopBy)
+      this.#owner.extended?.(since, { ...this.#owner.times(), leaseMs, endsWithinMs })
       this.#renewAt(since)
     } else this.#renewal = setTimeout(() => this.#renew(), AGAIN_MS).unref()
   }

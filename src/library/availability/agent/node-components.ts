@@ -10,6 +10,7 @@ import { ClosedError, ClusterError } from '../../core/errors.js'
 import { isPreinstantiable, nodeDnOf, unitDnOf } from '../manager/catalog.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
 import { needsRestart } from '../manager/model-diff.js'
+import { AddressProgram, withAddressCommands } from './address-program.js'
 import { AwareProgram } from './aware-program.js'
 import { type CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { checkUser } from './component-commands.js'
@@ -24,6 +25,7 @@ import { ConsecutiveFailures } from './consecutive-failures.js'
 import type { CoordinationSocket } from './coordination-socket.js'
 import { hostClock } from './host-clock.js'
 import { LocalProgram } from './local-program.js'
+import { NodeAddresses } from './node-addresses.js'
 import { PolledProgram } from './polled-program.js'
 import { createSocketFolder, removeSocketFolder } from './process-guard.js'
 import { ProxiedProgram } from './proxied-program.js'
@@ -45,6 +47,7 @@ const REFUSALS = {
 } as const
 
 export class NodeComponents {
+  readonly addresses = new NodeAddresses(words => this.#access.warn(words))
   readonly #nodeDn: string
   readonly #access: ManagerAccess
   readonly #path: string | undefined
@@ -128,6 +131,7 @@ export class NodeComponents {
   /** Stops all components, then closes the sockets. */
   async close(): Promise<void> {
     await this.endAll()
+    this.addresses.close()
     await Promise.all([this.#server.close(), this.#hostServer.close()])
     await this.#sharing?.close()
     if (this.#folder !== undefined) removeSocketFolder(this.#folder)
@@ -157,7 +161,7 @@ export class NodeComponents {
       let hasGap = false
       // Probe sequentially in model order, so that the cleanups run in the reverse of that order.
       for (const { dn, component } of components) {
-        if (component.monitor === undefined) continue
+        if (component.monitor === undefined && component.address === undefined) continue
         if (isDeepStrictEqual(component, this.#probed.get(dn))) {
           hasGap ||= !this.#cleanups.names.includes(dn)
           continue
@@ -353,7 +357,7 @@ export class NodeComponents {
     const create = (ended: (reason: string) => void) => this.#createProgram(dn, component, ended)
     const warn = (line: string): void => this.#access.warn(line)
     const program =
-      component.monitor === undefined ? create(failed) : new PolledProgram(dn, component, create, failed, warn)
+      component.monitor === undefined || component.address !== undefined ? create(failed) : new PolledProgram(dn, component, create, failed, warn)
     if (program instanceof PolledProgram) this.#polled.set(dn, program)
     const { startMonitor } = component.commands
     const monitorFailed = (reason: string) => failed(`monitor ${reason}`)
@@ -364,10 +368,11 @@ export class NodeComponents {
 
   #withVariables(component: Component): Component {
     const own = { ...daemonVariables(), ...this.#sharing?.variables, [AGENT_VARIABLE]: this.#socketPath }
-    return { ...component, environment: { ...own, ...component.environment } }
+    return { ...withAddressCommands(component), environment: { ...own, ...component.environment } }
   }
 
   #createProgram(dn: string, component: Component, failed: (reason: string) => void): ComponentProgram {
+    if (component.address !== undefined) return new AddressProgram(dn, component, this.addresses, failed)
     if (component.category === 'proxied') return new ProxiedProgram(dn, component, this.#registry)
     if (!isPreinstantiable(component)) return new LocalProgram(dn, component, failed)
     const program = new AwareProgram(dn, component, this.#registry)

@@ -42,7 +42,7 @@ export function killDeadline(
   const earlier = [...cleanups.values()].slice(0, [...cleanups.keys()].indexOf(key))
   const remaining = [...earlier.filter(({ unit }) => unit === own.unit), ...(stopsBeforeKill(own) ? [] : [own])]
   // rule: grace-leaves-time-for-commands
-  const commandMs = remaining.reduce((sum, { command }) => sum + (command?.timeoutMs ?? 0), 0)
+  const commandMs = remaining.reduce((sum, { command, expires }) => sum + (expires ? 0 : (command?.timeoutMs ?? 0)), 0)
   // After the lease, a watchdog counts down to a reset.
   const ends = [...leases].map(({ until, stopBy = 0 }) => (hasWatchdog ? until : Math.max(until, stopBy - commandMs)))
   return ends.length === 0 ? 0 : Math.min(...ends)

@@ -4,6 +4,7 @@
 import type { CatalogComponent, CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { configuredDelayMs, isLost, lostTimer, mayBeSplit, needsConfirmation, needsFence } from './fencing.js'
+import { awaitsFitness, fitnessProblemOf } from './fitness.js'
 import { Lifecycle } from './lifecycle.js'
 import type { AmfNames } from './names.js'
 import { readinessOf, unitsWith } from './overview.js'
@@ -52,6 +53,7 @@ export class Blockers {
       this.#ofModel(unit) ??
       this.ofLocks(unit.around) ??
       this.#ofFailure(unit) ??
+      this.#ofFitness(unit) ??
       this.#ofStart(unit)
     )
   }
@@ -187,6 +189,18 @@ export class Blockers {
       return isOne && reason !== undefined && (what === 'failed' || what === 'refused')
     })
     return event === undefined ? '' : ` (${event.reason})`
+  }
+
+  #ofFitness(unit: CatalogUnit): UnitBlocker | undefined {
+    const [words, node] = [this.words(unit.dn), this.words(unit.nodeDn)]
+    if (awaitsFitness(this.#context, unit))
+      return { cause: `${words} waits for ${node} to check that it can be active` }
+    const problem = fitnessProblemOf(this.#context, unit)
+    if (problem === undefined) return undefined
+    return {
+      cause: `${words} cannot be active: ${problem}`,
+      step: `It returns to service when that is fixed on ${node}.`,
+    }
   }
 
   #ofStart(unit: CatalogUnit): UnitBlocker | undefined {

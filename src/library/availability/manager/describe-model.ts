@@ -47,7 +47,8 @@ export interface ApplicationDescription {
   readonly instances: readonly InstanceDescription[]
 }
 
-export interface GroupDescription extends Needing<Omit<ServiceGroup, 'units'>, 'name' | 'redundancy'> {
+export interface GroupDescription extends Needing<Omit<ServiceGroup, 'units' | 'standbyCheck'>, 'name' | 'redundancy'> {
+  readonly standbyCheck?: Needing<PeriodicMonitor, 'path'>
   readonly units: readonly UnitDescription[]
 }
 
@@ -145,11 +146,19 @@ class Describer {
   #group(description: GroupDescription, types: readonly string[]): ServiceGroup {
     const least = this.#least.applications[0]!.groups[0]!
     const needed = ['name', 'redundancy', 'units']
-    const { units, ...own } = this.#complete('a group', least, description, needed, { retryAfterMs: 0 })
+    const { units, ...own } = this.#complete('a group', least, description, needed, {
+      retryAfterMs: 0,
+      standbyCheck: {},
+    })
     this.#checkWord(`redundancy of group ${own.name}`, own.redundancy, Object.keys(CAPABILITIES))
     const capability = CAPABILITIES[own.redundancy] ?? CAPABILITIES.noredundancy
     return {
       ...own,
+      ...(own.standbyCheck && {
+        standbyCheck: this.#complete(`standbyCheck of ${own.name}`, DEFAULT_MONITOR, own.standbyCheck, ['path'], {
+          environment: {},
+        }),
+      }),
       units: this.#each(`units of ${own.name}`, units, given => {
         const unit = this.#complete('a unit', this.#least.applications[0]!.groups[0]!.units[0]!, given, [
           'name',
@@ -167,6 +176,7 @@ class Describer {
   #component(description: ComponentDescription, usual: ComponentCapability, types: readonly string[]): Component {
     const least = this.#leastComponent(description?.capability ?? usual)
     const given = this.#complete('a component', { ...least, types }, description, ['name', 'category'], {
+      address: {},
       monitor: {},
       stopTimeoutMs: 0,
       user: '',
@@ -193,6 +203,15 @@ class Describer {
     return {
       ...given,
       commands: Object.fromEntries(commands),
+      ...(given.address && {
+        address: this.#complete(
+          `address ${where}`,
+          { ip: '', prefixLength: 0 },
+          given.address,
+          ['ip', 'prefixLength'],
+          { interface: '' },
+        ),
+      }),
       ...(given.monitor && {
         monitor: this.#complete(`monitor ${where}`, DEFAULT_MONITOR, given.monitor, ['path'], {
           environment: {},

@@ -26,14 +26,21 @@ export interface ServiceDescription {
   readonly components: readonly ServiceComponentDescription[]
   readonly restarts?: number
   readonly retryAfterMs?: number
+  /** A command that exits with 0 if this node is fit to take over. */
+  readonly standbyCheck?: readonly string[]
+  readonly standbyCheckIntervalMs?: number
+  readonly standbyCheckTimeoutMs?: number
 }
 
 /**
- * A component has exactly one of `run`, `start` with `stop`, `ocf` and `systemd`. A command is an absolute path and its
- * arguments.
+ * A component has exactly one of `run`, `start` with `stop`, `ocf`, `systemd` and `address`. A command is an absolute
+ * path and its arguments.
  */
 export interface ServiceComponentDescription {
   readonly name: string
+  /** A floating address with its prefix length, such as `192.0.2.100/24`. */
+  readonly address?: string
+  readonly interface?: string
   readonly run?: readonly string[]
   readonly start?: readonly string[]
   readonly stop?: readonly string[]
@@ -76,8 +83,10 @@ const FIELDS: Readonly<Record<string, Readonly<Record<string, Field>>>> = {
   '':        { services: { of: 'service' }, nodes: { of: 'node' }, acceptSplitBrain: 'boolean', fenceDelayMs: 'number',
                startupTimeoutMs: 'number' },
   service:   { name: 'string', nodes: 'list of strings', components: { of: 'component' }, restarts: 'number',
-               retryAfterMs: 'number' },
+               retryAfterMs: 'number', standbyCheck: COMMAND, standbyCheckIntervalMs: 'number',
+               standbyCheckTimeoutMs: 'number' },
   component: { name: 'string', run: COMMAND, start: COMMAND, stop: COMMAND, ocf: 'string', parameters: PAIRS,
+               address: 'string', interface: 'string',
                systemd: 'string', monitor: COMMAND, cleanup: COMMAND, env: PAIRS, startTimeoutMs: 'number',
                stopTimeoutMs: 'number', monitorTimeoutMs: 'number', monitorIntervalMs: 'number', user: 'string' },
   node:      { name: 'string', fence: 'string', parameters: PAIRS, fenceTimeoutMs: 'number', watchdog: 'string',

@@ -8,6 +8,7 @@ import type { CatalogGroup, CatalogInstance, CatalogUnit } from './catalog.js'
 import { type ManagerContext, partKey } from './context.js'
 import { dependentParts, hasDependencies } from './dependencies.js'
 import { doubtfulUnit } from './fencing.js'
+import { awaitsFitness, fitnessProblemOf, hasActiveRole } from './fitness.js'
 import type { HaState, PartState } from './state.js'
 
 /** Automatic failback is disabled in a group once one of its units has failed over more often than this. */
@@ -108,6 +109,8 @@ export class Handover {
   }
 
   #isInService(unit: CatalogUnit): boolean {
+    // rule: unfit-unit-is-not-chosen
+    if (fitnessProblemOf(this.#context, unit) !== undefined) return false
     return (
       this.#context.adminOf(...unit.around) === 'unlocked' &&
       unit.components.every(component => {
@@ -238,6 +241,9 @@ export class Handover {
     // rule: doubt-blocks-activation
     if (isExclusive && state.instances.get(instance)!.lastUnit !== unit && doubtfulUnit(this.#context, group))
       return false
+    const own = catalog.units.get(unit)!
+    // rule: activation-awaits-fitness
+    if (awaitsFitness(this.#context, own) && !hasActiveRole(this.#context, own)) return false
     // rule: dependencies-first
     if (!hasDependencies(this.#context, part)) return false
     // rule: release-other-work-first

@@ -4,6 +4,7 @@
 import type { CatalogComponent, CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { backoffMs } from './fencing.js'
+import { fitnessProblemOf } from './fitness.js'
 
 export class Lifecycle {
   readonly #context: ManagerContext
@@ -19,7 +20,8 @@ export class Lifecycle {
     const { units, group } = this.#context.catalog.groups.get(groupDn)!
     const fit = units.filter(unit => this.#context.isFit(unit))
     const running = fit.filter(unit => !this.#context.hasEnded(unit))
-    return new Set([...new Set([...running, ...fit])].slice(0, group.inServiceUnits))
+    const usable = [...running, ...fit].filter(unit => fitnessProblemOf(this.#context, unit) === undefined)
+    return new Set([...new Set([...usable, ...running, ...fit])].slice(0, group.inServiceUnits))
   }
 
   step(): void {

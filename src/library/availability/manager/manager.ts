@@ -12,6 +12,7 @@ import { Catalog, nodeDnOf } from './catalog.js'
 import { ManagerContext } from './context.js'
 import { waitsForDependents } from './dependencies.js'
 import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost, quorumRuleOf } from './fencing.js'
+import { applyFitness, type FitnessReport } from './fitness.js'
 import { Handover } from './handover.js'
 import { causesOf, recordHistory } from './history.js'
 import { Lifecycle } from './lifecycle.js'
@@ -59,6 +60,7 @@ export type AmfCommand =
   | { readonly do: 'withdraw' }
   /** The sender accepts no more orders, and nothing runs on its nodes. */
   | { readonly do: 'leave' }
+  | ({ readonly do: 'fitness' } & FitnessReport)
   /** Reports that an order has succeeded or failed. */
   | { readonly do: 'answer'; readonly number: number; readonly isDone: boolean; readonly reason?: string }
   /** Reports a component failure. `reason` is human-readable text. */
@@ -118,7 +120,7 @@ const STARTUP = 'startup'
 const CLOCK = 'clock'
 /** The limit on decision rounds per event, which is far more than any event needs. */
 const ROUNDS_MAX = 10_000
-const BOOKKEEPING: readonly AmfCommand['do'][] = ['load', 'file', 'join', 'withdraw', 'leave', 'time', 'fence']
+const BOOKKEEPING: readonly AmfCommand['do'][] = ['load', 'file', 'join', 'withdraw', 'leave', 'time', 'fence', 'fitness']
 const FAILOVER_COMMANDS: readonly AmfCommand['do'][] = ['fence', 'fenced', 'confirm-down']
 
 export class AmfManager {
@@ -268,6 +270,10 @@ export class AmfManager {
         return this.#fenced(context, command)
       case 'confirm-down':
         return this.#confirmDown(context, nodeDnOf(command.node))
+      case 'fitness':
+        if (!this.#keepsAbsentAgents) throw unknownCommand(command)
+        this.legacy.level = V0_2_LEVEL
+        return answerOf(applyFitness(context, command, owner))
       case 'answer':
         return this.#answered(context, command.number, command.isDone)
       case 'error': {

@@ -12,9 +12,9 @@ const NODE_KEYS: Keys<AmfNode> = {}
 
 const FENCE_KEYS: Keys<FenceAgent> = {}
 
-const GROUP_KEYS: Keys<ServiceGroup> = {}
+const GROUP_KEYS: Keys<ServiceGroup> = { standbyCheck: 'standby_check' }
 
-const COMPONENT_KEYS: Keys<Component> = { user: 'user' }
+const COMPONENT_KEYS: Keys<Component> = { address: 'address', user: 'user' }
 
 export function newerKeysOf(model: AmfModel): readonly string[] {
   const fences = model.nodes.flatMap(({ fence }) => fence ?? [])

@@ -203,6 +203,7 @@ export class NodeAgents {
       const isEnabled = unit.components.every(({ dn }) => !failed.includes(dn))
       const fresh = { isEnabled, isRepairing: false, componentRestarts: 0, unitRestarts: 0, failovers: 0 }
       Object.assign(context.unit(unit), fresh, { isRestartedWhole: false })
+      delete context.unit(unit).fitness
       for (const instance of keepsPrecedence ? [] : context.state.instances.values()) {
         if (instance.lastUnit === unit.dn) delete instance.lastUnit
       }

@@ -6,6 +6,7 @@ import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance
 import { ManagerContext } from './context.js'
 import { amfEventLines } from './event-lines.js'
 import { isLost } from './fencing.js'
+import { fitnessProblemOf } from './fitness.js'
 import { isDoneNow } from './history.js'
 import { differingFiles } from './model-copies.js'
 import { pendingReason } from './model-preview.js'
@@ -289,6 +290,7 @@ export function readinessOf(context: ManagerContext, unit: CatalogUnit): Readine
     return !component.isPreinstantiable || presence === 'instantiated' || presence === 'restarting'
   })
   if (!runs || !context.isFit(unit) || admin === 'locked') return 'out_of_service'
+  if (fitnessProblemOf(context, unit) !== undefined) return 'out_of_service'
   return admin === 'shutting_down' ? 'stopping' : 'in_service'
 }
 

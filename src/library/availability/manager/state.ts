@@ -78,6 +78,8 @@ export interface UnitState {
   isRestartedWhole: boolean
   /** The number of failovers since the unit's node joined, or since the last `repair` or `adjust`. */
   failovers: number
+  /** The last report of the unit's current agent (fitness.ts). */
+  fitness?: { readonly problem?: string }
 }
 
 export interface ComponentState {

@@ -1,0 +1,95 @@
+// Reports whether the units of a node are fit to be active (manager/fitness.ts). In: the state of the interfaces, and
+// the results of the standby checks, which it runs. Out: a command whenever the manager's state differs.
+
+import { isDeepStrictEqual } from 'node:util'
+import type { PeriodicMonitor } from '../../../engine/config/amf/model.js'
+import { type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
+import type { ManagerContext } from '../manager/context.js'
+import { addressesOfUnit, hasActiveRole, reportsFitness } from '../manager/fitness.js'
+import { AmfManager } from '../manager/manager.js'
+import { runToEnd } from './component-commands.js'
+import { hostClock } from './host-clock.js'
+import type { NodeAddresses } from './node-addresses.js'
+import type { ManagerAccess } from './node-components.js'
+
+const REVIEW_MS = 100
+
+interface StandbyCheck {
+  readonly command: PeriodicMonitor
+  /** How it has failed: null if it has not, and undefined until its first result. */
+  problem?: string | null
+  dueAt: number
+}
+
+export class FitnessReporter {
+  readonly #nodeDn: string
+  readonly #access: ManagerAccess
+  readonly #addresses: NodeAddresses
+  readonly #isJoined: () => boolean
+  /** By unit. */
+  readonly #checks = new Map<string, StandbyCheck>()
+  readonly #submitting = new Set<string>()
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(node: string, access: ManagerAccess, addresses: NodeAddresses, isJoined: () => boolean) {
+    this.#nodeDn = nodeDnOf(node)
+    this.#access = access
+    this.#addresses = addresses
+    this.#isJoined = isJoined
+  }
+
+  /** Call this after each change of the manager's state. */
+  review(): void {
+    clearTimeout(this.#timer)
+    const context = AmfManager.contextOf(this.#access.manager)
+    if (context === undefined || !this.#isJoined()) {
+      this.#checks.clear()
+      return
+    }
+    const units = context.unitsOn(this.#nodeDn).filter(unit => reportsFitness(context, unit))
+    for (const dn of this.#checks.keys()) if (units.every(unit => unit.dn !== dn)) this.#checks.delete(dn)
+    this.#addresses.watch(units.flatMap(addressesOfUnit))
+    if (units.length > 0) this.#timer = setTimeout(() => this.review(), REVIEW_MS).unref()
+    for (const unit of units) this.#report(context, unit)
+  }
+
+  async #report(context: ManagerContext, unit: CatalogUnit): Promise<void> {
+    const links = addressesOfUnit(unit).map(address => this.#addresses.linkProblemOf(address))
+    const link = links.find(Boolean) ?? undefined
+    const check = this.#checkProblemOf(context, unit)
+    const problem = link ?? check ?? undefined
+    if (problem === undefined && [...links, check].includes(undefined)) return
+    const { fitness } = context.unit(unit)
+    if ((fitness !== undefined && fitness.problem === problem) || this.#submitting.has(unit.dn)) return
+    this.#submitting.add(unit.dn)
+    // After an error, the next review repeats the report.
+    const answer = await this.#access
+      .submit({ do: 'fitness', unit: unit.dn, link, check: check ?? undefined })
+      .catch(() => undefined)
+    this.#submitting.delete(unit.dn)
+    if (!answer?.isDone || (problem === undefined) === (fitness?.problem === undefined)) return
+    this.#access.warn(`unit ${unit.unit.name} ${problem ? `cannot be active: ${problem}` : 'can be active again'}`)
+  }
+
+  #checkProblemOf(context: ManagerContext, unit: CatalogUnit): string | null | undefined {
+    const command = context.catalog.groups.get(unit.groupDn)!.group.standbyCheck
+    if (command === undefined || hasActiveRole(context, unit)) {
+      this.#checks.delete(unit.dn)
+      return null
+    }
+    if (!isDeepStrictEqual(command, this.#checks.get(unit.dn)?.command))
+      this.#checks.set(unit.dn, { command, dueAt: 0 })
+    const check = this.#checks.get(unit.dn)!
+    if (hostClock() >= check.dueAt) runCheck(check)
+    return check.problem
+  }
+}
+
+async function runCheck(check: StandbyCheck): Promise<void> {
+  const { command } = check
+  check.dueAt = Number.POSITIVE_INFINITY
+  const environment = { PATH: process.env.PATH ?? '', ...command.environment }
+  const { outcome, text } = await runToEnd({ ...command, environment, isQuiet: true })
+  check.problem = outcome === 0 ? null : `standby_check ${text}`
+  check.dueAt = hostClock() + command.intervalMs
+}

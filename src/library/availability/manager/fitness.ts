@@ -1,0 +1,52 @@
+// Whether a unit is fit to be active: the interfaces of its addresses have a carrier, and its standby check succeeds.
+// An unfit unit is out of service, like a locked one. In: the reports of agents. Out: the fitness of each unit.
+
+import type { FloatingAddress } from '../../../engine/config/amf/model.js'
+import type { CatalogUnit } from './catalog.js'
+import type { ManagerContext } from './context.js'
+import { type AmfOwner, isSameOwner } from './state.js'
+
+export interface FitnessReport {
+  readonly unit: string
+  /** What is wrong with the interface of an address. */
+  readonly link?: string | undefined
+  /** How the standby check has failed. */
+  readonly check?: string | undefined
+}
+
+export function addressesOfUnit({ unit }: CatalogUnit): readonly FloatingAddress[] {
+  return unit.components.flatMap(({ address }) => address ?? [])
+}
+
+export function reportsFitness({ catalog }: ManagerContext, unit: CatalogUnit): boolean {
+  const hasAddress = unit.unit.components.some(({ address }) => address !== undefined)
+  return hasAddress || catalog.groups.get(unit.groupDn)!.group.standbyCheck !== undefined
+}
+
+/** True from the unit's activation until it has handed its work over, including restarts in place. */
+export function hasActiveRole(context: ManagerContext, { dn, groupDn }: CatalogUnit): boolean {
+  const { instances } = context.catalog.groups.get(groupDn)!
+  return (
+    context.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive) ||
+    instances.some(instance => context.state.instances.get(instance.dn)!.lastUnit === dn)
+  )
+}
+
+export function fitnessProblemOf(context: ManagerContext, unit: CatalogUnit): string | undefined {
+  const problem = context.unit(unit).fitness?.problem
+  return problem !== undefined && reportsFitness(context, unit) ? problem : undefined
+}
+
+/** True until the first report. The unit keeps its place in the plan, so that its rank counts, and not its speed. */
+export function awaitsFitness(context: ManagerContext, unit: CatalogUnit): boolean {
+  return context.unit(unit).fitness === undefined && reportsFitness(context, unit)
+}
+
+/** Returns the reason if the report is refused. */
+export function applyFitness(context: ManagerContext, report: FitnessReport, owner: AmfOwner): string | undefined {
+  const unit = context.catalog.units.get(report.unit)
+  if (unit === undefined || !isSameOwner(owner, context.node(unit).owner)) return 'this program is not its agent'
+  const problem = report.link ?? (hasActiveRole(context, unit) ? undefined : report.check)
+  context.unit(unit).fitness = problem === undefined ? {} : { problem }
+  return undefined
+}

@@ -1,0 +1,145 @@
+import assert from 'node:assert/strict'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
+import { describeModel } from '../../../../../src/library/availability/manager/describe-model.js'
+import { describeServices } from '../../../../../src/library/availability/manager/describe-services.js'
+import { explainAmf } from '../../../../../src/library/availability/manager/explain.js'
+import type { FitnessReport } from '../../../../../src/library/availability/manager/fitness.js'
+import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { amfModel, readModel } from '../../../../support/availability/amf-models.js'
+import { AmfStage } from '../../../../support/availability/amf-stage.js'
+import { AmfWorld } from '../../../../support/availability/amf-world.js'
+import { runUntil } from '../../../../support/library/fake-cluster.js'
+
+const service = (address: string, name = 'web'): string => `service = ${name} {
+nodes = n1 n2 n3
+standby_check = /bin/true
+component = address {
+address = ${address}
+}
+component = server {
+run = /bin/server
+}
+}
+`
+const MODEL = readModel(service('192.0.2.100/24\ninterface = eth1'))
+const unitOf = (node: number): string => `safSu=web-n${node},safSg=web,safApp=web`
+
+function report(world: AmfWorld, node: number, problems: Omit<FitnessReport, 'unit'> = {}): void {
+  assert.ok(world.submit({ do: 'fitness', unit: unitOf(node), ...problems }, { nodeId: node, pid: node }).isDone)
+  world.run(1000)
+}
+
+function worldWith(...fitNodes: readonly number[]): AmfWorld {
+  const world = new AmfWorld(MODEL, V0_2_LEVEL)
+  world.join()
+  for (const node of fitNodes) report(world, node)
+  return world
+}
+
+describe('the fitness of a unit', () => {
+  it('is awaited before the preferred unit starts', () => {
+    const world = worldWith(3, 2)
+    assert.equal(world.activeUnits('web'), '')
+    report(world, 1)
+    assert.equal(world.activeUnits('web'), 'web-n1')
+  })
+
+  it('moves the service from a node without a carrier, in order, and past an unfit standby', () => {
+    const world = worldWith(1, 2, 3)
+    report(world, 2, { check: 'it lags' })
+    world.log.length = 0
+    report(world, 1, { link: 'interface eth1 has no carrier' })
+    assert.deepEqual(world.log, [
+      'web-n1/server terminate',
+      'web-n1/address terminate',
+      'web-n3/address instantiate',
+      'web-n3/server instantiate',
+    ])
+    assert.match(explainAmf(world.manager.state!, 'safSi=web,safApp=web')!.join('\n'), /has no carrier.*it lags/s)
+    report(world, 1)
+    assert.equal(world.activeUnits('web'), 'web-n3')
+  })
+
+  it('ignores a standby check that fails after the unit has become active', () => {
+    const world = worldWith(1, 2, 3)
+    report(world, 1, { check: 'too late' })
+    assert.equal(world.activeUnits('web'), 'web-n1')
+  })
+
+  it('is reported only by the current agent of its node', () => {
+    const world = worldWith(1, 2, 3)
+    world.killAgent('n2')
+    world.join('n2')
+    assert.ok(!world.submit({ do: 'fitness', unit: unitOf(2) }, { nodeId: 2, pid: 2 }).isDone)
+    assert.equal(world.manager.state!.units.get(unitOf(2))!.fitness, undefined)
+  })
+
+  it('follows the exit code of the standby check', async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'fitness-'))
+    const [fit, started] = [join(folder, 'fit'), join(folder, 'started')]
+    const stage = new AmfStage(
+      1,
+      () => `service = web {
+nodes = n1
+standby_check = /bin/cat ${fit}
+standby_check_interval = 100
+component = server {
+start = /bin/sh -c ': >${started}'
+stop = /bin/sh -c :
+}
+}`,
+    )
+    t.after(() => stage.close().then(() => rmSync(folder, { recursive: true })))
+    const problem = (): string | undefined => stage.agents[0]!.manager.state?.units.get(unitOf(1))?.fitness?.problem
+    await runUntil(stage.cpg, problem)
+    assert.match(problem()!, /^standby_check '\/bin\/cat .*exit code 1; last output/)
+    assert.ok(!existsSync(started))
+    writeFileSync(fit, '')
+    await runUntil(stage.cpg, () => existsSync(started))
+  })
+})
+
+describe('the keys address and standby_check', () => {
+  it('work in the long form and in objects', () => {
+    const components = [
+      { name: 'address', address: '192.0.2.100/24', interface: 'eth1' },
+      { name: 'server', run: ['/bin/server'] },
+    ]
+    const services = [{ name: 'web', nodes: ['n1', 'n2', 'n3'], standbyCheck: ['/bin/true'], components }]
+    for (const reading of [describeServices({ services }), describeModel(MODEL)])
+      assert.deepEqual(reading, { model: MODEL, warnings: [] })
+    const group = 'saAmfSGRedundancyModel = 2n\nstandby_check = /bin/true'
+    const long = amfModel({
+      group,
+      units: ['n1', 'n2'],
+      work: ['w'],
+      category: 'local',
+      component: 'address = fd00::1/64',
+    })
+    const { standbyCheck, units } = long.applications[0]!.groups[0]!
+    assert.deepEqual(
+      [standbyCheck?.path, units[0]!.components[0]!.address],
+      ['/bin/true', { ip: 'fd00::1', prefixLength: 64 }],
+    )
+  })
+
+  it('refuse what cannot work', () => {
+    for (const [text, message] of [
+      [service('www/24'), /not an IP address/],
+      [service('192.0.2.100'), /needs a prefix length/],
+      [service('192.0.2.100/33'), /from 1 to 32/],
+      [service('224.0.0.1/24'), /cannot be a floating address/],
+      [service('fe80::1/64'), /link-local/],
+      [service('192.0.2.100/24\ninterface = eth0:1'), /not the name of an interface/],
+      [service('192.0.2.100/24\nmonitor = /bin/true'), /has a command or a monitor/],
+      [service('fd00::1/64') + service('FD00:0::1/128', 'mail'), /active twice, in web and mail/],
+    ] as const) {
+      const reading = readAmfModel(text)
+      assert.match('problems' in reading ? reading.problems[0]!.message : '', message)
+    }
+  })
+})
