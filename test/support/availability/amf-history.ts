@@ -10,6 +10,7 @@ import type { AmfOrder } from '../../../src/library/availability/manager/manager
 import { V0_1_LEVEL, V0_2_LEVEL } from '../../../src/library/replication/consensus/features.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { randomEdit } from './amf-random-edit.js'
+import { reportFitness, withStandbyChecks } from './amf-random-fitness.js'
 import { type RandomModel, randomAmfModel } from './amf-random-model.js'
 import { AmfWorld, type Outcome } from './amf-world.js'
 
@@ -32,7 +33,7 @@ export class AmfHistory {
   constructor(seed: number, tell: (line: string) => void = () => {}) {
     const prng = new Prng(seed, 'amf')
     this.#prng = prng
-    this.#site = randomAmfModel(prng)
+    this.#site = seed % 6 === 0 ? withStandbyChecks(randomAmfModel(prng)) : randomAmfModel(prng)
     const { model, redundancy, units, work } = this.#site
     this.#catalog = new Catalog(model)
     this.#level = seed % 3 === 0 ? V0_2_LEVEL : V0_1_LEVEL
@@ -56,6 +57,7 @@ export class AmfHistory {
     for (let i = 0; i < FAULTS; i++) {
       if (this.#level >= V0_2_LEVEL && this.#prng.chance(0.2)) this.#change()
       else this.#disturb()
+      reportFitness(world, this.#prng)
       world.run(this.#prng.int(pauseMs))
       look(world)
     }
@@ -190,6 +192,7 @@ export class AmfHistory {
       world.run(REST_MS)
       assert.ok(world.manager.state!.next === undefined, 'the model is never applied')
     }
+    reportFitness(world)
     for (const name of this.#catalog.lockable) {
       for (const operation of ['unlock-instantiation', 'unlock'] as const)
         world.submit({ do: 'administer', operation, name })

@@ -5,7 +5,10 @@ import { readAddress } from './floating-address.js'
 import type { Component, ComponentCommand, PeriodicMonitor, ServiceGroup } from './model.js'
 import { describeObject, type ObjectReader } from './object-reader.js'
 
-export type ComponentSetup = Pick<Component, 'address' | 'commands' | 'environment' | 'monitor' | 'stopTimeoutMs' | 'user'>
+export type ComponentSetup = Pick<
+  Component,
+  'address' | 'commands' | 'environment' | 'monitor' | 'stopTimeoutMs' | 'user'
+>
 
 export const COMPONENT_TYPES = ['run', 'start', 'ocf', 'systemd', 'address'] as const
 export const OCF_ROOT = '/usr/lib/ocf'

@@ -226,7 +226,9 @@ export class ComponentCleanups {
       known.needsProbe = false
       if ((await runMonitor(cleanup.monitor)).verdict === 'stopped') return this.stopped(name)
     }
-    const all = [...this.#known.values()].map(each => each.cleanup).filter(each => each === cleanup || (each.unit === cleanup.unit && !each.expires))
+    const all = [...this.#known.values()]
+      .map(each => each.cleanup)
+      .filter(each => each === cleanup || (each.unit === cleanup.unit && !each.expires))
     const limitMs = all.reduce((sum, each) => sum + (each.command?.timeoutMs ?? 0), 0)
     const allMs = all.reduce((sum, each) => sum + (each.graceMs ?? 0), limitMs)
     const since = hostClock()

@@ -357,7 +357,9 @@ export class NodeComponents {
     const create = (ended: (reason: string) => void) => this.#createProgram(dn, component, ended)
     const warn = (line: string): void => this.#access.warn(line)
     const program =
-      component.monitor === undefined || component.address !== undefined ? create(failed) : new PolledProgram(dn, component, create, failed, warn)
+      component.monitor === undefined || component.address !== undefined
+        ? create(failed)
+        : new PolledProgram(dn, component, create, failed, warn)
     if (program instanceof PolledProgram) this.#polled.set(dn, program)
     const { startMonitor } = component.commands
     const monitorFailed = (reason: string) => failed(`monitor ${reason}`)

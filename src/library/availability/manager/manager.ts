@@ -120,7 +120,16 @@ const STARTUP = 'startup'
 const CLOCK = 'clock'
 /** The limit on decision rounds per event, which is far more than any event needs. */
 const ROUNDS_MAX = 10_000
-const BOOKKEEPING: readonly AmfCommand['do'][] = ['load', 'file', 'join', 'withdraw', 'leave', 'time', 'fence', 'fitness']
+const BOOKKEEPING: readonly AmfCommand['do'][] = [
+  'load',
+  'file',
+  'join',
+  'withdraw',
+  'leave',
+  'time',
+  'fence',
+  'fitness',
+]
 const FAILOVER_COMMANDS: readonly AmfCommand['do'][] = ['fence', 'fenced', 'confirm-down']
 
 export class AmfManager {
@@ -272,7 +281,6 @@ export class AmfManager {
         return this.#confirmDown(context, nodeDnOf(command.node))
       case 'fitness':
         if (!this.#keepsAbsentAgents) throw unknownCommand(command)
-        this.legacy.level = V0_2_LEVEL
         return answerOf(applyFitness(context, command, owner))
       case 'answer':
         return this.#answered(context, command.number, command.isDone)

@@ -5,6 +5,7 @@ import { type PlannedAssignment, planAssignments } from './assignment.js'
 import type { CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { doubtfulUnit } from './fencing.js'
+import { awaitsFitness } from './fitness.js'
 import type { Lifecycle } from './lifecycle.js'
 import type { AmfAnswer } from './manager.js'
 import { readinessOf } from './overview.js'
@@ -28,7 +29,8 @@ export function swapTo(context: ManagerContext, lifecycle: Lifecycle, dn: string
   if (from === undefined || another !== undefined) return refused('it must have exactly one active unit')
   const isReady = (unit: CatalogUnit): boolean => readinessOf(context, unit) === 'in_service'
   const ready = new Set([...lifecycle.wantedUnits(group.dn)].filter(isReady).map(({ unit }) => unit.name))
-  if (!ready.has(to)) return refused(`${to} is not ready to take over (corosync-amf explain ${to})`)
+  if (!ready.has(to) || awaitsFitness(context, named[0]!))
+    return refused(`${to} is not ready to take over (corosync-amf explain ${to})`)
   const doubtful = doubtfulUnit(context, group)?.unit.name
   if (doubtful !== undefined) return refused(`${doubtful} may be active (corosync-amf explain ${doubtful})`)
   // In the N-way models, roles belong to single instances. In the others, they belong to whole units.
