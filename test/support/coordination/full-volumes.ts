@@ -23,6 +23,8 @@ class SmallVolume {
   takenBytesMin = Number.POSITIVE_INFINITY
   /** The other program also takes the free space before each write to an image beyond that size. */
   starvesLargeImages = false
+  /** A write that takes an image to this size never returns. */
+  hangsImagesAt = Number.POSITIVE_INFINITY
   freeInodes: number | undefined
   readonly #totalBytes: number
   readonly #sizes = new Map<string, number>()
@@ -33,6 +35,10 @@ class SmallVolume {
 
   get freeBytes(): number {
     return [...this.#sizes.values()].reduce((free, bytes) => free - bytes, this.#totalBytes - this.foreignBytes)
+  }
+
+  get paths(): string[] {
+    return [...this.#sizes.keys()]
   }
 
   fill(): void {
@@ -69,6 +75,7 @@ class SmallVolume {
             if (this.starvesLargeImages && name.startsWith('state-') && at >= this.takenBytesMin) this.fill()
             resize(name, Math.max(sizeOf(name), at + bytes.length))
             await file.write(bytes, at)
+            if (name.startsWith('state-') && sizeOf(name) >= this.hangsImagesAt) await new Promise(() => {})
           },
           truncate: length => file.truncate(length).then(() => resize(name, length)),
           sync: () => file.sync(),
@@ -114,7 +121,7 @@ export async function onSmallVolumes(options: SiteOptions, run: (site: SmallSite
     const { volume } = spaceOf(nodes.get(nodeId)!)
     const delay = async (): Promise<void> => imageWriteMs && volume.timers.pause(imageWriteMs())
     const space = new VolumeFiles(volumes[nodeId - 1]!.mount(files, delay), volume, files.path === 'maps')
-    return open(space, { ...setup, space, timers: volume.timers })
+    return open(space, { ...setup, space, replacesDamaged: true, timers: volume.timers })
   })
   const cluster = await createTestCluster({
     nodes: sizes.length,

@@ -287,6 +287,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['an image takes the whole reserve', set('compaction-spares-contested-reserve', 'false')],
     ],
     'last space for a clear': [['deletes take the whole reserve', skip('last-space-is-for-clear')]],
+    'crash during the replacement': [['its space stays taken', set('unfinished-image-frees-its-space', 'false')]],
     'the last commit has counted': [['a needed copy is removed', set('remove-only-outdated-files', 'true')]],
     'on one node of three': [['the smallest volume decides', set('majority-has-room', '2')]],
   }),

@@ -13,8 +13,8 @@ import { EntryKind } from '../consensus/log.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import type { Term } from '../consensus/term.js'
 import { DiskWatch, type DiskWatchOptions, type StallListener } from './disk-watch.js'
-import { fileNumber, listedFiles, logFile, stateFile } from './file-names.js'
-import { isNearlyFull, type StorageFiles } from './files.js'
+import { fileNumber, listedFiles, logFile, OUTDATED_FILE, stateFile } from './file-names.js'
+import { isNearlyFull, type StorageFiles, writeFile } from './files.js'
 import { LogWriter, type ResumableLog } from './log-file.js'
 import type { MirroredRecord } from './mirrored-record.js'
 import { type FoundFiles, stillUnreadable } from './read-files.js'
@@ -512,6 +512,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     // directory counts as damaged.
     if (this.#lacksIdentity) await writeIdentity(this.#files, this.#identity)
     this.#lacksIdentity = false
+    if (this.space?.lacksImage) await this.#files.remove(OUTDATED_FILE).then(() => this.#files.syncNames())
     this.#logFiles = logs
     this.#goodLog = turn.log
     if (this.space !== undefined) this.space.lacksImage = false
@@ -635,6 +636,8 @@ export class ReplicaDirectory implements ReplicaStorage {
     await this.#writer?.close()
     this.#writer = undefined
     this.space.lacksImage = true
+    await writeFile(this.#files, OUTDATED_FILE, [])
+    await this.#files.syncNames()
     for (const name of this.#listed) await this.#files.remove(name)
     await this.#files.syncNames()
   }

@@ -7,6 +7,8 @@ export const MANIFEST_FILE = 'manifest'
 export const RESERVE_FILE = 'reserve'
 /** Exists while damaged files are being set aside. */
 export const REPLACING_FILE = 'replacing'
+/** Exists while an image is written in place of outdated files. No commit needs the state and log files then. */
+export const OUTDATED_FILE = 'outdated'
 /** The prefix of files that were set aside. */
 export const DAMAGED_PREFIX = 'damaged-'
 
@@ -40,7 +42,7 @@ export function fileNumber(name: string): number | undefined {
 }
 
 export function isTemporary(name: string): boolean {
-  return /^(?:state-\d+|replica|promise)\.new$/.test(name)
+  return name === OUTDATED_FILE || /^(?:state-\d+|replica|promise)\.new$/.test(name)
 }
 
 /** True for the files that hold the replica's data. Other files in the directory are left alone. */

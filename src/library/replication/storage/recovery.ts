@@ -15,6 +15,7 @@ import {
   isTemporary,
   listedFiles,
   MANIFEST_FILE,
+  OUTDATED_FILE,
   PROMISE_FILE,
   REPLACING_FILE,
 } from './file-names.js'
@@ -228,7 +229,10 @@ async function replaceDamaged(files: StorageFiles, identity: Identity): Promise<
   await files.syncNames()
   const names = await files.list()
   for (const name of names.filter(isDataFile)) {
-    if (names.includes(DAMAGED_PREFIX + name)) await files.remove(name)
+    // The next image needs the space of an unfinished one.
+    const isOutdated = /* rule: unfinished-image-frees-its-space */ names.includes(OUTDATED_FILE)
+    if ((isOutdated && fileNumber(name) !== undefined) || names.includes(DAMAGED_PREFIX + name))
+      await files.remove(name)
     else await files.rename(name, DAMAGED_PREFIX + name)
   }
   await files.syncNames()

@@ -289,6 +289,29 @@ describe('a full volume without room for a second snapshot', () => {
       await cluster.advanceUntil((await cluster.restart(3)).map('m').delete('0'))
     }))
 
+  it('returns after a crash during the replacement', () =>
+    onSmallVolumes({ sizes: [8, 8, 8] }, async site => {
+      const { cluster, lines, volumes } = site
+      await fillNode3(site)
+      await cluster.advanceUntil(burst(10, i => set(cluster.node(1), i, 60_000)))
+      await cluster.advance(5000)
+      volumes[2]!.hangsImagesAt = 590_000
+      await cluster.kill(2)
+      await cluster.advance(60_000)
+      assert.match(lines.join('\n'), REMOVED)
+      await cluster.kill(3)
+      volumes[2]!.hangsImagesAt = Number.POSITIVE_INFINITY
+      await cluster.restart(2)
+      await cluster.restart(3)
+      await cluster.advance(60_000)
+      assert.deepEqual(
+        volumes[2]!.paths.filter(path => /damaged-state/.test(path)),
+        [],
+      )
+      await cluster.advanceUntil(cluster.node(1).map('m').clear())
+      await cluster.advanceUntil(cluster.node(3).ready({ waitMs: 120_000 }))
+    }))
+
   it('keeps files that the last commit has counted', t =>
     onSmallVolumes({ sizes: [8, 8, 8] }, async site => {
       const { cluster, lines } = site
