@@ -4,6 +4,7 @@
 import { readAddress } from './floating-address.js'
 import type { Component, ComponentCommand, PeriodicMonitor, ServiceGroup } from './model.js'
 import { describeObject, type ObjectReader } from './object-reader.js'
+import { isTarget, SYSTEMCTL, targetMonitorScript, targetStopScript } from './systemd-targets.js'
 
 export type ComponentSetup = Pick<
   Component,
@@ -17,7 +18,6 @@ export const OCF_PARAMETER = 'OCF_RESKEY_'
 export const OCF_INTERVAL = `${OCF_PARAMETER}CRM_meta_interval`
 export const OCF_TIMEOUT = `${OCF_PARAMETER}CRM_meta_timeout`
 
-const SYSTEMCTL = '/bin/systemctl'
 const UNIT_SUFFIX = /\.(service|socket|target|mount|automount|swap|path|timer|slice)$/
 /** Exit codes of the OCF specification. */
 const OCF_INVALID_PARAMETER = 2
@@ -194,10 +194,25 @@ export function builtInMonitor({
     const replaced = monitor.stoppedCodes === undefined && { ...action, stoppedCodes: OCF_STOPPED }
     return { ...monitor, ...replaced, degradedCodes: OCF_DEGRADED }
   }
-  const unit = /'([^']+)'$/.exec(stop.arguments[1] ?? '')?.[1]
-  if (unit === undefined || stop.arguments[1] !== unitScripts(unit).stop) return undefined
-  const query = { path: stop.path, arguments: ['-c', UNIT_MONITOR, unit] }
+  const unit = unitStoppedBy(stop)
+  if (unit === undefined) return undefined
+  const script = isTarget(unit) ? targetMonitorScript(UNIT_MONITOR, OCF_NOT_RUNNING) : UNIT_MONITOR
+  const query = { path: stop.path, arguments: ['-c', script, unit] }
   return { ...monitor, ...query, stoppedCodes: [OCF_NOT_RUNNING], transientCode: UNIT_IN_TRANSITION }
+}
+
+/** The systemd unit, if this is the stop command of a `systemd` component. */
+export function unitStoppedBy(command: ComponentCommand | undefined): string | undefined {
+  const script = command?.arguments[1] ?? ''
+  const unit = /'([^']+)'$/.exec(script)?.[1]
+  return unit !== undefined && script === unitScripts(unit).stop ? unit : undefined
+}
+
+/** Extends the stop command of a systemd target to its units. The model keeps the command of earlier releases. */
+export function withTargetUnits(command: ComponentCommand): ComponentCommand {
+  const unit = unitStoppedBy(command)
+  if (unit === undefined || !isTarget(unit)) return command
+  return { ...command, arguments: ['-c', targetStopScript(unitScripts(unit).stop), unit] }
 }
 
 function monitorOf(command: ComponentCommand, { interval }: Timeouts, stoppedCodes: number[]): PeriodicMonitor {

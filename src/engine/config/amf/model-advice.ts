@@ -1,9 +1,10 @@
 // Finds settings in a model that are valid but probably unintended. In: a model, from a file or a client. Out:
 // warnings.
 
-import { OCF_PARAMETER } from './component-types.js'
+import { OCF_PARAMETER, unitStoppedBy } from './component-types.js'
 import type { AmfModel, Component, ServiceUnit } from './model.js'
 import type { AmfProblem } from './object-reader.js'
+import { isTarget } from './systemd-targets.js'
 
 /** Command-line options that make common servers daemonize. */
 const DAEMONIZES = /(?:^| )--(?:daemonize(?:[ =]yes|$)|(?:daemon|fork|background|detach)(?= |$))/
@@ -25,6 +26,11 @@ type Advice = readonly [message: string, help: string]
 function adviceOnComponent({ name, category, commands, monitor }: Component): readonly Advice[] {
   const { instantiate, terminate, startMonitor } = commands
   if (category !== 'local' || instantiate === undefined) return []
+  const unit = unitStoppedBy(terminate)
+  if (unit !== undefined && isTarget(unit)) {
+    const message = `component ${name} is a systemd target: units without PartOf=${unit} keep running after a failover, and a unit that fails may go unnoticed`
+    return [[message, 'make each unit a component, or give each PartOf= and add a monitor']]
+  }
   const isMonitored = monitor !== undefined || startMonitor !== undefined
   if (terminate !== undefined) {
     const message = `component ${name} keeps running after its start command and has no monitor, so a failure goes unnoticed`

@@ -5,7 +5,7 @@
 // start command is the program itself, which runs until it receives SIGTERM.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { builtInMonitor, OCF_INTERVAL } from '../../../engine/config/amf/component-types.js'
+import { builtInMonitor, OCF_INTERVAL, withTargetUnits } from '../../../engine/config/amf/component-types.js'
 import type { CommandName, Component, ComponentCommand } from '../../../engine/config/amf/model.js'
 import { AGENT_VARIABLE } from './component-frames.js'
 import { COMPONENT_VARIABLE, type MonitorCommand, outcomeText, type TimedCommand } from './guard-messages.js'
@@ -30,7 +30,7 @@ export function commandOf(
   variables: CommandVariables = {},
 ): TimedCommand | undefined {
   const command = component.commands[name]
-  return command && withEnvironment(dn, component, command, variables)
+  return command && withEnvironment(dn, component, withTargetUnits(command), variables)
 }
 
 /** The periodic monitor. */
