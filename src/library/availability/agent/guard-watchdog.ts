@@ -1,11 +1,12 @@
 // Operates the watchdog device in the guard process. Feeding stops when other nodes may be relying on a reset of this
 // host to take over. In: the device to use, and whether the host is safe. Out: the device is fed or left to expire.
 
-import { openWatchdogDevice, type WatchdogDevice } from '../../../base/sys/watchdog-device.js'
+import type { WatchdogDevice } from '../../../base/sys/watchdog-device.js'
 import type { WatchdogSetting } from './guard-messages.js'
+import { openWatchdog } from './watchdog-feeder.js'
 
 export class GuardWatchdog {
-  readonly #open: typeof openWatchdogDevice
+  readonly #open: typeof openWatchdog
   readonly #log: (line: string) => void
   #wanted: WatchdogSetting | undefined
   #device: WatchdogDevice | undefined
@@ -13,7 +14,7 @@ export class GuardWatchdog {
   #refused: WatchdogSetting | undefined
   #isFed = true
 
-  constructor(log: (line: string) => void, open = openWatchdogDevice) {
+  constructor(log: (line: string) => void, open = openWatchdog) {
     this.#log = log
     this.#open = open
   }
@@ -36,7 +37,7 @@ export class GuardWatchdog {
       this.#device?.disarm()
       this.#device = undefined
       this.#wanted = setting
-      this.#device = setting && this.#open(setting.device, setting.timeoutMs)
+      this.#device = setting && this.#open(setting.device, setting.timeoutMs, this.#log)
       return this.#device?.timeoutMs ?? 0
     } catch (error) {
       return (error as Error).message
