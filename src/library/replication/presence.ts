@@ -14,8 +14,9 @@ import type { Timer } from '../core/timers.js'
 
 /** The retransmission interval of a round trip. A C daemon may drop a message when its queue is full. */
 const RESEND_MS = 2000
-/** A message starts with the number of a round trip. A notice has the number 0. */
+/** A message starts with the number of a round trip. A notice has the number 0 or LEASE_NOTICE. */
 const NUMBER_BYTES = 8
+export const LEASE_NOTICE = 1
 
 export class ReplicaPresence {
   /** Called after each event of the group. */
@@ -23,6 +24,8 @@ export class ReplicaPresence {
   onNotice: (from: Member, bytes: Uint8Array) => void = () => {}
   /** Called after a change of the ring or the members. */
   onMembers: (event: GroupEvent) => void = () => {}
+  /** Receives the notices about leases, and the same changes. */
+  leases: Pick<ReplicaPresence, 'onNotice' | 'onMembers'> | undefined
   /** The sequence number of the last ring event. */
   ringSeq = 0
   readonly #cluster: ClusterHandle
@@ -69,7 +72,8 @@ export class ReplicaPresence {
   readonly #onEvent = (event: GroupEvent): void => {
     if (event.type === 'message') {
       const isOwn = event.nodeId === this.#cluster.nodeId && event.pid === process.pid
-      if (event.data.length > NUMBER_BYTES) this.onNotice(event, event.data.subarray(NUMBER_BYTES))
+      const receiver = event.data[0] === LEASE_NOTICE ? this.leases : this
+      if (event.data.length > NUMBER_BYTES) receiver?.onNotice(event, event.data.subarray(NUMBER_BYTES))
       else if (isOwn) this.#endRoundTrips(true, new FieldReader(event.data).u53())
     } else if (event.type === 'ring') {
       this.#nodes = event.members
@@ -82,13 +86,15 @@ export class ReplicaPresence {
       this.#nodes = this.#nodes.filter(node => !isDown(node))
     }
     this.onEvent(event)
-    if (event.type !== 'message') this.onMembers(event)
+    if (event.type === 'message') return
+    this.onMembers(event)
+    this.leases?.onMembers(event)
   }
 
   /** Sends a notice to all members. Rejects if it cannot be sent. */
-  async notify(bytes: Uint8Array): Promise<void> {
+  async notify(bytes: Uint8Array, number = 0): Promise<void> {
     if (this.#group === undefined) throw new ClosedError(`the group '${replicasGroup(this.#name)}'`)
-    await this.#group.send(Buffer.concat([new Uint8Array(NUMBER_BYTES), bytes]))
+    await this.#group.send(Buffer.concat([Uint8Array.of(number), new Uint8Array(NUMBER_BYTES - 1), bytes]))
   }
 
   /**

@@ -201,7 +201,8 @@ export class AmfWorld {
       if (this.#timers.has(number)) continue
       this.#timers.add(number)
       this.#after(ms, () => {
-        if (this.manager.timers.some(timer => timer.number === number)) this.submit({ do: 'time', number })
+        if (this.manager.timers.some(timer => timer.number === number))
+          this.submit({ do: 'time', number, isSilent: true })
       })
     }
     this.#isSettling = false
@@ -228,7 +229,7 @@ export class AmfWorld {
   #stayAlive(node: WorldNode, session: number): void {
     if (node.session !== session) return
     const { now } = this
-    this.#say(node, { do: 'alive' }, () => {
+    this.#say(node, { do: 'alive', renewsInMemory: true }, () => {
       node.aliveAt = now
     })
     this.#after(ALIVE_MS, () => this.#stayAlive(node, session))

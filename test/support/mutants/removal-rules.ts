@@ -1,4 +1,4 @@
-// The rules of the services for a node that is removed as slow, each broken, and the unit test that then fails.
+// The rules of the services for a node that is slow or sick, each broken, and the unit test that then fails.
 // `npm run campaign mutations` runs them (test-campaign.ts).
 
 import { caughtIn, type TestedMutation } from './durability-rules.js'
@@ -19,6 +19,30 @@ export const REMOVAL_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('availability/agent/short-removals', {
     'keeps its component': [['a removal stops the components', force('removed-agent-keeps-running', false)]],
+  }),
+  ...caughtIn('coordination/replica/memory-leases', {
+    'never expires': [
+      ['a restart forgets renewals', skip('restart-counts-as-renewal')],
+      ['a minority renews', force('renewal-needs-majority', true)],
+      ['a minority proves an expiry', set('expiry-needs-majority', 'times[0]')],
+      ['a late reply proves an expiry', set('expiry-counts-until-poll', 'expiresAt <= now')],
+    ],
+    'is renewed only': [
+      ['an old quorum decision counts', force('renewal-needs-current-decision', true)],
+      ['a replica renews out of sync', skip('renewal-needs-sync')],
+    ],
+    'counts from': [['a merge expires a lease', skip('blocked-follower-assumes-renewals')]],
+  }),
+  ...caughtIn('availability/agent/lease', {
+    'stays expired': [['a late renewal counts', skip('expired-lease-stays-expired')]],
+    'committed time': [['an uncommitted lease counts', set('renewal-keeps-committed-time', 'this.#owner.times()')]],
+    'only after a poll': [
+      ['a timer alone ends a lease', skip('memory-lease-needs-silence')],
+      ['any answer ends a lease', force('renewed-lease-is-not-reported', false)],
+    ],
+  }),
+  ...caughtIn('availability/agent/watchdog-feeder', {
+    'is fed after': [['a clean stop resets the host', force('nowayout-stays-fed', false)]],
   }),
   ...caughtIn('coordination/replica/lease-marker', {
     'feature level 1': [['a lock at level 1 is granted again at once', force('slow-removal-needs-leases', true)]],

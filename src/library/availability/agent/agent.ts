@@ -8,22 +8,23 @@ import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { OpenService } from '../../coordination/server/server.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { isBaseLevel } from '../../replication/consensus/features.js'
-import { type CatalogComponent, type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
+import { type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
 import { addressesOfUnit } from '../manager/fitness.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
 import type { AgentFacts } from '../manager/node-agents.js'
 import { isSameOwner } from '../manager/state.js'
-import { AGENT_CLOSE_MS, stopTimeOf } from '../manager/times.js'
+import { AGENT_CLOSE_MS, cleanupTimeOf, stopTimeOf } from '../manager/times.js'
 import { seconds } from '../manager/words.js'
 import { addressGoneWithinMs, addressLeaseOf } from './address-lifetime.js'
-import { type CleanupFailure, cleanupCommandName } from './component-cleanups.js'
+import type { CleanupFailure } from './component-cleanups.js'
 import { CoordinationSocket } from './coordination-socket.js'
 import { EventLog } from './event-log.js'
 import { Fencer } from './fencer.js'
 import { FitnessReporter } from './fitness-reporter.js'
 import { hostClock } from './host-clock.js'
 import { NodeLease } from './lease.js'
+import { memoryLeaseTimers } from './lease-expiries.js'
 import { type LeaseTimes, leaseTimesOf, RingChangeTime } from './lease-times.js'
 import { runScopeOf } from './leftovers.js'
 import { resultWithin } from './long-timer.js'
@@ -38,6 +39,9 @@ const AGAIN_MS = 1000
 const LOOK_MS = 20
 /** The kernel feeds a watchdog once more when the process that holds it is killed. */
 const WATCHDOG_TIMEOUTS = 2
+const STALLED =
+  'no heartbeat can be committed, so it renews its lease in memory. Its components keep running, but none is ' +
+  'restarted or moved; check the disks of the voters'
 
 export class AmfAgent {
   readonly #cluster: ClusterHandle
@@ -56,6 +60,9 @@ export class AmfAgent {
       this.#components.addresses.extend(addressLeaseOf(since, leaseMs, endsWithinMs)),
     times: () => this.#times,
     renew: endsWithinMs => this.#renew(endsWithinMs),
+    mayRenewInMemory: () => this.#mayRenewInMemory,
+    renewInMemory: () => this.#service.replica.heartbeat(),
+    stalled: isStalled => (isStalled ? this.warn(STALLED) : this.#log('notice', 'heartbeats are committed again')),
     expired: () => this.#expired(),
   })
   readonly #ringChange: RingChangeTime
@@ -178,15 +185,16 @@ export class AmfAgent {
 
   #activeChanged(isActive: boolean, keepsOwnership: boolean): void {
     this.#isActive = isActive
+    const outlastsBlock = this.#mayRenewInMemory || this.manager.leaseMsOf(this.#service.self) !== undefined
     // rule: removed-agent-keeps-running
-    const keepsWork = (isActive || keepsOwnership) && this.manager.leaseMsOf(this.#service.self) !== undefined
+    const keepsWork = (isActive || keepsOwnership) && outlastsBlock
     if (this.#ringChange.quorum === 'majority' && !keepsWork) {
       // The agent must rejoin, because the manager may not know that all components have stopped here.
       this.#hasJoined = false
       if (!isActive) this.#endAll()
     } else if (!isActive) {
-      // This node may be readmitted, or a quorum device may decide in its favour, so the components run until the lease
-      // expires. A merge may bring the state of the other side, whose timers have the same numbers.
+      // The disks may recover, this node may be readmitted, or a quorum device may decide in its favour, so the
+      // components run until the lease expires. A merge may bring another state, whose timers have the same numbers.
       this.#timers.close()
     }
     if (isActive) this.#review()
@@ -196,13 +204,22 @@ export class AmfAgent {
     return this.#isActive && this.#hasJoined && this.manager.hasJoined(this.#service.self)
   }
 
+  get #mayRenewInMemory(): boolean {
+    const node = this.manager.state?.nodes.get(nodeDnOf(this.#node))
+    if (!node?.renewsInMemory || !isSameOwner(this.#service.self, node.owner)) return false
+    // A watchdog is changed before the other nodes know of it.
+    const resetMs = WATCHDOG_TIMEOUTS * (this.#watchdog.timeoutMs ?? Number.POSITIVE_INFINITY)
+    return !node.hasWatchdog || resetMs <= (node.takeover?.stopMs ?? 0)
+  }
+
   readonly #reviewFences = (): void => this.#fencer.review()
 
   get #facts(): AgentFacts {
     const hasWatchdog = this.#watchdog.timeoutMs !== undefined
-    const { endsWithinMs, leaseMs } = this.#times
-    const { quorum, removesSlowNodes } = this.#ringChange
-    return { endsWithinMs, quorum, hasWatchdog, bootId: BOOT_ID, ...(removesSlowNodes && { leaseMs }) }
+    const { endsWithinMs, leaseMs, stopMs } = this.#times
+    const { quorum, removesSlowNodes, ms: ringChangeMs, decisionMs: deviceMs = 0 } = this.#ringChange
+    const lease = { renewsInMemory: true, takeover: { leaseMs, ringChangeMs, deviceMs, stopMs } } as const
+    return { endsWithinMs, quorum, hasWatchdog, bootId: BOOT_ID, ...lease, ...(removesSlowNodes && { leaseMs }) }
   }
 
   async #renew(endsWithinMs: number): Promise<boolean> {
@@ -280,12 +297,8 @@ export class AmfAgent {
   }
 
   get #times(): LeaseTimes {
-    const timeoutOf = ({ component }: CatalogComponent): number => {
-      const name = cleanupCommandName(component)
-      return name === undefined ? 0 : component.commands[name]!.timeoutMs
-    }
     // The cleanups of one unit run one after another.
-    const sums = this.#units.map(({ components }) => components.reduce((sum, each) => sum + timeoutOf(each), 0))
+    const sums = this.#units.map(({ unit }) => unit.components.reduce((sum, each) => sum + cleanupTimeOf(each), 0))
     const { timeoutMs } = this.#watchdog
     const stopMs = timeoutMs === undefined ? Math.max(0, ...sums) : WATCHDOG_TIMEOUTS * timeoutMs
     const times = leaseTimesOf(this.#ringChange.ms, stopMs, this.#ringChange.decisionMs)
@@ -304,7 +317,8 @@ export class AmfAgent {
     this.#components.review()
     const isCovered = this.#followTimeouts()
     if (!this.#isActive || this.manager.state === undefined) return
-    this.#timers.review(this.manager.timers)
+    const polled = memoryLeaseTimers(this.manager.state)
+    this.#timers.review(this.manager.timers.filter(timer => !polled.has(timer)))
     this.#events.review(this.manager.state, this.manager.catalog!, this.#failures.length > 0)
     this.#fencer.review()
     if (!this.#isJoined) {
@@ -374,14 +388,14 @@ export class AmfAgent {
     if (this.#isJoining || this.#isClosed || !this.#mayJoin) return
     clearTimeout(this.#nextJoin)
     this.#isJoining = true
-    const since = await this.#askToJoin().catch(() => undefined)
+    const start = await this.#askToJoin().catch(() => undefined)
     this.#isJoining = false
-    this.#hasJoined = since !== undefined
-    if (since !== undefined) {
+    this.#hasJoined = start !== undefined
+    if (start !== undefined) {
       // From now on the manager schedules the retries of failed cleanups.
       clearTimeout(this.#nextCleanup)
       this.#failures = []
-      this.#lease.begin(since)
+      this.#lease.begin(start.since, start.times)
       this.#review()
     } else this.#nextJoin = setTimeout(() => this.#review(), AGAIN_MS).unref()
   }
@@ -390,7 +404,7 @@ export class AmfAgent {
    * Stops all components, because the manager assumes that nothing runs on a joining node, then joins. Resolves with
    * the start time of the lease, or undefined if the agent cannot join yet.
    */
-  async #askToJoin(): Promise<number | undefined> {
+  async #askToJoin(): Promise<{ readonly since: number; readonly times: LeaseTimes } | undefined> {
     await this.#adopting
     // Stop the components first, because the steps below may wait for a daemon or a guard that hangs.
     await this.#endAllOnce()
@@ -406,13 +420,13 @@ export class AmfAgent {
     await this.#endAllOnce()
     if (!isAlone || !this.#mayJoin) return undefined
     if (this.#failures.length === 0 && !(await this.#useWatchdog())) return undefined
-    const since = hostClock()
+    const start = { since: hostClock(), times: this.#times }
     const failed = this.#failures.map(({ component, reason }) => ({ component, reason }))
     const request = { node: this.#node, ...this.#facts, isUnsure, guard: GUARD_NAME, failed }
     const { isDone, reason } = await this.submit({ do: 'join', ...request })
     if (isDone) {
       this.#refusal = undefined
-      return since
+      return start
     }
     if (reason !== this.#refusal) this.#log('warning', `it waits, because ${reason}`)
     this.#refusal = reason
@@ -425,10 +439,10 @@ export class AmfAgent {
       () => ({ isDone: true }),
       ({ message }: Error) => ({ isDone: false, reason: message }),
     )
-    await this.submit({ do: 'answer', number, ...answer }).catch(() => {
-      // The result was not committed, so the order is still pending and is executed again.
-      this.#begun.delete(number)
-      setTimeout(() => this.#review(), AGAIN_MS).unref()
-    })
+    // Repeat the result, not the order: a component that has started must keep running while nothing is committed.
+    do {
+      if (await this.submit({ do: 'answer', number, ...answer }).catch(() => undefined)) return
+      await pause(AGAIN_MS, undefined, { ref: false })
+    } while (this.#begun.has(number) && !this.#isClosed)
   }
 }

@@ -6,7 +6,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { builtInMonitor, OCF_NOT_RUNNING, OCF_REFUSALS } from '../../../engine/config/amf/component-types.js'
 import type { Component } from '../../../engine/config/amf/model.js'
-import { isPreinstantiable, unitDnOf } from '../manager/catalog.js'
+import { cleanupCommandName, unitDnOf } from '../manager/catalog.js'
 import { commandOf, graceMsOf, guardKeyOf, KILL_MS, runMonitor, statusMonitorOf } from './component-commands.js'
 import { type Cleanup, type MonitorCommand, stopsBeforeKill } from './guard-messages.js'
 import { hostClock } from './host-clock.js'
@@ -45,14 +45,6 @@ export interface CleanupFailure {
  * systemd.
  */
 const OCF_STATE_FOLDER = '/run/resource-agents'
-
-/** Without a cleanup command, the stop command is the cleanup. */
-export function cleanupCommandName(component: Component): 'cleanup' | 'terminate' | undefined {
-  if (component.commands.cleanup !== undefined) return 'cleanup'
-  const isScript = component.category !== 'proxied' && !isPreinstantiable(component)
-  // rule: stop-command-is-the-cleanup
-  return isScript && component.commands.terminate !== undefined ? 'terminate' : undefined
-}
 
 export class ComponentCleanups {
   /** Logs each line once. */

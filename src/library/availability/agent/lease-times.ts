@@ -16,6 +16,7 @@ import {
   SLOW_NODES_KEY,
 } from '../../core/ring-change-time.js'
 import type { QuorumRule } from '../manager/state.js'
+import { FOLLOWER_LEASE_MIN_MS } from '../manager/times.js'
 
 export interface LeaseTimes {
   /** The interval between heartbeats. */
@@ -24,6 +25,8 @@ export interface LeaseTimes {
   readonly leaseMs: number
   /** The time after the last heartbeat by which all components have stopped and other nodes may take over. */
   readonly endsWithinMs: number
+  /** The part of `endsWithinMs` that is for the cleanups or the watchdog. */
+  readonly stopMs: number
 }
 
 /** How long the guard waits after the lease expires, so that the agent can stop the components itself. */
@@ -43,7 +46,6 @@ const HANG_MS = 10_000
  * With two voters, every commit needs both agents. The lease of one must outlast the kill of the other by this time.
  */
 const AFTER_HANG_MS = 3500
-const FOLLOWER_LEASE_MIN_MS = 7500
 const QUORUM_KEYS = 'quorum.'
 /** The defaults of `quorum.device`. */
 const DEVICE_TIMEOUTS_MS = { timeout: 10_000, sync_timeout: 30_000 }
@@ -57,7 +59,7 @@ export function leaseTimesOf(ringChangeMs: number, commandMs: number, decisionMs
   const neededMs = Math.ceil(ringChangeMs * CHANGES + (decisionMs ?? 0) + renewMs + SPARE_MS)
   const leaseMs = decisionMs === undefined ? neededMs : Math.max(neededMs, FOLLOWER_LEASE_MIN_MS)
   const killMs = KILL_MS + ringChangeMs * KILL_PART
-  return { renewMs, leaseMs, endsWithinMs: Math.ceil(leaseMs + GUARD_LATE_MS + killMs + commandMs) }
+  return { renewMs, leaseMs, stopMs: commandMs, endsWithinMs: Math.ceil(leaseMs + GUARD_LATE_MS + killMs + commandMs) }
 }
 
 export class RingChangeTime {

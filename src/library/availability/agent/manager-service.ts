@@ -15,6 +15,7 @@ import type { CopyKind } from '../manager/model-copies.js'
 import { newerKeysOf } from '../manager/model-level.js'
 import { asReplicated } from '../manager/plain-text.js'
 import type { AmfOwner } from '../manager/state.js'
+import { LeaseExpiries } from './lease-expiries.js'
 
 const AMF_SERVICE = new FeatureKey<AmfService>()
 
@@ -31,6 +32,7 @@ export interface AmfListener {
 export class AmfService {
   readonly replica: ServiceReplica<AmfManager, AmfAnswer>
   readonly #listeners = new Set<AmfListener>()
+  readonly #expiries = new LeaseExpiries(command => this.submit(command))
   #isActive = false
   /** True once the cluster handle has closed. */
   #isOver = false
@@ -38,19 +40,31 @@ export class AmfService {
   constructor(cluster: ClusterHandle) {
     cluster.once('end', () => {
       this.#isOver = true
+      this.#expiries.clear()
     })
     const changed = () => {
+      this.#reviewExpiries()
       for (const listener of this.#listeners) listener.changed()
     }
     this.replica = new ServiceReplica(cluster, SERVICE, () => new AmfManager(changed), {
-      replaced: changed,
+      replaced: () => {
+        // The timers of another state may have the same numbers.
+        this.#expiries.clear()
+        changed()
+      },
       activeChanged: (isActive, _reason, keepsOwnership) => {
         this.#isActive = isActive
+        this.#reviewExpiries()
         for (const listener of this.#listeners) listener.activeChanged(isActive, keepsOwnership)
       },
       // Listeners have already been notified through `activeChanged`.
-      closed: () => {},
+      closed: () => this.#expiries.clear(),
     })
+  }
+
+  #reviewExpiries(): void {
+    const leases = this.replica.clients.replica?.memoryLeases
+    if (leases !== undefined && this.manager.state !== undefined) this.#expiries.review(this.manager.state, leases)
   }
 
   listen(listener: AmfListener): void {

@@ -145,3 +145,11 @@ function neededFirst(instances: readonly ServiceInstance[]): readonly ServiceIns
   for (const instance of inRankOrder(instances)) add(instance)
   return [...ordered]
 }
+
+/** Without a cleanup command, the stop command is the cleanup. */
+export function cleanupCommandName(component: Component): 'cleanup' | 'terminate' | undefined {
+  if (component.commands.cleanup !== undefined) return 'cleanup'
+  const isScript = component.category !== 'proxied' && !isPreinstantiable(component)
+  // rule: stop-command-is-the-cleanup
+  return isScript && component.commands.terminate !== undefined ? 'terminate' : undefined
+}

@@ -9,6 +9,7 @@ import { doubtfulUnit } from './fencing.js'
 import { AmfNames } from './names.js'
 import { unitsWith, wantedAssignments } from './overview.js'
 import type { AmfState, PartState } from './state.js'
+import { takeoverLines } from './takeover-time.js'
 import { counted, seconds } from './words.js'
 
 const REDUNDANCY: Readonly<Record<RedundancyModel, string>> = {
@@ -27,7 +28,7 @@ export function explainAmf(
 ): readonly string[] | undefined {
   const context = new ManagerContext(new Catalog(state.model), state)
   const isKnown = context.catalog.lockable.has(dn) || context.catalog.components.has(dn)
-  return isKnown ? new Explainer(context, timeText).explain(dn) : undefined
+  return isKnown ? [...new Explainer(context, timeText).explain(dn), ...takeoverLines(context, dn)] : undefined
 }
 
 /** The explanations of all service instances, units and nodes, keyed by distinguished name, for the status pages. */

@@ -71,8 +71,8 @@ export type AmfCommand =
       readonly reason?: string
     }
   | { readonly do: 'administer'; readonly operation: AmfOperation; readonly name: string }
-  /** Reports that a timer has expired. */
-  | { readonly do: 'time'; readonly number: number }
+  /** Reports that a timer has expired. `isSilent`: the replicas have confirmed that the lease was not renewed. */
+  | { readonly do: 'time'; readonly number: number; readonly isSilent?: true }
 
 type DatedCommand = AmfCommand & { readonly at?: number | undefined }
 
@@ -113,6 +113,7 @@ export interface AmfWork {
   readonly part: string
 }
 
+const V0_2_FACTS: readonly (keyof AgentFacts)[] = ['leaseMs', 'renewsInMemory', 'takeover']
 const DONE: AmfAnswer = { isDone: true }
 const RETRY = { isRetry: true } as const
 const STARTUP = 'startup'
@@ -173,7 +174,7 @@ export class AmfManager {
     // Reject these commands as a replica of an older release would.
     if (!this.#hasFailoverRules && FAILOVER_COMMANDS.includes(command.do)) throw unknownCommand(command)
     if (!this.#keepsAbsentAgents && command.do === 'absent') throw unknownCommand(command)
-    if (!this.#keepsAbsentAgents) Reflect.deleteProperty(command, 'leaseMs')
+    if (!this.#keepsAbsentAgents) for (const fact of V0_2_FACTS) Reflect.deleteProperty(command, fact)
     if (!this.#changesInPlace && (command.do === 'file' || command.do === 'swap')) throw unknownCommand(command)
     const causes = this.#context === undefined ? [] : causesOf(this.#context, command, owner)
     const answer = this.#perform(command, owner)
@@ -295,7 +296,7 @@ export class AmfManager {
         return refusal === undefined ? DONE : { ...refused(wordsOf(refusal, command.operation)), refusal }
       }
       case 'time':
-        return this.#timePassed(context, command.number)
+        return this.#timePassed(context, command)
       default:
         throw unknownCommand(command)
     }
@@ -383,13 +384,17 @@ export class AmfManager {
     return refused('the order is out of date')
   }
 
-  #timePassed(context: ManagerContext, number: number): AmfAnswer {
+  #timePassed(context: ManagerContext, { number, isSilent }: AmfCommand & { do: 'time' }): AmfAnswer {
     const [purpose] = [...context.state.timers].find(([, timer]) => timer.number === number) ?? []
     if (purpose === undefined) return refused('the timer is out of date')
-    context.stopTimer(purpose)
     const space = purpose.indexOf(' saf')
     const [what, dn] = space < 0 ? [purpose, ''] : [purpose.slice(0, space), purpose.slice(space + 1)]
     const { nodes, units, components, instances } = context.state
+    // rule: memory-lease-needs-silence
+    if (what === 'lost' && nodes.get(dn)!.renewsInMemory && !isSilent) {
+      return refused('the lease may have been renewed in memory')
+    }
+    context.stopTimer(purpose)
     if (what === STARTUP) context.state.isStarted = true
     else if (what === 'lost') new NodeAgents(context).leaseExpired(dn)
     else if (what === 'fence' && nodes.get(dn)!.fencer)

@@ -4,7 +4,7 @@
 import { nodeDnOf } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { dropClaim, lostTimer, mayBeSplit, needsConfirmation, quorumRuleOf } from './fencing.js'
-import { type AmfNodeState, type AmfOwner, isSameOwner, type QuorumRule } from './state.js'
+import { type AmfNodeState, type AmfOwner, isSameOwner, type QuorumRule, type TakeoverParts } from './state.js'
 
 /** The facts that an agent reports when it joins, and with each heartbeat. */
 export interface AgentFacts {
@@ -20,6 +20,9 @@ export interface AgentFacts {
   readonly bootId?: string
   /** Set with `totem.remove_slow_nodes`: the agent keeps its work for this lease, even without a majority. */
   readonly leaseMs?: number | undefined
+  /** The agent also renews its lease without the log, so its timer alone proves no expiry. */
+  readonly renewsInMemory?: true
+  readonly takeover?: TakeoverParts
 }
 
 export interface JoinRequest extends AgentFacts {
@@ -93,11 +96,12 @@ export class NodeAgents {
     for (const [nodeDn, { isUnconfirmed }] of this.#context.state.nodes) if (isUnconfirmed) this.leaseExpired(nodeDn)
   }
 
-  #note(node: AmfNodeState, { endsWithinMs, quorum, hasWatchdog, bootId, leaseMs }: AgentFacts): void {
+  #note(node: AmfNodeState, facts: AgentFacts): void {
+    const { endsWithinMs, quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover } = facts
     delete node.isAbsent
     node.endsWithinMs = endsWithinMs ?? node.endsWithinMs
     if (!this.#context.hasFailoverRules) return
-    for (const [key, value] of Object.entries({ quorum, hasWatchdog, bootId, leaseMs })) {
+    for (const [key, value] of Object.entries({ quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover })) {
       if (value === undefined) Reflect.deleteProperty(node, key)
       else Object.assign(node, { [key]: value })
     }

@@ -35,6 +35,17 @@ export function isSameOwner(owner: AmfOwner, other: AmfOwner | undefined): boole
  */
 export type QuorumRule = 'majority' | 'follow' | 'split'
 
+/** What an agent's `endsWithinMs` is made of, for `explain`. The rest is a margin. */
+export interface TakeoverParts {
+  readonly leaseMs: number
+  /** The token timeout plus the consensus timeout, which the lease outlasts. */
+  readonly ringChangeMs: number
+  /** The part of the lease in which a quorum device decides. */
+  readonly deviceMs: number
+  /** The time after the lease for the cleanups, or for the watchdog. */
+  readonly stopMs: number
+}
+
 export interface AmfNodeState {
   /** The node's agent, if it has one. */
   owner: AmfOwner | undefined
@@ -56,7 +67,14 @@ export interface AmfNodeState {
   bootId?: string
   /** The lease for which the agent keeps its work if its node is removed from the ring. */
   leaseMs?: number
-  /** Set while such an agent is away, if the manager follows the quorum. */
+  /**
+   * The agent also renews its lease without the log.
+   * @internal
+   */
+  renewsInMemory?: true
+  /** @internal */
+  takeover?: TakeoverParts
+  /** Set while an agent with `leaseMs` is away, if the manager follows the quorum. */
   isAbsent?: true
   /** Set if the lease has expired, and takeover waits for a fence, the node's return, or an administrator. */
   isUnconfirmed?: true

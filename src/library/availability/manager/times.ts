@@ -1,6 +1,16 @@
-// Timeouts for the graceful shutdown of an availability manager agent.
+// Timeouts for the lease and the graceful shutdown of an availability manager agent.
 
-import type { Catalog } from './catalog.js'
+import type { Component } from '../../../engine/config/amf/model.js'
+import { type Catalog, cleanupCommandName } from './catalog.js'
+
+/** The shortest lease if the manager follows the cluster's quorum. */
+export const FOLLOWER_LEASE_MIN_MS = 7500
+
+/** The time that a component adds to the wait for a lost node. */
+export function cleanupTimeOf(component: Component): number {
+  const name = cleanupCommandName(component)
+  return name === undefined ? 0 : component.commands[name]!.timeoutMs
+}
 
 /**
  * A closing agent waits this long, plus `stopTimeOf`, for other nodes to take over. Then it cleans up what still runs.

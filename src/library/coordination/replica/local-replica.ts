@@ -33,6 +33,7 @@ import { HostReports } from './host-reports.js'
 import { LeaseMarker } from './lease-marker.js'
 import { LevelHold } from './level-hold.js'
 import { logBlockedLevel } from './level-log.js'
+import { MemoryLeases } from './memory-leases.js'
 import { RingPauses } from './ring-pauses.js'
 import { ServiceSpace } from './service-space.js'
 import { storageOf } from './service-storage.js'
@@ -71,6 +72,8 @@ export interface LocalReplicaOptions
 
 export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly driver: ReplicaDriver<unknown>
+  /** Defined for a service whose state has its own leases. */
+  readonly memoryLeases: MemoryLeases | undefined
   readonly #machine: ConnectedMachine<unknown>
   /** Keeps the replicated service time. Undefined for a service that does not use one. */
   readonly #time: TimeKeeper | undefined
@@ -221,6 +224,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     if (machine.isTimed) this.#time = new TimeKeeper({ machine, driver, self, configured, warn })
     if (machine.keepsAbsentOwners) this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command))
     this.#heartbeats = this.#evictor && new Heartbeats(driver, this.#evictor, this.#lease, voters.followsQuorum)
+    if (machine.hasOwnLeases) this.memoryLeases = new MemoryLeases(cluster.nodeId, driver, voters)
     if (!LEASED_SERVICES.includes(service)) return
     // The level of the log may be uncommitted, and that of the state machine may belong to a replaced state.
     const level = (): number => Math.min(machine.level, driver.status.featureLevel)
@@ -234,6 +238,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     this.#marker?.review()
     this.#time?.review()
     this.#evictor?.review()
+    this.memoryLeases?.review()
     if (this.#hasLeases) this.#heartbeats?.review()
   }
 
@@ -242,7 +247,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const { control, state } = this.driver.algorithm
     if (this.#evictor === undefined || isBaseLevel(this.#machine.level) || state === 'closed') return false
     // rule: removal-keeps-ownership
-    if (this.#lease.coversRemovals || this.#machine.hasOwnLeases) return true
+    if (this.#lease.coversRemovals) return true
     // rule: partition-ends-ownership
     return control?.isPartitioned === false
   }
@@ -344,6 +349,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   }
 
   heartbeat(): Promise<void> {
+    if (this.memoryLeases !== undefined) return this.memoryLeases.renew()
     if (this.#heartbeats === undefined || isBaseLevel(this.#machine.level)) return syncReplica(this.driver)
     return this.#heartbeats.send()
   }

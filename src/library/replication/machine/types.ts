@@ -163,6 +163,8 @@ export interface MajorityControl {
   readonly activity: TransferPhase | 'loading' | 'restoring' | undefined
   /** The ring lacks a majority of the voters. */
   readonly isPartitioned: boolean
+  /** Defined while the state follows the cluster's quorum, and the current ring has it. */
+  readonly quorateRing: QuorateRing | undefined
   /** Tells the algorithm that this replica has missed events of its process group, and is about to rejoin it. */
   missedEvents(): void
   /** Tells the algorithm that `hosts` of its service options has been read again. */
@@ -231,4 +233,11 @@ export interface ReplicationAlgorithm<Result> {
   confirmByMessage?(): void
   forceRecovery?(): boolean
   setVoter?(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void
+}
+
+export interface QuorateRing {
+  readonly seq: number
+  readonly nodes: readonly number[]
+  /** Nothing can have been committed without this replica. */
+  readonly isInSync: boolean
 }

@@ -10,6 +10,7 @@ import type { ConsensusCore } from '../consensus/core.js'
 import { V0_2_LEVEL } from '../consensus/features.js'
 import type { Term } from '../consensus/term.js'
 import { countVoters, majorityOf } from '../consensus/voters.js'
+import type { QuorateRing } from '../machine/types.js'
 
 /** The ring number of a decision that holds for all rings, as in a cluster without a quorum provider. */
 export const ANY_RING = 0
@@ -26,6 +27,7 @@ export class QuorumFollower {
   readonly #core: ConsensusCore
   readonly #decisions = new Map<number, Decision>()
   #ringSeq: number | undefined
+  #ringNodes: readonly number[] = []
   /** Nodes that have left the current ring. */
   readonly #away = new Set<number>()
   /** A timeout has expired since the ring changed. */
@@ -55,6 +57,11 @@ export class QuorumFollower {
     return this.#decisions.get(this.#ringSeq ?? ANY_RING) ?? this.#decisions.get(ANY_RING)
   }
 
+  get quorateRing(): QuorateRing | undefined {
+    if (this.#ringSeq === undefined || !this.#core.isQuorate) return undefined
+    return { seq: this.#ringSeq, nodes: this.#ringNodes, isInSync: this.#core.memory.isInSync }
+  }
+
   /** Commits are blocked for now, but this replica expects to continue. */
   get isDeciding(): boolean {
     if (this.#check !== undefined) return true
@@ -81,6 +88,7 @@ export class QuorumFollower {
     // rule: undecided-ring-ends-sync
     if (this.#decision === undefined) this.#core.memory.isInSync = false
     this.#ringSeq = seq
+    this.#ringNodes = nodes
     // rule: lost-quorum-ends-sync
     if (this.#decision?.wasInquorate) this.#core.memory.isInSync = false
     this.#block()

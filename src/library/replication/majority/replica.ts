@@ -326,6 +326,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return voters.filter(voter => this.#ringNodes.includes(voter)).length < majorityOf(voters)
   }
 
+  get quorateRing(): MajorityControl['quorateRing'] {
+    return this.#quorumFollower?.quorateRing
+  }
+
   missedEvents(): void {
     if (this.#isClosed) return
     this.#group = this.#group.missedEvents()

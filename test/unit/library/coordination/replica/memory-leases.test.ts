@@ -1,0 +1,86 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
+import { LEASE_REQUESTS_MAX } from '../../../../../src/library/coordination/replica/lease-votes.js'
+import { MemoryLeases } from '../../../../../src/library/coordination/replica/memory-leases.js'
+import type { GroupEvent } from '../../../../../src/library/core/events.js'
+import type { ReplicaDriver } from '../../../../../src/library/replication/driver.js'
+import type { ReplicaPresence } from '../../../../../src/library/replication/presence.js'
+import { runLeaseHistory } from '../../../../support/availability/lease-history.js'
+
+/** Node 1 of two, alone on a quorate ring after a takeover. */
+function follower() {
+  const self = { nodeId: 1, pid: 1 }
+  const ring = { seq: 8, nodes: [1], isInSync: true }
+  const presence = {
+    ringSeq: 8,
+    nodes: [1],
+    members: [self],
+    leases: undefined as ReplicaPresence['leases'],
+    notify: async (bytes: Uint8Array): Promise<void> => presence.leases!.onNotice(self, bytes),
+  }
+  const algorithm = { state: 'active', voters: [1], control: { quorateRing: ring } }
+  const voters = { followsQuorum: true, configured: { lists: { nodes: [1, 2], voters: [1, 2] } } }
+  const clock = { now: 0 }
+  const leases = new MemoryLeases(
+    1,
+    { presence, algorithm } as unknown as ReplicaDriver<unknown>,
+    voters,
+    () => clock.now,
+  )
+  const depart = () =>
+    presence.leases!.onMembers({
+      type: 'membership',
+      left: [{ nodeId: 2, reason: 'nodedown' }],
+    } as unknown as GroupEvent)
+  depart()
+  leases.review()
+  return { ring, presence, algorithm, clock, leases, depart }
+}
+
+describe('a lease in memory', () => {
+  it('never expires while its holder may run, whichever replicas restart', () => {
+    for (let seed = 1; seed <= 400; seed++) runLeaseHistory(seed)
+  })
+
+  it('drops its oldest request at the limit', async () => {
+    const { ring, leases } = follower()
+    ring.isInSync = false
+    const [oldest] = Array.from({ length: LEASE_REQUESTS_MAX + 1 }, () => leases.renew())
+    await assert.rejects(oldest!, /too few replicas/)
+  })
+})
+
+describe('a lease in memory that follows the quorum', () => {
+  it('is renewed only on a quorate ring beside which no voter can have taken over', async () => {
+    for (const [expected, decided, current] of [
+      [true, {}, {}],
+      [false, {}, { ringSeq: 12 }],
+      [false, { nodes: [1, 2] }, {}],
+      [false, { isInSync: false }, {}],
+      [true, { isInSync: false, nodes: [1, 2] }, { nodes: [1, 2] }],
+      [false, { nodes: [1, 2] }, { nodes: [1, 2], members: [{ nodeId: 1 }, { nodeId: 2 }] }],
+    ] as const) {
+      const { ring, presence, leases } = follower()
+      Object.assign(ring, decided)
+      Object.assign(presence, current)
+      const isRenewed = await Promise.race([leases.renew().then(() => true), turn(false)])
+      assert.equal(isRenewed, expected, JSON.stringify([decided, current]))
+    }
+  })
+
+  it('counts from the departure of its holder, and from the end of a block', () => {
+    const { algorithm, clock, leases, depart } = follower()
+    const waits: number[] = []
+    const become = (state: string) => () => {
+      algorithm.state = state
+      leases.review()
+    }
+    for (const event of [depart, become('readonly'), become('active'), become('active')]) {
+      clock.now += 1000
+      event()
+      leases.poll(2, 500, waitMs => waits.push(waitMs))
+    }
+    assert.deepEqual(waits, [500, 500, 0])
+  })
+})
