@@ -158,3 +158,68 @@ groups:
         annotations:
           summary: 1 % of the commands on {{ $labels.instance }} take more than 1 s to commit.
           description: Compare the sync latency of the nodes, and see /explain.
+
+  # Services that fail over. Only nodes with quorum export their state.
+  - name: corosync-amf
+    rules:
+      - alert: CorosyncServiceDown
+        expr: |
+          max by (job, namespace, cluster_name, application, name) (
+            corosync_amf_service_active_units unless corosync_amf_service_locked == 1
+          ) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The service {{ $labels.name }} runs on no node.
+          description: "`corosync-amf check` names the cause, and the command that helps."
+
+      - alert: CorosyncStandbyMissing
+        expr: |
+          min by (job, namespace, cluster_name, application, name) (
+            corosync_amf_service_missing_units and corosync_amf_service_active_units > 0
+          ) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The service {{ $labels.name }} lacks a standby.
+          description: The next failure may be an outage. See `corosync-amf check`.
+
+      - alert: CorosyncServiceFailing
+        expr: |
+          max by (job, namespace, cluster_name, application, name) (
+            increase(corosync_amf_service_failures_total[15m])
+          ) > 3.5
+        labels:
+          severity: warning
+        annotations:
+          summary: The service {{ $labels.name }} fails repeatedly.
+          description: See `corosync-amf watch`.
+
+      - alert: CorosyncCleanupFailed
+        expr: max by (job, namespace, cluster_name, node_name) (corosync_amf_node_failed_cleanups) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A component on {{ $labels.node_name }} cannot be stopped.
+          description: It blocks a takeover, or runs twice. See `corosync-amf check`.
+
+      - alert: CorosyncFenceDeviceFailing
+        expr: min by (job, namespace, cluster_name, node_name) (corosync_amf_fence_device_up) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The fence device of {{ $labels.node_name }} fails its test.
+          description: If that node is lost, its services may not move. `corosync-amf check` shows the agent's output.
+
+      - alert: CorosyncServicesUnknown
+        expr: corosync_amf_up == 0 and corosync_ring_has_majority == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The availability manager does not work on {{ $labels.instance }}.
+          description: The services may be down without another alert. See the log of that node.

@@ -11,6 +11,7 @@ export type { ModelDescription } from './library/availability/manager/describe-m
 export type { ServicesDescription } from './library/availability/manager/describe-services.js'
 export type { ModelPreview } from './library/availability/manager/model-preview.js'
 export type { AmfOverview } from './library/availability/manager/overview.js'
+export type { AvailabilityCheck } from './library/availability/manager/problems.js'
 export { BackupError } from './library/backup/file-system.js'
 export type { RestoreInfo } from './library/backup/restore.js'
 export type { StoppedNodeBackupInfo, StoppedNodeOptions } from './library/backup/stopped-node.js'

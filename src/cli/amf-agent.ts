@@ -17,6 +17,7 @@ import { amfServiceOf } from '../library/availability/agent/manager-service.js'
 import { reportModelFile } from '../library/availability/agent/model-file.js'
 import { loadAmfModel } from '../library/availability/agent/model-source.js'
 import { killUnlessAwake } from '../library/availability/agent/process-guard.js'
+import { followReadings } from '../library/availability/agent/readings.js'
 import { availabilityReport } from '../library/availability/agent/report.js'
 import type { Availability } from '../library/availability/api.js'
 import { stopTimeOf } from '../library/availability/manager/times.js'
@@ -47,8 +48,11 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
     process.once('disconnect', () => resolve(1))
   })
   const service = amfServiceOf(cluster)
+  const reading = followReadings(service)
+  cluster.context.availabilityReading = reading
   process.on('message', message => {
-    if (message === REPORT_REQUEST) process.send?.({ report: availabilityReport(service) } satisfies AgentNotice)
+    if (message === REPORT_REQUEST)
+      process.send?.({ report: { ...availabilityReport(service), metrics: reading() } } satisfies AgentNotice)
   })
   const times = new RingChangeTime(cluster)
   // Send periodic heartbeats, so that a hung agent is killed and the daemon starts a new one.

@@ -20,7 +20,7 @@ export function* availabilityLines(overview: AmfOverview): Generator<string> {
     const present = node.isLeaving ? 'shutting down' : 'ready'
     const absent = node.isLost ? 'LOST (may still run components)' : 'no agent'
     const state = node.agent === undefined ? absent : node.operational === 'disabled' ? 'GIVEN UP' : present
-    yield `  node ${node.name}: ${state}${sinceText(node.since)}${lockOf(node)}`
+    yield `  node ${node.name}: ${state}${sinceText(node.since)}${lockOf(node)}${node.isFenceFailing ? ', FENCE TEST FAILED' : ''}`
   }
   for (const application of applications) {
     yield `application ${application.name}${lockOf(application)}`
@@ -41,7 +41,8 @@ export function* availabilityLines(overview: AmfOverview): Generator<string> {
     ...instances.filter(({ active }) => active.length === 0),
     ...groups.flatMap(({ units }) => units).filter(unit => unit.readiness === 'out_of_service'),
   ])
-  if (odd.length > 0) yield `To see why, and what to do: corosync-amf explain ${odd[0]!.name}`
+  const first = odd[0] ?? nodes.find(({ isFenceFailing }) => isFenceFailing)
+  if (first !== undefined) yield `To see why, and what to do: corosync-amf explain ${first.name}`
 }
 
 export function localTime(time: Date): string {

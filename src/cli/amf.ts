@@ -8,6 +8,7 @@ import type { AmfOverview } from '../library/availability/manager/overview.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { NoQuorumError } from '../library/core/errors.js'
 import { connect } from '../library/startup/connect.js'
+import { runCheck } from './amf-check.js'
 import { availabilityLines, localTime } from './amf-lines.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
@@ -26,6 +27,8 @@ const EARLIER_EVENTS = 11
 
 const USAGE = `usage: ${PROGRAM} [status] [--json]     show what runs where
        ${PROGRAM} explain [--json] NAME  explain the state of NAME, what blocks it, and what to do next
+       ${PROGRAM} check [--json] [--timeout SECONDS] [SERVICE]
+                                          report problems; exit with 0 (ok), 1 (warning), 2 (critical) or 3 (unknown)
        ${PROGRAM} watch                 print recent events, then follow new ones until interrupted
        ${PROGRAM} OPERATION [--timeout SECONDS] NAME
        ${PROGRAM} load [--dry-run] [--force] [--timeout SECONDS] FILE
@@ -114,11 +117,17 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   }
   if (extra !== undefined) throw wrongUse(`unexpected argument: '${extra}'`)
   checkRequest(request)
+  if (command === 'check')
+    return runCheck(() => withManager(async cluster => (await cluster.availability()).check(name)), request, terminal)
+  await withManager(cluster => perform(cluster, request, terminal))
+  return 0
+}
+
+async function withManager<Result>(use: (cluster: Cluster) => Promise<Result>): Promise<Result> {
   const cluster = await connect()
   try {
     await checkRunning(cluster)
-    await perform(cluster, request, terminal)
-    return 0
+    return await use(cluster)
   } catch (error) {
     const isWaiting =
       error instanceof NoQuorumError && (await cluster.cmap.get(WAITS_FOR_ALL).catch(() => undefined))?.value
@@ -130,16 +139,18 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
 
 function checkRequest({ command, name, json, timeoutS, isForced, isDryRun }: Request): void {
   const isOrder = command !== undefined && Object.hasOwn(ORDERS, command)
-  if (command !== undefined && !['explain', 'watch', 'load'].includes(command) && !isOrder) {
+  if (command !== undefined && !['explain', 'check', 'watch', 'load'].includes(command) && !isOrder) {
     throw wrongUse(`unknown command: '${command}'`)
   }
   if ((isOrder || command === 'explain') && name === undefined) throw wrongUse(`${command} needs a name`)
   if (command === 'load' && name === undefined) throw wrongUse('load needs a file')
   if (command === 'watch' && name !== undefined) throw wrongUse(`unexpected argument: '${name}'`)
-  if (timeoutS !== undefined && !isOrder && command !== 'load') throw wrongUse('--timeout is for operations only')
+  if (timeoutS !== undefined && !isOrder && command !== 'check' && command !== 'load')
+    throw wrongUse('--timeout is for operations only')
   if (isDryRun && command !== 'load') throw wrongUse('--dry-run is for load only')
   if (isForced && command !== 'load') throw wrongUse('--force is for load only')
-  if (json && command !== undefined && command !== 'explain') throw wrongUse(`${command} has no --json`)
+  if (json && command !== undefined && command !== 'explain' && command !== 'check')
+    throw wrongUse(`${command} has no --json`)
 }
 
 function wrongUse(message: string): Failure {

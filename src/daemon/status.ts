@@ -8,6 +8,7 @@ import { absentServerReadings, serverReadings } from '../library/health/replicas
 import { standingOf } from '../library/health/standing.js'
 import { StatusServer, type StatusServerOptions } from '../library/health/status-server.js'
 import { serverSocket } from '../library/remote/connect.js'
+import type { AvailabilityReading } from '../runtime/observe/availability-reading.js'
 import { Fresh } from '../runtime/observe/fresh.js'
 import { type MonitoredEngine, NodeMonitor } from '../runtime/observe/node-monitor.js'
 
@@ -25,11 +26,22 @@ export function serveDaemonStatus(
   { ipcPrefix, ...options }: DaemonStatusOptions,
 ): NodeMonitor {
   const monitor = new NodeMonitor(daemon)
-  new StatusServer({ ...options, monitor, health: daemonHealth(daemon, monitor, ipcPrefix) }).listen()
+  new StatusServer({
+    ...options,
+    monitor,
+    health: daemonHealth(daemon, monitor, ipcPrefix, options.availability),
+  }).listen()
   return monitor
 }
 
-export function daemonHealth(daemon: MonitoredDaemon, monitor: NodeMonitor, ipcPrefix: string): Health {
+export function daemonHealth(
+  daemon: MonitoredDaemon,
+  monitor: NodeMonitor,
+  ipcPrefix: string,
+  report?: () => Promise<{ readonly metrics?: AvailabilityReading }>,
+): Health {
+  const reading =
+    report && new Fresh<AvailabilityReading>(async () => (await report().catch(() => undefined))?.metrics ?? 'unknown')
   const socket = serverSocket(ipcPrefix)
   const replicas = new Fresh(async () => (await serverReadings(socket)) ?? absentServerReadings(socket))
   const source: HealthSource = {
@@ -42,6 +54,7 @@ export function daemonHealth(daemon: MonitoredDaemon, monitor: NodeMonitor, ipcP
     endReason: undefined,
     ring: async () => standingOf(await monitor.snapshot()),
     replicas: () => replicas.get(),
+    availability: async () => reading?.get(),
     withClients: use => withDaemonClients({ prefix: ipcPrefix }, use),
   }
   return new Health(source)

@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import type { AvailabilityReading } from '../../src/runtime/observe/availability-reading.js'
+import { metricsText } from '../../src/runtime/observe/metrics.js'
 import { ALERT_RULES, AlertTimeline, promtool, type Scrapes } from '../support/health/alert-timeline.js'
 import { ServiceCluster } from '../support/testbed/service-cluster.js'
 import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
@@ -32,7 +34,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
 
   it('pass promtool check rules', async () => {
     const { isOk, output } = await promtool(['check', 'rules', '--lint-fatal', ALERT_RULES])
-    assert.ok(isOk && output.includes('15 rules found'), output)
+    assert.ok(isOk && output.includes('21 rules found'), output)
   })
 
   it('blame only the partitioned node, even beside a healthy cluster', async () => {
@@ -118,6 +120,47 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
         'CorosyncServerDown instance="e"',
         'CorosyncStateInMemoryOnly instance="f"',
       )
+      .verify()
+  })
+
+  it('cover services that fail over, but not one that is locked', async () => {
+    const services = (service: object, node = {}, isOk = true): Scrapes => {
+      const web = { name: 'web', application: 'web', active: 1, standby: 1, missing: 0, failures: 0, activeOn: [] }
+      return scrapesOf({
+        services: [{ ...web, isLocked: false, ...service }],
+        nodes: [{ name: 'n1', isUp: true, isLost: false, failedCleanups: 0, fences: 0, ...node }],
+        fenceTests: [{ node: 'n1', from: 'n2', isOk }],
+      })
+    }
+    const scrapesOf = (availability: AvailabilityReading): Scrapes => {
+      const ring = {
+        nodeId: 1,
+        clusterName: 'c',
+        members: ALL,
+        nodes: ALL,
+        voters: ALL,
+        isQuorate: true,
+        isForming: false,
+      }
+      return {
+        a: metricsText({ ring, hasMajority: true, isReady: true, replicas: [], availability }, undefined, 'text'),
+      }
+    }
+    assert.deepEqual(await promtool(['check', 'metrics'], services({}).a), { isOk: true, output: '' })
+    await new AlertTimeline()
+      .hold(7, services({}))
+      .hold(7, services({ active: 0, missing: 2, isLocked: true }))
+      .expect()
+      .hold(7, services({ active: 0, missing: 2 }))
+      .expect('CorosyncServiceDown')
+      .hold(7, services({ missing: 1 }))
+      .expect('CorosyncStandbyMissing')
+      .hold(7, services({}, { failedCleanups: 1 }, false))
+      .expect('CorosyncCleanupFailed', 'CorosyncFenceDeviceFailing')
+      .hold(7, scrapesOf('unknown'))
+      .expect('CorosyncServicesUnknown instance="a"')
+      .hold(2, services({ failures: 4 }))
+      .expect('CorosyncServiceFailing')
       .verify()
   })
 

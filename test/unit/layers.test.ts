@@ -50,7 +50,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/replication library/coordination`,
   'library/evs':          'engine/services library/codecs library/core',
   'library/supervision':  'library/core',
-  'library/availability': 'engine/config library/core library/replication library/calls library/coordination',
+  'library/availability': `engine/config runtime/observe library/core library/replication library/calls
+                           library/coordination`,
   'library/saforum':      `engine/config engine/services library/codecs library/core library/remote library/calls
                            library/coordination library/evs library/supervision library/availability`,
   'library/backup':       `engine/services library/codecs library/core library/replication

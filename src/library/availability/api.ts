@@ -19,6 +19,7 @@ import { managerChanges } from './agent/manager-changes.js'
 import { type AmfService, amfServiceOf } from './agent/manager-service.js'
 import { loadAmfModel, type ModelSource } from './agent/model-source.js'
 import { guardProblem } from './agent/process-guard.js'
+import { followReadings } from './agent/readings.js'
 import type { DeprecatedManager } from './deprecated-manager.js'
 import type { AmfOperation } from './manager/administration.js'
 import type { Catalog } from './manager/catalog.js'
@@ -29,6 +30,7 @@ import { type ModelPreview, previewModel } from './manager/model-preview.js'
 import { AmfNames } from './manager/names.js'
 import { type AmfOverview, nameInDn, overviewOfAmf } from './manager/overview.js'
 import { asReplicated } from './manager/plain-text.js'
+import { type AvailabilityCheck, checkAmf } from './manager/problems.js'
 import { isAmfSettled } from './manager/progress.js'
 import type { AmfState } from './manager/state.js'
 
@@ -109,6 +111,7 @@ export class Availability {
     this.#strictness = cluster.context
     this.#warn = warningsTo(cluster)
     this.#service = amfServiceOf(cluster)
+    cluster.context.availabilityReading ??= followReadings(this.#service)
     cluster.once('end', error => {
       this.#lost = error
       this.#closed.abort()
@@ -145,6 +148,14 @@ export class Availability {
     checkOptions(options, { local: checkBoolean }, 'availability.explain', this.#strictness)
     const { state, catalog } = await this.#managed(options)
     return explainAmf(state, findName(catalog, typed, 'explain')) ?? []
+  }
+
+  /** Lists the problems of all services, or of one, with the commands that help. Rejects without quorum. */
+  async check(service?: string): Promise<AvailabilityCheck> {
+    if (service !== undefined) checkText('service', service)
+    const { state, catalog } = await this.#managed()
+    const dn = service === undefined ? undefined : findName(catalog, service, 'check')
+    return checkAmf(new ManagerContext(catalog, state), dn)
   }
 
   /** Yields the current state, and then every change until this handle is closed. Throws if the node stops. */
@@ -278,7 +289,7 @@ export class Availability {
   }
 }
 
-type Operation = AmfOperation | 'explain' | 'confirm-down'
+type Operation = AmfOperation | 'explain' | 'check' | 'confirm-down'
 
 function resultOf({ isDone, refusal, reason }: AmfAnswer, call: string): boolean {
   if (isDone || refusal === 'no_op') return isDone
@@ -312,7 +323,7 @@ function namesFor(operation: Operation, catalog: Catalog): readonly string[] {
   const { nodes, units, components, groups, instances, lockable } = catalog
   if (operation === 'explain') return [...lockable, ...components.keys()]
   if (operation === 'confirm-down') return [...nodes.keys()]
-  if (operation === 'swap') return [...instances.keys()]
+  if (operation === 'swap' || operation === 'check') return [...instances.keys()]
   if (operation === 'adjust') return [...groups.keys()]
   if (operation === 'repaired') return [...nodes.keys(), ...groups.keys(), ...units.keys(), ...components.keys()]
   if (operation === 'restart') return [...lockable, ...components.keys()].filter(name => !instances.has(name))

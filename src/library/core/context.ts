@@ -4,6 +4,7 @@
 import type { LogLevel } from '../../base/log-types.js'
 import { escapeControls } from '../../base/printable.js'
 import type { LogRecord } from '../../runtime/log/record.js'
+import type { AvailabilityReading } from '../../runtime/observe/availability-reading.js'
 import { ReplicaDeparture } from './departure.js'
 import type { Reconnector } from './reconnector.js'
 import { SYSTEM_TIMERS, type Timers } from './timers.js'
@@ -37,6 +38,8 @@ export class ClusterContext {
   loopHold: { hold(isHeld: boolean): void } | undefined
   /** The groups to hide from listings: those of built-in services that an embedded node runs but no node uses. */
   unlistedGroups: () => readonly string[] = () => []
+  /** Set once this handle uses the availability manager. */
+  availabilityReading: (() => AvailabilityReading | undefined) | undefined
   /** A test cluster replaces these timers before any feature starts. */
   timers: Timers = SYSTEM_TIMERS
   readonly departure = new ReplicaDeparture()

@@ -3,6 +3,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { CsError } from '../../base/cs-errors.js'
+import type { AvailabilityReading } from '../../runtime/observe/availability-reading.js'
 import {
   type MetricsFormat,
   metricsText,
@@ -50,6 +51,8 @@ export interface HealthSource {
   readonly endReason: string | undefined
   ring(): Promise<RingStanding>
   replicas(): Promise<readonly ReplicaReading[]>
+  /** Undefined if this node manages no services. Never rejects. */
+  availability?(): Promise<AvailabilityReading | undefined>
   withClients(use: (clients: NodeClients) => Promise<Explained>): Promise<Explained>
 }
 
@@ -92,10 +95,12 @@ export class Health {
     checkOptions(options, checks, 'health.metrics', source.strictness)
     this.#checkRunning()
     const { monitor } = source
+    const reading = source.availability?.()
     const [ring, replicas, node] = await nodeReply(Promise.all([source.ring(), source.replicas(), monitor?.snapshot()]))
     const isReady = this.#localProblem() === undefined && whyUnready(ring, replicas).length === 0
     const engine = monitor && node && { node, main: monitor.facts() }
-    return metricsText({ ring, replicas, isReady, hasMajority: hasMajority(ring) }, engine, options.format ?? 'text')
+    const facts = { ring, replicas, isReady, hasMajority: hasMajority(ring), availability: await reading }
+    return metricsText(facts, engine, options.format ?? 'text')
   }
 
   /** The output of `corosync-explain` for this topic. Without a topic: the last membership change, and quorum. */

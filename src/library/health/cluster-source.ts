@@ -1,6 +1,7 @@
 // The facts about the node of a cluster handle, for `cluster.health`. In: the handle, and the monitor of an embedded
 // engine. Out: the ring and the replicas as they are now. Nothing is kept between calls, because the node list changes.
 
+import type { AvailabilityReading } from '../../runtime/observe/availability-reading.js'
 import { EXPLAIN_FORMING } from '../../runtime/observe/keys.js'
 import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
@@ -72,6 +73,10 @@ export class ClusterHealthSource implements HealthSource {
     const served = await serverReadings(this.#cluster.context.serverSocket)
     await this.servicesLoaded()
     return [...(served ?? (await serviceReadings(this.#cluster))), ...(await applicationReadings(this.#cluster))]
+  }
+
+  async availability(): Promise<AvailabilityReading | undefined> {
+    return this.#cluster.context.availabilityReading?.()
   }
 
   withClients(use: (clients: NodeClients) => Promise<Explained>): Promise<Explained> {

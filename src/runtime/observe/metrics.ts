@@ -2,6 +2,7 @@
 // health, a snapshot, and what the main thread counts. Out: text. Names begin with corosync_. The names of the
 // SUSE exporter for clusters (ha_cluster_corosync_*) are available as well, because dashboards use them.
 
+import { type AvailabilityReading, availabilityFamilies } from './availability-reading.js'
 import { departureOf, tokenLost } from './departure.js'
 import { INTERVAL_EDGES_MS } from './interval-histogram.js'
 import type { MembershipRecord } from './membership-record.js'
@@ -68,6 +69,7 @@ export interface HealthFacts {
   readonly hasMajority: boolean
   readonly isReady: boolean
   readonly replicas: readonly ReplicaReading[]
+  readonly availability?: AvailabilityReading | undefined
 }
 
 /** How often a node has left this node's ring. */
@@ -157,6 +159,8 @@ export function metricsText(health: HealthFacts, engine: EngineFacts | undefined
   const out = new Writer(format)
   healthMetrics(out, health)
   storageMetrics(out, health.replicas)
+  if (health.availability !== undefined)
+    for (const family of availabilityFamilies(health.availability, health.ring.clusterName)) out.family(...family)
   if (engine !== undefined) engineMetrics(out, engine)
   return format === 'openmetrics' ? `${out.text}# EOF\n` : out.text
 }

@@ -6,7 +6,8 @@
 import assert from 'node:assert/strict'
 import { AMF_OPERATIONS } from '../../../src/library/availability/manager/administration.js'
 import { Catalog } from '../../../src/library/availability/manager/catalog.js'
-import type { AmfOrder } from '../../../src/library/availability/manager/manager.js'
+import { AmfManager, type AmfOrder } from '../../../src/library/availability/manager/manager.js'
+import { checkAmf } from '../../../src/library/availability/manager/problems.js'
 import { V0_1_LEVEL, V0_2_LEVEL } from '../../../src/library/replication/consensus/features.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { randomEdit } from './amf-random-edit.js'
@@ -59,10 +60,20 @@ export class AmfHistory {
       else this.#disturb()
       reportFitness(world, this.#prng)
       world.run(this.#prng.int(pauseMs))
+      if (this.#level >= V0_2_LEVEL && i % 10 === 0) this.#monitor(i)
       look(world)
     }
     this.#repair()
     this.#checkRest()
+  }
+
+  /** Reports a fence test, which must change no decision, and runs the check on whatever state there is. */
+  #monitor(turn: number): void {
+    const { manager, nodes } = this.world
+    const owner = [...manager.state!.nodes.values()].find(node => node.owner)?.owner
+    const command = { do: 'fence-tested', node: nodes[turn % nodes.length]!, result: { problem: `${turn}` } } as const
+    if (owner !== undefined) this.world.submit(command, owner)
+    for (const { explanation } of checkAmf(AmfManager.contextOf(manager)!).problems) assert.ok(explanation.length > 0)
   }
 
   #setFaults(): void {

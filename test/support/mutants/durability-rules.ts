@@ -400,6 +400,10 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'without a leader': [['any group with that id is killed', force('reused-group-is-spared', true)]],
     'that others can write': [['any folder has the records', skip('run-folder-is-private')]],
   }),
+  ...caughtIn('availability/agent/monitoring', {
+    'never passes an action': [['a test powers off the node', set('fence-test-replaces-action', 'parameters')]],
+    'may ignore the action': [['a test runs any script', set('unknown-fence-agent-is-not-tested', 'true')]],
+  }),
   ...caughtIn('availability/agent/scripts', {
     'is stopped by its stop command': [['the stop command is skipped', force('stop-command-is-the-cleanup', false)]],
     'blocks its work': [['a retry excuses a failed stop', set('retry-is-no-repair', '$2')]],

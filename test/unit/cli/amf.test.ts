@@ -54,6 +54,7 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
   })
 
   it('says how to begin where nothing is managed', async () => {
+    assert.equal((await run('check')).code, 3)
     const { code, stderr } = await run()
     assert.equal(code, 1)
     assert.match(stderr, /this cluster manages no applications. Write 'amf \{ mode: enabled \}' into corosync.conf/)
@@ -83,7 +84,11 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     const { schema, explanation } = JSON.parse((await run('explain', '--json', 'u3')).stdout)
     assert.deepEqual([schema, explanation.length], ['corosync-amf/1', 2])
 
+    assert.deepEqual(await availability.check('w'), { status: 'ok', problems: [] })
+    assert.match(await cluster.health.metrics(), /^corosync_amf_service_active_units\S+name="w"} 1$/m)
     const locked = await run('lock', 'u1')
+    const checked = await run('check')
+    assert.match(`${checked.code} ${checked.stdout}`, /^1 WARNING: w lacks a standby\n.*corosync-amf unlock u1/s)
     assert.match(
       locked.stdout,
       /^Instance w has no active unit\nComponent c of u1 has stopped\nComponent c of u2 has started\nUnit u2 is active for instance w, after an outage of \S+ m?s\nUnit u1 does not work: it is locked/,

@@ -30,6 +30,7 @@ export function checkHost(model: AmfModel, files: HostFiles): readonly AmfProble
     ...units.flatMap(({ components }) => checkPrograms(components, files)),
     ...applications.flatMap(({ groups }) => groups.flatMap(group => checkStandbyCheck(group, files))),
     ...nodes.flatMap(node => checkFenceAgent(node, files.read)),
+    ...checkNotify(model, files),
   ])
   return Array.from(warnings, ([message, help]) => ({ line: 0, message, help }))
 }
@@ -54,6 +55,11 @@ function checkStandbyCheck({ name, standbyCheck }: ServiceGroup, files: HostFile
   if (standbyCheck === undefined || !lacksProgram(standbyCheck.path, files)) return []
   const message = `${standbyCheck.path}, the standby_check of ${name}, is not a program on this host`
   return [[message, 'correct it, unless only other nodes run it']]
+}
+
+function checkNotify({ notify }: AmfModel, files: HostFiles): readonly HostWarning[] {
+  if (notify === undefined || !lacksProgram(notify.path, files)) return []
+  return [[`${notify.path} of notify is not a program on this host`, 'correct it, or install it on every node']]
 }
 
 function lacksProgram(path: string, { modeOf }: HostFiles): boolean {

@@ -84,7 +84,7 @@ export function readStandbyCheck(reader: ObjectReader): Pick<ServiceGroup, 'stan
   return command === undefined ? {} : { standbyCheck: { ...command, intervalMs } }
 }
 
-function readCommand(reader: ObjectReader, key: string, timeoutMs: number): ComponentCommand | undefined {
+export function readCommand(reader: ObjectReader, key: string, timeoutMs: number): ComponentCommand | undefined {
   const [path, ...words] = reader.words(key) ?? []
   if (path === undefined) return undefined
   if (!path.startsWith('/')) {

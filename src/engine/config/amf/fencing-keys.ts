@@ -16,6 +16,7 @@ export function readNodeFencing(reader: ObjectReader): Pick<AmfNode, 'fence' | '
   const [agent, ...words] = reader.words('fence') ?? []
   const parameters = reader.pairs('fence', words)
   const fenceMs = reader.whole('fence_timeout', DEFAULT_FENCE.timeoutMs, 1)
+  const testIntervalMs = reader.whole('fence_test_interval', -1)
   const device = reader.text('watchdog')
   const watchdogMs = reader.whole('watchdog_timeout', DEFAULT_WATCHDOG.timeoutMs, WATCHDOG_MIN_MS)
   if (agent !== undefined && !/^(?:\/.*|\w[\w.-]*)$/.test(agent)) {
@@ -24,7 +25,9 @@ export function readNodeFencing(reader: ObjectReader): Pick<AmfNode, 'fence' | '
   }
   const path = agent?.startsWith('/') ? agent : `${FENCE_AGENTS}/${agent}`
   return {
-    ...(agent !== undefined && { fence: { path, parameters, timeoutMs: fenceMs } }),
+    ...(agent !== undefined && {
+      fence: { path, parameters, timeoutMs: fenceMs, ...(testIntervalMs >= 0 && { testIntervalMs }) },
+    }),
     ...(device !== undefined && { watchdog: { device, timeoutMs: watchdogMs } }),
   }
 }

@@ -16,6 +16,8 @@ export interface AmfModel {
   readonly acceptSplitBrain?: boolean
   /** Where both sides of a partition can be quorate, the standby waits this long before it fences. */
   readonly fenceDelayMs?: number
+  /** The command that reports failures and takeovers to an operator. */
+  readonly notify?: Omit<ComponentCommand, 'environment'>
 }
 
 export interface AmfNode {
@@ -38,6 +40,8 @@ export interface FenceAgent {
   /** Parameters passed to the fence agent on standard input. */
   readonly parameters: Readonly<Record<string, string>>
   readonly timeoutMs: number
+  /** The pause between tests of the device; 0 disables them. If absent, only standard agents are tested. */
+  readonly testIntervalMs?: number
 }
 
 export interface Limit {

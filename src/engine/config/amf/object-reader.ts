@@ -99,7 +99,7 @@ export class ObjectReader {
     const number = Number(found.value)
     if (/^\d+$/.test(found.value) && Number.isSafeInteger(number) && number >= least) {
       // A very small value was probably meant as seconds, the unit that Pacemaker uses.
-      if (/_(timeout|interval)$/.test(key) && number < SHORT_MS)
+      if (/_(timeout|interval)$/.test(key) && number > 0 && number < SHORT_MS)
         this.warn(`${key} is only ${number} ms`, 'times are in milliseconds', found.line)
       return number
     }

@@ -23,6 +23,7 @@ import {
   type ServiceUnit,
 } from './model.js'
 import { adviceOnModel } from './model-advice.js'
+import { readNotify } from './notify-keys.js'
 import { type AmfProblem, ObjectReader } from './object-reader.js'
 import { withGroupLimits } from './openais-limits.js'
 import { readShortForm } from './short-form.js'
@@ -136,6 +137,7 @@ function readCluster(reader: ObjectReader): AmfModel {
     nodes: reader.objects('safAmfNode', readNode),
     applications: reader.objects('safApp', readApplication),
     ...readClusterFencing(reader),
+    ...readNotify(reader),
   }
 }
 

@@ -4,6 +4,7 @@
 import { COMPONENT_TYPES, readComponentSetup, readStandbyCheck } from './component-types.js'
 import { readClusterFencing, readNodeFencing } from './fencing-keys.js'
 import type { AmfApplication, AmfModel, AmfNode, Component } from './model.js'
+import { readNotify } from './notify-keys.js'
 import { describeObject, type ObjectReader } from './object-reader.js'
 import { warnOfUnusedKeys } from './unused-keys.js'
 
@@ -35,6 +36,7 @@ export function readShortForm(reader: ObjectReader, defaults: AmfModel): AmfMode
     nodes: [...new Set([...used, ...described.map(({ name }) => name)])].map(nodeOf),
     applications,
     ...readClusterFencing(reader),
+    ...readNotify(reader),
   }
 }
 

@@ -24,7 +24,7 @@ const isAware = ({ category, capability }: Component): boolean =>
 
 const RULES: { readonly [Kind in keyof Things]: readonly Rule<Things[Kind]>[] } = {
   node: [
-    [/^fence_timeout$/, ({ fence }) => fence === undefined, 'without fence'],
+    [/^fence_(timeout|test_interval)$/, ({ fence }) => fence === undefined, 'without fence'],
     [/^watchdog_timeout$/, ({ watchdog }) => watchdog === undefined, 'without watchdog'],
   ],
   group: [

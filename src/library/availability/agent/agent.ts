@@ -30,6 +30,7 @@ import { runScopeOf } from './leftovers.js'
 import { resultWithin } from './long-timer.js'
 import { type AmfListener, type AmfService, amfServiceOf } from './manager-service.js'
 import { ManagerTimers } from './manager-timers.js'
+import { startMonitoring } from './monitoring.js'
 import { NodeComponents } from './node-components.js'
 import { NodeWatchdog } from './node-watchdog.js'
 import { GUARD_NAME, guardReady, isGuarded } from './process-guard.js'
@@ -69,6 +70,7 @@ export class AmfAgent {
   readonly #watchdog = new NodeWatchdog((level, words) => this.#log(level, words))
   readonly #fencer: Fencer
   readonly #events: EventLog
+  readonly #stopMonitoring: () => void
   readonly #fitness: FitnessReporter
   readonly #adopting: Promise<boolean>
   #ending: Promise<boolean> | undefined
@@ -110,6 +112,7 @@ export class AmfAgent {
     })
     this.#service = amfServiceOf(cluster)
     this.#service.listen(this.#listener)
+    this.#stopMonitoring = startMonitoring(node, this.#service, (level, message) => cluster.context.log(level, message))
     this.#service.replica.keepRunning()
     // Clean up components left by an earlier agent, even without a quorum.
     this.#adopting = this.#adoptLeftovers().then(() => this.#endAll())
@@ -283,6 +286,7 @@ export class AmfAgent {
 
   #stopRetries(): void {
     this.#isClosed = true
+    this.#stopMonitoring()
     clearTimeout(this.#nextCleanup)
     clearTimeout(this.#nextJoin)
   }

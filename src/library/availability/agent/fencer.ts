@@ -6,6 +6,7 @@ import { nodeDnOf } from '../manager/catalog.js'
 import { fenceCause, fenceDelayMs, fenceTimer, lostTimer, needsFence } from '../manager/fencing.js'
 import { AmfManager } from '../manager/manager.js'
 import { runToEnd } from './component-commands.js'
+import { fenceCommand } from './fence-commands.js'
 import { startLongTimer } from './long-timer.js'
 import type { ManagerAccess } from './node-components.js'
 
@@ -88,28 +89,15 @@ export class Fencer {
     this.review()
   }
 
-  async #fence(dn: string, { name, clusterNode, fence }: AmfNode): Promise<void> {
+  async #fence(dn: string, node: AmfNode): Promise<void> {
+    const { name, fence } = node
     const { claim } = await this.#access.submit({ do: 'fence', node: name })
     if (claim === undefined) return
-    const { path, parameters, timeoutMs } = fence!
     if (!this.#failures.has(dn))
       this.#access.warn(
-        `it fences node ${name} with ${path}, because ${fenceCause(AmfManager.contextOf(this.#access.manager)!, dn)}`,
+        `it fences node ${name} with ${fence!.path}, because ${fenceCause(AmfManager.contextOf(this.#access.manager)!, dn)}`,
       )
-    const plug = 'plug' in parameters || 'port' in parameters ? {} : { plug: clusterNode }
-    const action = 'option' in parameters ? {} : { action: 'reboot' }
-    const lines = Object.entries({ ...action, nodename: clusterNode, ...plug, ...parameters })
-    // Pass the parameters on standard input, so that other users cannot read a password from the command line.
-    const input = lines.map(([key, value]) => `${key}=${value}\n`).join('')
-    const variables = { PATH: process.env.PATH ?? '' }
-    const { outcome, text } = await runToEnd({
-      path,
-      arguments: [],
-      environment: variables,
-      timeoutMs,
-      input,
-      isQuiet: true,
-    })
+    const { outcome, text } = await runToEnd(fenceCommand(node))
     if (outcome !== 0) this.#failures.set(dn, text)
     await this.#access.submit({ do: 'fenced', number: claim, isDone: outcome === 0, reason: text })
   }

@@ -23,13 +23,15 @@ import {
   type ServiceUnit,
 } from '../../../engine/config/amf/model.js'
 import { adviceOnModel } from '../../../engine/config/amf/model-advice.js'
+import { DEFAULT_NOTIFY } from '../../../engine/config/amf/notify-keys.js'
 import type { AmfProblem } from '../../../engine/config/amf/object-reader.js'
 import { type AmfReading, defaultModel } from '../../../engine/config/amf/read-model.js'
 
 type Needing<Thing, Needed extends keyof Thing> = Pick<Thing, Needed> & Partial<Thing>
 type Attributes = Readonly<Record<string, string | number | readonly (string | number)[]>>
 
-export interface ModelDescription extends Partial<Omit<AmfModel, 'nodes' | 'applications'>> {
+export interface ModelDescription extends Partial<Omit<AmfModel, 'nodes' | 'applications' | 'notify'>> {
+  readonly notify?: Needing<Required<AmfModel>['notify'], 'path'>
   /** The nodes, each as its cluster node name or as an object with further settings. */
   readonly nodes: readonly (string | Needing<NodeWithFencing, 'name'>)[]
   readonly applications: readonly ApplicationDescription[]
@@ -110,10 +112,11 @@ class Describer {
 
   model(description: ModelDescription): AmfModel {
     const needed = ['nodes', 'applications']
-    const optional = { acceptSplitBrain: false, fenceDelayMs: 0 }
+    const optional = { acceptSplitBrain: false, fenceDelayMs: 0, notify: {} }
     const { applications, nodes, ...own } = this.#complete('the model', this.#least, description, needed, optional)
     return {
       ...own,
+      ...(own.notify && { notify: this.#complete('notify', DEFAULT_NOTIFY, own.notify, ['path']) }),
       nodes: this.#each('nodes', nodes, node => this.#node(typeof node === 'string' ? { name: node } : node)),
       applications: this.#each('applications', applications, application => this.#application(application)),
     }
@@ -125,7 +128,9 @@ class Describer {
     const { name, fence, watchdog } = node
     return {
       ...node,
-      ...(fence && { fence: this.#complete(`fence of ${name}`, DEFAULT_FENCE, fence, ['path']) }),
+      ...(fence && {
+        fence: this.#complete(`fence of ${name}`, DEFAULT_FENCE, fence, ['path'], { testIntervalMs: 0 }),
+      }),
       ...(watchdog && { watchdog: this.#complete(`watchdog of ${name}`, DEFAULT_WATCHDOG, watchdog, ['device']) }),
     }
   }

@@ -16,6 +16,8 @@ export interface ServicesDescription {
   readonly acceptSplitBrain?: boolean
   readonly fenceDelayMs?: number
   readonly startupTimeoutMs?: number
+  readonly notify?: readonly string[]
+  readonly notifyTimeoutMs?: number
 }
 
 export interface ServiceDescription {
@@ -67,6 +69,7 @@ export interface FencedNodeDescription {
   /** The parameters of the fence agent. */
   readonly parameters?: ParameterValues
   readonly fenceTimeoutMs?: number
+  readonly fenceTestIntervalMs?: number
   /** The watchdog device, such as `/dev/watchdog`. */
   readonly watchdog?: string
   readonly watchdogTimeoutMs?: number
@@ -81,7 +84,7 @@ const PAIRS = 'object of strings or numbers'
 // biome-ignore format: a table
 const FIELDS: Readonly<Record<string, Readonly<Record<string, Field>>>> = {
   '':        { services: { of: 'service' }, nodes: { of: 'node' }, acceptSplitBrain: 'boolean', fenceDelayMs: 'number',
-               startupTimeoutMs: 'number' },
+               startupTimeoutMs: 'number', notify: COMMAND, notifyTimeoutMs: 'number' },
   service:   { name: 'string', nodes: 'list of strings', components: { of: 'component' }, restarts: 'number',
                retryAfterMs: 'number', standbyCheck: COMMAND, standbyCheckIntervalMs: 'number',
                standbyCheckTimeoutMs: 'number' },
@@ -90,7 +93,7 @@ const FIELDS: Readonly<Record<string, Readonly<Record<string, Field>>>> = {
                systemd: 'string', monitor: COMMAND, cleanup: COMMAND, env: PAIRS, startTimeoutMs: 'number',
                stopTimeoutMs: 'number', monitorTimeoutMs: 'number', monitorIntervalMs: 'number', user: 'string' },
   node:      { name: 'string', fence: 'string', parameters: PAIRS, fenceTimeoutMs: 'number', watchdog: 'string',
-               watchdogTimeoutMs: 'number' },
+               watchdogTimeoutMs: 'number', fenceTestIntervalMs: 'number' },
 }
 /** The fields that accept `parameters`. */
 const WITH_PARAMETERS = ['ocf', 'fence']

@@ -5,6 +5,7 @@ import type { RedundancyModel } from '../../../engine/config/amf/model.js'
 import { Blockers, type UnitBlocker } from './blockers.js'
 import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance, type CatalogUnit } from './catalog.js'
 import { ManagerContext } from './context.js'
+import { fenceTestLines } from './fence-tests.js'
 import { doubtfulUnit } from './fencing.js'
 import { AmfNames } from './names.js'
 import { unitsWith, wantedAssignments } from './overview.js'
@@ -192,6 +193,7 @@ class Explainer {
     else
       for (const { dn, nodeDn } of standby)
         lines.push(`${this.#words(dn)} on ${this.#words(nodeDn)} is ready to take over.`)
+    lines.push(...active.flatMap(({ nodeDn }) => fenceTestLines(this.#context, nodeDn)))
     if (active.length >= wanted.active && standby.length >= wanted.standby) return lines
     const idle = units.filter(unit => !active.includes(unit) && !standby.includes(unit))
     const missing = wanted.active - active.length
@@ -237,7 +239,10 @@ class Explainer {
     }
     const free = units.filter(unit => this.#blockers.ofUnit(unit) === undefined)
     if (free.length === 0) return ['No unit is in service:']
-    return [`No unit has capacity for it (${counted(free.length, 'unit')} in service).`]
+    return [
+      `No unit has capacity for it (${counted(free.length, 'unit')} in service).`,
+      'Add a unit or raise the limits in amf.conf, then: corosync-amf load FILE',
+    ]
   }
 
   #group({ dn, group, units, instances }: CatalogGroup): readonly string[] {
@@ -255,6 +260,7 @@ class Explainer {
     const units = [...this.#context.catalog.units.values()].filter(({ nodeDn }) => nodeDn === dn)
     return [
       ...(blocker === undefined ? [`${this.#words(dn)} is in service${this.#blockers.since(dn)}.`] : linesOf(blocker)),
+      ...fenceTestLines(this.#context, dn),
       ...units.map(unit => this.#unit(unit)[0]!),
     ]
   }

@@ -11,6 +11,7 @@ import { Administration, type AmfOperation, type AmfRefusal, OPERATION_BLOCKERS 
 import { Catalog, nodeDnOf } from './catalog.js'
 import { ManagerContext } from './context.js'
 import { waitsForDependents } from './dependencies.js'
+import { noteFenceTest } from './fence-tests.js'
 import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost, quorumRuleOf } from './fencing.js'
 import { applyFitness, type FitnessReport } from './fitness.js'
 import { Handover } from './handover.js'
@@ -28,6 +29,7 @@ import {
   type AmfState,
   type ComponentOrderKind,
   createAmfState,
+  type FenceTestResult,
   type HaState,
   isSameOwner,
   readAmfState,
@@ -54,6 +56,7 @@ export type AmfCommand =
   /** Claims the right to run the fence agent for that node. The result has the claim's number. */
   | { readonly do: 'fence'; readonly node: string }
   | { readonly do: 'fenced'; readonly number: number; readonly isDone: boolean; readonly reason?: string }
+  | { readonly do: 'fence-tested'; readonly node: string; readonly result: FenceTestResult | undefined }
   /** An administrator confirms that a lost node runs nothing. */
   | { readonly do: 'confirm-down'; readonly node: string }
   /** The sender is shutting down: other nodes take over its work, and then its components stop. */
@@ -129,6 +132,7 @@ const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'leave',
   'time',
   'fence',
+  'fence-tested',
   'fitness',
 ]
 const FAILOVER_COMMANDS: readonly AmfCommand['do'][] = ['fence', 'fenced', 'confirm-down']
@@ -173,6 +177,7 @@ export class AmfManager {
     this.#lastCommand = command.do
     // Reject these commands as a replica of an older release would.
     if (!this.#hasFailoverRules && FAILOVER_COMMANDS.includes(command.do)) throw unknownCommand(command)
+    if (!this.#keepsAbsentAgents && command.do === 'fence-tested') throw unknownCommand(command)
     if (!this.#keepsAbsentAgents && command.do === 'absent') throw unknownCommand(command)
     if (!this.#keepsAbsentAgents) for (const fact of V0_2_FACTS) Reflect.deleteProperty(command, fact)
     if (!this.#changesInPlace && (command.do === 'file' || command.do === 'swap')) throw unknownCommand(command)
@@ -278,6 +283,9 @@ export class AmfManager {
       }
       case 'fenced':
         return this.#fenced(context, command)
+      case 'fence-tested':
+        noteFenceTest(context, owner, command.node, command.result)
+        return DONE
       case 'confirm-down':
         return this.#confirmDown(context, nodeDnOf(command.node))
       case 'fitness':

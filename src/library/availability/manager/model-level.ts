@@ -6,11 +6,11 @@ import type { AmfModel, AmfNode, Component, FenceAgent, ServiceGroup } from '../
 /** For each field of the model, the key that sets it. */
 type Keys<Entity> = { readonly [Field in keyof Entity]?: string }
 
-const CLUSTER_KEYS: Keys<AmfModel> = {}
+const CLUSTER_KEYS: Keys<AmfModel> = { notify: 'notify' }
 
 const NODE_KEYS: Keys<AmfNode> = {}
 
-const FENCE_KEYS: Keys<FenceAgent> = {}
+const FENCE_KEYS: Keys<FenceAgent> = { testIntervalMs: 'fence_test_interval' }
 
 const GROUP_KEYS: Keys<ServiceGroup> = { standbyCheck: 'standby_check' }
 

@@ -5,6 +5,7 @@ import type { RedundancyModel, ServiceGroup, ServiceInstance } from '../../../en
 import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance, type CatalogUnit } from './catalog.js'
 import { ManagerContext } from './context.js'
 import { amfEventLines } from './event-lines.js'
+import { fenceTestLines } from './fence-tests.js'
 import { isLost } from './fencing.js'
 import { fitnessProblemOf } from './fitness.js'
 import { isDoneNow } from './history.js'
@@ -46,6 +47,8 @@ export interface AmfNodeInfo extends NamedThing {
   readonly isLost?: true
   /** Set while the node's agent is shutting down. */
   readonly isLeaving?: true
+  /** Set while the node's fence device fails its periodic test. */
+  readonly isFenceFailing?: true
   readonly since: Date | undefined
 }
 
@@ -156,6 +159,7 @@ class Overview {
           agent: owner,
           ...(isLost(this.#context, dn) && { isLost: true }),
           ...(isLeaving && owner && { isLeaving }),
+          ...(fenceTestLines(this.#context, dn).length > 0 && { isFenceFailing: true }),
           since: this.since(dn),
         }
       }),

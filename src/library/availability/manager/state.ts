@@ -84,6 +84,13 @@ export interface AmfNodeState {
   fencer?: AmfOwner
   /** The number of failed attempts to fence this node, and the reason of the last one. */
   fenceFailure?: { readonly count: number; readonly reason: string }
+  /** The results of this node's tests of fence devices, by the distinguished name of their nodes. */
+  fenceTests?: Readonly<Record<string, FenceTestResult>>
+}
+
+export interface FenceTestResult {
+  /** Why the test has failed. Absent if it has passed. */
+  readonly problem?: string
 }
 
 export interface UnitState {

@@ -1,0 +1,50 @@
+// `corosync-amf check`, which follows the conventions of monitoring plugins. In: a function that asks the cluster.
+// Out: a summary line, explanations, and the exit status.
+
+import { escapeControls, printableJson } from '../base/printable.js'
+import { resultWithin } from '../library/availability/agent/long-timer.js'
+import type { AvailabilityCheck, ProblemKind } from '../library/availability/manager/problems.js'
+import type { Terminal } from './tool.js'
+
+const TIMEOUT_S = 10
+const EXIT_STATUS = { ok: 0, warning: 1, critical: 2, unknown: 3 } as const
+const WORDS: Readonly<Record<ProblemKind, string>> = {
+  service_down: 'is down',
+  service_locked: 'is locked',
+  standby_missing: 'lacks a standby',
+  cleanup_failed: 'could not be stopped',
+  fence_test_failed: 'has a fence device that fails its test',
+}
+
+type CheckResult = AvailabilityCheck | { readonly status: 'unknown'; readonly reason: string; readonly problems: [] }
+
+interface CheckRequest {
+  readonly json: boolean
+  readonly timeoutS: number | undefined
+}
+
+export async function runCheck(
+  ask: () => Promise<AvailabilityCheck>,
+  { json, timeoutS }: CheckRequest,
+  terminal: Terminal,
+): Promise<number> {
+  const limitS = timeoutS || TIMEOUT_S
+  const reply = await resultWithin(limitS * 1000, ask()).catch(({ message }: Error) => unknown(message))
+  const result = reply ?? unknown(`the cluster has not replied within ${limitS} s`)
+  if (json) terminal.out(printableJson({ schema: 'corosync-amf-check/1', ...result }, 2))
+  else for (const line of linesOf(result)) terminal.out(escapeControls(line))
+  // The connection to a frozen daemon would keep the process running.
+  if (reply === undefined) process.exit(EXIT_STATUS.unknown)
+  return EXIT_STATUS[result.status]
+}
+
+function unknown(reason: string): CheckResult {
+  return { status: 'unknown', reason, problems: [] }
+}
+
+function linesOf(result: CheckResult): readonly string[] {
+  if (result.status === 'unknown') return `UNKNOWN: ${result.reason}`.split('\n')
+  const { status, problems } = result
+  const summary = problems.map(({ kind, name }) => `${name} ${WORDS[kind]}`).join('; ') || 'no problems'
+  return [`${status.toUpperCase()}: ${summary}`, ...new Set(problems.flatMap(({ explanation }) => explanation))]
+}

@@ -1,0 +1,64 @@
+// The metrics of services that fail over. In: the figures of the availability manager. Out: metric families.
+
+interface ServiceReading {
+  readonly name: string
+  readonly application: string
+  /** Numbers of units. */
+  readonly active: number
+  readonly standby: number
+  readonly missing: number
+  readonly isLocked: boolean
+  readonly activeOn: readonly string[]
+  readonly failures: number
+}
+
+interface NodeReading {
+  readonly name: string
+  readonly isUp: boolean
+  readonly isLost: boolean
+  readonly failedCleanups: number
+  readonly fences: number
+}
+
+/** `unknown`: this node has no quorum, or its agent does not reply. */
+export type AvailabilityReading =
+  | 'unknown'
+  | {
+      readonly services: readonly ServiceReading[]
+      readonly nodes: readonly NodeReading[]
+      readonly fenceTests: readonly { readonly node: string; readonly from: string; readonly isOk: boolean }[]
+    }
+
+type Sample = readonly [labels: Readonly<Record<string, string>>, value: number]
+type Family = readonly [name: string, type: 'gauge' | 'counter', help: string, samples: readonly Sample[]]
+
+/** The labels avoid `service`, `node` and `instance`, which Prometheus and its operator give to targets. */
+export function availabilityFamilies(reading: AvailabilityReading, cluster_name: string): readonly Family[] {
+  const isKnown = reading !== 'unknown'
+  const { services, nodes, fenceTests } = isKnown ? reading : { services: [], nodes: [], fenceTests: [] }
+  const labelsOf = ({ application, name }: ServiceReading): Sample[0] => ({ cluster_name, application, name })
+  const ofServices = (key: keyof ServiceReading): Sample[] => services.map(each => [labelsOf(each), Number(each[key])])
+  const ofNodes = (key: keyof NodeReading): Sample[] =>
+    nodes.map(each => [{ cluster_name, node_name: each.name }, Number(each[key])])
+  const places = services.flatMap(each =>
+    each.activeOn.map((node_name): Sample => [{ ...labelsOf(each), node_name }, 1]),
+  )
+  const tests = fenceTests.map(
+    ({ node, from, isOk }): Sample => [{ cluster_name, node_name: node, from_node_name: from }, Number(isOk)],
+  )
+  // biome-ignore format: a table
+  return [
+    ['corosync_amf_up', 'gauge', '1 when this node knows the current state of the services.', [[{}, Number(isKnown)]]],
+    ['corosync_amf_service_active_units', 'gauge', 'Units that run the service.', ofServices('active')],
+    ['corosync_amf_service_standby_units', 'gauge', 'Units that are ready to take over.', ofServices('standby')],
+    ['corosync_amf_service_missing_units', 'gauge', 'Active and standby units that it lacks.', ofServices('missing')],
+    ['corosync_amf_service_locked', 'gauge', '1 when an administrator has stopped it.', ofServices('isLocked')],
+    ['corosync_amf_service_active_on', 'gauge', '1 for each node that runs the service.', places],
+    ['corosync_amf_service_failures', 'counter', 'Failures of its components and commands.', ofServices('failures')],
+    ['corosync_amf_node_up', 'gauge', '1 when the agent of the node has joined.', ofNodes('isUp')],
+    ['corosync_amf_node_lost', 'gauge', '1 when the node is absent, and may still run components.', ofNodes('isLost')],
+    ['corosync_amf_node_failed_cleanups', 'gauge', 'Components that could not be stopped.', ofNodes('failedCleanups')],
+    ['corosync_amf_node_fences', 'counter', 'Times that the node was fenced.', ofNodes('fences')],
+    ['corosync_amf_fence_device_up', 'gauge', '1 when the fence device of the node passes its test.', tests],
+  ]
+}
