@@ -37,6 +37,7 @@ const COSTS = {
   'live-names': [35, 0.8],
   'c-libraries': [35, 1],
   cuts: [35, 0.5],
+  maintenance: [30, 1],
   portable: [30, 1],
   reload: [30, 0.3],
   replicas: [30, 1],

@@ -25,7 +25,7 @@ export function* availabilityLines(overview: AmfOverview): Generator<string> {
   for (const application of applications) {
     yield `application ${application.name}${lockOf(application)}`
     for (const instance of application.instances) {
-      yield `  instance ${instance.name}: ${rolesOf(instance, application.groups)}${lockOf(instance)}`
+      yield `  instance ${instance.name}: ${rolesOf(instance, application.groups)}${lockOf(instance)}${maintenanceOf(instance)}`
     }
     for (const group of application.groups) {
       yield `  group ${group.name} (${group.redundancy})${lockOf(group)}`
@@ -38,7 +38,7 @@ export function* availabilityLines(overview: AmfOverview): Generator<string> {
     yield `amf.conf differs from the loaded configuration on node id ${ids}. Copy the loaded file there, or load that one.`
   }
   const odd = applications.flatMap(({ instances, groups }) => [
-    ...instances.filter(({ active }) => active.length === 0),
+    ...instances.filter(({ active, maintenance }) => active.length === 0 || maintenance !== undefined),
     ...groups.flatMap(({ units }) => units).filter(unit => unit.readiness === 'out_of_service'),
   ])
   const first = odd[0] ?? nodes.find(({ isFenceFailing }) => isFenceFailing)
@@ -55,6 +55,10 @@ function sinceText(since: Date | undefined): string {
 
 function lockOf({ administrative }: Lockable): string {
   return administrative === 'unlocked' ? '' : `, ${administrative.replace('_', ' ').toUpperCase()}`
+}
+
+function maintenanceOf({ maintenance }: ServiceInstanceInfo): string {
+  return maintenance === undefined ? '' : `, MAINTENANCE (${maintenance === 'on' ? 'not monitored' : maintenance})`
 }
 
 function rolesOf({ name, group, active, standby }: ServiceInstanceInfo, groups: readonly ServiceGroupInfo[]): string {

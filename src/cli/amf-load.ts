@@ -10,6 +10,8 @@ import { type AmfService, amfServiceOf } from '../library/availability/agent/man
 import { loadAmfModel } from '../library/availability/agent/model-source.js'
 import type { Availability } from '../library/availability/api.js'
 import { unitDnOf } from '../library/availability/manager/catalog.js'
+import { Maintenance } from '../library/availability/manager/maintenance.js'
+import { AmfManager } from '../library/availability/manager/manager.js'
 import { digestOf } from '../library/availability/manager/model-copies.js'
 import { type AmfOverview, nameInDn } from '../library/availability/manager/overview.js'
 import { hasOrders } from '../library/availability/manager/progress.js'
@@ -57,6 +59,9 @@ export async function loadModelFile(
     return terminal.out(`${file} ${isDryRun ? 'would be' : 'is in force as'} the first configuration of this cluster.`)
   }
   const preview = await availability.previewModel(model)
+  const context = AmfManager.contextOf(service.manager)
+  const refusal = context && new Maintenance(context).modelRefusal(model)
+  if (refusal !== undefined) throw new Failure(`${PROGRAM}: ${file} was not loaded: ${refusal}`)
   if (preview.blockedBy !== undefined && !isForced) {
     const advice = 'Resolve that first, or use --force to have it applied afterwards'
     throw new Failure(`${PROGRAM}: ${file} was not loaded, and nothing has changed: ${preview.blockedBy}. ${advice}`)

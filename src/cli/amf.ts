@@ -43,6 +43,7 @@ operations:
   repair                re-enable a unit or node that was disabled after failures
   swap NAME [TARGET]    move a service instance to its standby, or to the node or unit TARGET
   adjust                move the assignments of a service group to its highest-ranked units
+  maintenance on|off    leave the service NAME, or all, running and unmanaged while corosync restarts; or adopt it
   confirm-down          confirm that a lost node is powered off or runs nothing, so that other nodes take over
 
 NAME is an unambiguous short name, such as web, or a distinguished name, such as safSu=a,safSg=web,safApp=shop.
@@ -62,6 +63,8 @@ const ORDERS: Readonly<Record<string, Order>> = {
   repair: (availability, name) => availability.repair(name),
   swap: (availability, name, to) => availability.swap(name, { to }),
   'confirm-down': (availability, name) => availability.confirmDown(name),
+  'maintenance on': (availability, name) => availability.beginMaintenance(name),
+  'maintenance off': (availability, name) => availability.endMaintenance(name),
   adjust: (availability, name) => availability.adjust(name),
 }
 
@@ -104,7 +107,7 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   }
   const target = operands[0] === 'swap' ? operands[2] : undefined
   const isDryRun = options.some(option => option.name === 'dry-run')
-  const [command, name, ...others] = operands.length === 1 && operands[0] === 'status' ? [] : operands
+  const [command, name, ...others] = operands.length === 1 && operands[0] === 'status' ? [] : joinMode(operands)
   const extra = others[target === undefined ? 0 : 1]
   const request = {
     command,
@@ -137,12 +140,21 @@ async function withManager<Result>(use: (cluster: Cluster) => Promise<Result>): 
   }
 }
 
+/** `maintenance on` and `maintenance off` are commands of two words. */
+function joinMode(operands: readonly string[]): readonly string[] {
+  const [command, mode, ...others] = operands
+  if (command !== 'maintenance') return operands
+  if (mode !== 'on' && mode !== 'off') throw wrongUse('maintenance needs on or off')
+  return [`${command} ${mode}`, ...others]
+}
+
 function checkRequest({ command, name, json, timeoutS, isForced, isDryRun }: Request): void {
   const isOrder = command !== undefined && Object.hasOwn(ORDERS, command)
   if (command !== undefined && !['explain', 'check', 'watch', 'load'].includes(command) && !isOrder) {
     throw wrongUse(`unknown command: '${command}'`)
   }
-  if ((isOrder || command === 'explain') && name === undefined) throw wrongUse(`${command} needs a name`)
+  const needsName = isOrder ? !command.startsWith('maintenance ') : command === 'explain'
+  if (needsName && name === undefined) throw wrongUse(`${command} needs a name`)
   if (command === 'load' && name === undefined) throw wrongUse('load needs a file')
   if (command === 'watch' && name !== undefined) throw wrongUse(`unexpected argument: '${name}'`)
   if (timeoutS !== undefined && !isOrder && command !== 'check' && command !== 'load')
@@ -211,8 +223,9 @@ async function show<Data extends object>(
 
 async function give(availability: Availability, request: Request, terminal: Terminal): Promise<void> {
   const { command, timeoutS = TIMEOUT_S } = request
-  const name = request.name!
-  const last = lastEvent(await availability.state())
+  const before = await availability.state()
+  const name = request.name ?? before.dn
+  const last = lastEvent(before)
   const isChanged = await ORDERS[command!]!(availability, name, request.target)
   if (!isChanged) terminal.out(`${command} ${name}: already in that state`)
   if (timeoutS === 0) return
@@ -225,7 +238,8 @@ async function give(availability: Availability, request: Request, terminal: Term
     throw new Failure([`${PROGRAM}: ${command} ${name} has failed`, ...lines].join('\n'))
   }
   if (isDone) {
-    terminal.out(lines[0]!)
+    if (command === 'maintenance off' && isChanged) terminal.out('Maintenance mode has ended.')
+    for (const line of command!.startsWith('maintenance ') ? lines : [lines[0]!]) terminal.out(line)
     return
   }
   const late = `${PROGRAM}: ${command} ${name} was accepted, but has not completed after ${timeoutS} s`

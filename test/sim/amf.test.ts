@@ -4,11 +4,19 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { AmfHistory } from '../support/availability/amf-history.js'
+import { MaintenanceHistory } from '../support/availability/maintenance-history.js'
 
 const HISTORIES = 30
 const HAPPENS = ['crashes', 'cuts', 'freezes', 'agents killed', 'majorities lost', 'lies', 'lock', 'swap', 'restart']
 
 describe('applications under faults', () => {
+  it('are left alone in maintenance mode, and adopted afterwards', () => {
+    const histories = Array.from({ length: 4 }, (_, i) => new MaintenanceHistory(i + 1))
+    for (const history of histories) history.run()
+    const happened = histories.flatMap(({ counts }) => Object.keys(counts))
+    for (const name of ['holds', 'adoptions', 'fences', 'confirm-down']) assert.ok(happened.includes(name), name)
+  })
+
   it('are active once, and come to rest', () => {
     const happened = new Set<string>()
     for (let seed = 1; seed <= HISTORIES; seed++) {

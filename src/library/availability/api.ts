@@ -240,6 +240,29 @@ export class Availability {
   }
 
   /**
+   * Begins maintenance mode for a service, by default for all: no node starts, stops or fences for it. Once `settled`
+   * resolves, its components outlive their agents. Resolves with false if the mode was already requested.
+   */
+  beginMaintenance(name?: string): Promise<boolean> {
+    return this.#setMaintenance(name, true)
+  }
+
+  /** Ends maintenance mode. `settled` resolves when every node was probed, fenced or confirmed down. */
+  endMaintenance(name?: string): Promise<boolean> {
+    return this.#setMaintenance(name, false)
+  }
+
+  async #setMaintenance(typed: string | undefined, isOn: boolean): Promise<boolean> {
+    if (typed !== undefined) checkText('name', typed)
+    const { catalog } = await this.#managed()
+    const name = typed === undefined ? catalog.clusterDn : findName(catalog, typed, 'maintenance')
+    const { replica } = this.#service
+    if (replica.level < V0_2_LEVEL) throw replica.unsupported('maintenance mode')
+    if (isOn && replica.identity?.isDurable !== true) throw new ClusterError(CsError.BAD_OPERATION, MEMORY_ONLY)
+    return resultOf(await this.#service.submit({ do: 'maintenance', name, isOn }), `maintenance ${isOn ? 'on' : 'off'}`)
+  }
+
+  /**
    * Confirms that a lost node is powered off or runs nothing, so that other nodes take over. If that is not true, its
    * work runs twice. Resolves with false if the node was already known to be down.
    */
@@ -289,7 +312,7 @@ export class Availability {
   }
 }
 
-type Operation = AmfOperation | 'explain' | 'check' | 'confirm-down'
+type Operation = AmfOperation | 'explain' | 'check' | 'confirm-down' | 'maintenance'
 
 function resultOf({ isDone, refusal, reason }: AmfAnswer, call: string): boolean {
   if (isDone || refusal === 'no_op') return isDone
@@ -299,6 +322,8 @@ function resultOf({ isDone, refusal, reason }: AmfAnswer, call: string): boolean
 const OTHER_MODEL =
   'The cluster has a different availability model from this process. The model that was loaded first stays ' +
   'in force until it is replaced (corosync-amf load, or replaceModel()).'
+const MEMORY_ONLY =
+  'maintenance mode needs the state on disk: after a stop of all nodes, they would not know that a service still runs'
 const NO_MODEL = 'there is nothing to manage yet: no model has been loaded into the cluster'
 
 function warningsTo({ context }: ClusterHandle): (line: string) => void {
@@ -324,6 +349,7 @@ function namesFor(operation: Operation, catalog: Catalog): readonly string[] {
   if (operation === 'explain') return [...lockable, ...components.keys()]
   if (operation === 'confirm-down') return [...nodes.keys()]
   if (operation === 'swap' || operation === 'check') return [...instances.keys()]
+  if (operation === 'maintenance') return [...lockable].filter(name => !nodes.has(name) && !units.has(name))
   if (operation === 'adjust') return [...groups.keys()]
   if (operation === 'repaired') return [...nodes.keys(), ...groups.keys(), ...units.keys(), ...components.keys()]
   if (operation === 'restart') return [...lockable, ...components.keys()].filter(name => !instances.has(name))

@@ -5,6 +5,7 @@
 
 import assert from 'node:assert/strict'
 import type { AmfModel, ErrorRecovery } from '../../../src/engine/config/amf/model.js'
+import { IN_MAINTENANCE } from '../../../src/library/availability/manager/maintenance.js'
 import {
   type AmfAnswer,
   type AmfCommand,
@@ -24,6 +25,8 @@ export interface RunningComponent {
   readonly name: string
   /** Its assignments, keyed by instance and part. */
   readonly work: Map<string, string>
+  /** True in maintenance mode: it outlives its lease and its agent. */
+  isHeld?: boolean
 }
 
 interface WorldNode {
@@ -160,11 +163,18 @@ export class AmfWorld {
     const { id: nodeId, pid, session } = node
     if (session === undefined) return
     const submit = () => {
-      if (node.session === session && this.submit(command, { nodeId, pid }).isDone) done()
+      if (node.session !== session) return
+      const { isDone, reason } = this.submit(command, { nodeId, pid })
+      if (isDone) done()
+      else if (reason === IN_MAINTENANCE) this.#after(HANG_MS, submit)
     }
     node.toldUntil = Math.max(node.toldUntil, this.now + this.delayOf())
     if (node.toldUntil === this.now) submit()
     else this.#after(node.toldUntil - this.now, submit)
+  }
+
+  say(name: string, command: AmfCommand): void {
+    this.#say(this.#find(name), command)
   }
 
   compare(): void {
@@ -214,14 +224,15 @@ export class AmfWorld {
   /** Joins the named nodes, or all by default, with no components running. */
   join(...names: readonly string[]): void {
     for (const node of names.length === 0 ? this.#nodes : names.map(name => this.#find(name))) {
-      node.running.clear()
+      this.#end(node)
       node.begun.clear()
       const session = ++this.#sessions
       Object.assign(node, { session, aliveAt: this.now })
       this.tell(`${node.name} joins`)
       const times = this.isWatched ? { endsWithinMs: ENDS_WITHIN_MS } : {}
       const owner = { nodeId: node.id, pid: node.pid }
-      assert.ok(this.submit({ do: 'join', node: node.name, ...times }, owner).isDone)
+      const held = node.running.size > 0 && { held: [...node.running.keys()] }
+      assert.ok(this.submit({ do: 'join', node: node.name, ...times, ...held }, owner).isDone)
       if (this.isWatched) this.#after(ALIVE_MS, () => this.#stayAlive(node, session))
     }
   }
@@ -252,7 +263,7 @@ export class AmfWorld {
   #lose(node: WorldNode, words: string): void {
     this.tell(`${node.name} ${words}`)
     node.session = undefined
-    const components = new Set(node.running.values())
+    const components = new Set([...node.running.values()].filter(({ isHeld }) => !isHeld))
     const leftMs = this.isWatched ? node.aliveAt + ENDS_WITHIN_MS - this.now : STOPPED_MS
     this.#after(leftMs * this.slowness(), () => this.#end(node, components))
   }
@@ -260,13 +271,29 @@ export class AmfWorld {
   /** Kills the agent of a node, together with its components. */
   killAgent(name: string): void {
     const node = this.#find(name)
-    node.running.clear()
+    this.#end(node)
     this.cutOff(name)
     node.pid = ++this.#pids
   }
 
-  #end(node: WorldNode, components: ReadonlySet<RunningComponent>): void {
-    for (const [name, component] of node.running) if (components.has(component)) node.running.delete(name)
+  /** Stops the agent of a node cleanly. */
+  leave(name: string): void {
+    const node = this.#find(name)
+    this.#end(node)
+    this.#lose(node, 'leaves')
+    this.submit({ do: 'leave' }, { nodeId: node.id, pid: node.pid })
+  }
+
+  /** Kills all agents. The state is then read from disk. */
+  restartAll(): void {
+    for (const name of this.nodes) this.killAgent(name)
+    this.handOver()
+    for (const replica of this.#replicas) replica.restarted()
+  }
+
+  #end(node: WorldNode, components: ReadonlySet<RunningComponent> = new Set(node.running.values())): void {
+    for (const [name, component] of node.running)
+      if (components.has(component) && !component.isHeld) node.running.delete(name)
   }
 
   // Components.
@@ -275,9 +302,14 @@ export class AmfWorld {
   crash(component: string, recovery: ErrorRecovery = 'no_recommendation'): void {
     const node = this.#nodes.find(({ running }) => running.has(component))
     if (node?.session === undefined) return
+    const { isHeld } = node.running.get(component)!
     node.running.delete(component)
     this.#note(`${short(component)} crashes`)
-    this.#say(node, { do: 'error', component, recovery })
+    if (!isHeld) this.#say(node, { do: 'error', component, recovery })
+  }
+
+  runningOn(name: string): Map<string, RunningComponent> {
+    return this.#find(name).running
   }
 
   get running(): readonly string[] {

@@ -12,8 +12,9 @@ interface History {
 type HistoryClass = new (seed: number, tell?: undefined, focus?: Focus) => History
 
 /** Imported lazily, after the mutation is installed. */
-const HISTORIES: Readonly<Record<'amf' | 'sharing', () => Promise<HistoryClass>>> = {
+const HISTORIES: Readonly<Record<'amf' | 'maintenance' | 'sharing', () => Promise<HistoryClass>>> = {
   amf: async () => (await import('../availability/amf-history.js')).AmfHistory,
+  maintenance: async () => (await import('../availability/maintenance-history.js')).MaintenanceHistory,
   sharing: async () => (await import('../coordination/sharing-history.js')).SharingHistory,
 }
 

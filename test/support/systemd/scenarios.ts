@@ -198,6 +198,25 @@ const watchdogKept: Scenario = async (node, passed) => {
   passed('after kill -9 of the daemon, the guard stops the components and disarms the device')
 }
 
+const maintenance: Scenario = async (node, passed) => {
+  const { guest } = node
+  const pids = `kill -0 $(${WORKER_PID}); ${WORKER_PID}; systemctl show -p MainPID backend; test -e /run/resource`
+  await node.configure(['resource', 'backend', 'worker'], watchdog())
+  await node.start()
+  await guest.until('corosync-amf maintenance on')
+  const before = await guest.run(pids)
+  await guest.run('systemctl stop corosync')
+  assert.equal(await guest.run(`sleep ${WATCHDOG_SECONDS + 5}; ${pids}`), before)
+  passed('in maintenance mode, the components outlive systemctl stop corosync, and the watchdog resets nothing')
+  await guest.run('systemctl start corosync')
+  await guest.until('corosync-amf maintenance off')
+  assert.deepEqual([await guest.run(pids), await guest.run(WATCHDOG_STATE)], [before, 'active'])
+  await guest.run('systemctl stop corosync')
+  assert.equal(await node.eventsUntil('stop resource'), STOPS)
+  await guest.until('test -z "$(systemctl list-units --no-legend "corosync-amf-*")"')
+  passed('the next agent adopts them, arms the watchdog, and stops them in order; no scope is left')
+}
+
 /** `fault` runs in the stop command, and `trigger` causes the cleanup. */
 function watchdogReset(fault: string, trigger: string, result: string): Scenario {
   return async (node, passed) => {
@@ -221,6 +240,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   pacemaker,
   agents,
   units,
+  maintenance,
   shutdown,
   watchdog: watchdogKept,
   'failing-stop': watchdogReset('exit 1', 'systemctl --no-block stop corosync', 'a failing stop command'),

@@ -18,6 +18,7 @@ import { DURABILITY_MUTATIONS } from '../../support/mutants/durability-rules.js'
 import { type Change, force, moveAfter, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 import { FORWARDING_MUTATIONS } from '../../support/mutants/forwarding-rules.js'
 import { LINK_MUTATIONS } from '../../support/mutants/link-rules.js'
+import { MAINTENANCE_RULES } from '../../support/mutants/maintenance-rules.js'
 import { applyChange, mutate } from '../../support/mutants/mutate.js'
 import { REMOVAL_MUTATIONS } from '../../support/mutants/removal-rules.js'
 import { REPEAT_MUTATIONS } from '../../support/mutants/repeat-rules.js'
@@ -43,6 +44,7 @@ describe('the switch points in src/', () => {
       ...tables,
       BROKEN_MEMBERSHIP_RULES,
       TIMED_RULES,
+      MAINTENANCE_RULES,
       DURABILITY_MUTATIONS,
       FORWARDING_MUTATIONS,
       REPEAT_MUTATIONS,

@@ -32,6 +32,7 @@ import { type AmfListener, type AmfService, amfServiceOf } from './manager-servi
 import { ManagerTimers } from './manager-timers.js'
 import { startMonitoring } from './monitoring.js'
 import { NodeComponents } from './node-components.js'
+import { NodeMaintenance } from './node-maintenance.js'
 import { NodeWatchdog } from './node-watchdog.js'
 import { GUARD_NAME, guardReady, isGuarded } from './process-guard.js'
 import { BOOT_ID } from './run-records.js'
@@ -69,6 +70,7 @@ export class AmfAgent {
   readonly #ringChange: RingChangeTime
   readonly #watchdog = new NodeWatchdog((level, words) => this.#log(level, words))
   readonly #fencer: Fencer
+  readonly #maintenance: NodeMaintenance
   readonly #events: EventLog
   readonly #stopMonitoring: () => void
   readonly #fitness: FitnessReporter
@@ -105,6 +107,10 @@ export class AmfAgent {
     this.#fitness = new FitnessReporter(node, this, this.#components.addresses, () => this.#isJoined && !this.#isClosed)
     this.#events = new EventLog(node, (level, message) => cluster.context.log(level, message))
     this.#fencer = new Fencer(node, this, { members: () => cluster.members, isJoined: () => this.#isJoined })
+    this.#maintenance = new NodeMaintenance(node, this, this.#components.held, {
+      isJoined: () => this.#isJoined,
+      log: (level, words) => this.#log(level, words),
+    })
     cluster.on('ring', this.#reviewFences)
     cluster.once('end', () => {
       this.#stopRetries()
@@ -143,6 +149,7 @@ export class AmfAgent {
 
   /** Hands this node's work over to other nodes, stops its components, and releases the node for another agent. */
   async close(): Promise<void> {
+    this.#maintenance.isClosing = true
     await resultWithin(
       AGENT_CLOSE_MS + stopTimeOf(this.manager.catalog),
       this.#withdraw().catch(() => {}),
@@ -332,6 +339,7 @@ export class AmfAgent {
     this.#warnOfLevel(this.manager.state.model)
     if (!this.#isProbing && this.manager.state.model !== this.#probedModel) this.#probeNewModel()
     if (this.#isProbing) return
+    this.#maintenance.review()
     const orders = this.manager.ordersOf(this.#service.self)
     for (const number of this.#begun) if (orders.every(order => order.number !== number)) this.#begun.delete(number)
     for (const order of orders) {
@@ -412,12 +420,14 @@ export class AmfAgent {
     await this.#adopting
     // Stop the components first, because the steps below may wait for a daemon or a guard that hangs.
     await this.#endAllOnce()
+    await this.#maintenance.interrupt()
     await this.#ringChange.follow()
     await guardReady()
     const { lastGuard = GUARD_NAME } = this.manager.state?.nodes.get(nodeDnOf(this.#node)) ?? {}
     const isUnsure = lastGuard !== GUARD_NAME && (await isGuarded(lastGuard))
     // Adopt leftovers after the guard check, because a guard that exits now leaves its failed cleanups to this agent.
     const isAlone = await this.#adoptLeftovers()
+    const held = isAlone ? await this.#reviewHeld() : []
     const owner = this.manager.state?.nodes.get(nodeDnOf(this.#node))?.owner ?? this.#service.self
     // Probe only if no other agent owns this node, because the running components may belong to that agent.
     if (isAlone && isSameOwner(owner, this.#service.self)) await this.#components.probe()
@@ -426,7 +436,14 @@ export class AmfAgent {
     if (this.#failures.length === 0 && !(await this.#useWatchdog())) return undefined
     const start = { since: hostClock(), times: this.#times }
     const failed = this.#failures.map(({ component, reason }) => ({ component, reason }))
-    const request = { node: this.#node, ...this.#facts, isUnsure, guard: GUARD_NAME, failed }
+    const request = {
+      node: this.#node,
+      ...this.#facts,
+      isUnsure,
+      guard: GUARD_NAME,
+      failed,
+      ...(held.length > 0 && { held }),
+    }
     const { isDone, reason } = await this.submit({ do: 'join', ...request })
     if (isDone) {
       this.#refusal = undefined
@@ -435,6 +452,16 @@ export class AmfAgent {
     if (reason !== this.#refusal) this.#log('warning', `it waits, because ${reason}`)
     this.#refusal = reason
     return undefined
+  }
+
+  /** Resolves with the components that stay running in maintenance mode. */
+  async #reviewHeld(): Promise<readonly string[]> {
+    const { held } = this.#components
+    if (held.names.length === 0) return []
+    // A stale state must not stop a service.
+    const context = AmfManager.contextOf(await this.#service.sync())
+    held.abandonUnless(dn => context?.isComponentHeld(dn) === true)
+    return held.names
   }
 
   async #obey(order: AmfOrder): Promise<void> {

@@ -8,7 +8,7 @@ import { builtInMonitor, OCF_NOT_RUNNING, OCF_REFUSALS } from '../../../engine/c
 import type { Component } from '../../../engine/config/amf/model.js'
 import { cleanupCommandName, unitDnOf } from '../manager/catalog.js'
 import { commandOf, graceMsOf, guardKeyOf, KILL_MS, runMonitor, statusMonitorOf } from './component-commands.js'
-import { type Cleanup, type MonitorCommand, stopsBeforeKill } from './guard-messages.js'
+import { type Cleanup, type LaunchedCommand, type MonitorCommand, stopsBeforeKill } from './guard-messages.js'
 import { hostClock } from './host-clock.js'
 import { resultWithin } from './long-timer.js'
 import type { MonitorVerdict } from './monitor-results.js'
@@ -17,6 +17,7 @@ import {
   GUARD_ENDED,
   guardPid,
   hasCleanup,
+  holdCleanup,
   keepCleanup,
   killDeadlineOf,
   runCleanup,
@@ -87,7 +88,7 @@ export class ComponentCleanups {
     const leftovers = this.#leftovers()
     if (leftovers === undefined) return false
     const files = new Set([...this.#known.values()].map(({ cleanup }) => cleanup.file))
-    const others = leftovers.filter(({ cleanup }) => !files.has(cleanup.file))
+    const others = leftovers.filter(({ cleanup }) => !files.has(cleanup.file) && cleanup.held === undefined)
     for (const { cleanup, groups, guard } of others) {
       // This process may have registered the cleanup before it knew its node name.
       const isOwn = hasCleanup(cleanup.file)
@@ -135,6 +136,35 @@ export class ComponentCleanups {
     return verdict
   }
 
+  /** Has the guard mark the component's run record as held, and forgets the cleanup. */
+  async hold(dn: string, launched: LaunchedCommand): Promise<void> {
+    const known = this.#known.get(dn)
+    if (known !== undefined) await holdCleanup(known.key, launched)
+    this.#known.delete(dn)
+  }
+
+  /** The records of the components in maintenance mode, in the order of their starts. Throws if they are unreadable. */
+  heldRecords(): readonly Leftover[] {
+    const leftovers = this.#leftovers()
+    if (leftovers === undefined) throw new Error('the run records cannot be read')
+    const files = [...this.#known.values()].map(({ cleanup }) => cleanup.file)
+    return leftovers.filter(({ cleanup }) => cleanup.held !== undefined && !files.includes(cleanup.file))
+  }
+
+  /** Registers the cleanup of a held component again, with the commands of this release. */
+  resume({ cleanup, groups }: Leftover, component: Component): void {
+    const { component: dn, isStopCommand, state } = cleanup
+    this.#known.set(dn, { key: guardKeyOf(dn, component), cleanup })
+    this.#keep(dn, component, { isStopCommand, state }, groups)
+  }
+
+  /** Makes a held component an ordinary leftover. */
+  abandon({ cleanup: { held: _, ...cleanup }, groups }: Leftover): void {
+    this.warn(`it cleans up ${cleanup.component}, for which maintenance mode has ended without this node`)
+    this.#known.set(cleanup.file, { key: cleanup.file, cleanup, needsProbe: groups.length === 0 })
+    keepCleanup(cleanup.file, cleanup, groups)
+  }
+
   /** Registers the component's cleanup. Call this before the start command runs. */
   starting(dn: string, component: Component): void {
     createOcfFolder(component)
@@ -152,7 +182,12 @@ export class ComponentCleanups {
     keepCleanup(known.key, known.cleanup, [], known.cleanup.state === 'starting')
   }
 
-  #keep(dn: string, component: Component, how: Pick<Cleanup, 'isStopCommand' | 'state' | 'monitor'>): void {
+  #keep(
+    dn: string,
+    component: Component,
+    how: Pick<Cleanup, 'isStopCommand' | 'state' | 'monitor'>,
+    groups: Leftover['groups'] = [],
+  ): void {
     const name = cleanupCommandName(component)
     const command = name && commandOf(dn, component, name)
     const folder = this.#folder()
@@ -174,7 +209,7 @@ export class ComponentCleanups {
       file,
     }
     this.#known.set(dn, { key, cleanup })
-    keepCleanup(key, cleanup, [], how.state === 'starting')
+    keepCleanup(key, cleanup, groups, how.state === 'starting')
   }
 
   /** Sets the state of the component's cleanup to `to` if it is currently one of `from`. */

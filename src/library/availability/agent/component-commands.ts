@@ -8,11 +8,19 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { builtInMonitor, OCF_INTERVAL, withTargetUnits } from '../../../engine/config/amf/component-types.js'
 import type { CommandName, Component, ComponentCommand } from '../../../engine/config/amf/model.js'
 import { AGENT_VARIABLE } from './component-frames.js'
-import { COMPONENT_VARIABLE, type MonitorCommand, outcomeText, type TimedCommand } from './guard-messages.js'
+import type { HeldProcesses } from './component-program.js'
+import {
+  COMPONENT_VARIABLE,
+  type LaunchedCommand,
+  type MonitorCommand,
+  outcomeText,
+  type TimedCommand,
+} from './guard-messages.js'
 import { resultWithin } from './long-timer.js'
 import { askMonitor, type CommandEnd, type MonitorResult } from './monitor-results.js'
 import { ProcessGroup } from './process-group.js'
 import type { ProcessOutcome } from './process-table.js'
+import { isProcessRunning } from './run-records.js'
 
 export type CommandVariables = Readonly<Record<string, string>>
 
@@ -131,6 +139,7 @@ export class StartedByCommand {
   #group: ProcessGroup | undefined
   /** True while the program is being stopped, so its exit is not an error. */
   #isEnding = false
+  #watched: LaunchedCommand['watched']
 
   /** `ended` is called if the program exits unexpectedly. */
   constructor(
@@ -152,6 +161,7 @@ export class StartedByCommand {
     const group = startCommand(this.#dn, this.#component, this.#start, variables)
     this.#group = group
     this.#isEnding = false
+    this.#watched = undefined
     const isScript = this.#component.commands[this.#stop] !== undefined
     if (isScript) await checkCommand(group, this.#component, this.#start)
     else {
@@ -161,17 +171,37 @@ export class StartedByCommand {
         const hint = outcome === 0 ? '. A program without a stop command must stay in the foreground' : ''
         throw new Error(`${this.#exitText(group, outcome)}${hint}`)
       }
-      if (outcome === undefined) return void this.#watch(group, group.ended)
+      if (outcome === undefined) return void this.#watch(group, 'first')
     }
     // rule: monitor-decides
     const isMonitored =
       this.#start === 'instantiate' && (this.#component.monitor ?? this.#component.commands.startMonitor)
     // A detached process may be a helper that exits by design, so only a monitor notices the exit of a daemon.
-    if (group.isAttached && !isMonitored) this.#watch(group, group.gone)
+    if (group.isAttached && !isMonitored) this.#watch(group, 'last')
   }
 
-  async #watch(group: ProcessGroup, end: Promise<unknown>): Promise<void> {
-    await end
+  get launched(): LaunchedCommand {
+    return { pid: this.#group?.pid, watched: this.#watched }
+  }
+
+  /** Forgets the processes without stopping them. */
+  hold(): void {
+    this.#group = undefined
+  }
+
+  /** Continues where an earlier `hold` has stopped. Returns false if the program has exited since. */
+  adopt(...[{ pid, watched }, alive]: HeldProcesses): boolean {
+    const family = alive.find(each => each.pid === pid)
+    if (family === undefined) return watched === undefined
+    this.#group = new ProcessGroup(family, false, guardKeyOf(this.#dn, this.#component))
+    if (watched === 'first' && !isProcessRunning(family)) return false
+    if (watched !== undefined) this.#watch(this.#group, watched)
+    return true
+  }
+
+  async #watch(group: ProcessGroup, watched: 'first' | 'last'): Promise<void> {
+    this.#watched = watched
+    await (watched === 'first' ? group.ended : group.gone)
     if (this.#group === group && !this.#isEnding) this.#ended(this.#exitText(group, group.outcome ?? 'has ended'))
   }
 

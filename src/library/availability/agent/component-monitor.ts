@@ -3,7 +3,7 @@
 
 import type { Component } from '../../../engine/config/amf/model.js'
 import { StartedByCommand } from './component-commands.js'
-import type { ComponentProgram, WorkAssignment } from './component-program.js'
+import type { ComponentProgram, HeldProcesses, WorkAssignment } from './component-program.js'
 
 export class MonitoredProgram implements ComponentProgram {
   readonly #program: ComponentProgram
@@ -23,6 +23,21 @@ export class MonitoredProgram implements ComponentProgram {
     await this.#program.instantiate(...work)
     if (this.#isEnding) throw new Error('it has to end before its monitor has started')
     await attempt(this.#attempts.startMonitor, () => this.#monitor.start())
+  }
+
+  get launched(): ComponentProgram['launched'] {
+    return this.#program.launched
+  }
+
+  async hold(): Promise<void> {
+    await this.#monitor.stop().catch(() => this.#monitor.kill())
+    await this.#program.hold!()
+  }
+
+  async adopt(...processes: HeldProcesses): Promise<boolean> {
+    if (!(await this.#program.adopt!(...processes)) || this.#isEnding) return false
+    await attempt(this.#attempts.startMonitor, () => this.#monitor.start())
+    return true
   }
 
   async terminate(): Promise<void> {

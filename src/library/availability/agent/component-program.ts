@@ -3,6 +3,11 @@
 import type { HaState } from '../manager/state.js'
 import type { ComponentWork } from './component-frames.js'
 import type { ActiveBefore } from './component-work.js'
+import type { LaunchedCommand } from './guard-messages.js'
+import type { FamilyIdentity } from './process-family.js'
+
+/** What the run record of a held component says about its processes. */
+export type HeldProcesses = readonly [launched: LaunchedCommand, alive: readonly FamilyIdentity[]]
 
 export interface WorkAssignment extends ActiveBefore {
   readonly work: ComponentWork
@@ -21,4 +26,9 @@ export interface ComponentProgram {
   /** Kills the component's processes. The cleanup command is run separately, by the guard process. */
   cleanUp(): Promise<void>
   assign(assignment: WorkAssignment): Promise<void>
+  readonly launched?: LaunchedCommand | undefined
+  /** Stops watching the component, and leaves it running. Absent if it cannot run without its agent. */
+  hold?(): Promise<void>
+  /** Takes the place of `instantiate` for a held component. Resolves with false if it has stopped or failed. */
+  adopt?(...processes: HeldProcesses): Promise<boolean>
 }

@@ -3,7 +3,14 @@
 
 import { existsSync, rmSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
-import { type Cleanup, type GuardedCommand, outcomeText, stopsBeforeKill, type TimedCommand } from './guard-messages.js'
+import {
+  type Cleanup,
+  type GuardedCommand,
+  type LaunchedCommand,
+  outcomeText,
+  stopsBeforeKill,
+  type TimedCommand,
+} from './guard-messages.js'
 import { logFromGuard } from './guard-output.js'
 import {
   guardSupervisor,
@@ -13,11 +20,12 @@ import {
   spawnGroup,
   terminateFamilies,
 } from './guard-processes.js'
+import { GuardRelay } from './guard-relay.js'
 import { hostClock } from './host-clock.js'
 import { resultWithin } from './long-timer.js'
 import { askMonitor, type CommandEnd } from './monitor-results.js'
 import type { FamilyIdentity, ProcessFamily } from './process-family.js'
-import { writeRunRecord } from './run-records.js'
+import { NO_GUARD, writeRunRecord } from './run-records.js'
 import { awaitUntil } from './stop-deadlines.js'
 
 /** The time between SIGTERM and SIGKILL for what the monitors and the stop command have left behind. */
@@ -38,6 +46,7 @@ interface KeptCleanup {
 }
 
 export class GuardCleanups {
+  readonly relay = new GuardRelay()
   /** The registered cleanups, in the order in which their components started. */
   readonly #kept = new Map<string, KeptCleanup>()
   /** Processes that belong to no component. */
@@ -69,14 +78,54 @@ export class GuardCleanups {
     // rule: spawned-start-counts
     kept.isBeforeStart &&= isBeforeStart
     this.#kept.set(key, kept)
+    if (cleanup.file !== undefined) this.relay.guarded(cleanup.file, isBeforeStart)
     for (const group of groups) this.#track(kept.groups, guardSupervisor.adopt(group))
     record(kept)
+  }
+
+  /** Leaves the component running, whatever happens to the lease and the agent. Returns the reason if it cannot. */
+  hold(key: string, held: LaunchedCommand): string | undefined {
+    const kept = this.#kept.get(key)
+    if (kept === undefined || kept.running !== undefined || kept.hasFailed) return 'the guard has begun to stop it'
+    const { cleanup, groups } = kept
+    if (cleanup.file === undefined) return 'there is no directory for its run record'
+    try {
+      writeRunRecord(
+        cleanup.file,
+        { ...cleanup, held },
+        [...groups].map(({ identity }) => identity),
+      )
+    } catch (error) {
+      return (error as Error).message
+    }
+    this.#kept.delete(key)
+    this.relay.held(cleanup.file, [...groups])
+    return undefined
+  }
+
+  /** Leaves the failed cleanups to the next agent, even though this process may stay. */
+  disown(): void {
+    for (const { cleanup, groups } of this.#kept.values()) {
+      if (cleanup.file === undefined || !existsSync(cleanup.file)) continue
+      try {
+        writeRunRecord(
+          cleanup.file,
+          cleanup,
+          [...groups].map(({ identity }) => identity),
+          NO_GUARD,
+        )
+      } catch (error) {
+        logFromGuard((error as Error).message)
+      }
+    }
+    this.#kept.clear()
   }
 
   drop(key: string): void {
     const kept = this.#kept.get(key)
     if (kept === undefined) return
     this.#kept.delete(key)
+    if (kept.cleanup.file !== undefined) this.relay.stopped(kept.cleanup.file)
     for (const group of kept.groups) this.#track(this.#others, group)
     try {
       if (kept.cleanup.file !== undefined) rmSync(kept.cleanup.file, { force: true })

@@ -44,6 +44,13 @@ export interface WatchdogSetting {
   readonly timeoutMs: number
 }
 
+/** The start command of a component, as far as it has left processes. */
+export interface LaunchedCommand {
+  readonly pid?: number | undefined
+  /** Whose exit is a failure: that of the first process, or of the last. */
+  readonly watched?: 'first' | 'last' | undefined
+}
+
 /** The steps to stop a component that may be running. */
 export interface Cleanup {
   readonly component: string
@@ -62,6 +69,8 @@ export interface Cleanup {
   readonly state: 'starting' | 'running' | 'unknown'
   /** The exit code with which the resource agent has refused its probe. A start with that code has done nothing. */
   readonly refusalCode?: number | undefined
+  /** Set in the run record of a component in maintenance mode, which no guard stops. */
+  readonly held?: LaunchedCommand | undefined
   /** The path of the component's run record (run-records.ts). */
   readonly file?: string | undefined
 }
@@ -104,6 +113,10 @@ export type GuardMessage =
       readonly isBeforeStart?: boolean
     }
   | { readonly do: 'drop'; readonly key: string }
+  /** Marks the run record as held, and forgets the component. The outcome is 0, or the reason for a refusal. */
+  | { readonly do: 'hold'; readonly id: number; readonly key: string; readonly held: LaunchedCommand }
+  /** The outcome is 0 if the guard has a lease, at whose end it runs the cleanups that it has received. */
+  | { readonly do: 'confirm'; readonly id: number }
   /** Runs the cleanup now. With `isInOrder`, the unit's components that started later are cleaned up first. */
   | { readonly do: 'cleanUp'; readonly id: number; readonly key: string; readonly isInOrder: boolean }
   /** Sets the lease deadline, after which the guard stops all components. Null removes the deadline. */

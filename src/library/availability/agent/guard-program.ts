@@ -24,6 +24,8 @@ const REPORTS = createWriteStream('', { fd: 3 }).on('error', () => {})
 
 const cleanups = new GuardCleanups((key, all) => killDeadline(key, all, deadlines.values(), watchdog.isArmed))
 const watchdog = new GuardWatchdog(logFromGuard)
+// Any local user can connect, so close every connection immediately.
+const server = createServer(socket => socket.destroy()).on('error', () => {})
 const folders = new Set<string>()
 /** The lease deadline of each agent in the parent process. */
 const leases = new Map<string, number>()
@@ -76,10 +78,7 @@ function scheduleTurn(): void {
 function perform(message: GuardMessage): void {
   switch (message.do) {
     case 'listen':
-      // Any local user can connect, so close every connection immediately.
-      createServer(socket => socket.destroy())
-        .on('error', () => {})
-        .listen(message.name)
+      server.listen(message.name)
       break
     case 'start':
       start(message)
@@ -89,6 +88,12 @@ function perform(message: GuardMessage): void {
       break
     case 'keep':
       cleanups.keep(message.key, message.cleanup, message.groups, message.isBeforeStart)
+      break
+    case 'hold':
+      report({ id: message.id, outcome: cleanups.hold(message.key, message.held) ?? 0 })
+      break
+    case 'confirm':
+      report({ id: message.id, outcome: leases.size > 0 ? 0 : 'the lease of the node has expired' })
       break
     case 'drop':
       cleanups.drop(message.key)
@@ -166,6 +171,9 @@ createInterface({ input: process.stdin })
       await pause(FLUSH_MS)
       await cleanups.runAll()
     }
+    cleanups.disown()
+    server.close()
+    await cleanups.relay.finished()
     // If the output cannot be flushed, use SIGKILL, because process.exit() would wait for the blocked write.
     if (!(await flushOutput(FLUSH_MS))) process.kill(process.pid, 'SIGKILL')
     process.exit()

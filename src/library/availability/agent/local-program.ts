@@ -4,7 +4,7 @@
 import type { Component } from '../../../engine/config/amf/model.js'
 import { StartedByCommand } from './component-commands.js'
 import { attributesInText, type ComponentWork } from './component-frames.js'
-import type { ComponentProgram } from './component-program.js'
+import type { ComponentProgram, HeldProcesses } from './component-program.js'
 
 export class LocalProgram implements ComponentProgram {
   readonly #started: StartedByCommand
@@ -17,6 +17,18 @@ export class LocalProgram implements ComponentProgram {
   /** Starts the program, with the attributes of its work as environment variables. */
   instantiate(work: readonly ComponentWork[]): Promise<void> {
     return this.#started.start(Object.assign({}, ...work.map(({ attributes }) => attributesInText(attributes))))
+  }
+
+  get launched(): ComponentProgram['launched'] {
+    return this.#started.launched
+  }
+
+  async hold(): Promise<void> {
+    this.#started.hold()
+  }
+
+  async adopt(...processes: HeldProcesses): Promise<boolean> {
+    return this.#started.adopt(...processes)
   }
 
   terminate(): Promise<void> {

@@ -7,7 +7,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../../base/cs-errors.js'
 import type { Component, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
-import { isPreinstantiable, nodeDnOf, unitDnOf } from '../manager/catalog.js'
+import { type CatalogUnit, isPreinstantiable, nodeDnOf, unitDnOf } from '../manager/catalog.js'
+import { IN_MAINTENANCE } from '../manager/maintenance.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
 import { needsRestart } from '../manager/model-diff.js'
 import { AddressProgram, withAddressCommands } from './address-program.js'
@@ -23,6 +24,7 @@ import { ComponentServer, type ComponentServerListener } from './component-serve
 import { ActiveHistory, standbyRankOf, workNameOf } from './component-work.js'
 import { ConsecutiveFailures } from './consecutive-failures.js'
 import type { CoordinationSocket } from './coordination-socket.js'
+import { HeldComponents } from './held-components.js'
 import { hostClock } from './host-clock.js'
 import { LocalProgram } from './local-program.js'
 import { NodeAddresses } from './node-addresses.js'
@@ -70,6 +72,18 @@ export class NodeComponents {
   /** The components that were probed before their first start, with their configuration at that time. */
   readonly #probed = new Map<string, Component>()
   readonly #failures = new ConsecutiveFailures()
+  readonly #running = new Set<string>()
+  readonly held = new HeldComponents({
+    cleanups: this.#cleanups,
+    running: this.#running,
+    open: dn => ({ program: this.#programOf(dn), component: this.#runnable.get(dn)! }),
+    forget: dn => {
+      this.#ends.set(dn, (this.#ends.get(dn) ?? 0) + 1)
+      for (const each of [this.#running, this.#programs, this.#probed]) each.delete(dn)
+    },
+    probe: units => this.probe(units),
+    endAll: names => this.endAll(names),
+  })
   readonly #history = new ActiveHistory()
   readonly #registry: ComponentRegistry
   readonly #requests: ComponentRequests
@@ -154,8 +168,7 @@ export class NodeComponents {
   }
 
   /** Runs the monitor of each component that this agent has not probed yet. Resolves with those that need a cleanup. */
-  async probe(): Promise<readonly string[]> {
-    const units = AmfManager.contextOf(this.#access.manager)?.unitsOn(this.#nodeDn) ?? []
+  async probe(units: readonly CatalogUnit[] = this.#leasedUnits): Promise<readonly string[]> {
     const probes = units.map(async ({ components }) => {
       const found: string[] = []
       let hasGap = false
@@ -174,6 +187,11 @@ export class NodeComponents {
       return found
     })
     return (await Promise.all(probes)).flat()
+  }
+
+  get #leasedUnits(): readonly CatalogUnit[] {
+    const context = AmfManager.contextOf(this.#access.manager)
+    return context?.unitsOn(this.#nodeDn).filter(unit => !context.isHeld(unit)) ?? []
   }
 
   get hasFailure(): boolean {
@@ -218,7 +236,9 @@ export class NodeComponents {
         this.#cleanups.starting(dn, this.#runnable.get(dn)!)
         await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
         this.#failures.started(dn, hostClock())
-        if (this.#ends.get(dn) === ends) this.#cleanups.move(dn, ['starting'], 'running')
+        if (this.#ends.get(dn) !== ends) return
+        this.#cleanups.move(dn, ['starting'], 'running')
+        this.#running.add(dn)
         return
       }
       case 'terminate':
@@ -238,6 +258,7 @@ export class NodeComponents {
   }
 
   async #terminate(dn: string, program: ComponentProgram): Promise<void> {
+    this.#running.delete(dn)
     const ends = this.#ends.get(dn)
     await program.terminate().catch(error => {
       // A program without a stop command has already had SIGTERM, and its time.
@@ -271,6 +292,7 @@ export class NodeComponents {
   #cleanUp(name: string, isInOrder: boolean): Promise<void> {
     const running = this.#cleaning.get(name)
     if (running !== undefined) return running
+    this.#running.delete(name)
     this.#ends.set(name, (this.#ends.get(name) ?? 0) + 1)
     const dn = this.#cleanups.componentOf(name)
     const cleaning = this.#cleanups
@@ -304,12 +326,12 @@ export class NodeComponents {
       }
       recovery ??= this.#recoveryOf(component, recommended)
       try {
-        await this.#access.submit({ do: 'error', component, recovery, reason })
-        return
+        const answer = await this.#access.submit({ do: 'error', component, recovery, reason })
+        if (answer.reason !== IN_MAINTENANCE) return
       } catch (error) {
         if (error instanceof ClosedError || (error as Partial<ClusterError>).applied === 'yes') return
-        await pause(AGAIN_MS, undefined, { ref: false })
       }
+      await pause(AGAIN_MS, undefined, { ref: false })
     }
   }
 

@@ -4,7 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Component } from '../../../engine/config/amf/model.js'
 import { guardKeyOf, monitorOf, runMonitor } from './component-commands.js'
-import type { ComponentProgram, WorkAssignment } from './component-program.js'
+import type { ComponentProgram, HeldProcesses, WorkAssignment } from './component-program.js'
 import { hostClock } from './host-clock.js'
 import { startLongTimer } from './long-timer.js'
 
@@ -100,6 +100,27 @@ export class PolledProgram implements ComponentProgram {
   #stopPolling(): void {
     this.#run?.timer?.cancel()
     this.#run = undefined
+  }
+
+  get launched(): ComponentProgram['launched'] {
+    return this.#program.launched
+  }
+
+  async hold(): Promise<void> {
+    this.#stopPolling()
+    await this.#program.hold!()
+  }
+
+  async adopt(...processes: HeldProcesses): Promise<boolean> {
+    const run: Run = { hasStarted: false, isDegraded: false }
+    this.#run = run
+    if (!(await this.#program.adopt!(...processes))) return false
+    const failure = (await this.#check(run)) ?? run.failure
+    if (failure !== undefined) this.#warn(`${this.#dn} has failed in maintenance mode: ${failure}`)
+    if (failure !== undefined || this.#run !== run) return false
+    run.hasStarted = true
+    this.#poll(run)
+    return true
   }
 
   terminate(): Promise<void> {

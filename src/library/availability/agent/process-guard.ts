@@ -11,7 +11,14 @@ import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
 import { BUNDLE_ADVICE, isInPlace } from '../../../base/sys/bundle.js'
 import { launchGuard } from './guard-launcher.js'
-import type { Cleanup, GuardedCommand, GuardMessage, GuardReport, WatchdogSetting } from './guard-messages.js'
+import type {
+  Cleanup,
+  GuardedCommand,
+  GuardMessage,
+  GuardReport,
+  LaunchedCommand,
+  WatchdogSetting,
+} from './guard-messages.js'
 import { type FamilyIdentity, ProcessFamily } from './process-family.js'
 import { isProcessRunning } from './run-records.js'
 import { killDeadline, type LeaseDeadlines } from './stop-deadlines.js'
@@ -238,6 +245,25 @@ export function keepCleanup(
   startGuard()
   cleanups.set(key, cleanup)
   tell({ do: 'keep', key, cleanup, groups, isBeforeStart })
+}
+
+/** Resolves when the guard has confirmed that it will not stop the component. */
+export async function holdCleanup(key: string, held: LaunchedCommand): Promise<void> {
+  const outcome = await request(id => ({ do: 'hold', id, key, held })).ended
+  if (outcome !== 0) throw new Error(`${outcome}`)
+  cleanups.delete(key)
+}
+
+/** The processes of a held component neither keep this process alive, nor are killed if the guard exits. */
+export function forgetProcesses(key: string): void {
+  for (const [family, owner] of families) if (owner === key) families.delete(family)
+  for (const [id, open] of processes) if (open.key === key) take({ id, outcome: 'it is in maintenance mode' })
+}
+
+/** Resolves when the guard has confirmed that all registered cleanups run at the end of the lease. */
+export async function confirmLease(): Promise<void> {
+  const outcome = await request(id => ({ do: 'confirm', id })).ended
+  if (outcome !== 0) throw new Error(`${outcome}`)
 }
 
 export function hasCleanup(key: string): boolean {

@@ -34,6 +34,8 @@ export interface Leftover {
   readonly guard: number | undefined
 }
 
+/** Matches no process. */
+export const NO_GUARD: ProcessIdentity = { pid: 0, startTime: '' }
 const OWNER_ONLY = 0o700
 const WRITABLE_BY_OTHERS = 0o022
 export const BOOT_ID = orEmpty(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim())
@@ -66,8 +68,12 @@ function identityOfProcess(pid: number): ProcessIdentity {
 }
 
 /** Writes the record atomically. Only the guard calls this. */
-export function writeRunRecord(file: string, cleanup: Cleanup, groups: readonly FamilyIdentity[]): void {
-  const guard = identityOfProcess(process.pid)
+export function writeRunRecord(
+  file: string,
+  cleanup: Cleanup,
+  groups: readonly FamilyIdentity[],
+  guard: ProcessIdentity = identityOfProcess(process.pid),
+): void {
   const record: RunRecord = { version: 1, bootId: BOOT_ID, network: NETWORK, guard, groups, cleanup }
   writeFileSync(`${file}.new`, JSON.stringify(record), { mode: 0o600 })
   renameSync(`${file}.new`, file)

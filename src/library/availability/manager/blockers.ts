@@ -70,7 +70,8 @@ export class Blockers {
         ({ name, what }) => name === nodeDn && (what === 'fenced' || what === 'joined'),
       )
       const fenced = last?.what === 'fenced' ? `. It was fenced ${last.reason}` : ''
-      if (timer === undefined) return { cause: `${node} has no agent${this.since(nodeDn)}${fenced}`, step }
+      const isHolding = this.#context.unitsOn(nodeDn).some(unit => this.#context.isHeld(unit))
+      if (timer === undefined || isHolding) return { cause: `${node} has no agent${this.since(nodeDn)}${fenced}`, step }
       const within = `within ${seconds(timer.ms)} of the loss`
       return { cause: `${node} is lost${this.since(nodeDn)}, and its components stop ${within}`, step }
     }

@@ -75,6 +75,29 @@ export class ManagerContext {
     return [...this.catalog.units.values()].filter(unit => unit.nodeDn === nodeDn)
   }
 
+  /** True if the manager decides nothing for the group, in any phase of maintenance mode. */
+  isMaintained(groupDn: string): boolean {
+    return this.state.maintenance?.has(groupDn) === true
+  }
+
+  /** True if the unit may run without a lease, so that neither its expiry nor a clean leave proves a stop. */
+  isHeld({ groupDn, nodeDn }: CatalogUnit): boolean {
+    const mode = this.state.maintenance?.get(groupDn)
+    if (mode === undefined || mode.down.includes(nodeDn)) return false
+    // rule: held-until-probed
+    return mode.phase !== 'ending' || mode.waiting.includes(nodeDn)
+  }
+
+  isComponentHeld(dn: string): boolean {
+    const component = this.catalog.components.get(dn)
+    return component !== undefined && this.isHeld(this.catalog.units.get(component.unitDn)!)
+  }
+
+  /** The node's units that are not in maintenance mode. */
+  managedUnitsOn(nodeDn: string): readonly CatalogUnit[] {
+    return this.unitsOn(nodeDn).filter(({ groupDn }) => !this.isMaintained(groupDn))
+  }
+
   /** True if the unit's node has an agent. */
   isReachable(unit: CatalogUnit): boolean {
     return this.node(unit).owner !== undefined
@@ -174,6 +197,8 @@ export class ManagerContext {
     presence: 'restarting' | 'terminating',
     kind: 'cleanup' | 'terminate' = 'cleanup',
   ): void {
+    // rule: maintenance-stops-nothing
+    if (this.isMaintained(this.catalog.units.get(component.unitDn)!.groupDn)) return
     this.component(component).presence = presence
     for (const part of this.partsOf({ component: component.dn })) part.order = undefined
     this.orderComponent(component, kind)

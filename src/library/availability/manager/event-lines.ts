@@ -53,7 +53,7 @@ function textOf({ what, name, instance, reason }: AmfEvent, wordsOf: (dn: string
     case 'lost':
       return `${thing} is lost`
     case 'stopped':
-      return `${thing} no longer runs any components`
+      return reason === undefined ? `${thing} no longer runs any components` : `${thing} has no agent${why}`
     case 'given_up':
       return `${thing} is disabled after failures`
     case 'unconfirmed':

@@ -7,6 +7,7 @@ import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance
 import { ManagerContext } from './context.js'
 import { fenceTestLines } from './fence-tests.js'
 import { doubtfulUnit } from './fencing.js'
+import { maintenanceLines } from './maintenance-lines.js'
 import { AmfNames } from './names.js'
 import { unitsWith, wantedAssignments } from './overview.js'
 import type { AmfState, PartState } from './state.js'
@@ -29,7 +30,10 @@ export function explainAmf(
 ): readonly string[] | undefined {
   const context = new ManagerContext(new Catalog(state.model), state)
   const isKnown = context.catalog.lockable.has(dn) || context.catalog.components.has(dn)
-  return isKnown ? [...new Explainer(context, timeText).explain(dn), ...takeoverLines(context, dn)] : undefined
+  if (!isKnown) return undefined
+  const lines = new Explainer(context, timeText).explain(dn)
+  const isMaintained = context.isMaintained(context.catalog.instances.get(dn)?.groupDn ?? dn)
+  return isMaintained ? lines : [...lines, ...takeoverLines(context, dn)]
 }
 
 /** The explanations of all service instances, units and nodes, keyed by distinguished name, for the status pages. */
@@ -58,7 +62,9 @@ class Explainer {
 
   explain(dn: string): readonly string[] {
     // Remove duplicates, because several units may be blocked for the same reason.
-    return [...new Set(this.#linesOf(dn))].map(line => `${line[0]!.toUpperCase()}${line.slice(1)}`)
+    return [...new Set([...maintenanceLines(this.#context, this.#blockers, dn), ...this.#linesOf(dn)])].map(
+      line => `${line[0]!.toUpperCase()}${line.slice(1)}`,
+    )
   }
 
   #linesOf(dn: string): readonly string[] {
@@ -190,7 +196,7 @@ class Explainer {
         : `${this.#words(dn)} has no active unit${this.#blockers.since(dn)}.`,
     ]
     if (active.length === 0) lines.push(...this.#reasonsToWait(instance))
-    else
+    else if (!this.#context.isMaintained(groupDn))
       for (const { dn, nodeDn } of standby)
         lines.push(`${this.#words(dn)} on ${this.#words(nodeDn)} is ready to take over.`)
     lines.push(...active.flatMap(({ nodeDn }) => fenceTestLines(this.#context, nodeDn)))
@@ -214,6 +220,7 @@ class Explainer {
   /** Explains why an instance has no active unit. */
   #reasonsToWait(instance: CatalogInstance): readonly string[] {
     const { dn, groupDn, needed } = instance
+    if (this.#context.isMaintained(groupDn)) return []
     const { units } = this.#context.catalog.groups.get(groupDn)!
     const locks = this.#blockers.ofLocks([...(units[0]?.around.slice(0, 3) ?? []), dn])
     if (locks !== undefined) return linesOf(locks)

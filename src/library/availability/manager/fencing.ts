@@ -14,6 +14,12 @@ const FENCE_DELAY_MS = 5000
 const RESULT_MS = 5000
 const BACKOFF_MS = 1000
 const BACKOFF_MAX_MS = 30_000
+/** At the end of maintenance mode, a node without an agent has this time to start one before it is fenced. */
+export const PROBE_WAIT_MS = 30_000
+
+export function probeTimer(groupDn: string): string {
+  return `probe ${groupDn}`
+}
 
 /** The name of the timer that fires when a lost node's lease has expired. */
 export function lostTimer(nodeDn: string): string {
@@ -57,7 +63,15 @@ function hasFailedCleanup(context: ManagerContext, nodeDn: string): boolean {
 }
 
 function mayRunSomething(context: ManagerContext, nodeDn: string): boolean {
-  return !context.unitsOn(nodeDn).every(unit => context.hasEnded(unit))
+  return !context.unitsOn(nodeDn).every(unit => context.hasEnded(unit) || context.isHeld(unit))
+}
+
+/** True if the end of maintenance mode has waited too long for the node to return. */
+function missesProbe({ state }: ManagerContext, nodeDn: string): boolean {
+  if (state.nodes.get(nodeDn)!.owner !== undefined) return false
+  return [...(state.maintenance ?? [])].some(
+    ([dn, { phase, waiting }]) => phase === 'ending' && waiting.includes(nodeDn) && !state.timers.has(probeTimer(dn)),
+  )
 }
 
 /** True if the expiry of its lease does not prove that a lost node has stopped its components. */
@@ -85,6 +99,7 @@ export function doubtfulUnit(context: ManagerContext, { units }: CatalogGroup): 
 
 /** The reason for fencing the node, as a clause for the log and the history. */
 export function fenceCause(context: ManagerContext, nodeDn: string): string {
+  if (missesProbe(context, nodeDn)) return 'it could not be probed at the end of maintenance mode'
   if (!hasFailedCleanup(context, nodeDn)) return 'it was lost'
   const isOwn = (dn: string): boolean => context.unitsOn(nodeDn).some(unit => dn.endsWith(`,${unit.dn}`))
   const reason = context.state.events.findLast(({ what, name }) => what === 'refused' && isOwn(name))?.reason
@@ -94,6 +109,9 @@ export function fenceCause(context: ManagerContext, nodeDn: string): string {
 export function needsFence(context: ManagerContext, nodeDn: string): boolean {
   const isPossible = context.hasFailoverRules && context.catalog.nodes.get(nodeDn)!.fence !== undefined
   if (!isPossible || !context.state.isStarted) return false
+  if (missesProbe(context, nodeDn)) return true
+  // Where both sides can be quorate, even an idle node would be fenced.
+  if (context.state.maintenance !== undefined && context.managedUnitsOn(nodeDn).length === 0) return false
   if (hasFailedCleanup(context, nodeDn)) return true
   return isLost(context, nodeDn) && (mayRunSomething(context, nodeDn) || needsConfirmation(context, nodeDn))
 }

@@ -25,6 +25,7 @@ export class Handover {
 
   /** `wanted`: units whose components should run. */
   step(group: CatalogGroup, wanted: ReadonlySet<CatalogUnit>): void {
+    if (this.#context.isMaintained(group.dn)) return
     this.#plan(group, wanted)
     this.#notePrecedence(group)
     const waiting = new Set(group.instances.filter(instance => !this.#hasWhatItNeeds(instance)))

@@ -66,6 +66,9 @@ function causeOf(context: ManagerContext, command: AmfCommand): AmfCause | undef
     return { what: 'failed', name: command.component, reason: command.reason }
   }
   if (command.do === 'swap') return { what: 'administered', name: command.name, reason: command.do }
+  if (command.do === 'maintenance') {
+    return { what: 'administered', name: command.name, reason: `maintenance ${command.isOn ? 'on' : 'off'}` }
+  }
   if (command.do === 'administer') return { what: 'administered', name: command.name, reason: command.operation }
   if (command.do !== 'answer' || command.isDone) return undefined
   const { components, parts } = context.state
@@ -107,7 +110,9 @@ export function recordHistory(
     // A direct lock was already recorded as an administrative command.
     if (kind === 'admin' && before?.state !== 'shutting_down') continue
     const [name, instance] = kind === 'assignment' ? key.split(' saf') : [key.replace(/^admin /, '')]
-    tell({ what, name: name!, ...(instance === undefined ? {} : { instance: `saf${instance}` }) })
+    const isHolding = what === 'stopped' && context.unitsOn(key).some(unit => context.isHeld(unit))
+    const why = isHolding && { reason: 'its services in maintenance mode are not stopped' }
+    tell({ what, name: name!, ...why, ...(instance === undefined ? {} : { instance: `saf${instance}` }) })
   }
   for (const key of facts.keys()) if (!seen.has(key)) facts.delete(key)
   events.splice(0, events.length - EVENTS_MAX)
@@ -136,8 +141,12 @@ function* factsOf(context: ManagerContext): Generator<readonly [kind: ThingKind,
 }
 
 /** True if the part is really being served, which excludes parts of a lost node or a failed component. */
-export function isDoneNow({ catalog, state }: ManagerContext, part: PartState): boolean {
-  if (state.nodes.get(catalog.units.get(part.unit)!.nodeDn)!.owner === undefined) return false
+export function isDoneNow(context: ManagerContext, part: PartState): boolean {
+  const { catalog, state } = context
+  const unit = catalog.units.get(part.unit)!
+  const mode = state.maintenance?.get(unit.groupDn)
+  const isKept = (mode?.phase === 'on' || mode?.phase === 'ending') && part.state === 'active' && context.isHeld(unit)
+  if (!(context.isReachable(unit) || isKept) || mode?.stopped.includes(part.component)) return false
   if (state.components.get(part.component)!.presence === 'instantiated') return true
   // A component that runs only while it is active counts as a standby even though it is not running.
   return part.state === 'standby' && !catalog.components.get(part.component)!.isPreinstantiable

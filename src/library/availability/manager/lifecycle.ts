@@ -26,6 +26,8 @@ export class Lifecycle {
 
   step(): void {
     for (const groupDn of this.#context.catalog.groups.keys()) {
+      // rule: maintenance-orders-nothing
+      if (this.#context.isMaintained(groupDn)) continue
       const wanted = this.wantedUnits(groupDn)
       for (const unit of this.#context.catalog.groups.get(groupDn)!.units) {
         if (!this.#context.isReachable(unit)) continue
@@ -94,7 +96,7 @@ export class Lifecycle {
   #repairNodes(): void {
     for (const [nodeDn, state] of this.#context.state.nodes) {
       if (!state.isRepairing || state.owner === undefined) continue
-      if (!this.#context.unitsOn(nodeDn).every(unit => this.#context.hasEnded(unit))) continue
+      if (!this.#context.managedUnitsOn(nodeDn).every(unit => this.#context.hasEnded(unit))) continue
       Object.assign(state, { isEnabled: true, isRepairing: false, unitFailovers: 0 })
       this.#context.isChanged = true
     }

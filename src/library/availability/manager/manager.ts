@@ -17,6 +17,7 @@ import { applyFitness, type FitnessReport } from './fitness.js'
 import { Handover } from './handover.js'
 import { causesOf, recordHistory } from './history.js'
 import { Lifecycle } from './lifecycle.js'
+import { IN_MAINTENANCE, Maintenance, type MaintenanceReport } from './maintenance.js'
 import { underChangedModel } from './model-change.js'
 import { type CopyKind, noteCopy, noteDepartures, noteLoad, noteStart } from './model-copies.js'
 import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
@@ -59,6 +60,9 @@ export type AmfCommand =
   | { readonly do: 'fence-tested'; readonly node: string; readonly result: FenceTestResult | undefined }
   /** An administrator confirms that a lost node runs nothing. */
   | { readonly do: 'confirm-down'; readonly node: string }
+  /** Begins or ends maintenance mode for the groups that the name refers to. */
+  | { readonly do: 'maintenance'; readonly name: string; readonly isOn: boolean }
+  | ({ readonly do: 'maintained' } & MaintenanceReport)
   /** The sender is shutting down: other nodes take over its work, and then its components stop. */
   | { readonly do: 'withdraw' }
   /** The sender accepts no more orders, and nothing runs on its nodes. */
@@ -136,6 +140,7 @@ const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'fitness',
 ]
 const FAILOVER_COMMANDS: readonly AmfCommand['do'][] = ['fence', 'fenced', 'confirm-down']
+const V0_2_COMMANDS: readonly AmfCommand['do'][] = ['absent', 'fitness', 'fence-tested', 'maintenance', 'maintained']
 
 export class AmfManager {
   readonly legacy = {
@@ -177,10 +182,10 @@ export class AmfManager {
     this.#lastCommand = command.do
     // Reject these commands as a replica of an older release would.
     if (!this.#hasFailoverRules && FAILOVER_COMMANDS.includes(command.do)) throw unknownCommand(command)
-    if (!this.#keepsAbsentAgents && command.do === 'fence-tested') throw unknownCommand(command)
-    if (!this.#keepsAbsentAgents && command.do === 'absent') throw unknownCommand(command)
+    if (!this.#keepsAbsentAgents && V0_2_COMMANDS.includes(command.do)) throw unknownCommand(command)
     if (!this.#keepsAbsentAgents) for (const fact of V0_2_FACTS) Reflect.deleteProperty(command, fact)
     if (!this.#changesInPlace && (command.do === 'file' || command.do === 'swap')) throw unknownCommand(command)
+    if (!this.#keepsAbsentAgents) Reflect.deleteProperty(command, 'held')
     const causes = this.#context === undefined ? [] : causesOf(this.#context, command, owner)
     const answer = this.#perform(command, owner)
     // Heartbeats are frequent and change no decision, so skip the decision step.
@@ -259,6 +264,11 @@ export class AmfManager {
     if (command.do === 'load') return this.#load(command.model, command.kind, owner)
     const context = this.#context
     if (context === undefined) return refused('there is no model')
+    if (command.do === 'administer' || command.do === 'swap') {
+      const operation = command.do === 'swap' ? command.do : command.operation
+      const reason = new Maintenance(context).operationRefusal(operation, command.name)
+      if (reason !== undefined) return { ...refused(reason), refusal: 'bad_operation' }
+    }
     switch (command.do) {
       case 'replace':
         return this.#replace(context, command.model)
@@ -289,13 +299,17 @@ export class AmfManager {
       case 'confirm-down':
         return this.#confirmDown(context, nodeDnOf(command.node))
       case 'fitness':
-        if (!this.#keepsAbsentAgents) throw unknownCommand(command)
         return answerOf(applyFitness(context, command, owner))
+      case 'maintenance':
+        return new Maintenance(context)[command.isOn ? 'begin' : 'end'](command.name)
+      case 'maintained':
+        return new Maintenance(context).reported(command, owner)
       case 'answer':
         return this.#answered(context, command.number, command.isDone)
       case 'error': {
         const component = context.catalog.components.get(command.component)
         if (component === undefined) return refused(`there is no component '${command.component}'`)
+        if (context.isMaintained(context.catalog.units.get(component.unitDn)!.groupDn)) return refused(IN_MAINTENANCE)
         new ErrorHandling(context).failed(component, command.recovery)
         return DONE
       }
@@ -332,6 +346,8 @@ export class AmfManager {
   #replace({ catalog, state }: ManagerContext, model: AmfModel): AmfAnswer {
     const [problem] = checkAmfModel(model)
     if (problem !== undefined) return refused(problem.message)
+    const refusal = new Maintenance(this.#context!).modelRefusal(model)
+    if (refusal !== undefined) return refused(refusal)
     if (this.#changesInPlace) {
       noteLoad(state)
       state.isNextInPlace = true
@@ -368,7 +384,8 @@ export class AmfManager {
     const node = context.state.nodes.get(nodeDn)
     if (node === undefined) return { ...refused(`there is no ${nodeDn}`), refusal: 'not_exist' }
     if (node.owner !== undefined) return { ...refused('it is up, and its agent is running'), refusal: 'bad_operation' }
-    if (!isLost(context, nodeDn)) return { ...refused('it is known to be down'), refusal: 'no_op' }
+    const isInDoubt = isLost(context, nodeDn) || new Maintenance(context).dependsOn(nodeDn)
+    if (!isInDoubt) return { ...refused('it is known to be down'), refusal: 'no_op' }
     new NodeAgents(context).stopped(nodeDn)
     return DONE
   }
@@ -436,6 +453,7 @@ export class AmfManager {
     const administration = new Administration(context)
     for (let round = 0; round < ROUNDS_MAX; round++) {
       context.isChanged = false
+      new Maintenance(context).step()
       lifecycle.step()
       if (!context.state.isStarted && this.#isSettled(context)) {
         context.stopTimer(STARTUP)
@@ -493,9 +511,11 @@ export class AmfManager {
     return [...(this.#context?.state.nodes.values() ?? [])].some(node => isSameOwner(owner, node.owner))
   }
 
-  /** True if nothing runs on the nodes of which `owner` is the agent. */
+  /** True if nothing runs on the nodes of which `owner` is the agent, except in maintenance mode. */
   hasEnded(owner: AmfOwner): boolean {
-    const units = [...(this.#context?.catalog.units.values() ?? [])]
+    const units = [...(this.#context?.catalog.units.values() ?? [])].filter(
+      unit => !this.#context!.isMaintained(unit.groupDn),
+    )
     return units.every(unit => !isSameOwner(owner, this.#context!.node(unit).owner) || this.#context!.hasEnded(unit))
   }
 

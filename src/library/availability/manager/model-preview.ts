@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import { Catalog } from './catalog.js'
 import type { ManagerContext } from './context.js'
+import { Maintenance } from './maintenance.js'
 import { changeBlocker, hasStopped, stoppingComponents } from './model-change.js'
 import { diffModels, type ModelDiff } from './model-diff.js'
 import { endingGroups } from './replace-model.js'
@@ -36,7 +37,7 @@ export function previewModel(context: ManagerContext, model: AmfModel, isInPlace
     .map(({ dn }) => dn)
   const others = [...catalog.components.keys()].filter(dn => !running.includes(dn))
   const isKept = (dn: string): boolean => next.components.has(dn)
-  const blockedBy = changeBlocker(context, diff)
+  const blockedBy = new Maintenance(context).modelRefusal(model) ?? changeBlocker(context, diff)
   return {
     isChanged: !isDeepStrictEqual(state.model, model) || state.next !== undefined,
     restarted: running.filter(isKept),

@@ -4,6 +4,7 @@
 import { nodeDnOf } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { dropClaim, lostTimer, mayBeSplit, needsConfirmation, quorumRuleOf } from './fencing.js'
+import { Maintenance } from './maintenance.js'
 import { type AmfNodeState, type AmfOwner, isSameOwner, type QuorumRule, type TakeoverParts } from './state.js'
 
 /** The facts that an agent reports when it joins, and with each heartbeat. */
@@ -34,6 +35,8 @@ export interface JoinRequest extends AgentFacts {
    * exited.
    */
   readonly guard?: string
+  /** Components that the node has left running in maintenance mode. */
+  readonly held?: readonly string[]
   /** Components whose cleanup has failed. All others have stopped. */
   readonly failed?: readonly { readonly component: string; readonly reason: string }[]
 }
@@ -65,11 +68,14 @@ export class NodeAgents {
     if ((context.state.timers.has(lostTimer(nodeDn)) || node.isUnconfirmed) && !isSure) {
       return `what the last agent of ${nodeDn} has started may still run`
     }
+    const unleased = request.held?.find(dn => !context.isComponentHeld(dn))
+    if (unleased !== undefined) return `${unleased} is no longer in maintenance mode, and must stop first`
     const failed = context.hasFailoverRules ? (request.failed ?? []).map(({ component }) => component) : []
     // An unchanged boot id means that the node was not fenced, so no other node can have taken over its work.
     const keepsPrecedence =
       mayBeSplit(context) && isSure && request.bootId !== undefined && request.bootId === node.bootId
     this.#release(nodeDn, failed, keepsPrecedence)
+    new Maintenance(context).joined(nodeDn, request.held ?? [])
     const last = { lastNodeId: owner.nodeId, lastGuard: request.guard }
     Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
     const hasRebooted = node.bootId !== undefined && node.bootId !== request.bootId
@@ -129,7 +135,8 @@ export class NodeAgents {
   }
 
   leave(owner: AmfOwner): void {
-    for (const [nodeDn] of this.#nodesOf(owner)) this.stopped(nodeDn)
+    // rule: clean-leave-proves-nothing
+    for (const [nodeDn] of this.#nodesOf(owner)) this.#vacate(nodeDn)
   }
 
   /** The lease for which this agent stays the owner of its nodes after it has left the group, if it does. */
@@ -171,8 +178,13 @@ export class NodeAgents {
     else this.#release(nodeDn)
   }
 
-  /** The node runs nothing: it has left cleanly or was fenced, or an administrator has confirmed that it is down. */
+  /** The node runs nothing: it was fenced, or an administrator has confirmed that it is down. */
   stopped(nodeDn: string): void {
+    new Maintenance(this.#context).down(nodeDn)
+    this.#vacate(nodeDn)
+  }
+
+  #vacate(nodeDn: string): void {
     const node = this.#context.state.nodes.get(nodeDn)!
     node.owner = undefined
     delete node.quorum
@@ -191,6 +203,8 @@ export class NodeAgents {
     dropClaim(context, nodeDn)
     context.stopTimer(lostTimer(nodeDn))
     for (const unit of context.unitsOn(nodeDn)) {
+      // rule: held-unit-is-not-released
+      if (context.isHeld(unit)) continue
       for (const component of unit.components) {
         const state = context.component(component)
         const hasFailed = failed.includes(component.dn)

@@ -61,6 +61,8 @@ export interface AmfApplicationInfo extends NamedThing {
 export interface ServiceGroupInfo extends NamedThing {
   readonly administrative: AdminState
   readonly redundancy: RedundancyModel
+  /** Set in maintenance mode. The group is then not monitored, and its states are the last known ones. */
+  readonly maintenance?: 'beginning' | 'on' | 'ending'
   readonly units: readonly ServiceUnitInfo[]
 }
 
@@ -93,6 +95,8 @@ export interface ServiceInstanceInfo extends NamedThing {
   readonly group: string
   readonly administrative: AdminState
   readonly assignment: InstanceAssignmentState
+  /** The maintenance mode of its group. */
+  readonly maintenance?: 'beginning' | 'on' | 'ending'
   /** Since when the instance has been active, or has had no active unit. */
   readonly since: Date | undefined
   /** The names of the instance's active units; `standby` lists its standby units. */
@@ -182,6 +186,11 @@ class Overview {
     return this.#context.adminOf(dn)
   }
 
+  #maintenance(groupDn: string): Pick<ServiceGroupInfo, 'maintenance'> {
+    const phase = this.#context.state.maintenance?.get(groupDn)?.phase
+    return phase === undefined ? {} : { maintenance: phase === 'announced' ? 'beginning' : phase }
+  }
+
   since(key: string): Date | undefined {
     return dateOfMs(this.#context.state.facts.get(key)?.since)
   }
@@ -192,6 +201,7 @@ class Overview {
       dn,
       administrative: this.#admin(dn),
       redundancy: group.redundancy,
+      ...this.#maintenance(dn),
       units: units.map(unit => this.#unit(unit)),
     }
   }
@@ -247,6 +257,7 @@ class Overview {
       name: instance.name,
       dn,
       group: nameInDn(groupDn),
+      ...this.#maintenance(groupDn),
       administrative: this.#admin(dn),
       assignment: active.length === 0 ? 'unassigned' : isFull ? 'fully_assigned' : 'partially_assigned',
       since: this.since(dn),

@@ -8,9 +8,12 @@ import type { AmfState } from './state.js'
 /** True if nothing in the entity's service groups is starting, stopping or being handed over. */
 export function isAmfSettled(state: AmfState, dn: string): boolean {
   const context = new ManagerContext(new Catalog(state.model), state)
-  return [...context.catalog.groups.values()].every(
-    group => !isAbout(context.catalog, group, dn) || isAtRest(context, group),
-  )
+  return groupsOf(context.catalog, dn).every(group => isAtRest(context, group))
+}
+
+/** The service groups that the entity contains, belongs to or hosts. */
+export function groupsOf(catalog: Catalog, dn: string): readonly CatalogGroup[] {
+  return [...catalog.groups.values()].filter(group => isAbout(catalog, group, dn))
 }
 
 /** True if a node with an agent still has something to do for one of these groups. Lost nodes do not count. */
@@ -33,6 +36,7 @@ function isAbout({ instances, clusterDn }: Catalog, group: CatalogGroup, dn: str
 }
 
 function isAtRest(context: ManagerContext, { dn, units, instances }: CatalogGroup): boolean {
+  if (context.isMaintained(dn)) return context.state.maintenance!.get(dn)!.phase === 'on'
   if (units.some(unit => isBusy(context, unit))) return false
   const plan = context.state.plans.get(dn) ?? []
   return instances.every(({ dn: instance, instance: { name } }) => {

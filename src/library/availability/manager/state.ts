@@ -144,6 +144,19 @@ export interface InstanceState {
   lastUnit?: string
 }
 
+export interface MaintenanceState {
+  /** Identifies the phase in the agents' reports. */
+  readonly number: number
+  /** `announced`: all nodes acknowledge the command, because the manager follows the quorum. No guard acts yet. */
+  readonly phase: 'announced' | 'beginning' | 'on' | 'ending'
+  /** The nodes that have not reported in this phase. */
+  waiting: readonly string[]
+  /** The nodes that were fenced or confirmed down, and have not joined since. */
+  down: readonly string[]
+  /** The components that were running when the mode began, and are known to have stopped. */
+  stopped: readonly string[]
+}
+
 export interface TimerState {
   readonly number: number
   readonly ms: number
@@ -235,6 +248,8 @@ export interface AmfState {
   readonly parts: Map<string, PartState>
   /** The planned assignments of each group. */
   readonly plans: Map<string, readonly PlannedAssignment[]>
+  /** The groups in maintenance mode. Absent if there are none. */
+  maintenance?: Map<string, MaintenanceState>
   /** The running timers, keyed by purpose. */
   readonly timers: Map<string, TimerState>
   /** The facts for the history, keyed by their subject (history.ts). */

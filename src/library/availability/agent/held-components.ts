@@ -1,0 +1,94 @@
+// Holds components in maintenance mode, and adopts them afterwards. The agent and the guard forget a held component, so
+// that only its run record remains, and any later agent on this host can adopt it. In: units. Out: what runs.
+
+import type { Component } from '../../../engine/config/amf/model.js'
+import type { CatalogUnit } from '../manager/catalog.js'
+import type { CleanupFailure, ComponentCleanups } from './component-cleanups.js'
+import { guardKeyOf } from './component-commands.js'
+import type { ComponentProgram } from './component-program.js'
+import { confirmLease, forgetProcesses } from './process-guard.js'
+
+export interface ComponentHost {
+  readonly cleanups: ComponentCleanups
+  /** The components that have started and are not being stopped, in the order of their starts. */
+  readonly running: Set<string>
+  open(dn: string): { readonly program: ComponentProgram; readonly component: Component }
+  /** Drops the program and its pending failure reports, and has the next probe include the component. */
+  forget(dn: string): void
+  probe(units: readonly CatalogUnit[]): Promise<readonly string[]>
+  endAll(names: readonly string[]): Promise<readonly CleanupFailure[]>
+}
+
+export class HeldComponents {
+  readonly #host: ComponentHost
+
+  constructor(host: ComponentHost) {
+    this.#host = host
+  }
+
+  /** Throws if the run records cannot be read. */
+  get names(): readonly string[] {
+    return this.#host.cleanups.heldRecords().map(({ cleanup }) => cleanup.component)
+  }
+
+  /** Resolves with the held components of these units. */
+  async hold(units: readonly CatalogUnit[]): Promise<readonly string[]> {
+    const { cleanups, running } = this.#host
+    const own = componentsOf(units)
+    // If the lease expires halfway, the guard stops only components on which no held one depends.
+    for (const dn of running) {
+      if (!own.includes(dn)) continue
+      const { program, component } = this.#host.open(dn)
+      await cleanups.hold(dn, program.launched ?? {})
+      if (running.has(dn)) await program.hold!()
+      forgetProcesses(guardKeyOf(dn, component))
+      this.#host.forget(dn)
+    }
+    return this.names.filter(dn => own.includes(dn))
+  }
+
+  /** Puts the units under the lease again, and stops the components that the manager does not expect on this node. */
+  async adopt(
+    units: readonly CatalogUnit[],
+    isExpected: (dn: string) => boolean,
+  ): Promise<Readonly<Record<'running' | 'stuck', readonly string[]>>> {
+    const host = this.#host
+    const { cleanups, running } = host
+    const own = componentsOf(units)
+    const records = cleanups.heldRecords().filter(({ cleanup }) => own.includes(cleanup.component))
+    for (const dn of own) if (!cleanups.names.includes(dn)) host.forget(dn)
+    const unwanted = own.filter(dn => !isExpected(dn))
+    const adoptions = records.map(async record => {
+      const { component: dn, held } = record.cleanup
+      const { program, component } = host.open(dn)
+      cleanups.resume(record, component)
+      if (!isExpected(dn)) return
+      running.add(dn)
+      try {
+        if (await program.adopt!(held!, record.groups)) return
+        cleanups.move(dn, ['running'], 'unknown')
+      } catch (error) {
+        // An address may still be permanent, so the lease does not cover it.
+        cleanups.warn(`it stops ${dn}, which it cannot adopt: ${(error as Error).message}`)
+        unwanted.push(dn)
+      }
+      running.delete(dn)
+    })
+    await Promise.all(adoptions)
+    // A run record of an earlier agent, whose cleanup has failed, is not under this agent's control either.
+    const leftovers = own.flatMap(dn => cleanups.namesOf(dn).filter(name => name !== dn))
+    const failures = await host.endAll([...new Set([...unwanted, ...leftovers, ...(await host.probe(units))])])
+    await confirmLease()
+    return { running: own.filter(dn => running.has(dn)), stuck: failures.map(({ component }) => component) }
+  }
+
+  /** Adds the components that the manager no longer knows as held to the next cleanup. */
+  abandonUnless(isHeld: (dn: string) => boolean): void {
+    const { cleanups } = this.#host
+    for (const record of cleanups.heldRecords()) if (!isHeld(record.cleanup.component)) cleanups.abandon(record)
+  }
+}
+
+function componentsOf(units: readonly CatalogUnit[]): readonly string[] {
+  return units.flatMap(({ components }) => components.map(({ dn }) => dn))
+}

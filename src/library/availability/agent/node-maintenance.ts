@@ -1,0 +1,92 @@
+// An agent's part in maintenance mode (manager/maintenance.ts). In: the manager after each change. Out: components are
+// held or adopted, one step at a time for each group, and reports for the manager.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import type { LogLevel } from '../../../base/log-types.js'
+import { nodeDnOf } from '../manager/catalog.js'
+import type { MaintenanceReport } from '../manager/maintenance.js'
+import { AmfManager } from '../manager/manager.js'
+import { nameInDn } from '../manager/overview.js'
+import type { MaintenanceState } from '../manager/state.js'
+import type { HeldComponents } from './held-components.js'
+import type { ManagerAccess } from './node-components.js'
+
+const AGAIN_MS = 1000
+
+type Findings = Pick<MaintenanceReport, 'running' | 'stuck'>
+
+export interface MaintenanceEnvironment {
+  /** True if this agent has joined and commands can be committed. */
+  isJoined(): boolean
+  log(level: LogLevel, words: string): void
+}
+
+export class NodeMaintenance {
+  readonly #nodeDn: string
+  readonly #access: ManagerAccess
+  readonly #held: HeldComponents
+  readonly #environment: MaintenanceEnvironment
+  /** By group: the work on this host, until its report has an answer. */
+  readonly #steps = new Map<string, Promise<Findings>>()
+  #interruptions = 0
+  #failure: string | undefined
+  /** An agent that is shutting down adopts nothing, because it would have to stop it. */
+  isClosing = false
+
+  constructor(node: string, access: ManagerAccess, held: HeldComponents, environment: MaintenanceEnvironment) {
+    this.#nodeDn = nodeDnOf(node)
+    this.#access = access
+    this.#held = held
+    this.#environment = environment
+  }
+
+  review(): void {
+    const { state } = this.#access.manager
+    if (state?.maintenance === undefined || !this.#environment.isJoined()) return
+    for (const [group, mode] of state.maintenance) {
+      if (this.#steps.has(group) || !mode.waiting.includes(this.#nodeDn)) continue
+      // While the mode cannot end, the service stays independent of this node's lease.
+      const mayEnd = !this.isClosing && mode.waiting.every(dn => state.nodes.get(dn)!.owner !== undefined)
+      if (mode.phase !== 'ending' || mayEnd) this.#step(group, mode)
+    }
+  }
+
+  /** Discards the findings of the steps in progress. Resolves when they no longer change anything on this host. */
+  async interrupt(): Promise<void> {
+    this.#interruptions++
+    await Promise.allSettled(this.#steps.values())
+  }
+
+  async #step(group: string, { number, phase }: MaintenanceState): Promise<void> {
+    const interruptions = this.#interruptions
+    const work = this.#work(group, phase)
+    this.#steps.set(group, work)
+    try {
+      const findings = await work
+      if (interruptions === this.#interruptions && this.#environment.isJoined()) {
+        await this.#access.submit({ do: 'maintained', group, number, ...findings })
+      }
+      this.#failure = undefined
+    } catch (error) {
+      const failure = `it cannot ${phase === 'ending' ? 'end' : 'confirm'} maintenance mode for ${nameInDn(group)}, and retries: ${(error as Error).message}`
+      if (failure !== this.#failure) this.#environment.log('error', failure)
+      this.#failure = failure
+      await pause(AGAIN_MS, undefined, { ref: false })
+    }
+    this.#steps.delete(group)
+    this.review()
+  }
+
+  async #work(group: string, phase: MaintenanceState['phase']): Promise<Findings> {
+    if (phase === 'announced') return { running: [] }
+    const context = AmfManager.contextOf(this.#access.manager)!
+    const units = context.unitsOn(this.#nodeDn).filter(({ groupDn }) => groupDn === group)
+    const isExpected = (dn: string): boolean => context.state.components.get(dn)!.presence === 'instantiated'
+    const findings =
+      phase === 'ending' ? await this.#held.adopt(units, isExpected) : { running: await this.#held.hold(units) }
+    const names = `${findings.running.map(nameInDn).join(', ')} of ${nameInDn(group)}`
+    const words = phase === 'ending' ? `it has adopted ${names}` : `it leaves ${names} running in maintenance mode`
+    if (findings.running.length > 0) this.#environment.log('notice', words)
+    return findings
+  }
+}

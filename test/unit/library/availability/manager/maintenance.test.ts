@@ -1,0 +1,109 @@
+// What maintenance mode refuses, waits for and explains. Its safety under faults: sim/amf.test.ts.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { explainAmf } from '../../../../../src/library/availability/manager/explain.js'
+import { needsFence, PROBE_WAIT_MS } from '../../../../../src/library/availability/manager/fencing.js'
+import { type AmfAnswer, AmfManager } from '../../../../../src/library/availability/manager/manager.js'
+import type { QuorumRule } from '../../../../../src/library/availability/manager/state.js'
+import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { amfModel, readModel } from '../../../../support/availability/amf-models.js'
+import { AmfWorld } from '../../../../support/availability/amf-world.js'
+
+const GROUP = 'safSg=web,safApp=web'
+const SERVICE = 'service = web {\nnodes = n1 n2\ncomponent = c {\nrun = /bin/web\n}\n}\n'
+const FILE = `${SERVICE}node = n1 {\nfence = /bin/fence\n}\n`
+
+const turn = (world: AmfWorld, isOn: boolean): AmfAnswer => world.submit({ do: 'maintenance', name: GROUP, isOn })
+const phaseOf = (world: AmfWorld): string | undefined => world.manager.state!.maintenance?.get(GROUP)?.phase
+const explained = (world: AmfWorld): string => explainAmf(world.manager.state!, 'safSi=web,safApp=web')!.join('\n')
+const isFenceDue = (world: AmfWorld): boolean => needsFence(AmfManager.contextOf(world.manager)!, 'safAmfNode=n1')
+
+function report(world: AmfWorld, node: string, stuck: readonly string[] = []): void {
+  const { number } = world.manager.state!.maintenance!.get(GROUP)!
+  world.say(node, { do: 'maintained', group: GROUP, number, running: [...world.runningOn(node).keys()], stuck })
+}
+
+function started(quorum: QuorumRule = 'majority'): AmfWorld {
+  const world = new AmfWorld(readModel(FILE), V0_2_LEVEL)
+  world.join()
+  for (const node of world.nodes) world.say(node, { do: 'alive', quorum, endsWithinMs: 10 * PROBE_WAIT_MS })
+  world.run(1000)
+  return world
+}
+
+function maintained(quorum?: QuorumRule): AmfWorld {
+  const world = started(quorum)
+  turn(world, true)
+  for (const node of [...world.nodes, ...world.nodes]) report(world, node)
+  assert.equal(phaseOf(world), 'on')
+  return world
+}
+
+describe('maintenance mode', () => {
+  it('is unknown below level 5', () => {
+    assert.throws(() => turn(new AmfWorld(readModel(FILE), V0_1_LEVEL), true), /unknown command/)
+  })
+
+  it('is refused for components that need their agent', () => {
+    const model = amfModel({ group: 'saAmfSGRedundancyModel=2n', units: ['n1'], work: ['w'] })
+    const { reason } = new AmfWorld(model, V0_2_LEVEL).submit({ do: 'maintenance', name: 'safApp=a', isOn: true })
+    assert.match(reason!, /cannot run without its agent/)
+  })
+
+  it('reaches all nodes before a guard acts, if the manager follows the quorum', () => {
+    const world = started('follow')
+    turn(world, true)
+    report(world, 'n1')
+    assert.equal(phaseOf(world), 'announced')
+    assert.match(explained(world), /confirmation from node n2\. Do not stop corosync yet/)
+    world.leave('n2')
+    turn(world, false)
+    assert.match(turn(world, true).reason!, /n2 has no agent, and could become quorate/)
+  })
+
+  it('refuses to change the service, and outlasts other changes of the model', () => {
+    const world = maintained()
+    const lock = world.submit({ do: 'administer', operation: 'lock', name: 'safAmfNode=n1' })
+    assert.match(lock.reason!, /web is in maintenance mode/)
+    const changed = world.submit({ do: 'replace', model: readModel(FILE.replace('/bin/web', '/bin/new')) })
+    assert.match(changed.reason!, /changes web/)
+    assert.ok(world.submit({ do: 'replace', model: readModel(FILE + SERVICE.replaceAll('web', 'db')) }).isDone)
+    world.run(1000)
+    assert.deepEqual([world.activeUnits('db'), phaseOf(world)], ['db-n1', 'on'])
+  })
+
+  for (const [quorum, loss] of [
+    ['majority', 'leave'],
+    ['split', 'killAgent'],
+  ] as const) {
+    it(`fences only a node that is still missing at the end (${quorum}, ${loss})`, () => {
+      const world = maintained(quorum)
+      world[loss]('n1')
+      world.run(2 * PROBE_WAIT_MS)
+      assert.equal(isFenceDue(world), false)
+      turn(world, false)
+      report(world, 'n2')
+      assert.equal(isFenceDue(world), false)
+      assert.match(explained(world), /after a probe of node n1.*corosync-amf confirm-down n1/s)
+      world.run(PROBE_WAIT_MS)
+      assert.deepEqual([isFenceDue(world), world.activeUnits('web')], [true, ''])
+      world.submit({ do: 'confirm-down', node: 'n1' })
+      assert.equal(world.activeUnits('web'), 'web-n2')
+    })
+  }
+
+  it('restarts nothing beside a copy that cannot be stopped', () => {
+    const world = maintained()
+    world.runningOn('n1').clear()
+    world.outcomeOf = ({ component }) => (component.includes('web-n2') ? 'fails' : undefined)
+    turn(world, false)
+    report(world, 'n1')
+    report(world, 'n2', [`safComp=c,safSu=web-n2,${GROUP}`])
+    world.run(5000)
+    assert.deepEqual(world.running, [])
+    world.outcomeOf = () => undefined
+    world.run(10_000)
+    assert.equal(world.activeUnits('web'), 'web-n1')
+  })
+})
