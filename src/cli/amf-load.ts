@@ -17,7 +17,7 @@ import { type AmfOverview, nameInDn } from '../library/availability/manager/over
 import { hasOrders } from '../library/availability/manager/progress.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { readNodeKeys } from '../library/core/node-keys.js'
-import { HOST_FILES } from '../runtime/executive/host.js'
+import { HOST_FILES, hostInterfaces } from '../runtime/executive/host.js'
 import { agentRunner } from './run-agent.js'
 import { Failure, type Terminal } from './tool.js'
 
@@ -46,8 +46,9 @@ export async function loadModelFile(
   const service = amfServiceOf(cluster)
   await service.checkLevel(model)
   const current = (await service.sync()).state?.model
-  const findings = [...findingsOf(model), ...(await unknownNodes(cluster, model, current))]
-  const before = current === undefined || findings.length === 0 ? [] : findingsOf(current)
+  const nodelist = (await readNodeKeys(cluster.cmap)).flatMap(keys => [...keys.values()])
+  const findings = [...findingsOf(model, nodelist), ...(await unknownNodes(cluster, model, current))]
+  const before = current === undefined || findings.length === 0 ? [] : findingsOf(current, nodelist)
   for (const finding of findings) warn(`${file}: ${finding}`)
   // Only short-form files are rejected, because scripts rely on the exit status for long-form files.
   const isShort = /^\s*service\s*=/m.test(Buffer.from(HOST_FILES.read(path)).toString().replaceAll('\0', ''))
@@ -124,8 +125,11 @@ function failuresSince(earlier: AmfOverview, later: AmfOverview, groups: Readonl
   ]
 }
 
-function findingsOf(model: AmfModel): readonly string[] {
-  return checkHost(model, { ...HOST_FILES, runAgent: agentRunner() }).map(({ message, help }) => `${message} (${help})`)
+function findingsOf(model: AmfModel, nodelist: readonly unknown[]): readonly string[] {
+  const network = { interfaces: hostInterfaces(), nodelist }
+  return checkHost(model, { ...HOST_FILES, runAgent: agentRunner() }, network).map(
+    ({ message, help }) => `${message} (${help})`,
+  )
 }
 
 /**

@@ -79,7 +79,9 @@ function readModel(
     return { problems }
   }
   const { model } = reading
-  for (const { line, message, help } of [...reading.warnings, ...checkHost(model, options)]) {
+  const nodelist = settings.map.keys('nodelist.node.').map(key => settings.given(key))
+  const network = { interfaces: options.host.interfaces, nodelist }
+  for (const { line, message, help } of [...reading.warnings, ...checkHost(model, options, network)]) {
     settings.warn(`${file}${line > 0 ? `:${line}` : ''}: ${message}: ${help}.`)
   }
   warnAboutNodes(settings, file, model.nodes, options.host.hostname)

@@ -25,7 +25,7 @@ export function readHost(
 ): HostInfo {
   return {
     hostname: hostname(),
-    interfaces: readInterfaces(),
+    interfaces: hostInterfaces(),
     resolve: name => resolved.get(name)?.found ?? [],
     lookupFailure: name => resolved.get(name)?.failure,
     reverse: address => reversed.get(address),
@@ -93,7 +93,7 @@ function listFiles(directory: string): string[] {
   }
 }
 
-function readInterfaces(): HostInterface[] {
+export function hostInterfaces(): HostInterface[] {
   return hostAddresses().map(({ name, index, family, address, prefixLength }) => ({
     name,
     family,

@@ -1,6 +1,7 @@
 // Checks a model against the executables and agents installed on this host. In: the model, and access to the host.
 // Out: warnings about missing files, unsupported agents and wrong parameters.
 
+import { checkAddressOnHost, type HostNetwork } from './check-addresses.js'
 import { checkResourceAgents, type HostWarning, type RunAgent } from './check-resource-agents.js'
 import { OCF_PARAMETER } from './component-types.js'
 import type { AmfModel, AmfNode, Component, ServiceGroup } from './model.js'
@@ -21,14 +22,18 @@ const FENCE_LIBRARY = '/usr/share/fence/fencing.py'
 const FABRIC_FENCING = /["']fabric_fencing["']/
 const EXECUTABLE = 0o111
 
-export function checkHost(model: AmfModel, files: HostFiles): readonly AmfProblem[] {
+export function checkHost(model: AmfModel, files: HostFiles, network?: HostNetwork): readonly AmfProblem[] {
   const { nodes, applications } = model
   const units = applications.flatMap(({ groups }) => groups.flatMap(group => group.units))
+  const addresses = units.flatMap(({ components }) => components.flatMap(({ address }) => address ?? []))
   // The map removes duplicate warnings, because every service unit has its own copy of a component.
   const warnings = new Map([
     ...checkResourceAgents(model, path => textOf(path, files.read), files.runAgent),
     ...units.flatMap(({ components }) => checkPrograms(components, files)),
     ...applications.flatMap(({ groups }) => groups.flatMap(group => checkStandbyCheck(group, files))),
+    ...addresses.flatMap(each =>
+      network ? checkAddressOnHost(each, network, textOf('/proc/net/dev', files.read)) : [],
+    ),
     ...nodes.flatMap(node => checkFenceAgent(node, files.read)),
     ...checkNotify(model, files),
   ])

@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
+import { checkHost } from '../../../../../src/engine/config/amf/check-host.js'
 import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
 import { describeModel } from '../../../../../src/library/availability/manager/describe-model.js'
 import { describeServices } from '../../../../../src/library/availability/manager/describe-services.js'
@@ -125,6 +126,21 @@ describe('the keys address and standby_check', () => {
       [standbyCheck?.path, units[0]!.components[0]!.address],
       ['/bin/true', { ip: 'fd00::1', prefixLength: 64 }],
     )
+  })
+
+  it('are checked against the interfaces and the nodelist', () => {
+    const files = { read: () => Buffer.from('  eth0: 0\n  eth1: 0\n') }
+    const interfaces = [{ name: 'eth0', family: 4, address: '192.0.2.1', prefix: 24 }] as const
+    for (const [address, message] of [
+      ['192.0.2.100/24', /^$/],
+      ['198.51.100.1/24\ninterface = eth1', /^$/],
+      ['198.51.100.1/24', /no interface of this host is in the subnet/],
+      ['192.0.2.100/24\ninterface = eth', /is not on this host/],
+      ['192.0.2.2/24', /is in the nodelist/],
+    ] as const) {
+      const [warning] = checkHost(readModel(service(address)), files, { interfaces, nodelist: ['n2', '192.0.2.2'] })
+      assert.match(warning?.message ?? '', message)
+    }
   })
 
   it('refuse what cannot work', () => {
