@@ -45,7 +45,12 @@ describe('the lifetime of a floating address', () => {
   }, async () => {
     const module = new URL('../../../../../src/base/sys/kill-timer.js', import.meta.url)
     const stall = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000)'
-    const child = spawn(process.execPath, ['-e', `import('${module}').then(m => m.runOrBeKilled(10, () => ${stall}))`])
+    const hooks = process.execArgv.filter((word, i, all) => [word, all[i - 1]].includes('--import'))
+    const child = spawn(process.execPath, [
+      ...hooks,
+      '-e',
+      `import('${module}').then(m => m.runOrBeKilled(10, () => ${stall}))`,
+    ])
     assert.deepEqual(await once(child, 'exit'), [null, 'SIGKILL'])
   })
 })
