@@ -278,6 +278,8 @@ export class NodeComponents {
     // stopped the component by hand.
     // rule: retry-is-no-repair
     const isRepair = !isRetry && (this.#failedOrders.get(dn) ?? number) !== number
+    // A retry that is still running does not know of the repair, so its failure must not be the result.
+    if (isRepair) await Promise.allSettled(names.map(name => this.#cleaning.get(name)))
     for (const name of isRepair ? names : []) this.#cleanups.move(name, ['starting', 'running'], 'unknown')
     try {
       await Promise.all(names.map(name => this.#cleanUp(name, false)))
