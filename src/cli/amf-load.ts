@@ -13,7 +13,7 @@ import { unitDnOf } from '../library/availability/manager/catalog.js'
 import { Maintenance } from '../library/availability/manager/maintenance.js'
 import { AmfManager } from '../library/availability/manager/manager.js'
 import { digestOf } from '../library/availability/manager/model-copies.js'
-import { type AmfOverview, nameInDn } from '../library/availability/manager/overview.js'
+import { type AmfOverview, nameInDn, type ServiceInstanceInfo } from '../library/availability/manager/overview.js'
 import { hasOrders } from '../library/availability/manager/progress.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { readNodeKeys } from '../library/core/node-keys.js'
@@ -93,6 +93,7 @@ export async function loadModelFile(
   if (problems.length > 0)
     throw new Failure([`${PROGRAM}: ${file} is in force, but:`, ...problems].map(escapeControls).join('\n'))
   terminal.out(`${file} is in force.${calm} Keep amf.conf the same on all nodes.`)
+  for (const instance of inactiveInstances(later, groups)) warn(escapeControls(inactiveLine(instance)))
 }
 
 function groupDnOf(dn: string): string {
@@ -112,17 +113,19 @@ function failuresSince(earlier: AmfOverview, later: AmfOverview, groups: Readonl
   const last = earlier.events.at(-1)?.number ?? 0
   const events = later.events.filter(({ number, name, isBad }) => number > last && isBad && groups.has(groupDnOf(name)))
   const served = earlier.applications.flatMap(({ instances }) => instances).filter(({ active }) => active.length > 0)
-  const down = later.applications.flatMap(({ dn: application, instances }) =>
-    instances.filter(
-      ({ dn, group, active }) =>
-        active.length === 0 && groups.has(`safSg=${group},${application}`) && served.some(each => each.dn === dn),
-    ),
-  )
+  const down = inactiveInstances(later, groups).filter(({ dn }) => served.some(each => each.dn === dn))
   if (down.length === 0 && !events.some(({ what }) => what === 'failed_over')) return []
-  return [
-    ...new Set(events.map(({ text }) => text)),
-    ...down.map(({ name }) => `Instance ${name} has no active unit (${PROGRAM} explain ${name}).`),
-  ]
+  return [...new Set(events.map(({ text }) => text)), ...down.map(inactiveLine)]
+}
+
+function inactiveInstances({ applications }: AmfOverview, groups: ReadonlySet<string>): readonly ServiceInstanceInfo[] {
+  return applications.flatMap(({ dn, instances }) =>
+    instances.filter(({ group, active }) => active.length === 0 && groups.has(`safSg=${group},${dn}`)),
+  )
+}
+
+function inactiveLine({ name }: ServiceInstanceInfo): string {
+  return `Instance ${name} has no active unit (${PROGRAM} explain ${name}).`
 }
 
 function findingsOf(model: AmfModel, nodelist: readonly unknown[]): readonly string[] {

@@ -44,7 +44,7 @@ export class ManagerContext {
     for (const part of state.parts.values()) this.#own(part)
   }
 
-  /** What is being stopped for a change of the model in place. Undefined while that change is blocked. */
+  /** The units and components that stop for a change in place. Undefined while that change is blocked. */
   get stopping(): ModelDiff | undefined {
     return this.#diff && changeBlocker(this, this.#diff) === undefined ? this.#diff : undefined
   }

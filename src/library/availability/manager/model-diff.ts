@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { OCF_TIMEOUT } from '../../../engine/config/amf/component-types.js'
-import type { Component, ServiceGroup } from '../../../engine/config/amf/model.js'
+import type { Component } from '../../../engine/config/amf/model.js'
 import type { Catalog, CatalogComponent, CatalogGroup, CatalogUnit } from './catalog.js'
 
 /** Distinguished names of the old model. */
@@ -26,12 +26,7 @@ export function diffModels(old: Catalog, next: Catalog): ModelDiff {
     const nextGroup = next.groups.get(group.dn)
     for (const unit of group.units) {
       const nextUnit = next.units.get(unit.dn)
-      if (
-        !nextGroup ||
-        !nextUnit ||
-        !keepsRoles(group.group, nextGroup.group) ||
-        hostOf(old, unit) !== hostOf(next, nextUnit)
-      ) {
+      if (!nextGroup || !nextUnit || !keepsRoles(group, nextGroup) || hostOf(old, unit) !== hostOf(next, nextUnit)) {
         units.add(unit.dn)
         continue
       }
@@ -55,9 +50,12 @@ export function diffModels(old: Catalog, next: Catalog): ModelDiff {
   return { units, components }
 }
 
-function keepsRoles(old: ServiceGroup, next: ServiceGroup): boolean {
-  const isSameKind = old.redundancy === next.redundancy && old.activeUnits === next.activeUnits
-  return isSameKind && CAPACITIES.every(limit => next[limit] >= old[limit])
+function keepsRoles(old: CatalogGroup, next: CatalogGroup): boolean {
+  const isSameKind = old.group.redundancy === next.group.redundancy && old.group.activeUnits === next.group.activeUnits
+  // A renamed instance has no role to keep.
+  const names = new Set([...old.instances, ...next.instances].map(({ dn }) => dn))
+  const isRenamed = names.size > Math.max(old.instances.length, next.instances.length)
+  return isSameKind && !isRenamed && CAPACITIES.every(limit => next.group[limit] >= old.group[limit])
 }
 
 /** False if the two differ only in settings that a running component can take over. */

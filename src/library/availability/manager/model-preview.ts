@@ -50,7 +50,7 @@ export function previewModel(context: ManagerContext, model: AmfModel, isInPlace
   }
 }
 
-/** What a loaded model waits for, unless it is in force. */
+/** The reason why a loaded model is not in force yet. */
 export function pendingReason(context: ManagerContext): string | undefined {
   const { next, isNextInPlace } = context.state
   if (next === undefined) return undefined

@@ -3,6 +3,7 @@
 
 import { Catalog, type CatalogGroup, type CatalogUnit } from './catalog.js'
 import { ManagerContext } from './context.js'
+import { awaitsFitness } from './fitness.js'
 import type { AmfState } from './state.js'
 
 /** True if nothing in the entity's service groups is starting, stopping or being handed over. */
@@ -19,7 +20,8 @@ export function groupsOf(catalog: Catalog, dn: string): readonly CatalogGroup[] 
 /** True if a node with an agent still has something to do for one of these groups. Lost nodes do not count. */
 export function hasOrders(state: AmfState, groups: ReadonlySet<string>): boolean {
   const context = new ManagerContext(new Catalog(state.model), state)
-  return [...context.catalog.units.values()].some(unit => groups.has(unit.groupDn) && isBusy(context, unit))
+  const units = [...context.catalog.units.values()].filter(({ groupDn }) => groups.has(groupDn))
+  return units.some(unit => isBusy(context, unit) || (context.isFit(unit) && awaitsFitness(context, unit)))
 }
 
 function isBusy(context: ManagerContext, unit: CatalogUnit): boolean {

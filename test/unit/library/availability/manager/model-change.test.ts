@@ -90,6 +90,15 @@ describe('a load', () => {
     assert.deepEqual(side.obey(), ['n1 terminate a', 'n1 instantiate a'])
   })
 
+  it('does not rename an instance beside a node in doubt', () => {
+    const side = started(service({ a: '' }), 'split')
+    side.lose(2)
+    const model = readModel(service({ a: '' }))
+    Object.assign(model.applications[0]!.instances[0]!, { name: 'renamed' })
+    side.submit(1, { do: 'replace', model })
+    assert.deepEqual(side.obey(), [])
+  })
+
   it('keeps other services running while a stop fails', () => {
     const both = (keys: string): string => service({ a: keys }) + service({ m: keys }, 'n1 n2', 'mail')
     const side = started(both(''))
