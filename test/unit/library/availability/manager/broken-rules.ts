@@ -38,7 +38,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a component becomes active while it has other work',
-    firstSeed: 156,
+    firstSeed: 198,
     change: force('release-other-work-first', true),
     fault: /becomes active while it is standby|times active/,
   },
