@@ -89,9 +89,9 @@ await runNamed(
     },
     {
       name: 'failover',
-      what: 'Redis with a floating address on real daemons: kills, freezes, cuts, power cuts, failing stops; needs root',
+      what: 'Redis and PostgreSQL on real daemons: kills, cuts, failing stops, sick disks, loads, maintenance mode; needs root',
       file: 'dist/test/support/failover/campaign.js',
-      usage: '[FAULTS [SEED [TITLE_PATTERN]]]',
+      usage: '[FAULTS|each [SEED [TITLE_PATTERN [FAULT_PATTERN]]]]',
     },
     {
       name: 'reconnect',

@@ -2,19 +2,20 @@
 // outside the cluster looks at the kernels of the hosts, and notes when two of them have the floating address.
 
 import assert from 'node:assert/strict'
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { PowerSwitches } from '../testbed/power-switches.js'
 import { type CommandResult, type Host, type HostProcess, Testbed, until } from '../testbed/testbed.js'
 import { exampleOf } from '../tools/page-examples.js'
+import { hasAddress, Observer } from './observer.js'
 
 const PAGE = 'docs/how-to/floating-address.md'
 const BIN = fileURLToPath(new URL('../../../../bin', import.meta.url))
 export const ADDRESS = '10.77.0.100'
 const ARBITER = 3
 export const CLIENT = 4
-const OBSERVE_MS = 10
+const REQUEST_PAUSE_MS = 200
 const WAIT_MS = 180_000
 const IPADDR2 = '/usr/lib/ocf/resource.d/heartbeat/IPaddr2'
 
@@ -22,7 +23,28 @@ const IPADDR2 = '/usr/lib/ocf/resource.d/heartbeat/IPaddr2'
 export type SiteKind = 'three nodes' | 'quorum device' | 'two_node'
 export type ProcessRole = 'component' | 'guard' | 'keeper' | 'agent' | 'daemon'
 
+export interface Workload {
+  readonly processName: string
+  readonly mountPoint?: string
+  /** The components for amf.conf, given the lines that define the address. */
+  components(address: string): string
+  /** Resolves with true if a client gets a reply. */
+  request(site: RedisSite): Promise<boolean>
+}
+
+export const REDIS: Workload = {
+  processName: 'redis-server',
+  components: address => /component = .*}(?=\s*})/s.exec(example('service'))![0].replace(/address = .*/, address),
+  async request(site) {
+    const ping = `ip neigh flush to ${ADDRESS}; REDISCLI_AUTH=change-me timeout 1 redis-cli -h ${ADDRESS} ping`
+    return (await site.host(CLIENT).run('sh', ['-c', ping])).stdout === 'PONG\n'
+  },
+}
+
 export interface SiteOptions {
+  /** The server, by default Redis. If it is given, the observer watches its processes and its mount too. */
+  readonly workload?: Workload
+  readonly statusListen?: string
   /** Replaces the start of our daemon on a host that is powered on. */
   readonly boot?: (host: Host) => void
   /** Replaces the line of the page that defines the address. */
@@ -37,8 +59,7 @@ export interface SiteOptions {
 export const AGENT_ADDRESS = `ocf = heartbeat:IPaddr2 ip=${ADDRESS} cidr_netmask=24\nstop_timeout = 3000`
 
 /** The pgrep arguments that find each role. */
-const ROLES: Readonly<Record<ProcessRole, string>> = {
-  component: '-x redis-server',
+const ROLES: Readonly<Record<Exclude<ProcessRole, 'component'>, string>> = {
   guard: "-f '[g]uard-program'",
   keeper: "-f '[a]ddress-keeper-program'",
   agent: '-x corosync-amf',
@@ -55,12 +76,10 @@ export class RedisSite {
   readonly power: PowerSwitches
   readonly kind: SiteKind
   readonly nodes: readonly number[]
-  /** When two hosts had the address, and which. */
-  readonly violations: string[] = []
+  readonly observer: Observer
   readonly #devices = new Map<number, HostProcess>()
   readonly #options: SiteOptions
-  readonly #observer: NodeJS.Timeout
-  #hasViolation = false
+  readonly #workload: Workload
 
   static async create(kind: SiteKind, options: SiteOptions = {}): Promise<RedisSite> {
     const site = new RedisSite(
@@ -81,7 +100,12 @@ export class RedisSite {
     this.kind = kind
     this.nodes = kind === 'three nodes' ? [1, 2, 3] : [1, 2]
     this.power = new PowerSwitches(testbed, options.boot ?? (host => this.startMissing(host.index)))
-    this.#observer = setInterval(() => this.#observe(), OBSERVE_MS).unref()
+    this.#workload = options.workload ?? REDIS
+    const { processName, mountPoint } = options.workload ?? {}
+    this.observer = new Observer(
+      this.nodes.map(node => this.host(node)),
+      { address: ADDRESS, processName, mountPoint },
+    )
   }
 
   async #configure(): Promise<void> {
@@ -96,8 +120,13 @@ export class RedisSite {
     for (const node of this.nodes) {
       const { directory, logFile } = this.host(node)
       const logging = `logging {\nto_stderr: no\nto_syslog: no\nto_logfile: yes\nlogfile: ${logFile}\ntimestamp: hires\n}\n`
+      const status = this.#options.statusListen ? `status_listen: ${this.#options.statusListen}\n` : ''
       // Several hosts share the machine's cores.
-      this.#write(node, 'corosync/corosync.conf', `${conf}${logging}system {\nsched_rr: no\n}\n`)
+      this.#write(
+        node,
+        'corosync/corosync.conf',
+        `${conf}${logging}system {\nsched_rr: no\nmove_to_root_cgroup: no\n${status}}\n`,
+      )
       this.#write(node, 'redis/cache.conf', example('redis'))
       await this.sh(node, `for each in corosync redis; do mount --bind ${directory}/etc/$each /etc/$each; done`)
     }
@@ -121,7 +150,11 @@ export class RedisSite {
     const service = example('service')
       .replace(/address = .*/, this.#options.address ?? '$&')
       .replace('n1 n2 n3', this.nodes.map(node => `n${node}`).join(' '))
-    for (const node of this.nodes) this.#write(node, 'corosync/amf.conf', service + more)
+    this.writeModel(service + more)
+  }
+
+  writeModel(text: string): void {
+    for (const node of this.nodes) this.#write(node, 'corosync/amf.conf', text)
   }
 
   /** The fence block of the page for every node. */
@@ -170,7 +203,8 @@ export class RedisSite {
   /** One command signals all of them, inside the host's own process namespace. */
   async signal(node: number, signals: Partial<Record<ProcessRole, 'KILL' | 'STOP'>>): Promise<void> {
     const roles = Object.keys(signals) as ProcessRole[]
-    const find = roles.map(role => `${role}=$(pgrep ${ROLES[role]}) || ${role === 'component' ? ':' : 'exit 1'}`)
+    const patterns = { ...ROLES, component: `-x ${this.#workload.processName}` }
+    const find = roles.map(role => `${role}=$(pgrep ${patterns[role]}) || ${role === 'component' ? ':' : 'exit 1'}`)
     const killed = roles.filter(role => signals[role] === 'KILL')
     const kill = (signal: string, some: readonly string[]) =>
       `kill -${signal} ${some.map(role => `$${role}`).join(' ')}`
@@ -199,37 +233,28 @@ exec ${real} "$@"
     )
   }
 
-  #hasAddress(node: number): boolean {
-    return readFileSync(`/proc/${this.host(node).pid}/net/fib_trie`, 'latin1').includes(`-- ${ADDRESS}\n`)
-  }
-
   get holders(): readonly number[] {
-    return this.nodes.filter(node => this.#hasAddress(node))
+    return this.nodes.filter(node => hasAddress(this.host(node), ADDRESS))
   }
 
-  #observe(): void {
-    const { holders } = this
-    // The hosts are read one after another, so the first one must still have the address.
-    const hasViolation = holders.length > 1 && this.#hasAddress(holders[0]!)
-    if (hasViolation && !this.#hasViolation) this.violations.push(`${new Date().toISOString()}: hosts ${holders}`)
-    this.#hasViolation = hasViolation
+  /** When two hosts were active, and which. */
+  get violations(): readonly string[] {
+    return this.observer.violations
   }
 
-  /** Resolves with the only host that has the address, when a client gets a reply from Redis. */
+  /** Resolves with the only host that has the address, when a client gets a reply from the server. */
   serving(isWanted: (node: number) => boolean = () => true, withinMs = WAIT_MS): Promise<number> {
-    const ping = `ip neigh flush to ${ADDRESS}; REDISCLI_AUTH=change-me timeout 1 redis-cli -h ${ADDRESS} ping`
     const look = async (): Promise<number | undefined> => {
       const [holder, another] = this.holders
       if (holder === undefined || another !== undefined || !isWanted(holder)) return undefined
-      const { stdout } = await this.host(CLIENT).run('sh', ['-c', ping])
-      return stdout === 'PONG\n' && this.holders.join() === `${holder}` ? holder : undefined
+      return (await this.#workload.request(this)) && this.holders.join() === `${holder}` ? holder : undefined
     }
-    return until('Redis to reply', withinMs, look, () => this.logs())
+    return until('the server to reply', withinMs, look, () => this.logs(), REQUEST_PAUSE_MS)
   }
 
-  /** The process id of Redis, or '' if it does not run. */
+  /** The process id of the server, or '' if it does not run. */
   async serverOf(node: number): Promise<string> {
-    return (await this.host(node).run('pgrep', ['-x', 'redis-server'], WAIT_MS)).stdout
+    return (await this.host(node).run('pgrep', ['-o', '-x', this.#workload.processName], WAIT_MS)).stdout
   }
 
   /** Resolves when every node can take over. */
@@ -242,13 +267,13 @@ exec ${real} "$@"
       const units: { readiness: string }[] = application?.groups[0].units ?? []
       const isReady = units.filter(({ readiness }) => readiness === 'in_service').length === this.nodes.length
       return (
-        (isReady && application.instances[0].assignment === 'fully_assigned' && (await this.#haveVotes())) || undefined
+        (isReady && application.instances[0].assignment === 'fully_assigned' && (await this.haveVotes())) || undefined
       )
     }
     await until('all nodes to be ready', WAIT_MS, look, () => `${seen}\n${this.logs()}`, 500)
   }
 
-  async #haveVotes(): Promise<boolean> {
+  async haveVotes(): Promise<boolean> {
     if (this.kind !== 'quorum device') return true
     const results = await Promise.all(this.nodes.map(node => this.host(node).run('corosync-quorumtool', ['-s'])))
     return results.every(({ stdout }) => /Total votes: +3/.test(stdout))
@@ -259,7 +284,7 @@ exec ${real} "$@"
   }
 
   async down(): Promise<void> {
-    clearInterval(this.#observer)
+    this.observer.close()
     await this.power.close()
     for (const node of this.nodes) this.host(node).daemon?.child.kill('SIGCONT')
     await this.testbed.down()

@@ -38,6 +38,10 @@ export class PowerSwitches {
   readonly ipmitool: string
   /** The hosts that a fence agent has powered off, in order. */
   readonly fenced: number[] = []
+  /** A mount that a host loses with its power. */
+  mountPoint: string | undefined
+  /** Called before a host's processes are killed, to release those that wait for a disk. */
+  onPowerCut: (index: number) => void = () => {}
   readonly #testbed: Testbed
   readonly #directory: string
   readonly #boot: (host: Host) => void
@@ -81,9 +85,11 @@ export class PowerSwitches {
         const chain = `chain out${link} { type filter hook egress device eth${link} priority 0; drop; }`
         host.network('nft', ['-f', '-'], `table netdev off { ${chain}; }\n`)
       }
+      this.onPowerCut(index)
       // The wrapper of a frozen daemon is frozen too, and must resume to reap it.
       const waking = setInterval(() => host.daemon?.child.kill('SIGCONT'), POLL_MS)
       await host.run('sh', ['-c', POWER_OFF], POWER_OFF_MS).finally(() => clearInterval(waking))
+      if (this.mountPoint !== undefined) await host.run('umount', ['-l', this.mountPoint], POWER_OFF_MS)
       await host.daemon?.exited
       writeFileSync(join(this.#directory, `off-${index}`), '')
     })
