@@ -8,6 +8,7 @@ import { openPipe } from '../../../base/sys/pipe.js'
 import type { GuardedCommand } from './guard-messages.js'
 import { followOutput, logFromGuard } from './guard-output.js'
 import { asItsUser } from './guard-user.js'
+import { hostClock } from './host-clock.js'
 import type { ProcessFamily } from './process-family.js'
 import { ProcessSupervisor } from './process-supervisor.js'
 import type { ProcessOutcome } from './process-table.js'
@@ -89,6 +90,10 @@ export async function killFamilies(families: Iterable<ProcessFamily>): Promise<s
 /** Sends SIGTERM, and waits until all processes have exited or the deadline has passed. */
 export function terminateFamilies(families: Iterable<ProcessFamily>, deadline: () => number): Promise<void> {
   const all = [...families]
-  for (const family of all) family.terminate()
+  for (const family of all) {
+    // After the deadline, another node may be active, so a frozen process must not resume.
+    if (hostClock() < deadline()) family.terminate()
+    else family.signal('SIGTERM')
+  }
   return pollUntil(() => !all.some(family => family.isAlive), deadline)
 }
