@@ -1,7 +1,7 @@
 // The availability manager on nodes of the fake ring, with real programs as components. Each writes what happens to it
 // into one file, a line for each event.
 
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -98,6 +98,8 @@ export class AmfStage {
 
   async close(): Promise<void> {
     await this.settled(Promise.all(this.#clusters.map(cluster => cluster.close())))
-    rmSync(this.#folder, { recursive: true })
+    // Components may still log their SIGTERM, which must not create a file during the removal.
+    renameSync(this.#folder, `${this.#folder}.closed`)
+    rmSync(`${this.#folder}.closed`, { recursive: true })
   }
 }

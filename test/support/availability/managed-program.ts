@@ -1,13 +1,15 @@
 // A component that logs its assignments to a file: `u1 active p`, with their attributes. SIGUSR2 makes it fail, SIGHUP
 // makes it hang.
 
-import { appendFileSync } from 'node:fs'
+import { appendFileSync, existsSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { managedComponent } from 'corosync-ts'
 
 const [file = ''] = process.argv.slice(2)
 const component = managedComponent()
 const unit = /safSu=([^,]+)/.exec(component.name)?.[1]
-const tell = (line: string) => appendFileSync(file, `${unit} ${line}\n`)
+// The test may have finished and removed the folder.
+const tell = (line: string) => existsSync(dirname(file)) && appendFileSync(file, `${unit} ${line}\n`)
 
 component.on('active', ({ part, attributes }) => tell(`active ${part} ${attributes.port}`))
 component.on('standby', ({ part, attributes }) => tell(`standby ${part} ${attributes.port}`))

@@ -103,7 +103,7 @@ export class ShellSite {
   async holder(name: string, { node = 1, options = '', background = 'sleep 1000' } = {}) {
     const script = `exec 9>${name}; flock 9; trap "" TERM; ${background} &
       trap "echo terminated" TERM
-      echo holds $PPID $(pgrep -P $PPID | grep -vx $$) $$ $! $COROSYNC_FENCING_TOKEN
+      echo holds $PPID $(pgrep -o -P $PPID) $$ $! $COROSYNC_FENCING_TOKEN
       while :; do wait; done`
     // The shell stays as the parent, because nsenter would stop itself together with the wrapper.
     const program = this.start(`$cs lock ${options} ${name} -- bash --norc -c '${script}'; exit`, node)

@@ -177,7 +177,7 @@ export function startGuarded(command: GuardedCommand, isEnding = false, key?: st
 export function adoptGuarded(identity: FamilyIdentity, key?: string): GuardedProcess {
   const watch = async (): Promise<string> => {
     while (isProcessRunning(identity)) await pause(ADOPTED_POLL_MS, undefined, { ref: false })
-    return 'has ended'
+    return 'has exited'
   }
   return { started: Promise.resolve(track(identity, key)), ended: watch(), output: () => '' }
 }
