@@ -11,6 +11,7 @@ const EXIT_STATUS = { ok: 0, warning: 1, critical: 2, unknown: 3 } as const
 const WORDS: Readonly<Record<ProblemKind, string>> = {
   service_down: 'is down',
   service_locked: 'is locked',
+  service_in_maintenance: 'is in maintenance mode',
   standby_missing: 'lacks a standby',
   cleanup_failed: 'could not be stopped',
   fence_test_failed: 'has a fence device that fails its test',

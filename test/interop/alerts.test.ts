@@ -127,7 +127,7 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
     const services = (service: object, node = {}, isOk = true): Scrapes => {
       const web = { name: 'web', application: 'web', active: 1, standby: 1, missing: 0, failures: 0, activeOn: [] }
       return scrapesOf({
-        services: [{ ...web, isLocked: false, ...service }],
+        services: [{ ...web, isLocked: false, isMaintained: false, ...service }],
         nodes: [{ name: 'n1', isUp: true, isLost: false, failedCleanups: 0, fences: 0, ...node }],
         fenceTests: [{ node: 'n1', from: 'n2', isOk }],
       })

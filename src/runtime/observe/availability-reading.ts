@@ -8,6 +8,7 @@ interface ServiceReading {
   readonly standby: number
   readonly missing: number
   readonly isLocked: boolean
+  readonly isMaintained: boolean
   readonly activeOn: readonly string[]
   readonly failures: number
 }
@@ -53,6 +54,7 @@ export function availabilityFamilies(reading: AvailabilityReading, cluster_name:
     ['corosync_amf_service_standby_units', 'gauge', 'Units that are ready to take over.', ofServices('standby')],
     ['corosync_amf_service_missing_units', 'gauge', 'Active and standby units that it lacks.', ofServices('missing')],
     ['corosync_amf_service_locked', 'gauge', '1 when an administrator has stopped it.', ofServices('isLocked')],
+    ['corosync_amf_service_maintenance', 'gauge', '1 in maintenance mode.', ofServices('isMaintained')],
     ['corosync_amf_service_active_on', 'gauge', '1 for each node that runs the service.', places],
     ['corosync_amf_service_failures', 'counter', 'Failures of its components and commands.', ofServices('failures')],
     ['corosync_amf_node_up', 'gauge', '1 when the agent of the node has joined.', ofNodes('isUp')],

@@ -19,7 +19,7 @@ export function* maintenanceLines(context: ManagerContext, blockers: Blockers, n
       yield `${group} is in maintenance mode: it is not monitored, and does not fail over.`
     } else if (mode.phase === 'ending') yield `${group} leaves maintenance mode after a probe of ${awaited}.`
     else yield `${group} enters maintenance mode after a confirmation from ${awaited}. Do not stop corosync yet.`
-    for (const each of mode.stopped) yield `${blockers.words(each)} has stopped, and starts when the mode has ended.`
+    for (const each of mode.stopped) yield `${blockers.words(each)} has stopped, and starts at the end of the mode.`
     for (const node of absent) {
       const words = blockers.words(node)
       const failure = state.nodes.get(node)!.fenceFailure

@@ -27,7 +27,7 @@ export interface MaintenanceReport {
 /** The reason for refusing a failure report. The agent repeats the report. */
 export const IN_MAINTENANCE = 'its service is in maintenance mode'
 
-/** These operations take effect when the mode has ended. */
+/** These operations take effect at the end of the mode. */
 const ENABLING: readonly AmfOperation[] = ['unlock', 'unlock-instantiation', 'repaired']
 const DONE: AmfAnswer = { isDone: true }
 const NO_OP: AmfAnswer = { isDone: false, refusal: 'no_op', reason: 'it is so already' }

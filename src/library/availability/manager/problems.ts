@@ -7,7 +7,13 @@ import { explainAmf } from './explain.js'
 import { fenceTestLines } from './fence-tests.js'
 import { nameInDn, unitsWith, wantedAssignments } from './overview.js'
 
-export type ProblemKind = 'service_down' | 'service_locked' | 'standby_missing' | 'cleanup_failed' | 'fence_test_failed'
+export type ProblemKind =
+  | 'service_down'
+  | 'service_locked'
+  | 'service_in_maintenance'
+  | 'standby_missing'
+  | 'cleanup_failed'
+  | 'fence_test_failed'
 
 const CRITICAL: readonly ProblemKind[] = ['service_down', 'cleanup_failed']
 
@@ -30,6 +36,7 @@ export interface ServiceHealth {
   readonly missing: number
   /** True if an administrator has stopped the service as a whole. */
   readonly isLocked: boolean
+  readonly isMaintained: boolean
 }
 
 export function applicationDnOf(dn: string): string {
@@ -47,12 +54,14 @@ export function serviceHealthOf(context: ManagerContext, { dn, groupDn, instance
     standby,
     missing: Math.max(0, possible - active - standby),
     isLocked: context.adminOf(context.catalog.clusterDn, applicationDnOf(dn), groupDn, dn) !== 'unlocked',
+    isMaintained: context.isMaintained(groupDn),
   }
 }
 
-function serviceProblem({ active, missing, isLocked }: ServiceHealth): ProblemKind | undefined {
+function serviceProblem({ active, missing, isLocked, isMaintained }: ServiceHealth): ProblemKind | undefined {
   if (isLocked) return 'service_locked'
   if (active === 0) return 'service_down'
+  if (isMaintained) return 'service_in_maintenance'
   return missing > 0 ? 'standby_missing' : undefined
 }
 

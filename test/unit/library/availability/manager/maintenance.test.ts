@@ -5,6 +5,7 @@ import { describe, it } from 'node:test'
 import { explainAmf } from '../../../../../src/library/availability/manager/explain.js'
 import { needsFence, PROBE_WAIT_MS } from '../../../../../src/library/availability/manager/fencing.js'
 import { type AmfAnswer, AmfManager } from '../../../../../src/library/availability/manager/manager.js'
+import { checkAmf } from '../../../../../src/library/availability/manager/problems.js'
 import type { QuorumRule } from '../../../../../src/library/availability/manager/state.js'
 import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
 import { amfModel, readModel } from '../../../../support/availability/amf-models.js'
@@ -60,6 +61,16 @@ describe('maintenance mode', () => {
     world.leave('n2')
     turn(world, false)
     assert.match(turn(world, true).reason!, /n2 has no agent, and could become quorate/)
+  })
+
+  it('is a warning, and critical if the active host returns without the service', () => {
+    const world = maintained()
+    const kinds = (): string[] => checkAmf(AmfManager.contextOf(world.manager)!).problems.map(({ kind }) => kind)
+    assert.deepEqual(kinds(), ['service_in_maintenance'])
+    world.killAgent('n1')
+    world.join('n1')
+    assert.deepEqual(kinds(), ['service_down'])
+    assert.match(explained(world), /has stopped, and starts at the end of the mode/)
   })
 
   it('refuses to change the service, and outlasts other changes of the model', () => {
