@@ -19,6 +19,8 @@ const NOTICE_MS = 1000
 const LINGER_MS = 1000
 const LEASE_EXPIRED =
   'the lease was not renewed: this node is partitioned, or the daemon, the coordination server or this process stalled'
+/** Processes that survive SIGKILL for this long are named. */
+const KILL_REPORT_MS = 3000
 
 export interface SupervisorOptions {
   readonly connection: ShellConnection
@@ -128,6 +130,9 @@ export class CommandSupervisor {
       warn('the command has exited; stopping its background processes')
     }
     if (!(await family.exits(killAfterMs))) warn('sending SIGKILL to the remaining processes; see --kill-after')
+    if (await family.kill(KILL_REPORT_MS)) return
+    const pids = family.identity.roots?.map(({ pid }) => pid).join(', ')
+    warn(`cannot kill process ${pids}, which may belong to another user; nothing is released until it exits`)
     await family.kill()
   }
 }

@@ -76,7 +76,7 @@ const scope: Scenario = async (node, passed) => {
   passed('an OOM kill of a component restarts only that component; the daemon, the agent and the guard keep running')
 
   await killDaemon(node)
-  assert.equal(await node.eventsUntil('stop resource'), 'stop resource')
+  assert.equal(await node.eventsUntil('stop resource'), 'stop worker, stop resource')
   await guest.until(`test ! -e /sys/fs/cgroup${group}`)
   passed('kill -9 of the daemon removes the floating address, and then the scope')
 }

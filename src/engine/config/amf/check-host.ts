@@ -20,6 +20,7 @@ interface HostFiles {
 const FENCE_LIBRARY = '/usr/share/fence/fencing.py'
 /** How an agent declares that it only cuts the host off from its storage or network. */
 const FABRIC_FENCING = /["']fabric_fencing["']/
+const SETPRIV = '/usr/bin/setpriv'
 const EXECUTABLE = 0o111
 
 export function checkHost(model: AmfModel, files: HostFiles, network?: HostNetwork): readonly AmfProblem[] {
@@ -30,6 +31,7 @@ export function checkHost(model: AmfModel, files: HostFiles, network?: HostNetwo
   const warnings = new Map([
     ...checkResourceAgents(model, path => textOf(path, files.read), files.runAgent),
     ...units.flatMap(({ components }) => checkPrograms(components, files)),
+    ...units.flatMap(({ components }) => components.flatMap(component => checkUser(component, files))),
     ...applications.flatMap(({ groups }) => groups.flatMap(group => checkStandbyCheck(group, files))),
     ...addresses.flatMap(each =>
       network ? checkAddressOnHost(each, network, textOf('/proc/net/dev', files.read)) : [],
@@ -54,6 +56,13 @@ function checkPrograms(components: readonly Component[], files: HostFiles): read
       ],
     )
   })
+}
+
+function checkUser({ name, user }: Component, files: HostFiles): readonly HostWarning[] {
+  if (user === undefined) return []
+  if (lacksProgram(SETPRIV, files)) return [[`the user of component ${name} needs ${SETPRIV}`, 'install util-linux']]
+  if (files.runAgent?.('/usr/bin/id', user, {}).code !== 1) return []
+  return [[`the user ${user} of component ${name} is not on this host`, 'correct it, unless only other nodes run it']]
 }
 
 function checkStandbyCheck({ name, standbyCheck }: ServiceGroup, files: HostFiles): readonly HostWarning[] {

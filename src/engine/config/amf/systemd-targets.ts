@@ -3,8 +3,8 @@
 // the target as $0.
 
 export const SYSTEMCTL = '/bin/systemctl'
-/** The monitor's exit code if the target is inactive, and one of its units is not. */
-const PARTLY_STOPPED = 2
+/** The monitor's exit code if the target is inactive, and one of its units is not. It must be no OCF refusal. */
+const PARTLY_STOPPED = 3
 
 /**
  * Defines `find_units`, which sets $units to the target and all units to which systemd propagates its stop.

@@ -22,12 +22,16 @@ const LATE_VARIABLE = /^(LD_|GCONV_PATH$|\d)|\W/
 export function asItsUser(command: GuardedCommand): GuardedCommand {
   if (command.user === undefined) return command
   const variables = Object.entries(command.environment)
-  const late = variables.filter(([name]) => LATE_VARIABLE.test(name)).map(pair => pair.join('='))
-  const words = [...(late.length > 0 ? ['/usr/bin/env', '--', ...late] : []), command.path, ...command.arguments]
+  const late = variables.filter(([name]) => LATE_VARIABLE.test(name))
+  // Any user can read arguments, so the values pass under other names, which `env -S` expands.
+  const aliases = late.map((pair, i): [string, string] => [`COROSYNC_VARIABLE_${i}`, pair.join('=')])
+  const settings = [...aliases.map(([alias]) => `-u ${alias}`), '--', ...aliases.map(([alias]) => `\${${alias}}`)]
+  const prefix = late.length > 0 ? ['/usr/bin/env', '-S', settings.join(' ')] : []
+  const words = [...prefix, command.path, ...command.arguments]
   return {
     ...command,
     path: '/bin/sh',
     arguments: ['-c', SWITCH_USER, command.user, ...words],
-    environment: Object.fromEntries(variables.filter(([name]) => !LATE_VARIABLE.test(name))),
+    environment: Object.fromEntries([...variables.filter(([name]) => !LATE_VARIABLE.test(name)), ...aliases]),
   }
 }

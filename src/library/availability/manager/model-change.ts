@@ -7,6 +7,7 @@ import type { AmfModel } from '../../../engine/config/amf/model.js'
 import { Catalog, type CatalogComponent } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { doubtfulUnit } from './fencing.js'
+import { reportsFitness } from './fitness.js'
 import type { ModelDiff } from './model-diff.js'
 import { type AmfState, createAmfState } from './state.js'
 
@@ -74,6 +75,10 @@ export function underChangedModel(context: ManagerContext, next: AmfModel): AmfS
   }
   delete changed.isNextInPlace
   for (const instance of changed.instances.values()) if (!isKept(instance.lastUnit ?? '')) delete instance.lastUnit
+  // A report from before the checks were removed must not count when they return.
+  for (const unit of context.catalog.units.values()) {
+    if (!reportsFitness(context, unit)) delete changed.units.get(unit.dn)?.fitness
+  }
   keepInService(changed, catalog)
   omitFalseEvents(context, catalog)
   return changed

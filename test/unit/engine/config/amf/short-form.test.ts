@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { agentRunner } from '../../../../../src/cli/run-agent.js'
 import { checkHost } from '../../../../../src/engine/config/amf/check-host.js'
 import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
 import { joinWords, splitWords } from '../../../../../src/engine/config/amf/words.js'
@@ -115,6 +116,13 @@ describe('the short form', () => {
         'the parameter pasword in the fence of node n1 has no effect',
       ],
     )
+  })
+
+  it('is checked for users that this host does not have', () => {
+    const files = { read: () => Buffer.of(), runAgent: agentRunner() }
+    const warning = (user: string) => checkHost(readModel(file(`run = /a\nuser = ${user}`)), files)[0]?.message
+    assert.equal(warning('root'), undefined)
+    assert.equal(warning('rediss'), 'the user rediss of component c is not on this host')
   })
 
   it('is checked with the meta-data and the validation of its resource agents', () => {

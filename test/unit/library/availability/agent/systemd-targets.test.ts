@@ -36,7 +36,7 @@ describe('a systemd target', () => {
     const cases = [{ ACTIVE: 'app.target' }, { ACTIVE: 'a.service' }, { IS_DOWN: '1' }, {}]
     assert.deepEqual(
       cases.map(env => run(statusMonitorOf('c', COMPONENT), env)[0]),
-      [0, 2, 1, 7],
+      [0, 3, 1, 7],
     )
   })
 

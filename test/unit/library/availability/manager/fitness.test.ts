@@ -65,6 +65,18 @@ describe('the fitness of a unit', () => {
     assert.equal(world.activeUnits('web'), 'web-n3')
   })
 
+  it('forgets a failed standby check that was removed and is added again', () => {
+    const text = service('').replace('address = ', 'run = /bin/a')
+    const world = new AmfWorld(readModel(text), V0_2_LEVEL)
+    world.join()
+    for (const node of [1, 2, 3]) report(world, node, { check: 'it lags' })
+    for (const next of [text.replace('standby_check', '#'), text]) {
+      world.submit({ do: 'replace', model: readModel(next) })
+      world.run(1000)
+      assert.equal(world.activeUnits('web'), 'web-n1')
+    }
+  })
+
   it('ignores a standby check that fails after the unit has become active', () => {
     const world = worldWith(1, 2, 3)
     report(world, 1, { check: 'too late' })
