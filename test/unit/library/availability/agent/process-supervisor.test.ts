@@ -1,11 +1,12 @@
 // Finding all descendants of a command, the time that they get to exit, and the user that they run as.
 
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, describe, it, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { checkUser, commandOf } from '../../../../../src/library/availability/agent/component-commands.js'
 import { GuardCleanups } from '../../../../../src/library/availability/agent/guard-cleanups.js'
 import type { Cleanup } from '../../../../../src/library/availability/agent/guard-messages.js'
@@ -13,12 +14,7 @@ import { hostClock } from '../../../../../src/library/availability/agent/host-cl
 import { delegatedCgroup, inNewCgroup } from '../../../../../src/library/availability/agent/process-cgroups.js'
 import { ProcessFamily, scanProcesses } from '../../../../../src/library/availability/agent/process-family.js'
 import { ProcessGroup } from '../../../../../src/library/availability/agent/process-group.js'
-import {
-  dropCleanup,
-  guardPid,
-  keepCleanup,
-  sweepProcesses,
-} from '../../../../../src/library/availability/agent/process-guard.js'
+import { guardPid } from '../../../../../src/library/availability/agent/process-guard.js'
 import { readProcess } from '../../../../../src/library/availability/agent/process-table.js'
 import { killDeadline } from '../../../../../src/library/availability/agent/stop-deadlines.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
@@ -26,6 +22,7 @@ import { eventually } from '../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../support/processes/is-alive.js'
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-supervisor-'))
+const SWEEPER = fileURLToPath(new URL('../../../../support/availability/sweeping-process.js', import.meta.url))
 const PROGRAM: Cleanup = { component: 'c', unit: 'u', isStopCommand: false, state: 'running', graceMs: 600_000 }
 
 function shell(script: string, timeoutMs = 60_000) {
@@ -59,12 +56,9 @@ describe('a daemon', { timeout: 60_000 }, () => {
   })
 
   it('is stopped even if it has lost its marks', async t => {
-    keepCleanup('c', PROGRAM)
-    t.after(() => dropCleanup('c'))
     const script = `echo 50000 > /proc/$$/timerslack_ns; prlimit --locks=1000 ${daemonize('unmarked')}`
-    assert.equal(await new ProcessGroup(shell(script), false, 'c').ended, 0)
+    execFileSync(process.execPath, [SWEEPER, `cd ${FOLDER}; ${script}`])
     const pid = await pidIn(t, 'unmarked')
-    assert.equal(await sweepProcesses('c'), 0)
     assert.equal(isAlive(pid), false)
   })
 

@@ -1,0 +1,12 @@
+// Acts as a guard, which a test process must not: runs the script in its argument, and stops what that leaves behind.
+
+// The mutation campaign passes its mutant in the environment.
+if (process.env.MUTATED_MODULE !== undefined) await import('../mutants/mutated-import.js')
+const { GuardCleanups } = await import('../../../src/library/availability/agent/guard-cleanups.js')
+const { guardSupervisor } = await import('../../../src/library/availability/agent/guard-processes.js')
+
+guardSupervisor.start()
+const cleanups = new GuardCleanups()
+cleanups.keep('c', { component: 'c', unit: 'u', isStopCommand: false, state: 'running' })
+await cleanups.spawn('c', { path: '/bin/sh', arguments: ['-c', process.argv[2]!], environment: {} }).ended
+await cleanups.sweep('c')
