@@ -229,7 +229,8 @@ export class AmfAgent {
     const { endsWithinMs, leaseMs, stopMs } = this.#times
     const { quorum, removesSlowNodes, ms: ringChangeMs, decisionMs: deviceMs = 0 } = this.#ringChange
     const lease = { renewsInMemory: true, takeover: { leaseMs, ringChangeMs, deviceMs, stopMs } } as const
-    return { endsWithinMs, quorum, hasWatchdog, bootId: BOOT_ID, ...lease, ...(removesSlowNodes && { leaseMs }) }
+    const host = { bootId: BOOT_ID, recordPath: this.#components.held.recordPath }
+    return { endsWithinMs, quorum, hasWatchdog, ...host, ...lease, ...(removesSlowNodes && { leaseMs }) }
   }
 
   async #renew(endsWithinMs: number): Promise<boolean> {

@@ -57,6 +57,8 @@ export class ComponentCleanups {
   readonly #refusals = new Map<string, number | undefined>()
   /** The file name prefix of this node's run records. */
   #prefix = ''
+  /** The directory and the prefix with which the last `adopt` has looked for run records. */
+  recordPath = ''
 
   constructor(warn: (line: string) => void) {
     this.warn = line => {
@@ -85,6 +87,7 @@ export class ComponentCleanups {
    */
   adopt(scope: readonly string[]): boolean {
     this.#prefix = scope.map(name => `${name.replace(/[^\w.-]/g, '_').slice(-90)}+`).join('')
+    this.recordPath = join(this.#folder() ?? '', this.#prefix)
     const leftovers = this.#leftovers()
     if (leftovers === undefined) return false
     const files = new Set([...this.#known.values()].map(({ cleanup }) => cleanup.file))

@@ -1,12 +1,14 @@
 // Holds components in maintenance mode, and adopts them afterwards. The agent and the guard forget a held component, so
 // that only its run record remains, and any later agent on this host can adopt it. In: units. Out: what runs.
 
+import { rmSync } from 'node:fs'
 import type { Component } from '../../../engine/config/amf/model.js'
 import type { CatalogUnit } from '../manager/catalog.js'
 import type { CleanupFailure, ComponentCleanups } from './component-cleanups.js'
-import { guardKeyOf } from './component-commands.js'
+import { guardKeyOf, runMonitor, statusMonitorOf } from './component-commands.js'
 import type { ComponentProgram } from './component-program.js'
 import { confirmLease, forgetProcesses } from './process-guard.js'
+import type { Leftover } from './run-records.js'
 
 export interface ComponentHost {
   readonly cleanups: ComponentCleanups
@@ -31,10 +33,18 @@ export class HeldComponents {
     return this.#host.cleanups.heldRecords().map(({ cleanup }) => cleanup.component)
   }
 
+  get recordPath(): string {
+    return this.#host.cleanups.recordPath
+  }
+
   /** Resolves with the held components of these units. */
   async hold(units: readonly CatalogUnit[]): Promise<readonly string[]> {
     const { cleanups, running } = this.#host
     const own = componentsOf(units)
+    for (const record of cleanups.heldRecords()) {
+      const { component: dn, expires } = record.cleanup
+      if (expires && own.includes(dn) && !running.has(dn)) await this.#completeHold(record)
+    }
     // If the lease expires halfway, the guard stops only components on which no held one depends.
     for (const dn of running) {
       if (!own.includes(dn)) continue
@@ -45,6 +55,22 @@ export class HeldComponents {
       this.#host.forget(dn)
     }
     return this.names.filter(dn => own.includes(dn))
+  }
+
+  /** The agent that has marked the record of an address may have died before it made the address permanent. */
+  async #completeHold(record: Leftover): Promise<void> {
+    const { cleanups } = this.#host
+    const dn = record.cleanup.component
+    const { program, component } = this.#host.open(dn)
+    const { verdict, text } = await runMonitor(statusMonitorOf(dn, component)!)
+    if (verdict === 'unclear') throw new Error(text)
+    if (verdict === 'running') await program.hold!()
+    else {
+      // It is not added again, because an administrator may have moved it.
+      cleanups.warn(`${dn} has disappeared before maintenance mode was confirmed`)
+      rmSync(record.cleanup.file, { force: true })
+    }
+    this.#host.forget(dn)
   }
 
   /** Puts the units under the lease again, and stops the components that the manager does not expect on this node. */
@@ -66,7 +92,8 @@ export class HeldComponents {
       running.add(dn)
       try {
         if (await program.adopt!(held!, record.groups)) return
-        cleanups.move(dn, ['running'], 'unknown')
+        // A sick component fails its monitor too. Where there is one, only its "not running" excuses a failed stop.
+        if (running.has(dn) && statusMonitorOf(dn, component) === undefined) cleanups.move(dn, ['running'], 'unknown')
       } catch (error) {
         // An address may still be permanent, so the lease does not cover it.
         cleanups.warn(`it stops ${dn}, which it cannot adopt: ${(error as Error).message}`)

@@ -17,8 +17,8 @@ const BACKOFF_MAX_MS = 30_000
 /** At the end of maintenance mode, a node without an agent has this time to start one before it is fenced. */
 export const PROBE_WAIT_MS = 30_000
 
-export function probeTimer(groupDn: string): string {
-  return `probe ${groupDn}`
+export function probeTimer(nodeDn: string): string {
+  return `probe ${nodeDn}`
 }
 
 /** The name of the timer that fires when a lost node's lease has expired. */
@@ -66,12 +66,16 @@ function mayRunSomething(context: ManagerContext, nodeDn: string): boolean {
   return !context.unitsOn(nodeDn).every(unit => context.hasEnded(unit) || context.isHeld(unit))
 }
 
-/** True if the end of maintenance mode has waited too long for the node to return. */
-function missesProbe({ state }: ManagerContext, nodeDn: string): boolean {
-  if (state.nodes.get(nodeDn)!.owner !== undefined) return false
-  return [...(state.maintenance ?? [])].some(
-    ([dn, { phase, waiting }]) => phase === 'ending' && waiting.includes(nodeDn) && !state.timers.has(probeTimer(dn)),
+export function awaitsProbe({ state }: ManagerContext, nodeDn: string): boolean {
+  return [...(state.maintenance?.values() ?? [])].some(
+    ({ phase, waiting }) => phase === 'ending' && waiting.includes(nodeDn),
   )
+}
+
+/** True if the end of maintenance mode has waited too long for the node to return. */
+function missesProbe(context: ManagerContext, nodeDn: string): boolean {
+  const { nodes, timers } = context.state
+  return nodes.get(nodeDn)!.owner === undefined && awaitsProbe(context, nodeDn) && !timers.has(probeTimer(nodeDn))
 }
 
 /** True if the expiry of its lease does not prove that a lost node has stopped its components. */

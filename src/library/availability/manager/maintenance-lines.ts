@@ -25,7 +25,7 @@ export function* maintenanceLines(context: ManagerContext, blockers: Blockers, n
       const failure = state.nodes.get(node)!.fenceFailure
       if (failure !== undefined) yield `Fencing of ${words} has failed, and is retried: ${failure.reason}`
       else if (mode.phase === 'ending' && catalog.nodes.get(node)!.fence !== undefined) {
-        yield `${words} is fenced if it has no agent ${seconds(PROBE_WAIT_MS)} after the command.`
+        yield `${words} is fenced when the probe has waited ${seconds(PROBE_WAIT_MS)} for its agent.`
       }
       yield `Start corosync on ${words}. If you are sure that it runs nothing: ${blockers.command('confirm-down', node)}`
     }

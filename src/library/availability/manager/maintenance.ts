@@ -9,8 +9,9 @@ import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { AmfOperation } from './administration.js'
 import { Catalog, type CatalogGroup, type CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
-import { PROBE_WAIT_MS, probeTimer, quorumRuleOf } from './fencing.js'
+import { awaitsProbe, PROBE_WAIT_MS, probeTimer, quorumRuleOf } from './fencing.js'
 import type { AmfAnswer } from './manager.js'
+import type { JoinRequest } from './node-agents.js'
 import { groupsOf } from './progress.js'
 import { type AmfOwner, isSameOwner, type MaintenanceState } from './state.js'
 
@@ -46,18 +47,27 @@ export class Maintenance {
     const reason = groups.map(group => this.#whyNot(group)).find(Boolean)
     if (reason !== undefined) return { isDone: false, refusal: 'bad_operation', reason }
     for (const group of groups) {
-      // A node that has missed the command could become quorate on its own, and take over after the lease.
-      if (quorumRuleOf(context) !== 'majority') this.#enter(group, 'announced', [...context.state.nodes.keys()])
+      if (this.#needsAnnouncement(group.dn)) this.#enter(group, 'announced', [...context.state.nodes.keys()])
       else this.#enter(group, 'beginning', nodesOf(group))
     }
     return groups.length > 0 ? DONE : NO_OP
   }
 
+  /** True if a node that has missed the command could become quorate on its own, and take over after the lease. */
+  #needsAnnouncement(groupDn: string): boolean {
+    return quorumRuleOf(this.#context) !== 'majority' && !this.#context.state.maintenance?.get(groupDn)?.isReversible
+  }
+
   end(dn: string): AmfAnswer {
-    const groups = groupsOf(this.#context.catalog, dn).filter(group => this.#isWanted(group))
+    const context = this.#context
+    const groups = groupsOf(context.catalog, dn).filter(group => this.#isWanted(group))
     for (const group of groups) {
-      this.#enter(group, 'ending', nodesOf(group))
-      this.#context.startTimer(probeTimer(group.dn), PROBE_WAIT_MS)
+      const modes = context.state.maintenance!
+      const isKnownToAll = modes.get(group.dn)!.phase !== 'announced'
+      const nodes = nodesOf(group)
+      for (const node of nodes) if (!awaitsProbe(context, node)) context.startTimer(probeTimer(node), PROBE_WAIT_MS)
+      this.#enter(group, 'ending', nodes)
+      if (isKnownToAll) modes.get(group.dn)!.isReversible = true
     }
     return groups.length > 0 ? DONE : NO_OP
   }
@@ -72,7 +82,6 @@ export class Maintenance {
     const { down = [], stopped = [] } = state.maintenance.get(dn) ?? {}
     const waiting = nodes.filter(node => !down.includes(node))
     state.maintenance.set(dn, { number: ++state.lastNumber, phase, waiting, down, stopped })
-    this.#context.stopTimer(probeTimer(dn))
     this.#context.isChanged = true
   }
 
@@ -84,6 +93,7 @@ export class Maintenance {
     if (attached) return `component ${attached.component.name} of ${group.name} cannot run without its agent`
     const fenced = units.find(unit => context.node(unit).fencer !== undefined)
     if (fenced) return `node ${fenced.unit.node} is being fenced`
+    if (context.isMaintained(dn) && !this.#needsAnnouncement(dn)) return undefined
     const [absent] = [...context.state.nodes].find(([, { owner, isAbsent }]) => owner === undefined || isAbsent) ?? []
     if (absent !== undefined && quorumRuleOf(context) !== 'majority') {
       return `node ${context.catalog.nodes.get(absent)!.name} has no agent, and could become quorate without knowing of the mode`
@@ -135,6 +145,27 @@ export class Maintenance {
     mode.stopped = [...stopped]
   }
 
+  /** Refuses an agent that cannot see the run records of the last one, because its probe would prove nothing. */
+  joinRefusal(nodeDn: string, request: JoinRequest, owner: AmfOwner): string | undefined {
+    const context = this.#context
+    const held = context.unitsOn(nodeDn).filter(unit => context.isHeld(unit))
+    if (held.length === 0) return undefined
+    const { lastNodeId = owner.nodeId, bootId, recordPath = request.recordPath } = context.state.nodes.get(nodeDn)!
+    const doubt = `the last agent of ${request.node} may have left components running in maintenance mode`
+    const advice = `or stop them and run: corosync-amf confirm-down ${request.node}`
+    if (lastNodeId !== owner.nodeId) return `${doubt} on node ${lastNodeId}. Start the agent there, ${advice}`
+    const mayRun = bootId === request.bootId && held.some(unit => !context.hasEnded(unit))
+    if (!mayRun || recordPath === request.recordPath) return undefined
+    return `${doubt}, and their records are ${recordPath}*, not ${request.recordPath}*. Restore the earlier settings, ${advice}`
+  }
+
+  /** Gives the node the whole time to return, however long the end of the mode has waited for others. */
+  agentLeft(nodeDn: string): void {
+    if (!awaitsProbe(this.#context, nodeDn)) return
+    this.#context.stopTimer(probeTimer(nodeDn))
+    this.#context.startTimer(probeTimer(nodeDn), PROBE_WAIT_MS)
+  }
+
   /** `held`: the components that the node has not stopped before it joined. */
   joined(nodeDn: string, held: readonly string[]): void {
     const context = this.#context
@@ -160,7 +191,13 @@ export class Maintenance {
   /** Advances each group whose phase is complete. */
   step(): void {
     const context = this.#context
-    for (const [dn, { phase, waiting }] of context.state.maintenance ?? []) {
+    const { maintenance, nodes } = context.state
+    if (maintenance === undefined) return
+    for (const node of nodes.keys()) if (!awaitsProbe(context, node)) context.stopTimer(probeTimer(node))
+    for (const [dn, mode] of maintenance) {
+      const { phase, waiting } = mode
+      // The agents now probe, and a report may be committed on the other side of a partition only.
+      if (waiting.every(node => nodes.get(node)!.owner !== undefined)) delete mode.isReversible
       const group = context.catalog.groups.get(dn)!
       const isAwaited = (unit: CatalogUnit): boolean =>
         waiting.includes(unit.nodeDn) && (context.isReachable(unit) || !context.hasEnded(unit))
@@ -180,7 +217,6 @@ export class Maintenance {
       .stopped.filter(dn => state.components.get(dn)!.presence === 'instantiated')
     state.maintenance!.delete(groupDn)
     if (state.maintenance!.size === 0) delete state.maintenance
-    context.stopTimer(probeTimer(groupDn))
     context.isChanged = true
     // rule: maintenance-restarts-the-stopped
     for (const dn of stopped) context.stop(catalog.components.get(dn)!, 'restarting')

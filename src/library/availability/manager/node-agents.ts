@@ -19,6 +19,8 @@ export interface AgentFacts {
   readonly hasWatchdog?: boolean
   /** The host's boot id, which changes when it reboots. */
   readonly bootId?: string
+  /** How the paths of the agent's run records begin. */
+  readonly recordPath?: string
   /** Set with `totem.remove_slow_nodes`: the agent keeps its work for this lease, even without a majority. */
   readonly leaseMs?: number | undefined
   /** The agent also renews its lease without the log, so its timer alone proves no expiry. */
@@ -68,6 +70,8 @@ export class NodeAgents {
     if ((context.state.timers.has(lostTimer(nodeDn)) || node.isUnconfirmed) && !isSure) {
       return `what the last agent of ${nodeDn} has started may still run`
     }
+    const refusal = new Maintenance(context).joinRefusal(nodeDn, request, owner)
+    if (refusal !== undefined) return refusal
     const unleased = request.held?.find(dn => !context.isComponentHeld(dn))
     if (unleased !== undefined) return `${unleased} is no longer in maintenance mode, and must stop first`
     const failed = context.hasFailoverRules ? (request.failed ?? []).map(({ component }) => component) : []
@@ -103,11 +107,12 @@ export class NodeAgents {
   }
 
   #note(node: AmfNodeState, facts: AgentFacts): void {
-    const { endsWithinMs, quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover } = facts
+    const { endsWithinMs, quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover, recordPath } = facts
     delete node.isAbsent
     node.endsWithinMs = endsWithinMs ?? node.endsWithinMs
     if (!this.#context.hasFailoverRules) return
-    for (const [key, value] of Object.entries({ quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover })) {
+    const optional = { quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover, recordPath }
+    for (const [key, value] of Object.entries(optional)) {
       if (value === undefined) Reflect.deleteProperty(node, key)
       else Object.assign(node, { [key]: value })
     }
@@ -161,7 +166,7 @@ export class NodeAgents {
     for (const [nodeDn, node] of context.state.nodes) {
       if (owners.some(owner => isSameOwner(owner, node.fencer))) dropClaim(context, nodeDn)
       if (!owners.some(owner => isSameOwner(owner, node.owner))) continue
-      node.owner = undefined
+      this.#dropOwner(nodeDn)
       // Without majority quorum, the departed node may have renewed its lease on the other side, so restart its timer.
       // rule: follower-counts-from-departure
       if (quorumRuleOf(context) !== 'majority' && !node.isAbsent) context.stopTimer(lostTimer(nodeDn))
@@ -173,7 +178,7 @@ export class NodeAgents {
 
   leaseExpired(nodeDn: string): void {
     const node = this.#context.state.nodes.get(nodeDn)!
-    node.owner = undefined
+    this.#dropOwner(nodeDn)
     if (needsConfirmation(this.#context, nodeDn)) node.isUnconfirmed = true
     else this.#release(nodeDn)
   }
@@ -184,9 +189,15 @@ export class NodeAgents {
     this.#vacate(nodeDn)
   }
 
+  #dropOwner(nodeDn: string): void {
+    const node = this.#context.state.nodes.get(nodeDn)!
+    if (node.owner !== undefined) new Maintenance(this.#context).agentLeft(nodeDn)
+    node.owner = undefined
+  }
+
   #vacate(nodeDn: string): void {
     const node = this.#context.state.nodes.get(nodeDn)!
-    node.owner = undefined
+    this.#dropOwner(nodeDn)
     delete node.quorum
     this.#release(nodeDn)
     if (node.lastNodeId === undefined) node.isConfirmed = true

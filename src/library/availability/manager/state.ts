@@ -65,6 +65,8 @@ export interface AmfNodeState {
   quorum?: QuorumRule
   hasWatchdog?: boolean
   bootId?: string
+  /** @internal */
+  recordPath?: string
   /** The lease for which the agent keeps its work if its node is removed from the ring. */
   leaseMs?: number
   /**
@@ -155,6 +157,8 @@ export interface MaintenanceState {
   down: readonly string[]
   /** The components that were running when the mode began, and are known to have stopped. */
   stopped: readonly string[]
+  /** While `ending`: all nodes know of the mode, and none has begun its probe, so no side of a partition can end it. */
+  isReversible?: true
 }
 
 export interface TimerState {

@@ -104,6 +104,62 @@ describe('maintenance mode', () => {
     })
   }
 
+  for (const [what, nodeId, facts, refusal] of [
+    ['on another host', 9, { bootId: 'b', recordPath: 'old' }, /on node 1\..*confirm-down n1/],
+    ['with other run records', 1, { bootId: 'a', recordPath: 'new' }, /are old\*, not new\*.*confirm-down n1/],
+    ['after a reboot', 1, { bootId: 'b', recordPath: 'new' }, undefined],
+  ] as const) {
+    it(`${refusal ? 'refuses' : 'accepts'} an agent ${what}`, () => {
+      const world = maintained()
+      world.say('n1', { do: 'alive', bootId: 'a', recordPath: 'old' })
+      world.leave('n1')
+      const join = (): AmfAnswer => world.submit({ do: 'join', node: 'n1', ...facts }, { nodeId, pid: 99 })
+      if (refusal) {
+        assert.match(join().reason!, refusal)
+        world.submit({ do: 'confirm-down', node: 'n1' })
+      }
+      assert.ok(join().isDone)
+    })
+  }
+
+  for (const loss of ['leave', 'killAgent'] as const) {
+    it(`gives a node time to return while the end waits for another (${loss})`, () => {
+      const world = maintained()
+      world.leave('n2')
+      turn(world, false)
+      world.run(2 * PROBE_WAIT_MS)
+      world[loss]('n1')
+      assert.equal(isFenceDue(world), false)
+      world.run(PROBE_WAIT_MS)
+      assert.equal(isFenceDue(world), true)
+    })
+  }
+
+  for (const quorum of ['majority', 'follow', 'split'] as const) {
+    it(`cancels a premature end and its fence, even during a load (${quorum})`, () => {
+      const world = maintained(quorum)
+      const other = SERVICE.replaceAll('web', 'db').replace('n1 n2', 'n2')
+      world.submit({ do: 'replace', model: readModel(FILE + other) })
+      world.run(1000)
+      world.leave('n1')
+      turn(world, false)
+      world.run(PROBE_WAIT_MS)
+      world.durationOf = () => 1000
+      world.submit({ do: 'replace', model: readModel(FILE) })
+      assert.ok(world.manager.state!.next && isFenceDue(world))
+      assert.ok(turn(world, true).isDone)
+      world.run(2 * PROBE_WAIT_MS)
+      assert.equal(isFenceDue(world), false)
+    })
+  }
+
+  it('does not cancel an end that the other side of a partition may have completed', () => {
+    const world = maintained('follow')
+    turn(world, false)
+    world.cutOff('n2')
+    assert.match(turn(world, true).reason!, /n2 has no agent/)
+  })
+
   it('restarts nothing beside a copy that cannot be stopped', () => {
     const world = maintained()
     world.runningOn('n1').clear()

@@ -1,0 +1,67 @@
+// What an agent concludes from the run records that an earlier one has left in maintenance mode.
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, describe, it, mock } from 'node:test'
+import { ComponentCleanups } from '../../../../../src/library/availability/agent/component-cleanups.js'
+import { HeldComponents } from '../../../../../src/library/availability/agent/held-components.js'
+import { hostClock } from '../../../../../src/library/availability/agent/host-clock.js'
+import { guardUntil } from '../../../../../src/library/availability/agent/process-guard.js'
+import { NO_GUARD, writeRunRecord } from '../../../../../src/library/availability/agent/run-records.js'
+import { Catalog } from '../../../../../src/library/availability/manager/catalog.js'
+import { readModel } from '../../../../support/availability/amf-models.js'
+
+const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-held-'))
+const UNCLEAR = "monitor = /bin/sh -c 'kill -9 $$'"
+
+/** A held component whose adoption and stop command fail. */
+function leftBehind(monitor: string, isAddress = false) {
+  process.env.COROSYNC_AMF_RUN_DIR = mkdtempSync(join(FOLDER, 'run-'))
+  const text = `service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\n${monitor}\n}\n}`
+  const units = [...new Catalog(readModel(text)).units.values()]
+  const { dn, component } = units[0]!.components[0]!
+  const cleanups = new ComponentCleanups(() => {})
+  cleanups.adopt(['n1'])
+  const cleanup = { component: dn, unit: 'u', isStopCommand: true, state: 'running', held: {} } as const
+  writeRunRecord(`${cleanups.recordPath}1.json`, { ...cleanup, ...(isAddress && { expires: true }) }, [], NO_GUARD)
+  const hold = mock.fn()
+  const held = new HeldComponents({
+    cleanups,
+    running: new Set(),
+    open: () => ({ component, program: { hold, adopt: async () => false } as never }),
+    forget: () => {},
+    probe: async () => [],
+    endAll: async () => [],
+  })
+  return { dn, units, cleanups, held, hold }
+}
+
+describe('a held component', { timeout: 60_000 }, () => {
+  before(() => guardUntil('lease', hostClock() + 600_000))
+  after(() => {
+    guardUntil('lease', undefined)
+    rmSync(FOLDER, { recursive: true })
+  })
+
+  it('may still run after a failed adoption and a failed stop, if its monitor is unclear', async () => {
+    const outcomes = []
+    for (const monitor of [UNCLEAR, 'monitor = /bin/false', '']) {
+      const { dn, units, cleanups, held } = leftBehind(monitor)
+      await held.adopt(units, () => true)
+      outcomes.push(await cleanups.run(dn, false, () => undefined).catch(({ message }) => message))
+      cleanups.stopped(dn)
+    }
+    assert.deepEqual(outcomes, ["'/bin/false': exit code 1", undefined, undefined])
+  })
+
+  it('is confirmed only when its address is permanent', async () => {
+    const present = leftBehind('monitor = /bin/true', true)
+    assert.deepEqual([await present.held.hold(present.units), present.hold.mock.callCount()], [[present.dn], 1])
+    const gone = leftBehind('monitor = /bin/false', true)
+    assert.deepEqual([await gone.held.hold(gone.units), gone.hold.mock.callCount()], [[], 0])
+    const unclear = leftBehind(UNCLEAR, true)
+    await assert.rejects(unclear.held.hold(unclear.units), /SIGKILL/)
+  })
+})
