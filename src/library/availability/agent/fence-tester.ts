@@ -47,7 +47,7 @@ export class FenceTester {
     this.#environment = environment
   }
 
-  /** Starts a test if one is due, and resolves when it has ended. */
+  /** Starts a test if one is due, and resolves when it is complete. */
   async poll(context: ManagerContext, now: number): Promise<void> {
     this.#now = now
     const nodes = [...context.catalog.nodes.keys()]

@@ -94,7 +94,7 @@ export class Notices {
         if (!isCurrent) continue
         this.#open.delete(key)
         if (stage === 'sent' || (stage === 'lasting' && isOwn))
-          yield { ...subject, status: 'resolved', message: `${kind} of ${subject.name} has ended.` }
+          yield { ...subject, status: 'resolved', message: `${kind} of ${subject.name} is resolved.` }
       } else if (stage !== 'sent' && now - since >= LASTING_MS) {
         open.stage = isOwn ? 'sent' : 'lasting'
         if (isOwn) yield { ...subject, status: 'firing', message: messageOf(context, condition) }
