@@ -174,10 +174,20 @@ groups:
           summary: The service {{ $labels.name }} runs on no node.
           description: "`corosync-amf check` names the cause, and the command that helps."
 
+      - alert: CorosyncMaintenanceLeftOn
+        expr: max by (job, namespace, cluster_name, application, name) (corosync_amf_service_maintenance) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The service {{ $labels.name }} has been in maintenance mode for an hour.
+          description: It is not monitored, and does not fail over, until `corosync-amf maintenance off`.
+
       - alert: CorosyncStandbyMissing
         expr: |
           min by (job, namespace, cluster_name, application, name) (
             corosync_amf_service_missing_units and corosync_amf_service_active_units > 0
+            unless corosync_amf_service_maintenance == 1
           ) > 0
         for: 5m
         labels:

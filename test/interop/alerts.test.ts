@@ -34,7 +34,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
 
   it('pass promtool check rules', async () => {
     const { isOk, output } = await promtool(['check', 'rules', '--lint-fatal', ALERT_RULES])
-    assert.ok(isOk && output.includes('21 rules found'), output)
+    assert.ok(isOk && output.includes('22 rules found'), output)
   })
 
   it('blame only the partitioned node, even beside a healthy cluster', async () => {
@@ -155,6 +155,8 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
       .expect('CorosyncServiceDown')
       .hold(7, services({ missing: 1 }))
       .expect('CorosyncStandbyMissing')
+      .hold(62, services({ missing: 1, isMaintained: true }))
+      .expect('CorosyncMaintenanceLeftOn')
       .hold(7, services({}, { failedCleanups: 1 }, false))
       .expect('CorosyncCleanupFailed', 'CorosyncFenceDeviceFailing')
       .hold(7, scrapesOf('unknown'))

@@ -33,6 +33,8 @@ const { rc, amfHandle: handle = 0n } = await sa.saAmfInitialize(
       const answered = await sa.saAmfResponse(handle, invocation, sa.SA_AIS_OK)
       const state = await sa.saAmfHAStateGet(handle, compName, csiName)
       tell(`response ${answered.rc} state ${state.rc} ${state.haState}`)
+      // Not earlier, or a slow start would fail it before it has any work.
+      if (MODE === 'deaf' && unit === 'u1') await startHealthcheck()
       if (haState !== sa.SA_AMF_HA_QUIESCING) return
       if (MODE === 'busy') await finished
       tell('has finished')
@@ -50,10 +52,10 @@ const { compName = '' } = await sa.saAmfComponentNameGet(handle)
 tell(`initialize ${rc} name ${compName} var1 ${var1} var2 ${var2}`)
 const startHealthcheck = () =>
   sa.saAmfHealthcheckStart(handle, compName, key, sa.SA_AMF_HEALTHCHECK_AMF_INVOKED, sa.SA_AMF_COMPONENT_FAILOVER)
-tell(`healthcheck start ${(await startHealthcheck()).rc}`)
+if (MODE !== 'deaf') tell(`healthcheck start ${(await startHealthcheck()).rc}`)
 tell(`register badname ${(await sa.saAmfComponentRegister(handle, 'badname')).rc}`)
 tell(`register ${(await sa.saAmfComponentRegister(handle, compName)).rc}`)
-tell(`healthcheck again ${(await startHealthcheck()).rc}`)
+if (MODE !== 'deaf') tell(`healthcheck again ${(await startHealthcheck()).rc}`)
 const { SA_AMF_PM_ABNORMAL_END, SA_AMF_COMPONENT_FAILOVER } = sa
 const watched = await sa.saAmfPmStart(
   handle,

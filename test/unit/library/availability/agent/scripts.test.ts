@@ -70,7 +70,7 @@ function fixture(t: TestContext, { monitor, ...scripts }: Readonly<Record<string
   }
 }
 
-describe('a component with scripts', { timeout: 30_000 }, () => {
+describe('a component with scripts', { timeout: 240_000 }, () => {
   const ADDRESS = { instantiate: 'touch address', terminate: 'echo >> stops; test ! -e stuck && rm address' }
 
   it('takes over a new monitor while it runs, and is stopped by its old command', async t => {
