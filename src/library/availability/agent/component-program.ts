@@ -6,7 +6,7 @@ import type { ActiveBefore } from './component-work.js'
 import type { LaunchedCommand } from './guard-messages.js'
 import type { FamilyIdentity } from './process-family.js'
 
-/** What the run record of a held component says about its processes. */
+/** The processes in the run record of a held component. */
 export type HeldProcesses = readonly [launched: LaunchedCommand, alive: readonly FamilyIdentity[]]
 
 export interface WorkAssignment extends ActiveBefore {

@@ -50,7 +50,7 @@ export class NodeAddresses {
     this.#warn = warn
   }
 
-  /** The time until every lifetime that may have been set has ended. Other nodes must wait at least this long. */
+  /** The time until every lifetime that may have been set has expired. Other nodes must wait this long. */
   get goneWithinMs(): number {
     return Math.round(this.#goneAt - hostClock())
   }
@@ -70,7 +70,7 @@ export class NodeAddresses {
     this.#send()
   }
 
-  /** What is wrong with the interface of a watched address: null if nothing, and undefined until that is known. */
+  /** The problem of the interface of a watched address: null if none, and undefined until that is known. */
   linkProblemOf(address: FloatingAddress): string | null | undefined {
     return this.#links.get(keyOf(address))?.problem
   }

@@ -8,7 +8,7 @@ import { type AmfOwner, isSameOwner } from './state.js'
 
 export interface FitnessReport {
   readonly unit: string
-  /** What is wrong with the interface of an address. */
+  /** The problem of the interface of an address. */
   readonly link?: string | undefined
   /** How the standby check has failed. */
   readonly check?: string | undefined

@@ -35,7 +35,7 @@ export function isSameOwner(owner: AmfOwner, other: AmfOwner | undefined): boole
  */
 export type QuorumRule = 'majority' | 'follow' | 'split'
 
-/** What an agent's `endsWithinMs` is made of, for `explain`. The rest is a margin. */
+/** The parts of an agent's `endsWithinMs`, for `explain`. The rest is a margin. */
 export interface TakeoverParts {
   readonly leaseMs: number
   /** The token timeout plus the consensus timeout, which the lease outlasts. */
