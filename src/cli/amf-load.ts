@@ -3,6 +3,7 @@
 
 import { resolve } from 'node:path'
 import { escapeControls } from '../base/printable.js'
+import { addressesInUse } from '../engine/config/amf/check-addresses.js'
 import { checkHost } from '../engine/config/amf/check-host.js'
 import type { AmfModel } from '../engine/config/amf/model.js'
 import { managerChanges } from '../library/availability/agent/manager-changes.js'
@@ -47,7 +48,10 @@ export async function loadModelFile(
   await service.checkLevel(model)
   const current = (await service.sync()).state?.model
   const nodelist = (await readNodeKeys(cluster.cmap)).flatMap(keys => [...keys.values()])
-  const findings = [...findingsOf(model, nodelist), ...(await unknownNodes(cluster, model, current))]
+  const taken = addressesInUse(model, current, hostInterfaces()).map(
+    ip => `this host already has the floating address ${ip}, and would lose it (use a free address)`,
+  )
+  const findings = [...findingsOf(model, nodelist), ...taken, ...(await unknownNodes(cluster, model, current))]
   const before = current === undefined || findings.length === 0 ? [] : findingsOf(current, nodelist)
   for (const finding of findings) warn(`${file}: ${finding}`)
   // Only short-form files are rejected, because scripts rely on the exit status for long-form files.

@@ -95,6 +95,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
           const next = await site.serving(node => node !== active)
           await logs(site, active, /cannot be active: interface eth0 has no carrier/)
           site.host(active).heal()
+          assert.equal((await site.sh(next, 'cat /proc/sys/net/ipv4/conf/eth0/promote_secondaries')).stdout, '1\n')
           const [{ address: mac }] = JSON.parse((await site.sh(next, 'ip -j link show eth0')).stdout)
           await site.sh(
             CLIENT,

@@ -4,7 +4,7 @@
 import { parseIp, sameNetwork } from '../ip.js'
 import type { HostInterface } from '../localnode.js'
 import type { HostWarning } from './check-resource-agents.js'
-import type { FloatingAddress } from './model.js'
+import type { AmfModel, Component, FloatingAddress } from './model.js'
 
 export interface HostNetwork {
   readonly interfaces: readonly HostInterface[]
@@ -12,9 +12,31 @@ export interface HostNetwork {
   readonly nodelist: readonly unknown[]
 }
 
+/** The floating addresses of `next` that this host already has, although `current` does not manage them. */
+export function addressesInUse(
+  next: AmfModel,
+  current: AmfModel | undefined,
+  interfaces: readonly HostInterface[],
+): readonly string[] {
+  const textOf = (ip = ''): string | undefined => parseIp(ip)?.text
+  // A resource agent has its address among its parameters.
+  const managed = componentsOf(current).flatMap(({ address, environment }) =>
+    [address?.ip, ...Object.values(environment)].map(textOf),
+  )
+  const wanted = componentsOf(next).flatMap(({ address }) => textOf(address?.ip) ?? [])
+  return [...new Set(wanted)].filter(
+    ip => !managed.includes(ip) && interfaces.some(({ address }) => textOf(address) === ip),
+  )
+}
+
+function componentsOf(model: AmfModel | undefined): readonly Component[] {
+  const groups = model?.applications.flatMap(each => each.groups) ?? []
+  return groups.flatMap(({ units }) => units.flatMap(({ components }) => components))
+}
+
 /** `devices`: the text of /proc/net/dev, which also has the interfaces without an address. */
 export function checkAddressOnHost(
-  { ip, interface: name }: FloatingAddress,
+  { ip, prefixLength, interface: name }: FloatingAddress,
   { interfaces, nodelist }: HostNetwork,
   devices: string | undefined,
 ): readonly HostWarning[] {
@@ -22,12 +44,17 @@ export function checkAddressOnHost(
   if (nodelist.some(value => parseIp(`${value}`)?.text === text)) {
     return [[`the floating address ${ip} is in the nodelist, and would be taken from its node`, 'use a free address']]
   }
+  const prefixes = interfaces
+    .filter(({ address, prefix }) => sameNetwork(parseIp(address)?.bytes ?? new Uint8Array(), bytes, prefix))
+    .map(({ prefix }) => prefix)
+  if (prefixes.length > 0 && prefixLength < Math.min(...prefixes)) {
+    return [[`${ip}/${prefixLength} is wider than its subnet on this host`, `write ${ip}/${Math.min(...prefixes)}`]]
+  }
   const unless = 'unless only other nodes run it'
   if (name !== undefined) {
     const isMissing = devices?.split('\n').every(line => !line.trim().startsWith(`${name}:`))
     return isMissing ? [[`the interface ${name} of ${ip} is not on this host`, `correct it, ${unless}`]] : []
   }
-  if (interfaces.some(({ address, prefix }) => sameNetwork(parseIp(address)?.bytes ?? new Uint8Array(), bytes, prefix)))
-    return []
+  if (prefixes.length > 0) return []
   return [[`no interface of this host is in the subnet of ${ip}`, `correct it or add interface = NAME, ${unless}`]]
 }

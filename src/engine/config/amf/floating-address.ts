@@ -28,11 +28,18 @@ function problemOfAddress({ ip, prefixLength, interface: name }: FloatingAddress
     return [`${ip} needs a prefix length from 1 to ${8 * bytes.length}`, help]
   }
   const isMulticast = bytes[0]! >= (family === 4 ? 224 : 255)
-  if (isMulticast || bytes[0] === 0 || isLoopback(parsed)) {
+  if (isMulticast || bytes[0] === 0 || isLoopback(parsed) || isSubnetBoundary(bytes, prefixLength)) {
     return [`${ip} cannot be a floating address`, 'use a free unicast address of the subnet']
   }
   if (name === undefined) return isLinkLocal(bytes) ? [`${ip} is link-local`, 'add interface = NAME'] : undefined
   return INTERFACE_NAME.test(name) ? undefined : [`'${name}' is not the name of an interface`, 'write it like eth1']
+}
+
+/** True for the network and the broadcast address of an IPv4 subnet. */
+function isSubnetBoundary(bytes: Uint8Array, prefixLength: number): boolean {
+  if (bytes.length !== 4 || prefixLength > 30) return false
+  const size = 2 ** (32 - prefixLength)
+  return [0, size - 1].includes(bytes.reduce((sum, byte) => 256 * sum + byte) % size)
 }
 
 function problemOfComponent({ name, category, commands, monitor }: Component): Problem | undefined {

@@ -4,7 +4,7 @@
 // A refresh that a freeze has delayed would add the address again, after another node has taken over. So the clock is
 // read and used under a timer with which the kernel kills this process (address-keeper-program.ts).
 
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { runOrBeKilled } from '../../../base/sys/kill-timer.js'
 import { type InterfaceDump, type NetworkLink, readInterfaces, replaceAddress } from '../../../base/sys/netlink.js'
 import { sendEthernet } from '../../../base/sys/packet-socket.js'
@@ -73,10 +73,11 @@ export class AddressKeeper {
       if (hostClock() < lease.until) warnings.push(`the address ${address.ip} has disappeared from ${link.name}`)
       Object.assign(progress, { expiresAt: 0 }, UNANNOUNCED)
     }
-    const { bytes } = parseIp(address.ip)!
+    const { bytes, family } = parseIp(address.ip)!
     const floating = Object.values(watched).map(({ ip }) => parseIp(ip)!.text)
     const hasRoute = addressesBeside(host, address).some(each => !floating.includes(formatIp(each.address)))
     const entry = copy ?? { index: link.index, address: bytes, prefixLength: address.prefixLength }
+    if (progress.expiresAt === 0 && family === 4) promoteSecondaries(link)
     runOrBeKilled(ADDRESS_CALL_MS, () => {
       const now = hostClock()
       if (now >= lease.until) return
@@ -94,6 +95,18 @@ export class AddressKeeper {
       }
     })
     return progress.expiresAt > 0
+  }
+}
+
+/**
+ * A floating address that is added before the host's own becomes the primary one of its subnet. By default, Linux
+ * removes all others with it.
+ */
+function promoteSecondaries({ name }: NetworkLink): void {
+  try {
+    writeFileSync(`/proc/sys/net/ipv4/conf/${name}/promote_secondaries`, '1')
+  } catch {
+    // Containers may not write the setting, and the address works without it.
   }
 }
 

@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
+import { addressesInUse } from '../../../../../src/engine/config/amf/check-addresses.js'
 import { checkHost } from '../../../../../src/engine/config/amf/check-host.js'
 import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
 import { describeModel } from '../../../../../src/library/availability/manager/describe-model.js'
@@ -148,6 +149,8 @@ describe('the keys address and standby_check', () => {
       ['198.51.100.1/24\ninterface = eth1', /^$/],
       ['198.51.100.1/24', /no interface of this host is in the subnet/],
       ['192.0.2.100/24\ninterface = eth', /is not on this host/],
+      ['192.0.2.100/2', /wider than its subnet/],
+      ['192.0.2.100/32', /^$/],
       ['192.0.2.2/24', /is in the nodelist/],
     ] as const) {
       const [warning] = checkHost(readModel(service(address)), files, { interfaces, nodelist: ['n2', '192.0.2.2'] })
@@ -155,11 +158,23 @@ describe('the keys address and standby_check', () => {
     }
   })
 
+  it('must be free, unless the current model manages them', () => {
+    const interfaces = [{ name: 'eth0', family: 4, address: '192.0.2.100', prefix: 24 }] as const
+    const agent = service('').replace('address = ', 'ocf = heartbeat:IPaddr2 ip=192.0.2.100')
+    const currents = [readModel(service('192.0.2.9/24')), MODEL, readModel(agent)]
+    assert.deepEqual(
+      currents.map(current => addressesInUse(MODEL, current, interfaces)),
+      [['192.0.2.100'], [], []],
+    )
+  })
+
   it('refuse what cannot work', () => {
     for (const [text, message] of [
       [service('www/24'), /not an IP address/],
       [service('192.0.2.100'), /needs a prefix length/],
       [service('192.0.2.100/33'), /from 1 to 32/],
+      [service('192.0.2.255/24'), /cannot be a floating address/],
+      [service('192.0.2.128/25'), /cannot be a floating address/],
       [service('224.0.0.1/24'), /cannot be a floating address/],
       [service('fe80::1/64'), /link-local/],
       [service('192.0.2.100/24\ninterface = eth0:1'), /not the name of an interface/],
