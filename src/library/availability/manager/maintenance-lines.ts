@@ -9,7 +9,7 @@ import { seconds } from './words.js'
 
 export function* maintenanceLines(context: ManagerContext, blockers: Blockers, name: string): Generator<string> {
   const { catalog, state } = context
-  for (const { dn } of groupsOf(catalog, name)) {
+  for (const { dn, units } of groupsOf(catalog, name)) {
     const mode = state.maintenance?.get(dn)
     if (mode === undefined) continue
     const group = blockers.words(dn)
@@ -20,6 +20,9 @@ export function* maintenanceLines(context: ManagerContext, blockers: Blockers, n
     } else if (mode.phase === 'ending') yield `${group} leaves maintenance mode after a probe of ${awaited}.`
     else yield `${group} enters maintenance mode after a confirmation from ${awaited}. Do not stop corosync yet.`
     for (const each of mode.stopped) yield `${blockers.words(each)} has stopped, and starts at the end of the mode.`
+    for (const unit of units.filter(each => !context.isReachable(each) && !context.hasEnded(each))) {
+      yield `${blockers.words(unit.nodeDn)} has no agent, so it is unknown whether ${blockers.words(unit.dn)} still runs.`
+    }
     for (const node of absent) {
       const words = blockers.words(node)
       const failure = state.nodes.get(node)!.fenceFailure

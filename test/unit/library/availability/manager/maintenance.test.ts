@@ -68,6 +68,7 @@ describe('maintenance mode', () => {
     const kinds = (): string[] => checkAmf(AmfManager.contextOf(world.manager)!).problems.map(({ kind }) => kind)
     assert.deepEqual(kinds(), ['service_in_maintenance'])
     world.killAgent('n1')
+    assert.match(explained(world), /n1 has no agent, so it is unknown whether unit web-n1 still runs/)
     world.join('n1')
     assert.deepEqual(kinds(), ['service_down'])
     assert.match(explained(world), /has stopped, and starts at the end of the mode/)
