@@ -4,7 +4,7 @@
 import { parseIp, sameNetwork } from '../ip.js'
 import type { HostInterface } from '../localnode.js'
 import type { HostWarning } from './check-resource-agents.js'
-import type { AmfModel, Component, FloatingAddress } from './model.js'
+import { type AmfModel, allComponents, type FloatingAddress } from './model.js'
 
 export interface HostNetwork {
   readonly interfaces: readonly HostInterface[]
@@ -20,18 +20,13 @@ export function addressesInUse(
 ): readonly string[] {
   const textOf = (ip = ''): string | undefined => parseIp(ip)?.text
   // A resource agent has its address among its parameters.
-  const managed = componentsOf(current).flatMap(({ address, environment }) =>
+  const managed = (current ? allComponents(current) : []).flatMap(({ address, environment }) =>
     [address?.ip, ...Object.values(environment)].map(textOf),
   )
-  const wanted = componentsOf(next).flatMap(({ address }) => textOf(address?.ip) ?? [])
+  const wanted = allComponents(next).flatMap(({ address }) => textOf(address?.ip) ?? [])
   return [...new Set(wanted)].filter(
     ip => !managed.includes(ip) && interfaces.some(({ address }) => textOf(address) === ip),
   )
-}
-
-function componentsOf(model: AmfModel | undefined): readonly Component[] {
-  const groups = model?.applications.flatMap(each => each.groups) ?? []
-  return groups.flatMap(({ units }) => units.flatMap(({ components }) => components))
 }
 
 /** `devices`: the text of /proc/net/dev, which also has the interfaces without an address. */

@@ -4,7 +4,7 @@
 import { checkAddressOnHost, type HostNetwork } from './check-addresses.js'
 import { checkResourceAgents, type HostWarning, type RunAgent } from './check-resource-agents.js'
 import { OCF_PARAMETER } from './component-types.js'
-import type { AmfModel, AmfNode, Component, ServiceGroup } from './model.js'
+import { type AmfModel, type AmfNode, allComponents, allUnits, type Component, type ServiceGroup } from './model.js'
 import type { AmfProblem } from './object-reader.js'
 
 type ReadFile = (path: string) => Uint8Array
@@ -25,13 +25,12 @@ const EXECUTABLE = 0o111
 
 export function checkHost(model: AmfModel, files: HostFiles, network?: HostNetwork): readonly AmfProblem[] {
   const { nodes, applications } = model
-  const units = applications.flatMap(({ groups }) => groups.flatMap(group => group.units))
-  const addresses = units.flatMap(({ components }) => components.flatMap(({ address }) => address ?? []))
+  const addresses = allComponents(model).flatMap(({ address }) => address ?? [])
   // The map removes duplicate warnings, because every service unit has its own copy of a component.
   const warnings = new Map([
     ...checkResourceAgents(model, path => textOf(path, files.read), files.runAgent),
-    ...units.flatMap(({ components }) => checkPrograms(components, files)),
-    ...units.flatMap(({ components }) => components.flatMap(component => checkUser(component, files))),
+    ...allUnits(model).flatMap(({ components }) => checkPrograms(components, files)),
+    ...allComponents(model).flatMap(component => checkUser(component, files)),
     ...applications.flatMap(({ groups }) => groups.flatMap(group => checkStandbyCheck(group, files))),
     ...addresses.flatMap(each =>
       network ? checkAddressOnHost(each, network, textOf('/proc/net/dev', files.read)) : [],

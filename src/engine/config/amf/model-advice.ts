@@ -2,7 +2,7 @@
 // warnings.
 
 import { OCF_PARAMETER, unitStoppedBy } from './component-types.js'
-import type { AmfModel, Component, ServiceUnit } from './model.js'
+import { type AmfModel, allUnits, type Component, type ServiceUnit } from './model.js'
 import type { AmfProblem } from './object-reader.js'
 import { isTarget } from './systemd-targets.js'
 
@@ -10,7 +10,7 @@ import { isTarget } from './systemd-targets.js'
 const DAEMONIZES = /(?:^| )--(?:daemonize(?:[ =]yes|$)|(?:daemon|fork|background|detach)(?= |$))/
 
 export function adviceOnModel(model: AmfModel): readonly AmfProblem[] {
-  const units = model.applications.flatMap(({ groups }) => groups.flatMap(group => group.units))
+  const units = allUnits(model)
   const components = units.flatMap(unit => unit.components)
   // The map removes duplicate warnings, because every service unit has its own copy of a component.
   const advice = new Map([
@@ -60,7 +60,7 @@ function adviceOnMonitors({ components }: ServiceUnit): readonly Advice[] {
 }
 
 function adviceOnFencing({ nodes, applications, fenceDelayMs }: AmfModel): readonly Advice[] {
-  const hosts = applications.flatMap(({ groups }) => groups.flatMap(({ units }) => units.map(({ node }) => node)))
+  const hosts = allUnits({ applications }).map(({ node }) => node)
   const fenced = nodes.filter(({ fence, watchdog }) => fence !== undefined || watchdog !== undefined)
   const unfenced = nodes.filter(node => hosts.includes(node.name) && !fenced.includes(node))
   const advice = (fenced.length === 0 ? [] : unfenced).map(

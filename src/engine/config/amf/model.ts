@@ -219,3 +219,11 @@ export interface ComponentServiceInstance {
   /** The component service instances of the same service instance that must be assigned before this one. */
   readonly dependencies: readonly string[]
 }
+
+export function allUnits({ applications }: Pick<AmfModel, 'applications'>): readonly ServiceUnit[] {
+  return applications.flatMap(({ groups }) => groups.flatMap(({ units }) => units))
+}
+
+export function allComponents(model: AmfModel): readonly Component[] {
+  return allUnits(model).flatMap(({ components }) => components)
+}

@@ -1,7 +1,14 @@
 // The settings that version 0.1.0 would ignore. A model that has one is not loaded below feature level 5. In: a model.
 // Out: the keys of amf.conf that need that level.
 
-import type { AmfModel, AmfNode, Component, FenceAgent, ServiceGroup } from '../../../engine/config/amf/model.js'
+import {
+  type AmfModel,
+  type AmfNode,
+  allComponents,
+  type Component,
+  type FenceAgent,
+  type ServiceGroup,
+} from '../../../engine/config/amf/model.js'
 
 /** For each field of the model, the key that sets it. */
 type Keys<Entity> = { readonly [Field in keyof Entity]?: string }
@@ -19,7 +26,7 @@ const COMPONENT_KEYS: Keys<Component> = { address: 'address', user: 'user' }
 export function newerKeysOf(model: AmfModel): readonly string[] {
   const fences = model.nodes.flatMap(({ fence }) => fence ?? [])
   const groups = model.applications.flatMap(application => application.groups)
-  const components = groups.flatMap(({ units }) => units.flatMap(unit => unit.components))
+  const components = allComponents(model)
   return [
     ...usedKeys(CLUSTER_KEYS, [model]),
     ...usedKeys(NODE_KEYS, model.nodes),
