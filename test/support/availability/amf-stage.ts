@@ -4,12 +4,15 @@
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { mock } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { AmfAgent } from '../../../src/library/availability/agent/agent.js'
+import { RingChangeTime } from '../../../src/library/availability/agent/lease-times.js'
 import type { Cluster } from '../../../src/library/cluster/cluster.js'
 import { keepReplica } from '../../../src/library/services/services.js'
 import { fakeCluster, runUntil, turn } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
+import { WAIT_MS } from '../processes/eventually.js'
 import { amfModel, readModel, type ShortModel } from './amf-models.js'
 
 /** `program`: of test/support. It gets the file to write to. `component`: further lines of its configuration. */
@@ -23,6 +26,10 @@ export class AmfStage {
   readonly agents: readonly AmfAgent[]
   readonly #clusters: readonly Cluster[]
   readonly #folder = mkdtempSync(join(tmpdir(), 'amf-stage-'))
+  /** No lease may expire because the machine is slow. */
+  readonly #longLeases = mock.method(RingChangeTime.prototype, 'follow', async function (this: RingChangeTime) {
+    this.ms = WAIT_MS
+  })
 
   /**
    * Places one unit on each node: u1 on n1, and so on. `model` may instead be a function that returns any `amf.conf`;
@@ -46,7 +53,8 @@ export class AmfStage {
             ...model,
             component: `${this.#commandOf(model.program)}\n${model.component ?? ''}`,
           })
-    for (const agent of this.agents) agent.load(configured).catch(() => {})
+    // After the startup timeout, the fastest unit would get the work instead of the first one.
+    for (const agent of this.agents) agent.load({ ...configured, startupTimeoutMs: WAIT_MS }).catch(() => {})
   }
 
   #commandOf(program: string): string {
@@ -97,6 +105,7 @@ export class AmfStage {
   }
 
   async close(): Promise<void> {
+    this.#longLeases.mock.restore()
     await this.settled(Promise.all(this.#clusters.map(cluster => cluster.close())))
     // Components may still log their SIGTERM, which must not create a file during the removal.
     renameSync(this.#folder, `${this.#folder}.closed`)

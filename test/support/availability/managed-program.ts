@@ -19,7 +19,8 @@ component.on('terminate', () => tell('terminate'))
 component.signal.addEventListener('abort', () => tell('lost'))
 process.on('SIGUSR2', () => component.fail('the test says so', 'component_failover'))
 process.on('SIGHUP', () => {
-  for (;;);
+  tell('hangs')
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
 })
 await component.ready()
 tell(`started ${process.pid}`)

@@ -1,6 +1,6 @@
 // A process that starts a child, prints the id of its guard, and waits to be killed. Environment: LEASE_MS, how long
 // the child may run after SIGUSR2; AWAKE_MS, after which this process counts as hung; LAST_COMMAND, a script to run at
-// the end.
+// the end. SIGUSR2 sets the deadlines and freezes this process.
 
 import { hostClock } from '../../../src/library/availability/agent/host-clock.js'
 import { ProcessGroup } from '../../../src/library/availability/agent/process-group.js'
@@ -10,6 +10,7 @@ import {
   keepCleanup,
   killUnlessAwake,
 } from '../../../src/library/availability/agent/process-guard.js'
+import { WAIT_MS } from '../processes/eventually.js'
 
 const [path = '', ...words] = process.argv.slice(2)
 const { LEASE_MS, AWAKE_MS, LAST_COMMAND, PATH = '' } = process.env
@@ -19,10 +20,10 @@ process.on('SIGUSR2', () => {
   const expired = () => console.log('the guard reports the expiry')
   if (LEASE_MS !== undefined) guardUntil('test', hostClock() + Number(LEASE_MS), expired)
   if (AWAKE_MS !== undefined) killUnlessAwake(hostClock() + Number(AWAKE_MS))
-  console.log('the time runs')
+  process.kill(process.pid, 'SIGSTOP')
 })
 if (LAST_COMMAND !== undefined) {
-  const command = { path: '/bin/sh', arguments: ['-c', LAST_COMMAND], environment: { PATH }, timeoutMs: 5000 }
+  const command = { path: '/bin/sh', arguments: ['-c', LAST_COMMAND], environment: { PATH }, timeoutMs: WAIT_MS }
   keepCleanup('test', { component: 'c', unit: 'u', command, isStopCommand: false, state: 'running' })
 }
 process.stdin.resume()

@@ -2,19 +2,10 @@
 // from the list in the first argument.
 import { supervised } from '../../../src/library/supervision/child.js'
 
-/** Blocks the event loop. */
-function hang(): never {
-  for (;;);
-}
-
 const DEEDS: Readonly<Record<string, () => unknown>> = {
   exit: () => process.exit(3),
-  hang,
-  /** Installs a handler for the warning signal, but hangs and cannot run it. */
-  deaf: () => {
-    process.on('SIGTERM', () => {})
-    hang()
-  },
+  /** Blocks the event loop, and ignores the warning signal. */
+  hang: () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0),
   /** Reports the warning signal, and exits. */
   rest: () => {
     process.on('SIGTERM', () => process.send!({ warned: sam.instance }, () => process.exit(0)))
@@ -50,6 +41,8 @@ const DEEDS: Readonly<Record<string, () => unknown>> = {
 }
 
 const deeds = process.argv[2]!.split(',')
+// The warning can arrive as soon as the process is watched.
+if (deeds.includes('hang')) process.on('SIGTERM', () => {})
 const isUnwell = () => deeds[sam?.instance - 1] === 'unwell'
 let sam = undefined as unknown as Awaited<ReturnType<typeof supervised>>
 sam = await supervised({ check: deeds[0] === 'unchecked' ? (null as never) : () => !isUnwell() })

@@ -1,10 +1,12 @@
 // A process that supervises a child and exits as the child does. It prints the id of each process.
 import { fileURLToPath } from 'node:url'
 import { supervise } from '../../../src/library/supervision/supervise.js'
+import { WAIT_MS } from '../processes/eventually.js'
 
 await supervise(fileURLToPath(new URL('supervised-process.js', import.meta.url)), process.argv.slice(2), {
   endWithChild: true,
-  intervalMs: 5000,
+  intervalMs: WAIT_MS,
+  graceMs: WAIT_MS,
   onStart: child =>
     child.on('message', message => {
       if ((message as { instance?: number }).instance !== undefined) process.stdout.write(`pid ${child.pid}\n`)

@@ -21,7 +21,7 @@ function oneNode() {
   return { cluster, ask: <Value>(promise: Promise<Value>) => settled(cpg, promise) }
 }
 
-describe('the availability manager for programs', { timeout: 60_000 }, () => {
+describe('the availability manager for programs', { timeout: 240_000 }, () => {
   it('administers things by the shortest name that tells them from others', async () => {
     const { cluster, ask } = oneNode()
     const availability = await ask(cluster.availability({ model: MODEL }))

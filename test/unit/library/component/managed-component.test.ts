@@ -107,18 +107,27 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     assert.equal(stage.lines[before], 'u1 terminate')
   })
 
-  it('is started again when it hangs, without any code for that', async () => {
-    const component = 'safHealthcheckKey = any {\nsaAmfHealthcheckPeriod = 50\nsaAmfHealthcheckMaxDuration = 2000\n}'
+  it('is started again when it hangs, without any code for that', async t => {
+    const limitMs = 654_321
+    const timers = t.mock.method(globalThis, 'setTimeout')
+    const component = `safHealthcheckKey = any {\nsaAmfHealthcheckPeriod = 50\nsaAmfHealthcheckMaxDuration = ${limitMs}\n}`
     const stage = start(1, { component })
     const [, pid] = await stage.until(/u1 started (\d+)/)
     await stage.until(/u1 active/)
     await stage.idle()
     const before = stage.lines.length
     process.kill(Number(pid), 'SIGHUP')
+    await stage.until(/u1 hangs/)
+    const failure = () => stage.agents[0]!.manager.state!.events.find(({ what }) => what === 'failed')
+    // Fire the timeouts of the health checks early. Those of answered checks have no effect.
+    await runUntil(stage.cpg, () => {
+      for (const call of timers.mock.calls) if (call.arguments[1] === limitMs) (call.arguments[0] as () => void)()
+      timers.mock.resetCalls()
+      return failure()
+    })
     await stage.until(/u1 active/, before)
     assert.equal(isAlive(Number(pid)), false)
-    const failure = stage.agents[0]!.manager.state!.events.find(({ what }) => what === 'failed')
-    assert.equal(failure?.reason, 'healthcheck: no answer within 2000 ms')
+    assert.equal(failure()?.reason, `healthcheck: no answer within ${limitMs} ms`)
   })
 
   it('has to register in time', async () => {

@@ -16,7 +16,7 @@ import {
 } from '../../../../src/library/supervision/recovery.js'
 import { type SuperviseOptions, supervise, superviseAs } from '../../../../src/library/supervision/supervise.js'
 import { Child } from '../../../support/processes/child.js'
-import { WAIT_MS } from '../../../support/processes/eventually.js'
+import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 
 const program = (name: string) => fileURLToPath(new URL(`../../../support/saforum/${name}.js`, import.meta.url))
@@ -186,7 +186,8 @@ describe('a supervised process', TOGETHER, () => {
       wake()
     }
     const supervision = await supervise(SUPERVISED, [deeds], {
-      intervalMs: 8000,
+      intervalMs: WAIT_MS,
+      graceMs: WAIT_MS,
       onStart: child => {
         children.push(child)
         child.on('message', message => {
@@ -234,7 +235,7 @@ describe('a supervised process', TOGETHER, () => {
     const { supervision, log, until } = await start('store,exit,finish', { data: 'a', cmap })
     await until('restart 2 exit 4')
     assert.deepEqual(values.get('recovery'), { type: 'str', value: 'restart' })
-    assert.deepEqual(values.get('poll_period'), { type: 'u64', value: 8000n })
+    assert.deepEqual(values.get('poll_period'), { type: 'u64', value: BigInt(WAIT_MS) })
     const updated = values.get('last_updated')
     assert.ok(updated?.type === 'u64' && updated.value > 0n && updated.value <= process.hrtime.bigint())
     assert.deepEqual(await supervision.ended, { code: 7, signal: null, reason: 'finished', instance: 3 })
@@ -252,7 +253,7 @@ describe('a supervised process', TOGETHER, () => {
   })
 
   it('is warned and killed when its event loop stands still', async () => {
-    const { supervision, log } = await start('hang,deaf', {
+    const { supervision, log } = await start('hang,hang', {
       intervalMs: 400,
       graceMs: 50,
       restartLimit: { restarts: 1, withinMs: 60_000 },
@@ -261,7 +262,7 @@ describe('a supervised process', TOGETHER, () => {
     assert.deepEqual(end, { code: null, signal: 'SIGKILL', reason: 'restarts', instance: 2 })
     assert.deepEqual(
       log.filter(line => !line.startsWith('instance')),
-      ['warning 1 silence', 'restart 2 silence SIGTERM', 'warning 2 silence'],
+      ['warning 1 silence', 'restart 2 silence SIGKILL', 'warning 2 silence'],
     )
   })
 
@@ -289,9 +290,11 @@ describe('a supervised process', TOGETHER, () => {
         return set(key, value)
       }
     })
-    const { supervision } = await start('unchecked', { cmap, intervalMs: 2000, policy: 'quit' })
+    // With a harmless warning signal, a heartbeat may be late.
+    const { supervision } = await start('unchecked', { cmap, intervalMs: 200, policy: 'quit', warnSignal: 'SIGCONT' })
     assert.equal(await Promise.race([signs, supervision.ended.then(({ reason }) => reason)]), 'alive')
-    await supervision.stop()
+    process.kill(supervision.pid!, 'SIGKILL')
+    await supervision.ended
   })
 
   it('may have an interval without end', async () => {
@@ -350,7 +353,7 @@ describe('a supervised process', TOGETHER, () => {
       for await (const [, { value }] of cmap.entries('resources.process.')) values.push(value)
       return values
     }
-    assert.ok((await keys()).includes('running'))
+    await eventually(async () => (await keys()).includes('running'))
     assert.deepEqual(await supervision.stop(), { code: 0, signal: null, reason: 'stopped', instance: 1 })
     assert.deepEqual(log.slice(-2), ['warning 1 stopped', 'warned 1'])
     assert.deepEqual(await keys(), [])

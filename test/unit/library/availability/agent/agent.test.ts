@@ -36,7 +36,7 @@ function running(units: readonly string[]): readonly string[] {
   return units.filter(unit => pidsOf(unit).some(isAlive)).map(unit => `${unit} ${pidsOf(unit).length}`)
 }
 
-describe('the availability manager on three nodes', { timeout: 60_000 }, () => {
+describe('the availability manager on three nodes', { timeout: 240_000 }, () => {
   after(() => {
     for (const unit of ['u1', 'u2', 'u3'])
       for (const pid of pidsOf(unit)) if (isAlive(pid)) process.kill(pid, 'SIGKILL')

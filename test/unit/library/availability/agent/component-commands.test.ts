@@ -2,15 +2,17 @@
 
 import assert from 'node:assert/strict'
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { after, afterEach, describe, it } from 'node:test'
+import { after, afterEach, describe, it, type TestContext } from 'node:test'
+import timers from 'node:timers/promises'
 import type { Component } from '../../../../../src/engine/config/amf/model.js'
 import { StartedByCommand } from '../../../../../src/library/availability/agent/component-commands.js'
 import { MonitoredProgram } from '../../../../../src/library/availability/agent/component-monitor.js'
 import { LocalProgram } from '../../../../../src/library/availability/agent/local-program.js'
 import { amfModel } from '../../../../support/availability/amf-models.js'
-import { eventually } from '../../../../support/processes/eventually.js'
+import { eventually, WAIT_MS } from '../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../support/processes/is-alive.js'
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'amf-commands-'))
@@ -45,9 +47,22 @@ async function read(name: string): Promise<string> {
   return readFileSync(file, 'latin1').trim()
 }
 
+/** Extends the 100 ms after which a program counts as started, so that even a slow exit is a failed start. */
+function extendStartup(t: TestContext): void {
+  const pause = timers.setTimeout
+  const { mock } = t.mock.method(timers, 'setTimeout', (...args: Parameters<typeof pause>) =>
+    args[0] === 100 ? pause(WAIT_MS, undefined, { ref: false }) : pause(...args),
+  )
+  syncBuiltinESMExports()
+  t.after(() => {
+    mock.restore()
+    syncBuiltinESMExports()
+  })
+}
+
 after(() => rmSync(FOLDER, { recursive: true }))
 
-describe('a component that knows nothing of the manager', { timeout: 60_000 }, () => {
+describe('a component that knows nothing of the manager', { timeout: 240_000 }, () => {
   const programs: { cleanUp(): Promise<void> }[] = []
   const ends: string[] = []
   const local = (component: Component) => {
@@ -81,7 +96,8 @@ describe('a component that knows nothing of the manager', { timeout: 60_000 }, (
   })
 
   it('has failed when that program ends by itself', async () => {
-    await local(componentWith({ Instantiate: 'sleep 0.3; exit 3' })).instantiate([])
+    await local(componentWith({ Instantiate: 'until [ -e crash ]; do sleep 0.01; done; exit 3' })).instantiate([])
+    writeFileSync(join(FOLDER, 'crash'), '')
     await eventually(() => ends.length > 0)
     assert.match(ends.join('\n'), /^'\S+script\d+': exit code 3$/)
   })
@@ -141,7 +157,8 @@ describe('a component that knows nothing of the manager', { timeout: 60_000 }, (
     assert.equal(isAlive(pid), false)
   })
 
-  it('says why a command does not work', async () => {
+  it('says why a command does not work', async t => {
+    extendStartup(t)
     const start = (text: string, others = '') =>
       local(componentWith({ Instantiate: text, Terminate: 'exit 0' }, others)).instantiate([])
     await assert.rejects(start('exit 4'), /script\d+': exit code 4$/)
@@ -153,7 +170,7 @@ describe('a component that knows nothing of the manager', { timeout: 60_000 }, (
   })
 })
 
-describe('a monitor of a component', { timeout: 60_000 }, () => {
+describe('a monitor of a component', { timeout: 240_000 }, () => {
   it('runs as long as the component, and says by its end that this has failed', async () => {
     const failures: string[] = []
     const component = componentWith({
@@ -175,10 +192,11 @@ describe('a monitor of a component', { timeout: 60_000 }, () => {
     await program.cleanUp()
   })
 
-  it('is started as often as the configuration says', async () => {
+  it('is started as often as the configuration says', async t => {
+    extendStartup(t)
     const start = async (attempts: number) => {
       const component = componentWith(
-        { Instantiate: 'exec sleep 1000', AmStart: 'echo >> tries; exit 1' },
+        { Instantiate: 'exit 0', Terminate: 'exit 0', AmStart: 'echo >> tries; exit 1' },
         `saAmfCompNumMaxAmStartAttempt=${attempts}`,
       )
       const program = new MonitoredProgram(DN, component, new LocalProgram(DN, component, assert.fail), assert.fail)

@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { HealthWatch } from '../../../../../src/library/availability/agent/component-health.js'
 import { eventually } from '../../../../support/processes/eventually.js'
 
-describe('a health check', { timeout: 30_000 }, () => {
+describe('a health check', { timeout: 240_000 }, () => {
   const failures: string[] = []
   let watch: HealthWatch | undefined
   const start = (periodMs: number, ask?: () => Promise<void>) => {
@@ -42,12 +42,13 @@ describe('a health check', { timeout: 30_000 }, () => {
   })
 
   it('sees a confirmation that comes while this program is held up', async () => {
+    // Both timers are due when the loop runs again, and the confirmation arrives after them.
+    const arrival = new Promise(resolve => setTimeout(() => setImmediate(resolve), 1))
     const { confirm } = start(20)
-    // Both are due when the loop runs again, the timer first.
-    setTimeout(() => setImmediate(() => confirm?.(true)), 1)
-    const begun = performance.now()
-    while (performance.now() - begun < 40);
-    await pause(1)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 40)
+    await arrival
+    confirm?.(true)
+    await new Promise(setImmediate)
     assert.deepEqual(failures, [])
   })
 

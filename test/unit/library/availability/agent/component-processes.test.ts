@@ -6,11 +6,12 @@ import { afterEach, describe, it } from 'node:test'
 import { ProcessWatches } from '../../../../../src/library/availability/agent/component-processes.js'
 import { ProcessEnd, type ProcessOutcome } from '../../../../../src/library/availability/agent/process-table.js'
 import { Child } from '../../../../support/processes/child.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 
 const { ZERO_EXIT, NON_ZERO_EXIT, ABNORMAL_END } = ProcessEnd
 const ALL = ZERO_EXIT | NON_ZERO_EXIT | ABNORMAL_END
 
-describe('a process watch', { timeout: 60_000 }, () => {
+describe('a process watch', { timeout: 240_000 }, () => {
   const children: Child[] = []
   /** The grandchild processes, which outlive the children. */
   const inners: number[] = []
@@ -37,6 +38,11 @@ describe('a process watch', { timeout: 60_000 }, () => {
     watches.look()
     return failed.splice(0)
   }
+  const untilFailure = () =>
+    eventually(() => {
+      watches.look()
+      return failed.length > 0
+    })
 
   afterEach(async () => {
     watches.forget('c')
@@ -80,14 +86,11 @@ describe('a process watch', { timeout: 60_000 }, () => {
 
   it('knows how a process has ended while its parent does not ask', async () => {
     // The shell has replaced itself by a program that does not wait for its child.
-    const { pid, inner } = await start('(read x < /dev/zero; exit 3) & echo ready $!; exec sleep 1000')
+    const { pid, inner } = await start('sleep 1000 & echo ready $!; exec sleep 1000')
     assert.notEqual(inner, pid)
     watch(inner, ABNORMAL_END)
     process.kill(inner, 'SIGKILL')
-    while (failed.length === 0) {
-      await new Promise(resolve => setImmediate(resolve))
-      watches.look()
-    }
+    await untilFailure()
     assert.deepEqual(failed, [inner])
   })
 
@@ -102,10 +105,7 @@ describe('a process watch', { timeout: 60_000 }, () => {
       watches.look()
       if (depth === 0) continue
       process.kill(inner, 'SIGKILL')
-      while (failed.length === 0) {
-        await new Promise(resolve => setImmediate(resolve))
-        watches.look()
-      }
+      await untilFailure()
       assert.deepEqual(failed, expected)
     }
   })

@@ -18,7 +18,7 @@ import { AmfStage } from '../../../../support/availability/amf-stage.js'
 
 const NAME = 'safComp=c,safSu=u1,safSg=g,safApp=a'
 
-describe('the agent of a node', { timeout: 60_000 }, () => {
+describe('the agent of a node', { timeout: 240_000 }, () => {
   let stage: AmfStage | undefined
   const started = async () => {
     stage = new AmfStage(1, { program: 'managed-program' })

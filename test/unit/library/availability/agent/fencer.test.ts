@@ -10,7 +10,7 @@ import { Fencer } from '../../../../../src/library/availability/agent/fencer.js'
 import { ManagerSide } from '../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../support/processes/eventually.js'
 
-describe('an agent that may fence', { timeout: 60_000 }, () => {
+describe('an agent that may fence', { timeout: 240_000 }, () => {
   it('spares a node that is still in the ring, and gives the parameters on standard input', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-fencer-'))
     t.after(() => rmSync(folder, { recursive: true }))

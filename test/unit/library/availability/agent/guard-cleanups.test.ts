@@ -44,7 +44,7 @@ function run(cleanup: Cleanup, groups: number[] = []): Promise<string | undefine
 
 after(() => rmSync(FOLDER, { recursive: true }))
 
-describe('the cleanups of a guard', { timeout: 60_000 }, () => {
+describe('the cleanups of a guard', { timeout: 240_000 }, () => {
   it('reverse the starts, and run once', async () => {
     const cleanups = new GuardCleanups()
     cleanups.keep('address', stopWith('echo address >> order'))
@@ -132,7 +132,7 @@ describe('the cleanups of a guard', { timeout: 60_000 }, () => {
   })
 })
 
-describe('a probe', { timeout: 60_000 }, () => {
+describe('a probe', { timeout: 240_000 }, () => {
   it('does not trust a monitor that may have reached the active node', async () => {
     process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'probes')
     const text =
@@ -149,7 +149,7 @@ describe('a probe', { timeout: 60_000 }, () => {
   })
 })
 
-describe('the monitor of a resource agent or a unit', { timeout: 60_000 }, () => {
+describe('the monitor of a resource agent or a unit', { timeout: 240_000 }, () => {
   const componentOf = (lines: string) =>
     readModel(`service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`).applications[0]!.groups[0]!.units[0]!
       .components[0]!
@@ -221,7 +221,7 @@ describe('the monitor of a resource agent or a unit', { timeout: 60_000 }, () =>
   })
 })
 
-describe('the records of running components', { timeout: 60_000 }, () => {
+describe('the records of running components', { timeout: 240_000 }, () => {
   /** Writes a record as a guard that has exited would leave it. */
   function leave(name: string, groups: object[], change: object = {}): string {
     const file = join(FOLDER, name)

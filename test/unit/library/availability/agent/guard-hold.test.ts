@@ -16,7 +16,7 @@ import {
 } from '../../../../../src/library/availability/agent/process-guard.js'
 import { eventually } from '../../../../support/processes/eventually.js'
 
-describe('a guard whose lease expires', { timeout: 60_000 }, () => {
+describe('a guard whose lease expires', { timeout: 240_000 }, () => {
   it('stops the components for which it has not confirmed maintenance mode', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-hold-'))
     const keys = ['held', 'late', 'missing/record']

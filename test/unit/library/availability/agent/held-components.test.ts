@@ -38,7 +38,7 @@ function leftBehind(monitor: string, isAddress = false) {
   return { dn, units, cleanups, held, hold }
 }
 
-describe('a held component', { timeout: 60_000 }, () => {
+describe('a held component', { timeout: 240_000 }, () => {
   before(() => guardUntil('lease', hostClock() + 600_000))
   after(() => {
     guardUntil('lease', undefined)

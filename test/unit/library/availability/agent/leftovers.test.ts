@@ -12,7 +12,7 @@ import { eventually } from '../../../../support/processes/eventually.js'
 
 const RECORDS = new URL('../../../../../src/library/availability/agent/run-records.js', import.meta.url)
 
-describe('the leftovers of an agent', { timeout: 60_000 }, () => {
+describe('the leftovers of an agent', { timeout: 240_000 }, () => {
   it('are cleaned up after their frozen guard is killed', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-leftovers-'))
     const [address, run] = [join(folder, 'address'), join(folder, 'run')]

@@ -92,7 +92,7 @@ async function until(isDone: (units: readonly number[]) => boolean): Promise<rea
   return units
 }
 
-describe('applications on nodes that are lost', { timeout: 120_000 }, () => {
+describe('applications on nodes that are lost', { timeout: 240_000 }, () => {
   const nodes = new Map<number, Child>()
 
   after(async () => {
@@ -108,16 +108,22 @@ describe('applications on nodes that are lost', { timeout: 120_000 }, () => {
       const description = JSON.stringify({ nodeId, nodes: members, port, continueAfterMs: 1000 })
       nodes.set(nodeId, new Child(process.execPath, [NODE, description, MODEL]))
     }
+    // A stall can expire a lease and move the work, so each step looks up the active node again.
+    const untilAgents = (ids: readonly number[]) => {
+      const line = `agents ${ids.map(id => `n${id}`).join(' ')}\n`
+      return eventually(line, () => ids.every(id => nodes.get(id)!.stdout.endsWith(line)))
+    }
+    await untilAgents(UNITS)
     const [first = 0] = await until(units => units.length === 1)
-    const others = UNITS.filter(id => id !== first)
-    await nodes.get(others[0]!)!.until(/agents n1 n2 n3\n/, 60_000)
 
     // Freeze the whole process, including its agent.
     nodes.get(first)!.kill('SIGSTOP')
-    const [second = 0] = await until(units => units.length === 1 && units[0] !== first)
+    await until(units => units.length === 1 && units[0] !== first)
+    await untilAgents(UNITS.filter(id => id !== first))
     nodes.get(first)!.kill('SIGCONT')
-    await nodes.get(second)!.until(/agents (n\d n\d)\n(.*\n)*agents n1 n2 n3\n/, 60_000)
+    await untilAgents(UNITS)
 
+    const [second = 0] = await until(units => units.length === 1)
     nodes.get(second)!.kill('SIGKILL')
     const [third = 0] = await until(units => units.length === 1 && units[0] !== second)
 

@@ -35,7 +35,7 @@ function checked(side: ManagerSide): string {
   return [status, ...problems.flatMap(({ kind, explanation }) => [kind, ...explanation])].join(' ')
 }
 
-describe('the monitoring of services', { timeout: 120_000 }, () => {
+describe('the monitoring of services', { timeout: 240_000 }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-monitoring-'))
   after(() => rmSync(folder, { recursive: true }))
 

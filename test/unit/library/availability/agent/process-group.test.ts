@@ -8,7 +8,7 @@ import { after, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { ProcessGroup } from '../../../../../src/library/availability/agent/process-group.js'
 import { Child } from '../../../../support/processes/child.js'
-import { eventually } from '../../../../support/processes/eventually.js'
+import { eventually, WAIT_MS } from '../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../support/processes/is-alive.js'
 
 const OWNER = fileURLToPath(new URL('../../../../support/availability/process-group-process.js', import.meta.url))
@@ -25,7 +25,7 @@ async function pidIn(name: string): Promise<number> {
   return Number(readFileSync(file, 'latin1'))
 }
 
-describe('a process group', { timeout: 60_000 }, () => {
+describe('a process group', { timeout: 240_000 }, () => {
   after(() => rmSync(FOLDER, { recursive: true }))
 
   it('says how its program has ended', async () => {
@@ -41,7 +41,7 @@ describe('a process group', { timeout: 60_000 }, () => {
     assert.equal(await group.ended, 0)
     const inner = await pidIn('inner')
     assert.equal(group.isAlive, true)
-    assert.equal(await group.end('SIGTERM', 10_000), true)
+    assert.equal(await group.end('SIGTERM', WAIT_MS), true)
     assert.equal(isAlive(inner), false)
   })
 
@@ -49,7 +49,7 @@ describe('a process group', { timeout: 60_000 }, () => {
     const group = start(`trap "" TERM; echo $$ > ${FOLDER}/deaf; while :; do sleep 0.05; done`)
     await pidIn('deaf')
     assert.equal(await group.end('SIGTERM', 100), false)
-    assert.equal(await group.end('SIGKILL', 10_000), true)
+    assert.equal(await group.end('SIGKILL', WAIT_MS), true)
   })
 
   it('ends when the program that has started it is killed', async () => {

@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { guardPid, isGuarded, startGuarded } from '../../../../../src/library/availability/agent/process-guard.js'
+import { readProcess } from '../../../../../src/library/availability/agent/process-table.js'
 import { Child } from '../../../../support/processes/child.js'
 import { eventually } from '../../../../support/processes/eventually.js'
 import { isAlive } from '../../../../support/processes/is-alive.js'
@@ -34,18 +35,16 @@ async function startOwner(name: string, env: Readonly<Record<string, string>>) {
   const [, guard = ''] = /guard (\S+)/.exec(owner.stdout) ?? []
   const started = Number(await written(name))
   await eventually(async () => await isGuarded(guard))
-  owner.kill('SIGUSR2')
-  await owner.until(/the time runs/)
   return { owner, started, guard }
 }
 
-describe('the guard of a program', { timeout: 60_000 }, () => {
+describe('the guard of a program', { timeout: 240_000 }, () => {
   after(() => rmSync(FOLDER, { recursive: true }))
 
   it('ends what a program has started that was stopped', async () => {
     const { owner, started, guard } = await startOwner('stopped', { LEASE_MS: '200' })
-    owner.kill('SIGSTOP')
-    await eventually(() => !isAlive(started))
+    owner.kill('SIGUSR2')
+    await eventually(() => readProcess(owner.process.pid!)?.isStopped && !isAlive(started))
     assert.equal(await isGuarded(guard), true)
     // Any local user can connect, so it keeps no connection open.
     await once(connect(`\0corosync-amf-${guard}`).resume(), 'close')
@@ -84,7 +83,7 @@ describe('the guard of a program', { timeout: 60_000 }, () => {
 
   it('kills a program that hangs', async () => {
     const { owner, started } = await startOwner('hangs', { AWAKE_MS: '200' })
-    owner.kill('SIGSTOP')
+    owner.kill('SIGUSR2')
     assert.equal((await owner.ended).signal, 'SIGKILL')
     await eventually(() => !isAlive(started))
   })

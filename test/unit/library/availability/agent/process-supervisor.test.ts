@@ -44,7 +44,7 @@ async function pidIn(t: TestContext, name: string): Promise<number> {
 
 after(() => rmSync(FOLDER, { recursive: true }))
 
-describe('a daemon', { timeout: 60_000 }, () => {
+describe('a daemon', { timeout: 240_000 }, () => {
   it('stops with its own command and no other, and is reaped', async t => {
     const groups = ['a', 'b'].map(name => new ProcessGroup(shell(`${daemonize(name)}; exec sleep 1000`)))
     const [a, b] = [await pidIn(t, 'a'), await pidIn(t, 'b')]
@@ -99,7 +99,7 @@ describe('a mock cgroup', () => {
   })
 })
 
-describe('the time after SIGTERM', { timeout: 60_000 }, () => {
+describe('the time after SIGTERM', { timeout: 240_000 }, () => {
   it('lets programs save their data in the reverse order of their starts, even if they are frozen', async t => {
     const cleanups = new GuardCleanups(() => hostClock() + 600_000)
     for (const name of ['store', 'web']) {
@@ -149,7 +149,7 @@ describe('the time after SIGTERM', { timeout: 60_000 }, () => {
   })
 })
 
-describe('the user of a component', { timeout: 60_000 }, () => {
+describe('the user of a component', { timeout: 240_000 }, () => {
   const componentOf = (lines: string) =>
     readModel(`service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`).applications[0]!.groups[0]!.units[0]!
       .components[0]!

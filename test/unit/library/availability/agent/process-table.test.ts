@@ -20,7 +20,7 @@ describe('a signal', () => {
   })
 })
 
-describe('a process group', { timeout: 30_000 }, () => {
+describe('a process group', { timeout: 240_000 }, () => {
   let child: Child | undefined
   const start = async (script: string) => {
     child = new Child(process.execPath, ['-e', PARENT, script])

@@ -14,6 +14,7 @@ import { readPlainText, writePlainText } from '../../../../../src/library/availa
 import { keepReplica } from '../../../../../src/library/services/services.js'
 import { fakeCluster, runUntil } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
+import { WAIT_MS } from '../../../../support/processes/eventually.js'
 
 const COMPONENT = 'safComp=c,safSu=u,safSg=g,safApp=a'
 
@@ -30,10 +31,9 @@ function fixture(t: TestContext, { monitor, ...scripts }: Readonly<Record<string
   cpg.reconfigure([[1, 2, 3]])
   const log: string[] = []
   t.mock.method(clusters[0]!.context, 'log', (_: string, line: string) => log.push(line))
-  const commands = Object.fromEntries(
-    Object.entries(scripts).map(([name, text]) => [name, ['/bin/sh', '-c', `cd ${folder}; ${text}`]]),
-  )
-  const polled = monitor && { path: '/bin/sh', arguments: ['-c', `cd ${folder}; ${monitor}`], intervalMs: 20 }
+  const shell = (text: string) => ({ path: '/bin/sh', arguments: ['-c', `cd ${folder}; ${text}`], timeoutMs: WAIT_MS })
+  const commands = Object.fromEntries(Object.entries(scripts).map(([name, text]) => [name, shell(text)]))
+  const polled = monitor && { ...shell(monitor), intervalMs: 20 }
   const units = [{ name: 'u', node: 'n1', components: [{ name: 'c', category: 'local', commands, monitor: polled }] }]
   const application = { name: 'a', groups: [{ name: 'g', redundancy: '2n', units }], instances: [{ name: 'i' }] }
   const model = loadAmfModel({ nodes: ['n1', 'n2', 'n3'], applications: [application] } as never)

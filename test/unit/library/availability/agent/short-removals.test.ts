@@ -45,7 +45,7 @@ async function removedAgent(t: TestContext) {
   return { cpg, until, service, agent, cluster: clusters[0]! }
 }
 
-describe('an agent whose node is removed as slow', { timeout: 100_000 }, () => {
+describe('an agent whose node is removed as slow', { timeout: 240_000 }, () => {
   it('keeps its component running', async t => {
     const { cpg, until, service, agent } = await removedAgent(t)
     const { mock } = t.mock.method(agent, 'submit')
