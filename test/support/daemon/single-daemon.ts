@@ -5,8 +5,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import type { Tool } from '../../../src/cli/tool.js'
 import { Child } from '../processes/child.js'
 import { freePort } from '../processes/free-port.js'
+import { callTool } from './call-tool.js'
 
 const COROSYNC = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
 export const READY = /Completed service synchronization, ready to provide service\./
@@ -26,6 +28,7 @@ export class SingleDaemon {
   get environment(): NodeJS.ProcessEnv {
     return {
       PATH: process.env.PATH,
+      NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE,
       COROSYNC_IPC_PREFIX: this.#prefix,
       COROSYNC_RUN_DIR: join(this.folder, 'state'),
       COROSYNC_SERVICES_SOCKET: join(this.folder, 'services.sock'),
@@ -37,6 +40,11 @@ export class SingleDaemon {
     const child = new Child(process.execPath, [tool, ...args], { env: this.environment })
     const { code } = await child.ended
     return { code, stdout: child.stdout, stderr: child.stderr }
+  }
+
+  /** Like `run`, but in this process; see `callTool`. */
+  call(tool: Tool, ...args: readonly string[]) {
+    return callTool(this.environment, tool, args)
   }
 
   /**
@@ -81,6 +89,7 @@ ${more}`,
     const child = new Child(process.execPath, [COROSYNC, '-f', '-c', file, '-l', join(folder, 'pid')], {
       env: {
         PATH: process.env.PATH,
+        NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE,
         COROSYNC_IPC_PREFIX: prefix,
         COROSYNC_SERVICES_SOCKET: join(folder, 'services.sock'),
         ...env,

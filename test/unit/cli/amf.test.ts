@@ -4,12 +4,15 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { amfTool } from '../../../src/cli/amf.js'
+import { servicesTool } from '../../../src/cli/services.js'
 import { type Cluster, connect } from '../../../src/index.js'
 import { amfModel } from '../../support/availability/amf-models.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
 
 const AMF = fileURLToPath(new URL('../../../../bin/corosync-amf', import.meta.url))
+const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 const PREFIX = `corosync-amf-${process.pid}-`
 const TIME = '\\d{4}-\\d\\d-\\d\\d \\d\\d:\\d\\d:\\d\\d'
 
@@ -24,17 +27,20 @@ const MODEL = amfModel({
 describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {
   let daemon: SingleDaemon
   let cluster: Cluster
+  let server: Child | undefined
   before(async () => {
-    daemon = await SingleDaemon.start(PREFIX)
+    // The token timeout also sets the agent's lease, which must outlast a stall.
+    daemon = await SingleDaemon.start(PREFIX, { totem: 'token: 30000' })
     await daemon.child.until(READY)
     cluster = await connect({ prefix: PREFIX })
   })
   after(async () => {
     await cluster?.close()
+    await server?.stop()
     await daemon?.end()
   })
 
-  const run = (...args: readonly string[]) => daemon.run(AMF, ...args)
+  const run = (...args: readonly string[]) => daemon.call(amfTool, ...args)
 
   it('says what is wrong with its arguments', async () => {
     const wrong = async (...args: readonly string[]) => {
@@ -65,7 +71,7 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     const watching = new Child(process.execPath, [AMF, 'watch'], { env: daemon.environment })
     await watching.until(/Unit u1 is active for instance w/)
     assert.equal(await availability.settled('a'), true)
-    const { code, stdout, stderr } = await run()
+    const { code, stdout, stderr } = await daemon.run(AMF)
     assert.equal(code, 0, stderr)
     const wanted = [
       'cluster c',
@@ -80,6 +86,10 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
       'To see why, and what to do: corosync-amf explain u3',
     ]
     assert.match(stdout, new RegExp(`^${wanted.join('\n')}\n$`))
+
+    server = new Child(process.execPath, [SERVICES, 'serve', '--memory-only'], { env: daemon.environment })
+    await server.until(/serves programs/)
+    assert.equal((await daemon.call(servicesTool, '--ready')).stderr, '')
     assert.match((await run('explain', 'u3')).stdout, new RegExp(`node n2 has no agent \\(since ${TIME}\\)\\.\nStart `))
     const { schema, explanation } = JSON.parse((await run('explain', '--json', 'u3')).stdout)
     assert.deepEqual([schema, explanation.length], ['corosync-amf/1', 2])

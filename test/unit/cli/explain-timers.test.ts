@@ -2,13 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { explain } from '../../../src/cli/explain.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { runTool } from '../../support/tools/run-tool.js'
-
-const EXPLAIN = fileURLToPath(new URL('../../../../bin/corosync-explain', import.meta.url))
 
 describe('the option --watchdog', () => {
   for (const value of ['', '0', '-5', '1.5', '60s', '3601']) {
@@ -35,7 +32,7 @@ describe('the timers of a daemon', { skip: isSupportedPlatform() ? false : 'need
     })
     t.after(() => daemon.end())
     await daemon.child.until(READY)
-    const text = async (...args: string[]) => (await daemon.run(EXPLAIN, 'timers', ...args)).stdout
+    const text = async (...args: string[]) => (await daemon.call(explain, 'timers', ...args)).stdout
     return { text, json: async (...args: string[]) => JSON.parse(await text('--json', ...args)).timers }
   }
 

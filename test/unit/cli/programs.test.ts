@@ -22,6 +22,7 @@ import { testcpg } from '../../../src/cli/testcpg.js'
 import type { Tool } from '../../../src/cli/tool.js'
 import { connect } from '../../../src/index.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { WAIT_MS } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
 import { until } from '../../support/testbed/testbed.js'
 import { runTool } from '../../support/tools/run-tool.js'
@@ -252,7 +253,7 @@ describe('with a daemon', { skip: isSupportedPlatform() ? false : 'needs the bin
     try {
       const key = new RegExp(`^stats\\.ipcs\\.service2\\.${pid}\\..*\\.procname .* = (.*)$`, 'm')
       const shown = async () => key.exec((await runTool(cmapctl, ['-m', 'stats', 'stats.ipcs.'])).stdout)?.[1]
-      assert.equal(await until('it to connect', 10_000, shown), 'testcpg')
+      assert.equal(await until('it to connect', WAIT_MS, shown), 'testcpg')
       assert.match(readFileSync(`/proc/${pid}/cmdline`, 'utf8'), /testcpg\0-i\0names\0$/)
     } finally {
       stdin.end()

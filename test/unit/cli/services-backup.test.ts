@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { servicesTool } from '../../../src/cli/services.js'
 import { backupCommand } from '../../../src/cli/services-backup.js'
 import { connect, startNode } from '../../../src/index.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
@@ -42,7 +43,7 @@ describe('without a coordination server', { skip: !isSupportedPlatform() && 'the
 
   it('backup refuses to write a file without any state', async () => {
     const path = join(daemon.folder, 'nothing')
-    const { code, stderr } = await daemon.run(SERVICES, 'backup', path)
+    const { code, stderr } = await daemon.call(servicesTool, 'backup', path)
     assert.equal(code, 1)
     assert.match(stderr, /there is no state to back up/)
     assert.equal(existsSync(path), false)
@@ -55,12 +56,12 @@ describe('without a coordination server', { skip: !isSupportedPlatform() && 'the
     await client.map('orders').set('4711', 1)
     assert.match((await daemon.run(SERVICES, 'backup', path)).stdout, /^wrote \d+ bytes to .*\bmaps\b/)
 
-    const byFile = await daemon.run(SERVICES, 'restore', path, '--config', join(daemon.folder, 'corosync.conf'))
+    const byFile = await daemon.call(servicesTool, 'restore', path, '--config', join(daemon.folder, 'corosync.conf'))
     assert.ok(byFile.stdout.includes(join(daemon.folder, 'state/services-shop-7')), byFile.stderr)
 
     const stateDir = join(daemon.folder, 'embedded')
-    const named = await daemon.run(
-      SERVICES,
+    const named = await daemon.call(
+      servicesTool,
       'restore',
       path,
       '--cluster-name=new',

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it, type TestContext } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { servicesTool } from '../../../src/cli/services.js'
 import { type Cluster, connect, NoQuorumError, type StateLostEvent } from '../../../src/index.js'
 import {
   SA_AIS_OK,
@@ -26,6 +26,7 @@ import { freePort } from '../../support/processes/free-port.js'
 
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 const PREFIX = `corosync-services-${process.pid}-`
+const IS_READY = { code: 0, stdout: 'ready\n', stderr: '' }
 const SINCE = 'since \\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\d\\.\\d{3}Z'
 
 const ATTRIBUTES = {
@@ -40,6 +41,7 @@ const ATTRIBUTES = {
 describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {
   let daemon: SingleDaemon
   let cluster: Cluster
+  let server: Child | undefined
   let statusPort = 0
   before(async () => {
     statusPort = await freePort()
@@ -48,11 +50,16 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     cluster = await connect({ prefix: PREFIX })
   })
   after(async () => {
+    await server?.stop()
     await cluster?.close()
     await daemon?.end()
   })
 
-  const run = (...args: readonly string[]) => daemon.run(SERVICES, ...args)
+  const run = (...args: readonly string[]) => daemon.call(servicesTool, ...args)
+  const metrics = async () => {
+    const answer = await fetch(`http://127.0.0.1:${statusPort}/metrics`)
+    return (await answer.text()).split('\n').filter(line => line.startsWith('corosync_shared_'))
+  }
 
   it('says what is wrong with its arguments', async () => {
     const wrong = async (...args: readonly string[]) => {
@@ -81,10 +88,9 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     assert.match((await wrong('--ready', '--timeout=soon'))!, /--timeout must be a number of seconds .* not 'soon'/)
     assert.match((await wrong('serve', '--memory-only', '--state-dir=/x'))!, /--state-dir contradicts --memory-only/)
     const nowhere = join(daemon.folder, 'none/x')
-    assert.match(
-      (await wrong('serve', '--socket', nowhere))!,
-      /^corosync-services: cannot listen at .*\/none\/x: there is no folder .*\/none$/,
-    )
+    const { code, stderr } = await daemon.run(SERVICES, 'serve', '--socket', nowhere)
+    assert.equal(code, 1)
+    assert.match(stderr, /^corosync-services: cannot listen at .*\/none\/x: there is no folder .*\/none\n/)
     assert.match((await run('--help')).stdout, /^usage: corosync-services/)
   })
 
@@ -110,7 +116,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
       SA_AIS_OK,
     )
     const us = `process ${process.pid} on node 7 ${SINCE}`
-    const { code, stdout, stderr } = await run()
+    const { code, stdout, stderr } = await daemon.run(SERVICES)
     assert.equal(code, 0, stderr)
     const wanted = [
       `lock printer: held by ${us}`,
@@ -124,6 +130,11 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
       'storage: memory only: .+',
     ]
     assert.match(stdout, new RegExp(`^${wanted.join('\n')}\n$`))
+    assert.deepEqual(await metrics(), [])
+
+    server = new Child(process.execPath, [SERVICES, 'serve'], { env: daemon.environment })
+    await server.until(/serves programs/)
+    assert.deepEqual(await run('--ready'), IS_READY)
     assert.match((await run('news')).stdout, /^channel news: .*\n$/)
     assert.equal((await run('serve', '--help')).code, 0)
     assert.equal((await run('--', 'serve')).stdout, "nothing named 'serve' is shared\n")
@@ -142,14 +153,14 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     saUseCluster(undefined)
   })
 
+  it('prints a name with control characters as text', async () => {
+    const lock = await cluster.lock('a\nlock forged\x1b[31m')
+    assert.match((await run()).stdout, /^lock a\\x0alock forged\\x1b\[31m: held by /m)
+    await lock.release()
+  })
+
   it('tells the daemon how much is shared, while it keeps that', async () => {
-    const metrics = async () => {
-      const answer = await fetch(`http://127.0.0.1:${statusPort}/metrics`)
-      return (await answer.text()).split('\n').filter(line => line.startsWith('corosync_shared_'))
-    }
     const lock = await cluster.lock('printer')
-    assert.deepEqual(await metrics(), [])
-    const host = new Child(process.execPath, [SERVICES, 'serve'], { env: daemon.environment })
     const wanted = [
       'corosync_shared_locks 1',
       'corosync_shared_lock_waiters 0',
@@ -162,17 +173,12 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
       'corosync_shared_checkpoints 0',
       'corosync_shared_messages 0',
     ]
-    while (!isDeepStrictEqual(await metrics(), wanted)) await pause(50)
+    await until('the metrics', WAIT_MS, async () => isDeepStrictEqual(await metrics(), wanted) || undefined)
     await lock.release()
-    host.kill('SIGTERM')
-    assert.equal((await host.ended).code, 0, host.stderr)
-    while ((await metrics()).length > 0) await pause(50)
-  })
-
-  it('prints a name with control characters as text', async () => {
-    const lock = await cluster.lock('a\nlock forged\x1b[31m')
-    assert.match((await run()).stdout, /^lock a\\x0alock forged\\x1b\[31m: held by /m)
-    await lock.release()
+    assert.ok(server)
+    server.kill('SIGTERM')
+    assert.equal((await server.ended).code, 0, server.stderr)
+    await eventually(async () => (await metrics()).length === 0)
   })
 })
 
@@ -196,10 +202,10 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
       const env = { ...daemon.environment, NOTIFY_SOCKET: join(daemon.folder, 'notify') }
       const server = new Child(process.execPath, [SERVICES, 'serve', ...args], { env })
       servers.push(server)
-      while (!notifications.take().includes('READY=1')) {
+      await eventually('the server to be ready', () => {
         assert.equal(server.process.exitCode, null, server.stderr)
-        await pause(10)
-      }
+        return notifications.take().includes('READY=1')
+      })
       return server
     }
     return { daemon, cluster, serve }
@@ -207,15 +213,15 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
 
   it("keeps the state in the daemon's state directory, and reports readiness", async t => {
     const { daemon, cluster, serve } = await host(t, 'disk')
-    const early = await daemon.run(SERVICES, '--ready', '--timeout=0')
+    const early = await daemon.call(servicesTool, '--ready', '--timeout=0')
     assert.equal(early.code, 2)
     assert.match(early.stderr, /not ready after 0 ms: no coordination server/)
     const first = await serve()
-    assert.deepEqual(await daemon.run(SERVICES, '--ready'), { code: 0, stdout: 'ready\n', stderr: '' })
+    assert.deepEqual(await daemon.call(servicesTool, '--ready'), IS_READY)
     cluster.on('stateLost', ({ message }) => assert.fail(message))
     await cluster.map('orders').set('4711', 1)
     const watch = await cluster.map('orders').watch()
-    assert.equal((await daemon.run(SERVICES)).stdout, 'map orders: 1 entry\nstorage: on disk\n')
+    assert.equal((await daemon.call(servicesTool)).stdout, 'map orders: 1 entry\nstorage: on disk\n')
     assert.ok(existsSync(join(daemon.folder, 'state/services-shop-7/maps')))
     await first.stop()
     await assert.rejects(watch[Symbol.asyncIterator]().next(), /closed the connection/)
@@ -227,12 +233,15 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
 
   it('shows a held feature level, and finalizes it', async t => {
     const { daemon, serve } = await host(t, 'hold', 'quorum {\nmax_feature_level: 4\n}')
-    assert.match((await daemon.run(SERVICES, '--versions')).stderr, /no coordination server/)
+    assert.match((await daemon.call(servicesTool, '--versions')).stderr, /no coordination server/)
     await serve()
-    await daemon.run(SERVICES, '--ready')
-    assert.match((await daemon.run(SERVICES)).stdout, /^feature level: 4 of 5: node 7 holds level 4; .*finalize/m)
-    assert.match((await daemon.run(SERVICES, '--finalize-upgrade')).stdout, /^finalized: .*locks, maps/)
-    assert.match((await daemon.run(SERVICES, '--versions')).stdout, /^versions: node 7: [\d.]+\nfeature level: 5\n$/)
+    await daemon.call(servicesTool, '--ready')
+    assert.match((await daemon.call(servicesTool)).stdout, /^feature level: 4 of 5: node 7 holds level 4; .*finalize/m)
+    assert.match((await daemon.call(servicesTool, '--finalize-upgrade')).stdout, /^finalized: .*locks, maps/)
+    assert.match(
+      (await daemon.call(servicesTool, '--versions')).stdout,
+      /^versions: node 7: [\d.]+\nfeature level: 5\n$/,
+    )
   })
 
   it('lets a client report a state in memory that a restart has lost', async t => {
@@ -256,12 +265,16 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
 
   it('takes the directories over from the availability agent', async t => {
     const { daemon, cluster, serve } = await host(t, 'agent', 'amf {\nmode: enabled\n}')
-    assert.equal((await daemon.run(SERVICES, '--ready')).code, 0)
+    // --ready covers only the services that the agent has started so far.
+    await until('the agent', WAIT_MS, async () =>
+      (await cluster.cpg.groups()).find(name => name === 'corosync-ts maps'),
+    )
+    assert.deepEqual(await daemon.call(servicesTool, '--ready'), IS_READY)
     await cluster.map('orders').set('4711', 1)
     await cluster.close()
     const server = await serve()
-    assert.equal((await daemon.run(SERVICES, '--ready')).code, 0)
-    assert.equal((await daemon.run(SERVICES)).stdout, 'map orders: 1 entry\nstorage: on disk\n')
+    assert.deepEqual(await daemon.call(servicesTool, '--ready'), IS_READY)
+    assert.equal((await daemon.call(servicesTool)).stdout, 'map orders: 1 entry\nstorage: on disk\n')
     assert.equal(server.stderr, '')
   })
 })
@@ -281,7 +294,10 @@ describe('corosync-services --force-recovery', {
       return stdout
     }
     try {
-      assert.equal(await recover(), 'no service is waiting for missing nodes\n')
+      assert.equal(
+        (await daemon.call(servicesTool, '--force-recovery')).stdout,
+        'no service is waiting for missing nodes\n',
+      )
       // A call waits only 10 s for quorum, and the tool may need longer.
       const lock = until('the lock', WAIT_MS, () =>
         cluster.lock('printer').catch(error => (error instanceof NoQuorumError ? undefined : Promise.reject(error))),

@@ -6,21 +6,21 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { servicesTool } from '../../../src/cli/services.js'
 import { type Cluster, connect } from '../../../src/index.js'
 import { readHostReports } from '../../../src/library/coordination/replica/host-reports.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
-import { until } from '../../support/testbed/testbed.js'
+import { until, WAIT_MS } from '../../support/processes/eventually.js'
 
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
-const WAIT_MS = 60_000
 let hosts = 0
 
 async function startHost(t: TestContext) {
   const prefix = `corosync-stored-${process.pid}-${++hosts}-`
   const daemon = await SingleDaemon.start(prefix, { totem: 'cluster_name: shop' })
   t.after(() => daemon.end())
-  await daemon.child.until(READY, WAIT_MS)
+  await daemon.child.until(READY)
   return {
     daemon,
     data: join(daemon.folder, 'data'),
@@ -32,7 +32,7 @@ async function startHost(t: TestContext) {
       const client = await connect({ prefix, log: () => {} })
       client.context.serverSocket = daemon.environment.COROSYNC_SERVICES_SOCKET
       try {
-        await server?.until(/serves programs/, WAIT_MS)
+        await server?.until(/serves programs/)
         await use(client, server)
       } finally {
         await client.close()
@@ -73,7 +73,7 @@ describe('a host with stored state', { skip: !isSupportedPlatform() && 'the daem
     for (const options of [['--memory-only'], ['--state-dir', join(daemon.folder, 'typo')]]) {
       await run(options, async (client, server) => {
         await expectBlocked(client)
-        await server?.until(/also stored state in .*data\/services-shop-7/, WAIT_MS)
+        await server?.until(/also stored state in .*data\/services-shop-7/)
       })
     }
     await run(undefined, async client => {
@@ -93,14 +93,14 @@ describe('a host with stored state', { skip: !isSupportedPlatform() && 'the daem
     const backup = join(daemon.folder, 'backup')
     await run(undefined, client => store(client).then(() => client.backup(backup)))
     const config = join(daemon.folder, 'corosync.conf')
-    assert.equal((await daemon.run(SERVICES, 'restore', backup, '--config', config, '--state-dir', data)).code, 0)
+    assert.equal((await daemon.call(servicesTool, 'restore', backup, '--config', config, '--state-dir', data)).code, 0)
     await run(undefined, client =>
       until('the report', WAIT_MS, async () => (await readHostReports(client)).get(7)?.hasStoredState || undefined),
     )
 
-    await daemon.run(SERVICES, 'restore', backup, '--config', config, '--state-dir', join(daemon.folder, 'trial'))
+    await daemon.call(servicesTool, 'restore', backup, '--config', config, '--state-dir', join(daemon.folder, 'trial'))
     assert.match(readFileSync(marker, 'utf8'), /"folders":.*data\/services-shop-7.*trial\/services-shop-7"]/)
-    assert.match((await daemon.run(SERVICES, '--force-recovery')).stdout, /start the coordination server first/)
+    assert.match((await daemon.call(servicesTool, '--force-recovery')).stdout, /start the coordination server first/)
 
     writeFileSync(marker, '{"fol')
     await run(undefined, async client => {
@@ -138,7 +138,7 @@ describe('a host with stored state', { skip: !isSupportedPlatform() && 'the daem
     assert.match(stderr, /data\/services-shop-7 cannot be used: ENOTDIR/)
     await run([], async (client, server) => {
       await expectEmpty(client)
-      await server?.until(/in memory only/, WAIT_MS)
+      await server?.until(/in memory only/)
     })
     assert.equal(existsSync(marker), false)
   })

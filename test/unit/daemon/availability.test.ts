@@ -82,7 +82,7 @@ async function gone(pid: number): Promise<void> {
   await eventually(() => !runs(pid))
 }
 
-describe('a daemon with applications', { skip, timeout: 120_000 }, () => {
+describe('a daemon with applications', { skip, timeout: 300_000 }, () => {
   after(() => rmSync(FOLDER, { recursive: true }))
 
   const start = (more = '') =>

@@ -65,7 +65,12 @@ ring0_addr: 127.0.0.1
 
   function run(program: string, args: readonly string[], env: NodeJS.ProcessEnv = {}): Child {
     child = new Child(process.execPath, [program, ...args, '-l', join(folder, 'pid')], {
-      env: { PATH: process.env.PATH, COROSYNC_IPC_PREFIX: `corosync-test-${process.pid}-`, ...env },
+      env: {
+        PATH: process.env.PATH,
+        NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE,
+        COROSYNC_IPC_PREFIX: `corosync-test-${process.pid}-`,
+        ...env,
+      },
     })
     return child
   }

@@ -8,18 +8,28 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { cfgtool } from '../../../src/cli/cfgtool.js'
+import { cmapctl } from '../../../src/cli/cmapctl.js'
+import { explain } from '../../../src/cli/explain.js'
+import { quorumtool } from '../../../src/cli/quorumtool.js'
+import type { Tool } from '../../../src/cli/tool.js'
 import { ConfigurationError, startNode } from '../../../src/index.js'
+import { callTool } from '../../support/daemon/call-tool.js'
 import { READY } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
 
 const TOO_MANY = /The nodelist has 385 nodes; a ring can have 384/
-/** Only a failing test waits this long. */
-const WAIT_MS = 60_000
+const ENVIRONMENT = { PATH: process.env.PATH, COROSYNC_IPC_PREFIX: `corosync-limit-${process.pid}-` }
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1)
 const addressOf = (id: number, link = 0): string => `127.${link}.${id >> 7}.${id & 127}`
+
+async function call(tool: Tool, ...args: string[]) {
+  const { code, stdout, stderr } = await callTool(ENVIRONMENT, tool, args)
+  return { code, output: stdout + stderr }
+}
 
 async function site(t: TestContext, transport: string, links: number) {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-limit-'))
@@ -46,8 +56,7 @@ async function site(t: TestContext, transport: string, links: number) {
     )
   const run = (program: string, ...args: string[]): Child => {
     const path = fileURLToPath(new URL(`../../../../bin/${program}`, import.meta.url))
-    const env = { PATH: process.env.PATH, COROSYNC_IPC_PREFIX: `corosync-limit-${process.pid}-` }
-    const child = new Child(process.execPath, [path, ...args], { env })
+    const child = new Child(process.execPath, [path, ...args], { env: ENVIRONMENT })
     children.push(child)
     return child
   }
@@ -87,24 +96,24 @@ describe('the limit of 384 nodes', { skip: isSupportedPlatform() ? false : 'need
     ['knet', 8],
   ] as const) {
     it(`stops a reload that adds a node, but none that replaces nodes (${transport}, links: ${links})`, async t => {
-      const { list, tool, start } = await site(t, transport, links)
+      const { list, start } = await site(t, transport, links)
       list(upTo(384))
       const daemon = start()
-      await daemon.until(READY, WAIT_MS)
+      await daemon.until(READY)
 
       list(upTo(385))
-      assert.match((await tool('corosync-cfgtool', '-R')).output, /CS_ERR_INVALID_PARAM/)
-      await daemon.until(TOO_MANY, WAIT_MS)
-      assert.match((await tool('corosync-quorumtool', '-s')).output, /Expected votes: +384\n/)
+      assert.match((await call(cfgtool, '-R')).output, /CS_ERR_INVALID_PARAM/)
+      await daemon.until(TOO_MANY)
+      assert.match((await call(quorumtool, '-s')).output, /Expected votes: +384\n/)
 
-      assert.match((await tool('corosync-explain', 'timers')).output, /the minimum for 384 nodes/)
+      assert.match((await call(explain, 'timers')).output, /the minimum for 384 nodes/)
 
       list([...upTo(381), 501, 502, 503])
-      assert.equal((await tool('corosync-cfgtool', '-R')).code, 0)
-      if (transport === 'udpu') await daemon.until(new RegExp(`adding new UDPU member \\{${addressOf(503)}`), WAIT_MS)
+      assert.equal((await call(cfgtool, '-R')).code, 0)
+      if (transport === 'udpu') await daemon.until(new RegExp(`adding new UDPU member \\{${addressOf(503)}`))
       const lastLink = 'stats.knet.node503.link7.enabled'
       const hasLinks = async () =>
-        (await tool('corosync-cmapctl', '-m', 'stats', lastLink)).output.includes(`${lastLink} (u8) = 1`)
+        (await call(cmapctl, '-m', 'stats', '-g', lastLink)).output.includes(`${lastLink} (u8) = 1`)
       if (transport === 'knet') await eventually('the links of the last new node', hasLinks)
       assert.doesNotMatch(daemon.stderr, /too many members/)
     })

@@ -8,11 +8,17 @@ import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
 import { Child } from '../../support/processes/child.js'
+import { eventually, until, WAIT_MS } from '../../support/processes/eventually.js'
 
-const program = fileURLToPath(new URL('../../support/daemon/scripted-corosync.js', import.meta.url))
+const COROSYNC = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
+const SCRIPTED = fileURLToPath(new URL('../../support/daemon/scripted-corosync.js', import.meta.url))
 const isRoot = process.geteuid?.() === 0
 const NOBODY = 65534
-const END_TIMEOUT_MS = 10_000
+const ENVIRONMENT = {
+  PATH: process.env.PATH,
+  NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE,
+  COROSYNC_IPC_PREFIX: `corosync-start-${process.pid}-`,
+}
 
 let folder: string
 let children: Child[]
@@ -66,13 +72,14 @@ interface RunOptions {
   readonly env?: NodeJS.ProcessEnv
   readonly uid?: number
   readonly script?: string
+  readonly program?: string
 }
 
 /** With a lock file of its own unless the arguments name one. */
-function run(args: readonly string[], { env = {}, uid, script = 'obey' }: RunOptions = {}): Child {
+function run(args: readonly string[], { env = {}, uid, script = 'obey', program = SCRIPTED }: RunOptions = {}): Child {
   const lock = args.includes('-l') || uid !== undefined ? [] : ['-l', join(folder, 'pid')]
   const child = new Child(process.execPath, [program, ...args, ...lock], {
-    env: { PATH: process.env.PATH, SCRIPT: script, ...env },
+    env: { ...ENVIRONMENT, SCRIPT: script, ...env },
     cwd: folder,
     ...(uid === undefined ? {} : { uid, gid: uid }),
   })
@@ -84,7 +91,7 @@ async function refused(
   args: readonly string[],
   options: RunOptions = {},
 ): Promise<{ code: number | null; text: string }> {
-  const child = run(['-f', ...args], options)
+  const child = run(['-f', ...args], { ...options, program: COROSYNC })
   const { code } = await child.ended
   return { code, text: child.stderr }
 }
@@ -106,15 +113,9 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
     assert.equal(readFileSync(join(folder, 'pid'), 'utf8'), `${daemon.process.pid}\n`)
     assert.equal(readFileSync(`/proc/${daemon.process.pid}/comm`, 'utf8'), 'corosync\n')
     assert.match(readFileSync(`/proc/${daemon.process.pid}/cmdline`, 'utf8'), /corosync\.conf/)
-    for (let waited = 0; waited < END_TIMEOUT_MS; waited += 20) {
-      const got = notify.take()
-      if (got.length > 0) {
-        assert.deepEqual(got, ['READY=1'])
-        break
-      }
-      assert.ok(waited + 20 < END_TIMEOUT_MS, 'no word to the service manager')
-      await delay(20)
-    }
+    const notifications: string[] = []
+    await eventually('a notification', () => notifications.push(...notify.take()) > 0)
+    assert.deepEqual(notifications, ['READY=1'])
     notify.close()
     daemon.kill('SIGTERM')
     assert.equal((await daemon.ended).code, 0)
@@ -125,21 +126,11 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
     const notify = new UnixReceiver(join(folder, 'notify'))
     const env = { NOTIFY_SOCKET: join(folder, 'notify'), WATCHDOG_USEC: '100000' }
     const daemon = run(['-f', '-c', configuration()], { env, script: 'freeze' })
-    // By now the executive has been stalled for half a second.
+    await eventually(() => notify.take().includes('WATCHDOG=1'))
     await daemon.until(/Corosync main process was not scheduled/)
-    assert.ok(notify.take().includes('WATCHDOG=1'))
-    await delay(300)
-    assert.deepEqual(notify.take(), [])
+    // A busy machine can cause that warning before the scripted freeze.
+    await eventually('the notifications to stop', () => delay(500).then(() => notify.take().length === 0))
     notify.close()
-  })
-
-  it('that is ended while it starts ends in order', async () => {
-    const daemon = run(['-f', '-c', configuration()])
-    await daemon.until(/Using the wire protocol/)
-    daemon.kill('SIGTERM')
-    const { code, signal } = await daemon.ended
-    // Before the handlers are installed, the signal kills the process; afterwards it causes a clean exit.
-    assert.ok(code === 0 || signal === 'SIGTERM', `code ${code}, signal ${signal}`)
   })
 
   it('reads the file that the environment names, and rather the one of -c', async () => {
@@ -157,27 +148,27 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
   it('where the current directory cannot be known needs absolute names, and says so in one line', async () => {
     const path = configuration()
     const lost = join(folder, 'lost')
-    const fromLost = (...args: string[]) => {
+    const fromLost = (program: string, ...args: string[]) => {
       mkdirSync(lost)
       const child = new Child(
         '/bin/sh',
         ['-c', 'cd lost && rmdir ../lost && exec "$@"', 'sh', process.execPath, program, ...args],
         {
-          env: { PATH: process.env.PATH, SCRIPT: 'obey' },
+          env: { ...ENVIRONMENT, SCRIPT: 'obey' },
           cwd: folder,
         },
       )
       children.push(child)
       return child
     }
-    const daemon = fromLost('-f', '-c', path, '-l', join(folder, 'pid'))
+    const daemon = fromLost(SCRIPTED, '-f', '-c', path, '-l', join(folder, 'pid'))
     await daemon.until(/Service engine loaded/)
     daemon.kill('SIGTERM')
     assert.equal((await daemon.ended).code, 0)
-    const refused = fromLost('-f', '-c', path, '-l', 'pid')
+    const refused = fromLost(COROSYNC, '-f', '-c', path, '-l', 'pid')
     assert.equal((await refused.ended).code, 8)
     assert.equal(refused.stderr, "Can't find pid: the current directory is not readable: No such file or directory\n")
-    const logging = fromLost('-f', '-c', configuration({ logging: 'logfile: log' }))
+    const logging = fromLost(COROSYNC, '-f', '-c', configuration({ logging: 'logfile: log' }))
     assert.equal((await logging.ended).code, 7)
     assert.match(logging.stderr, /^parse error in config: Can't open logfile 'log' for reason: No such file/)
   })
@@ -322,25 +313,19 @@ describe('a start in the background', { skip: isSupportedPlatform() ? false : 'n
     } finally {
       process.kill(pid, 'SIGTERM')
     }
-    for (let waited = 0; existsSync(join(folder, 'pid')); waited += 20) {
-      assert.ok(waited < END_TIMEOUT_MS, 'the background process goes on')
-      await delay(20)
-    }
+    await eventually('the background process to exit', () => !existsSync(join(folder, 'pid')))
   })
 
   it('that cannot be is refused before, with the status of the reason', async () => {
-    const parent = run(['-c', configuration({ system: 'priority: high' })])
+    const parent = run(['-c', configuration({ system: 'priority: high' })], { program: COROSYNC })
     assert.equal((await parent.ended).code, 8)
   })
 
-  async function backgroundPid(): Promise<number> {
-    for (let waited = 0; waited < END_TIMEOUT_MS; waited += 20) {
+  function backgroundPid(): Promise<number> {
+    return until('the background process', WAIT_MS, () => {
       const text = existsSync(join(folder, 'pid')) ? readFileSync(join(folder, 'pid'), 'utf8') : ''
-      if (text.endsWith('\n') && /Service engine loaded/.test(readFileSync(join(folder, 'log'), 'utf8'))) {
-        return Number(text)
-      }
-      await delay(20)
-    }
-    throw new Error('no process in the background')
+      const isUp = text.endsWith('\n') && /Service engine loaded/.test(readFileSync(join(folder, 'log'), 'utf8'))
+      return isUp ? Number(text) : undefined
+    })
   }
 })

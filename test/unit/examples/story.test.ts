@@ -55,7 +55,7 @@ describe('the story of three nodes', { skip: elsewhere }, () => {
   it('takes its nodes along when it is interrupted', async () => {
     const story = new Child(process.execPath, [STORY])
     try {
-      await story.until(/ring of nodes/, 30_000)
+      await story.until(/ring of nodes/)
       const port = portOf(story)
       assert.equal(processes(KV, port).length, 3)
       story.kill('SIGINT')

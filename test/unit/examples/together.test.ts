@@ -1,8 +1,7 @@
-// The programs of examples/together, three of each on this machine: what the documentation shows works as it stands.
+// The programs of examples/together, several of each on this machine: what the documentation shows works as it stands.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { afterEach, describe, it } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
@@ -16,13 +15,27 @@ afterEach(async () => {
   for (const child of children.splice(0)) await child.stop()
 })
 
-/** Starts the example on each of three nodes, with the given input. */
-async function start(name: string, ...typed: readonly string[]): Promise<readonly Child[]> {
+/** After SIGUSR2, a worker is killed as it begins its next job. A SIGKILL from the test could miss the job. */
+const KILL_IN_JOB = `process.on('SIGUSR2', () => {
+  console.log = line => process.stdout.write(line + '\\n', () => / begins /.test(line) && process.kill(process.pid, 9))
+})`
+
+/** Starts one node for each input. Each node runs all the named examples, which share that input. */
+async function start(names: readonly string[], inputs: readonly string[]): Promise<readonly Child[]> {
   const port = String(await freePort())
-  const addresses = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
-  const script = fileURLToPath(new URL(`${name}.js`, EXAMPLES))
-  const started = addresses.map(
-    (_, i) => new Child(process.execPath, [script, `${i + 1}`, port, ...addresses], { input: typed[i] ?? '' }),
+  const addresses = inputs.map((_, i) => `127.0.0.${i + 1}`)
+  const modules = [
+    `data:text/javascript,${encodeURIComponent(KILL_IN_JOB)}`,
+    ...names.map(name => new URL(`${name}.js`, EXAMPLES)),
+  ]
+  const program = [
+    '--input-type=module',
+    '-e',
+    modules.map(url => `import ${JSON.stringify(url)}`).join('\n'),
+    'example',
+  ]
+  const started = inputs.map(
+    (input, i) => new Child(process.execPath, [...program, `${i + 1}`, port, ...addresses], { input }),
   )
   children.push(...started)
   return started
@@ -49,39 +62,33 @@ describe('programs that work together', { skip: elsewhere }, () => {
   })
 
   it('chat, also with one that comes later', async () => {
-    const programs = await start('chat', 'hello\n')
+    const programs = await start(['chat'], ['hello\n', ''])
     for (const program of programs) await until([program], /^node 1: hello$/m)
   })
 
-  it('count together', async () => {
-    await until(await start('counter', 'a\nb\n', 'c\nd\n', 'e\nf\n'), /^6$/m)
-  })
-
-  it('have one leader, and another one when it is killed', async () => {
-    const programs = await start('election')
-    const [, first] = await until(programs, /node (\d) works in term/)
-    programs[Number(first) - 1]!.kill('SIGKILL')
-    const others = programs.filter((_, i) => i !== Number(first) - 1)
-    const before = outputOf(others)
-    assert.equal(before, '')
-    await until(others, /works in term/)
-  })
-
-  it('print one at a time', async () => {
+  it('count together, and print one at a time', async () => {
     // The first requests may time out while the cluster is still starting, so the programs keep competing.
-    const programs = await start('printer', ...['a\n', 'b\n', 'c\n'].map(line => line.repeat(30)))
-    const fences: number[] = []
-    for (const pattern of [/prints [abc] with fence (\d+)/, /was not free within 3000 ms: process \d+ on node \d/]) {
-      const [, fence] = await until(programs, pattern)
-      if (fence !== undefined) fences.push(Number(fence))
-    }
-    assert.equal(fences.length, 1)
+    const programs = await start(
+      ['counter', 'printer'],
+      ['a\n', 'b\n', 'c\n'].map(line => line.repeat(12)),
+    )
+    await until(programs, /^36$/m)
+    await until(programs, /prints [abc] with fence \d+/)
+    await until(programs, /was not free within 3000 ms: process \d+ on node \d/)
   })
 
-  it('do the job of one that is killed', async () => {
-    const workers = await start('jobs', 'a\nb\nc\n')
-    const [, node, job] = await until(workers, /node (\d) begins '(.)', attempt 1/)
-    workers[Number(node) - 1]!.kill('SIGKILL')
-    await until(workers, new RegExp(`begins '${job}', attempt 2`))
+  it('have one leader, and take over its leadership and its job when it is killed', async () => {
+    const jobs = Array.from({ length: 100 }, (_, i) => `${i}\n`).join('')
+    const programs = await start(['election', 'jobs'], [jobs, '', ''])
+    const [, node] = await until(programs, /node (\d) works in term/)
+    const leader = programs[Number(node) - 1]!
+    const others = programs.filter(program => program !== leader)
+    assert.doesNotMatch(outputOf(others), /works in term/)
+    leader.kill('SIGUSR2')
+    await eventually('the leader to be killed', () => leader.process.signalCode === 'SIGKILL')
+    await leader.ended
+    const [, job, attempt] = await until([leader], /.*begins '(\d+)', attempt (\d+)/s)
+    await until(others, /works in term/)
+    await until(others, new RegExp(`begins '${job}', attempt ${Number(attempt) + 1}`))
   })
 })

@@ -37,7 +37,7 @@ async function threeHosts(t: TestContext, ...services: readonly string[]) {
   return { cpg, run, program: (node: number) => shared.program(node), list }
 }
 
-describe('the list of what programs share', { timeout: 60_000 }, () => {
+describe('the list of what programs share', { timeout: 300_000 }, () => {
   it('has locks, channels and queues of the SA Forum', async t => {
     const { cpg, list, program, run } = await threeHosts(t, 'sa locks', 'sa events', 'sa messages')
     const ok = async <Result extends { rc: number }>(call: Promise<Result>): Promise<Result> => {

@@ -11,11 +11,10 @@ import { fileURLToPath } from 'node:url'
 import { createDeathNotice, type PreparedNotice } from '../../../../src/runtime/executive/death-notice.js'
 import { DeathNoticeKeeper } from '../../../../src/runtime/executive/death-notice-keeper.js'
 import { Child } from '../../../support/processes/child.js'
+import { until, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 import { isAlive } from '../../../support/processes/is-alive.js'
-import { until } from '../../../support/testbed/testbed.js'
 
-const WAIT_MS = 60_000
 const SENDER = fileURLToPath(new URL('../../../../../bin/death-notice.cjs', import.meta.url))
 const moduleUrl = (path: string) => JSON.stringify(new URL(`../../../../src/${path}.js`, import.meta.url).href)
 
@@ -76,18 +75,18 @@ describe('an embedded node that is killed', { concurrency: true }, () => {
       const start = (nodeId: number) =>
         run(
           t,
-          `import { startNode } from ${moduleUrl('index')}
+          `import { startNode } from ${JSON.stringify(import.meta.resolve('corosync-ts'))}
            const options = ${JSON.stringify({ engine, config: { nodeId, nodes, port, totem } })}
            await startNode({ ...options, log: line => console.log(JSON.stringify(line)) })`,
         )
       const survivor = start(1)
-      await survivor.until(/Members joined: 1/, WAIT_MS)
+      await survivor.until(/Members joined: 1/)
       const victim = start(2)
-      await survivor.until(/Members joined: 2/, WAIT_MS)
+      await survivor.until(/Members joined: 2/)
       // The second line of the victim's log follows the write to the companion.
-      await victim.until(/Members joined: 1[\s\S]*Completed service synchronization/, WAIT_MS)
+      await victim.until(/Members joined: 1[\s\S]*Completed service synchronization/)
       victim.kill('SIGKILL')
-      await survivor.until(/its host sent a death notice\. failed=2[\s\S]*Members left: 2/, WAIT_MS)
+      await survivor.until(/its host sent a death notice\. failed=2[\s\S]*Members left: 2/)
     })
   }
 })
@@ -96,7 +95,7 @@ describe('the companion process', { concurrency: true }, () => {
   it('shows no secret in its arguments, is replaced if it is killed, and sends after the exit', async t => {
     const { notice, drained } = await listen(t)
     const node = keeperProcess(t, notice)
-    await node.until(/kept/, WAIT_MS)
+    await node.until(/kept/)
     const first = await companionOf(node)
     assert.doesNotMatch(readFileSync(`/proc/${first}/cmdline`, 'latin1'), /abcd|corosync/)
     process.kill(first, 'SIGKILL')
@@ -122,7 +121,7 @@ describe('the companion process', { concurrency: true }, () => {
       `import { Worker } from 'node:worker_threads'
        new Worker(${JSON.stringify(worker)}, { eval: true }).on('exit', () => console.log('closed'))`,
     )
-    await node.until(/closed/, WAIT_MS)
+    await node.until(/closed/)
     await gone(await companionOf(node))
     assert.deepEqual(await drained(), [])
   })
@@ -130,7 +129,7 @@ describe('the companion process', { concurrency: true }, () => {
   it('exits without sending when the notice is withdrawn', async t => {
     const { notice, drained } = await listen(t)
     const node = keeperProcess(t, notice, "process.on('SIGUSR2', () => { keeper.keep(undefined); process.exit() })")
-    await node.until(/kept/, WAIT_MS)
+    await node.until(/kept/)
     const companion = await companionOf(node)
     node.kill('SIGUSR2')
     await gone(companion)
@@ -146,7 +145,7 @@ describe('the file for ExecStopPost', () => {
     const { notice, drained } = await listen(t)
     const node = keeperProcess(t, { ...notice, routes: notice.routes.slice(1) }, '', file)
     const stopPost = async () => [(await new Child(process.execPath, [SENDER, file]).ended).code, await drained()]
-    await node.until(/kept/, WAIT_MS)
+    await node.until(/kept/)
     assert.equal(statSync(file).mode & 0o777, 0o600)
     assert.deepEqual(await stopPost(), [0, []])
     await node.stop()

@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { RingLoop } from '../../../../src/runtime/executive/loop.js'
+import { WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 import { FakeNode, MemoryRingId, unicastTransport } from '../../../support/runtime/fake-node.js'
 
@@ -21,7 +22,7 @@ async function ending(how: string): Promise<{ code: number | null; out: string; 
   child.stderr?.on('data', data => {
     err += data
   })
-  const killer = setTimeout(() => child.kill('SIGKILL'), 10_000)
+  const killer = setTimeout(() => child.kill('SIGKILL'), WAIT_MS)
   const [code] = (await once(child, 'close')) as [number | null]
   clearTimeout(killer)
   return { code, out, err }
@@ -78,7 +79,7 @@ describe('a loop that is never idle', () => {
       fired = true
     }, 10)
     const before = performance.now()
-    await loop.run(() => fired || performance.now() - before > 10_000)
+    await loop.run(() => fired || performance.now() - before > WAIT_MS)
     loop.close()
     assert.equal(fired, true)
   })

@@ -300,8 +300,8 @@ describe('a turn', () => {
     // On a busy machine one wait may be late, but if all of several exceed the maximum wait, the deadline was ignored.
     const waits: number[] = []
     for (let i = 1; i <= 5; i++) {
-      nodes[0]!.deadline = loops[0]!.clock() + 20
       const before = performance.now()
+      nodes[0]!.deadline = loops[0]!.clock() + 20
       assert.equal(loops[0]!.turn(1000), true)
       assert.equal(nodes[0]!.expirations, i)
       waits.push(performance.now() - before)

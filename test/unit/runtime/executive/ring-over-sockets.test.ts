@@ -30,7 +30,7 @@ function nodeOf(nodeId: number, output: NodeOutput): ClusterNode {
 }
 
 describe('three nodes on two kinds of driver', () => {
-  it('form a ring, deliver everything in one order, and part', { timeout: 30_000 }, async () => {
+  it('form a ring, deliver everything in one order, and part', async () => {
     const port = await freePort()
     const options = (nodeId: number): DriverOptions => ({
       transport: unicastTransport(nodeId, addresses, port),

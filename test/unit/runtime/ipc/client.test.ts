@@ -17,7 +17,7 @@ import { IpcClient, type IpcClientOptions } from '../../../../src/runtime/ipc/cl
 import { IpcError } from '../../../../src/runtime/ipc/errors.js'
 import { IpcServer } from '../../../../src/runtime/ipc/server.js'
 import type { IpcConnection, IpcTransport } from '../../../../src/runtime/ipc/types.js'
-import { eventually } from '../../../support/processes/eventually.js'
+import { eventually, pause, WAIT_MS } from '../../../support/processes/eventually.js'
 import { isStopped } from '../../../support/processes/stopped.js'
 import { EchoProcess } from '../../../support/runtime/ipc-echo-process.js'
 import { ServerLoop } from '../../../support/runtime/ipc-loop.js'
@@ -45,7 +45,9 @@ function message(id: number, ...words: number[]): Uint8Array {
 function echo(length: number, seed: number): { readonly head: Uint8Array; readonly body: Uint8Array } {
   const head = message(Ask.ECHO)
   new DataView(head.buffer).setInt32(8, 16 + length, true)
-  return { head, body: Uint8Array.from({ length }, (_, i) => (i * 31 + seed) & 0xff) }
+  const body = new Uint8Array(length)
+  for (let i = 0; i < length; i++) body[i] = i * 31 + seed
+  return { head, body }
 }
 
 /** Asks for an echo and checks it. */
@@ -66,10 +68,6 @@ async function fails(promise: Promise<unknown>, errno: number): Promise<void> {
     assert.equal(error.errno, errno, error.message)
     return true
   })
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
 }
 
 /** Listens and keeps what it hears. */
@@ -114,6 +112,19 @@ async function echoServer(options: Partial<Parameters<typeof EchoProcess.start>[
 
 for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTransport[]) {
   describe(`a program's connection over ${transport}`, () => {
+    const sharedService = uniqueService()
+    let shared: EchoProcess
+    before(async () => {
+      shared = await EchoProcess.start({ service: sharedService, transport, quiet: true })
+    })
+    after(() => shared.stop())
+
+    /** For tests that do not control the server. */
+    async function sharedClient(): Promise<{ client: IpcClient; listener: Listener }> {
+      const listener = new Listener()
+      return { client: await connected(sharedService, listener), listener }
+    }
+
     async function pair(): Promise<{ server: EchoProcess; client: IpcClient; listener: Listener }> {
       const service = uniqueService()
       const server = await echoServer({ service, transport })
@@ -122,7 +133,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
     }
 
     it('carries requests and answers of every size, around the end of the ring as well', async () => {
-      const { client } = await pair()
+      const { client } = await sharedClient()
       // As an ordinary user datagrams are shorter than what was agreed.
       const longest = client.maxMessage - 24
       for (const length of [0, 1, 2, 3, 4, 5, 63, 64, 65, 4096, 65_536, 300_001]) await echoes(client, length, length)
@@ -132,20 +143,20 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
     })
 
     it('answers calls that are made together in their order', async () => {
-      const { client } = await pair()
+      const { client } = await sharedClient()
       const lengths = Array.from({ length: 300 }, (_, i) => (i * 37) % 1000)
       await Promise.all(lengths.map((length, i) => echoes(client, length, i)))
     })
 
     it('refuses what is too long', async () => {
-      const { client } = await pair()
+      const { client } = await sharedClient()
       const { head, body } = echo(client.maxMessage - 15, 0)
       await fails(client.request(head, body), Errno.EMSGSIZE)
       await echoes(client, 10, 1)
     })
 
     it('tells events in order, more than fit at once', async () => {
-      const { client, listener } = await pair()
+      const { client, listener } = await sharedClient()
       await client.request(message(Ask.EVENTS, 5000, 1000))
       await eventually('all events', () => listener.events.length >= 5000)
       assert.deepEqual(
@@ -155,7 +166,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
     })
 
     it('tells events that came before an answer before it', async () => {
-      const { client, listener } = await pair()
+      const { client, listener } = await sharedClient()
       for (let n = 1; n <= 50; n++) {
         await client.request(message(Ask.EVENTS, 3, 10))
         assert.equal(listener.events.length, 3 * n)
@@ -163,7 +174,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
     })
 
     it('lets a listener ask in the middle of an event', async () => {
-      const { client, listener } = await pair()
+      const { client, listener } = await sharedClient()
       const asked: Promise<void>[] = []
       listener.onEvent = number => asked.push(echoes(client, number % 100, number))
       await client.request(message(Ask.EVENTS, 1000, 200))
@@ -176,7 +187,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
     })
 
     it('posts what has no answer, and lets the rest of the program run meanwhile', async () => {
-      const { client } = await pair()
+      const { client } = await sharedClient()
       let turns = 0
       const timer = setInterval(() => turns++, 1)
       for (let n = 0; n < 20_000; n++) await client.post(message(Ask.SILENT), new Uint8Array(0), 2)
@@ -227,7 +238,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
     })
 
     it('says that the server has ended the connection, once, to everybody who waits', async () => {
-      const { client, listener } = await pair()
+      const { client, listener } = await sharedClient()
       const end = client.request(message(Ask.END))
       const behind = client.request(message(Ask.COUNT))
       await fails(end, Errno.ENOTCONN)
@@ -273,7 +284,7 @@ for (const transport of ['shm', 'socket'] as const satisfies readonly IpcTranspo
     })
 
     it('serves many connections of one program, one after the other and at once', async () => {
-      const { client } = await pair()
+      const { client } = await sharedClient()
       const open: IpcClient[] = [client]
       for (let n = 0; n < 30; n++) {
         const other = await connected(client.service, new Listener())
@@ -350,7 +361,7 @@ describe('a server that does not keep to the protocol', () => {
     return bytes
   }
 
-  const refused = (errno: number, handshakeTimeoutMs = 10_000) =>
+  const refused = (errno: number, handshakeTimeoutMs = WAIT_MS) =>
     fails(IpcClient.connect('odd', { directory, handshakeTimeoutMs }, new Listener()), errno)
 
   it('and never answers', async () => {

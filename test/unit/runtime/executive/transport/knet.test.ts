@@ -8,12 +8,11 @@ import { UdpSocket } from '../../../../../src/base/sys/socket.js'
 import { RingLoop } from '../../../../../src/runtime/executive/loop.js'
 import type { KnetTransport } from '../../../../../src/runtime/executive/transport/knet.js'
 import type { KnetTransportConfig, TransportMember } from '../../../../../src/runtime/net/transport.js'
+import { WAIT_MS } from '../../../../support/processes/eventually.js'
 import { freePort } from '../../../../support/processes/free-port.js'
 import { FakeNode, keptLog, MemoryRingId } from '../../../../support/runtime/fake-node.js'
 
 const LINK = { priority: 1, pingIntervalMs: 20, pingTimeoutMs: 300, pingPrecision: 2048, pongCount: 2 }
-/** Longest time anything here may take, on a busy machine. */
-const LIMIT_MS = 15_000
 
 const open: RingLoop[] = []
 afterEach(() => {
@@ -77,7 +76,7 @@ class Fixture {
   }
 
   turnUntil(what: string, condition: () => boolean): void {
-    const limit = performance.now() + LIMIT_MS
+    const limit = performance.now() + WAIT_MS
     while (!condition()) {
       assert.ok(performance.now() < limit, `waited too long for ${what}`)
       for (const loop of this.loops) loop.turn(1)
@@ -168,7 +167,7 @@ describe('a flood', () => {
     let received = 0
     all.nodes[1]!.onReceive = () => received++
     for (let i = 0; i < 5; i++) all.loops[0]!.transport.multicast(packet(i, 60_000), 0, 60_000)
-    const limit = performance.now() + LIMIT_MS
+    const limit = performance.now() + WAIT_MS
     while (received === 0 && performance.now() < limit) all.loops[1]!.turn(1)
     assert.ok(received > 0 && received < 5, `${received} of 5 have come`)
   })

@@ -6,11 +6,11 @@ import { afterEach, describe, it } from 'node:test'
 import { isSupportedPlatform } from '../../../../../src/base/sys/layout.js'
 import { LiveMap } from '../../../../../src/engine/services/cmap/live-map.js'
 import { createPacketSecurity } from '../../../../../src/runtime/crypto/packet-security.js'
+import { WAIT_MS } from '../../../../support/processes/eventually.js'
 import { freePort } from '../../../../support/processes/free-port.js'
 import { MadeUpNode, type MadeUpOptions, ringAddress } from '../../../../support/runtime/made-up-rings.js'
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'
-const TIMEOUT_MS = 10_000
 
 const nodes: MadeUpNode[] = []
 afterEach(() => {
@@ -31,7 +31,7 @@ async function pair(options: Omit<MadeUpOptions, 'port'>, other: Partial<MadeUpO
 }
 
 function turnUntil(what: string, reached: () => boolean): void {
-  const limit = performance.now() + TIMEOUT_MS
+  const limit = performance.now() + WAIT_MS
   while (!reached()) {
     assert.ok(performance.now() < limit, `gave up waiting for ${what}`)
     for (const { loop } of nodes) loop.turn(1)
