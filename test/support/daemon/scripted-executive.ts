@@ -12,7 +12,6 @@ export type Script =
   | 'exit'
   | 'fatal'
   | 'stall'
-  | 'freeze'
   | 'main throws'
   | 'main rejects'
   | 'main exits'
@@ -20,9 +19,7 @@ export type Script =
 
 const Word = { HEARTBEAT: 0, LEAVE: 1, STOP: 2, STOPPED: 3, STALL: 4 } as const
 const WAIT_MS = 50
-const STALL_MS = 900
-const FREEZE_MS = 600_000
-/** The delay before the scripted stall starts. */
+/** The delay before the scripted stall starts. It lasts until SIGWINCH. */
 const STALL_AFTER_MS = 200
 
 function executive(): void {
@@ -42,8 +39,8 @@ function executive(): void {
     Atomics.add(words, Word.HEARTBEAT, 1)
     Atomics.wait(words, Word.STOP, 0, WAIT_MS)
     if (Atomics.load(words, Word.STOP) !== 0 && !deaf) break
-    const stallMs = Atomics.exchange(words, Word.STALL, 0)
-    if (stallMs > 0) Atomics.wait(words, Word.STOP, 0, stallMs)
+    while (Atomics.load(words, Word.STALL) !== 0 && Atomics.load(words, Word.STOP) === 0)
+      Atomics.wait(words, Word.STOP, 0, WAIT_MS)
     if (Atomics.load(words, Word.LEAVE) !== 0 && script !== 'ignore the wish to leave') {
       tell({ ended: { kind: 'left' } })
       break
@@ -73,8 +70,13 @@ export function startScripted(script: Script, listener: ExecutiveListener): Exec
   worker.on('exit', exitCode => {
     if (!ended) listener.ended({ kind: 'died', error: failure, exitCode })
   })
-  const stallMs = script === 'stall' ? STALL_MS : script === 'freeze' ? FREEZE_MS : 0
-  setTimeout(() => Atomics.store(words, Word.STALL, stallMs), STALL_AFTER_MS)
+  if (script === 'stall') {
+    const timer = setTimeout(() => Atomics.store(words, Word.STALL, 1), STALL_AFTER_MS)
+    process.on('SIGWINCH', () => {
+      clearTimeout(timer)
+      Atomics.store(words, Word.STALL, 0)
+    })
+  }
   return {
     heartbeat: words.subarray(Word.HEARTBEAT, Word.HEARTBEAT + 1),
     snapshot: () => Promise.reject(new Error('a script has no state')),

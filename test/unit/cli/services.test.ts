@@ -206,6 +206,7 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
         assert.equal(server.process.exitCode, null, server.stderr)
         return notifications.take().includes('READY=1')
       })
+      assert.deepEqual(await daemon.call(servicesTool, '--ready'), IS_READY)
       return server
     }
     return { daemon, cluster, serve }
@@ -217,7 +218,6 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
     assert.equal(early.code, 2)
     assert.match(early.stderr, /not ready after 0 ms: no coordination server/)
     const first = await serve()
-    assert.deepEqual(await daemon.call(servicesTool, '--ready'), IS_READY)
     cluster.on('stateLost', ({ message }) => assert.fail(message))
     await cluster.map('orders').set('4711', 1)
     const watch = await cluster.map('orders').watch()
@@ -235,7 +235,6 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
     const { daemon, serve } = await host(t, 'hold', 'quorum {\nmax_feature_level: 4\n}')
     assert.match((await daemon.call(servicesTool, '--versions')).stderr, /no coordination server/)
     await serve()
-    await daemon.call(servicesTool, '--ready')
     assert.match((await daemon.call(servicesTool)).stdout, /^feature level: 4 of 5: node 7 holds level 4; .*finalize/m)
     assert.match((await daemon.call(servicesTool, '--finalize-upgrade')).stdout, /^finalized: .*locks, maps/)
     assert.match(
@@ -273,7 +272,6 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
     await cluster.map('orders').set('4711', 1)
     await cluster.close()
     const server = await serve()
-    assert.deepEqual(await daemon.call(servicesTool, '--ready'), IS_READY)
     assert.equal((await daemon.call(servicesTool)).stdout, 'map orders: 1 entry\nstorage: on disk\n')
     assert.equal(server.stderr, '')
   })

@@ -43,8 +43,12 @@ async function startHost(t: TestContext) {
   }
 }
 
-const store = (client: Cluster) => client.map('orders').set('first', 'paid')
 const read = (client: Cluster) => client.map('orders').get('first')
+
+async function store(client: Cluster): Promise<void> {
+  await expectEmpty(client)
+  await client.map('orders').set('first', 'paid')
+}
 
 async function expectBlocked(client: Cluster): Promise<void> {
   let hasRead = false
@@ -61,10 +65,13 @@ async function expectBlocked(client: Cluster): Promise<void> {
   })
 }
 
-async function expectEmpty(client: Cluster): Promise<void> {
+async function expectValue(client: Cluster, value: string | undefined): Promise<void> {
+  // A call waits only 10 s for quorum, and a server may need longer to start.
   await client.ready({ waitMs: WAIT_MS })
-  assert.equal(await read(client), undefined)
+  assert.equal(await read(client), value)
 }
+
+const expectEmpty = (client: Cluster) => expectValue(client, undefined)
 
 describe('a host with stored state', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {
   it('serves no empty state from a client, from memory or from another directory, unless forced', async t => {
@@ -81,7 +88,7 @@ describe('a host with stored state', { skip: !isSupportedPlatform() && 'the daem
       assert.deepEqual(await client.forceRecovery(), ['maps'])
       await expectEmpty(client)
     })
-    await run(['--state-dir', data], async client => assert.equal(await read(client), 'paid'))
+    await run(['--state-dir', data], client => expectValue(client, 'paid'))
 
     for (const name of ['data', 'typo']) rmSync(join(daemon.folder, name), { recursive: true })
     await run(['--memory-only'], expectEmpty)

@@ -125,10 +125,10 @@ describe('a start', { skip: isSupportedPlatform() ? false : 'needs the binding' 
   it('tells the service manager that it lives, for as long as its executive does', async () => {
     const notify = new UnixReceiver(join(folder, 'notify'))
     const env = { NOTIFY_SOCKET: join(folder, 'notify'), WATCHDOG_USEC: '100000' }
-    const daemon = run(['-f', '-c', configuration()], { env, script: 'freeze' })
+    const daemon = run(['-f', '-c', configuration()], { env, script: 'stall' })
     await eventually(() => notify.take().includes('WATCHDOG=1'))
     await daemon.until(/Corosync main process was not scheduled/)
-    // A busy machine can cause that warning before the scripted freeze.
+    // A busy machine can cause that warning before the scripted stall.
     await eventually('the notifications to stop', () => delay(500).then(() => notify.take().length === 0))
     notify.close()
   })

@@ -159,6 +159,8 @@ describe('a main thread that ends by itself', { timeout: 120_000 }, () => {
 describe('an executive that stands still', () => {
   it('is logged, and logged again when it goes on', async () => {
     const daemon = start('stall')
+    await daemon.until(/was not scheduled/)
+    daemon.kill('SIGWINCH')
     await daemon.until(/The executive is running again/)
     assert.match(
       daemon.stderr,

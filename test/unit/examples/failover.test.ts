@@ -1,14 +1,13 @@
 // Runs `npm run example:failover` as a process, with timers for a busy machine.
 
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
+import { editedExample } from '../../support/tools/edited-example.js'
 
 const EXAMPLES = new URL('../../../examples/', import.meta.url)
 const SOURCES = ['failover.ts', 'failover/node.ts', 'failover/counter.ts']
@@ -18,20 +17,6 @@ const EDITS = {
   'failover.js': { 'now() + 1500': 'now() + 200', 'pause(5)': 'pause(100)' },
   'failover/node.js': { 'continueAfterMs: 500': 'continueAfterMs: 6000' },
   'failover/counter.js': {},
-}
-
-function copyExample(project: string): void {
-  for (const name of ['failover', 'node_modules']) mkdirSync(join(project, name))
-  symlinkSync(fileURLToPath(new URL('../../', EXAMPLES)), join(project, 'node_modules/corosync-ts'))
-  writeFileSync(join(project, 'package.json'), '{ "type": "module" }')
-  for (const [name, edits] of Object.entries<Record<string, string>>(EDITS)) {
-    let text = readFileSync(new URL(name, EXAMPLES), 'utf8')
-    for (const [from, to] of Object.entries(edits)) {
-      assert.ok(text.includes(from), `${name} lacks '${from}'`)
-      text = text.replace(from, to)
-    }
-    writeFileSync(join(project, name), text)
-  }
 }
 
 /** Nodes of the example with that port among their arguments. */
@@ -50,9 +35,7 @@ function leftOver(port: string): readonly string[] {
 if (process.platform === 'linux') {
   describe('the web service that fails over', () => {
     it('forgets no visitor, and leaves nothing running', async t => {
-      const project = mkdtempSync(join(tmpdir(), 'corosync-failover-'))
-      t.after(() => rmSync(project, { recursive: true }))
-      copyExample(project)
+      const project = editedExample(t, EDITS)
       const port = String(await freePort())
       const story = new Child(process.execPath, [join(project, 'failover.js'), port])
       try {

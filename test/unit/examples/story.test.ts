@@ -1,14 +1,19 @@
 // Runs `npm start` as a process, and checks the output of the examples.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../../support/processes/child.js'
 import { eventually } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
+import { editedExample } from '../../support/tools/edited-example.js'
 
 const EXAMPLES = new URL('../../../examples/', import.meta.url)
-const STORY = fileURLToPath(new URL('story.js', EXAMPLES))
+const EDITS = {
+  'story.js': { 'STORY_MS = 60': 'STORY_MS = 300', 'STEP_MS = 20': 'STEP_MS = 60' },
+  'kv.js': {},
+}
 const KV = fileURLToPath(new URL('kv.js', EXAMPLES))
 
 /** Ids of processes that run this script with this word among their arguments. */
@@ -37,8 +42,9 @@ function portOf(story: Child): string {
 const elsewhere = process.platform === 'linux' ? false : 'needs Linux'
 
 describe('the story of three nodes', { skip: elsewhere }, () => {
-  it('is told to its end, in plain text, and leaves nothing running', async () => {
-    const story = new Child(process.execPath, [STORY])
+  it('is told to its end, in plain text, and leaves nothing running', async t => {
+    const project = editedExample(t, EDITS)
+    const story = new Child(process.execPath, [join(project, 'story.js')])
     try {
       const { code } = await story.ended
       assert.equal(code, 0, story.stdout + story.stderr)
@@ -46,21 +52,22 @@ describe('the story of three nodes', { skip: elsewhere }, () => {
       assert.match(story.stdout, /node 3 {2}got the state: 4 keys/)
       assert.match(story.stdout, /All three are equal/)
       assert.ok(!story.stdout.includes('\u001b'), 'no colours where nobody looks')
-      assert.deepEqual(processes(KV, portOf(story)), [])
+      assert.deepEqual(processes(join(project, 'kv.js'), portOf(story)), [])
     } finally {
       await story.stop()
     }
   })
 
-  it('takes its nodes along when it is interrupted', async () => {
-    const story = new Child(process.execPath, [STORY])
+  it('takes its nodes along when it is interrupted', async t => {
+    const project = editedExample(t, EDITS)
+    const story = new Child(process.execPath, [join(project, 'story.js')])
     try {
       await story.until(/ring of nodes/)
       const port = portOf(story)
-      assert.equal(processes(KV, port).length, 3)
+      assert.equal(processes(join(project, 'kv.js'), port).length, 3)
       story.kill('SIGINT')
       assert.equal((await story.ended).code, 1)
-      await eventually('the nodes to exit', () => processes(KV, port).length === 0)
+      await eventually('the nodes to exit', () => processes(join(project, 'kv.js'), port).length === 0)
     } finally {
       await story.stop()
     }

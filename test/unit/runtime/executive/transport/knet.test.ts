@@ -36,6 +36,18 @@ function knetConfig(
   }
 }
 
+/** Real time from 0, without the stalls of a busy machine, which would take links down. */
+function steadyClock(): () => number {
+  let last = performance.now()
+  let elapsedMs = 0
+  return () => {
+    const now = performance.now()
+    elapsedMs += Math.min(now - last, LINK.pingIntervalMs)
+    last = now
+    return elapsedMs
+  }
+}
+
 class Fixture {
   readonly nodes: FakeNode[] = []
   readonly loops: RingLoop[] = []
@@ -50,19 +62,18 @@ class Fixture {
   /** Restarts a node as a new process would, with its clock reset. */
   restart(index: number): void {
     this.loops[index]!.close()
-    const began = performance.now()
-    this.#start(index, () => performance.now() - began)
+    this.#start(index)
     // Its ports are open before a peer turns: a ping that is refused would take a link down.
     this.loops[index]!.turn(0)
   }
 
-  #start(index: number, clock?: () => number): void {
+  #start(index: number): void {
     const loop = new RingLoop({
       transport: this.#configs[index]!,
       ringId: new MemoryRingId(),
       log: this.logs[index]!.log,
       shutdownRequested: () => {},
-      ...(clock === undefined ? {} : { clock }),
+      clock: steadyClock(),
     })
     const node = new FakeNode()
     loop.attach(node)
@@ -217,8 +228,8 @@ describe('a node', () => {
     const members = [1, 2].map(nodeId => ({ nodeId, addresses: [`127.0.0.${nodeId}`] }))
     const all = new Fixture([knetConfig(1, members, [port]), knetConfig(2, members, [port])])
     const about = () => all.logs[0]!.lines.filter(line => line.includes('knet_link_set_config failed'))
-    const until = performance.now() + 1200
-    all.turnUntil('a second try', () => performance.now() > until)
+    const until = all.loops[0]!.clock() + 1200
+    all.turnUntil('a second try', () => all.loops[0]!.clock() > until)
     assert.equal(about().length, 1)
     assert.match(about()[0]!, /^error \[TOTEM\] knet_link_set_config failed: Address already in use \(98\)/)
     other.close()
