@@ -68,6 +68,7 @@ function withLostDisk(breakage: Breakage): string[] {
   const scenario: Scenario = {
     ...generated,
     nodeIds: [1, 2, 3],
+    workload: { ...generated.workload, programsPerNode: 1, bigMessages: 0 },
     faults: [
       { atMs: 2000, fault: { kind: 'crash', host: 0, forMs: 20, disk: { kind: 'lost' } } },
       { atMs: 4000, fault: { kind: 'crash', host: 1, forMs: 20 } },
@@ -80,9 +81,9 @@ function withLostDisk(breakage: Breakage): string[] {
 }
 
 describe('the laboratory notices a node that', () => {
-  it('is in order, by finding nothing', () => {
+  it('is in order, by finding nothing despite a lost disk', () => {
     assert.deepEqual(
-      foundBroken({}, (real, config, services) => new Wrapped(real(config, services))),
+      withLostDisk((real, config, services) => new Wrapped(real(config, services))),
       [],
     )
   })
@@ -93,11 +94,6 @@ describe('the laboratory notices a node that', () => {
         super.start(now, 0)
       }
     }
-    assert.deepEqual(
-      withLostDisk((real, config, services) => new Wrapped(real(config, services))),
-      [],
-      'a lost disk alone is no violation',
-    )
     const found = withLostDisk((real, config, services) => {
       const node = real(config, services)
       return config.nodeId === 2 ? new Forgetful(node) : new Wrapped(node)

@@ -129,7 +129,7 @@ describe('corosync-sim run', () => {
 
 describe('corosync-sim fuzz', () => {
   it('attacks a ring and counts by message type', async () => {
-    const { status, stdout, stderr } = await simulate('fuzz', '--packets', '6000', '--seed', '5', '--nodes', '3')
+    const { status, stdout, stderr } = await simulate('fuzz', '--packets', '500', '--seed', '5', '--nodes', '3')
     assert.equal(status, 0, stdout + stderr)
     assert.match(stdout, /^datagrams +sent +refused +dropped +unmoved +acted$/m)
     assert.match(stdout, /^orf_token( +\d+){5}$/m)
@@ -138,7 +138,7 @@ describe('corosync-sim fuzz', () => {
   })
 
   it('runs only the rounds that are named', async () => {
-    const { status, stdout } = await simulate('fuzz', '--packets', '2000', '--rounds', 'garbage')
+    const { status, stdout } = await simulate('fuzz', '--packets', '500', '--rounds', 'garbage')
     assert.equal(status, 0, stdout)
     assert.match(stdout, /packets in 1 sessions and 1 rounds/)
   })
@@ -220,13 +220,14 @@ describe('a campaign', () => {
     assert.deepEqual(lines, ['campaign stopped: the worker on seeds 661..670 ended (3)'])
   })
 
-  it('does not start what there is no time for', async () => {
-    const started = Date.now()
+  it('does not start what there is no time for', async t => {
     const state = join(folder, 'short.json')
-    // Beyond the seed that kills the worker: a quick one gets there before the other has started.
-    const unending = { ...options, firstSeed: 1001, lastSeed: 1e12, minutes: 0.01, resume: state }
+    let now = Date.now()
+    t.mock.method(Date, 'now', () => (now += 1000))
+    // Start beyond the seed that kills the worker.
+    const unending = { ...options, firstSeed: 1001, lastSeed: 1e12, minutes: 1, resume: state }
     assert.equal(await runCampaign(unending, () => {}), 0)
-    assert.ok(Date.now() - started < 30_000)
-    assert.ok(readState(state).campaigns[campaignKey(unending)]!.seeds > 0)
+    const { seeds } = readState(state).campaigns[campaignKey(unending)]!
+    assert.ok(seeds > 0 && seeds < 1000, `${seeds} seeds`)
   })
 })

@@ -93,17 +93,17 @@ function run(scenario: Scenario): Outcome {
   return { result: simulation.run(), nodes }
 }
 
-/** Clusters of five take every fourth pattern, unless CUT_SEEDS asks for more. */
-const CLUSTERS: readonly (readonly [nodes: number, load: string, gapMs: number, stride: number])[] = [
-  [3, 'hardly any messages', 5000, 1],
-  [3, 'messages all the time', 400, 1],
-  [5, 'hardly any messages', 5000, SEEDS > 1 ? 1 : 4],
-  [5, 'messages all the time', 400, SEEDS > 1 ? 1 : 4],
+/** The two loads take turns, and clusters of five take every fourth pattern, unless CUT_SEEDS asks for more. */
+const CLUSTERS: readonly (readonly [nodes: number, load: string, gapMs: number, stride: number, first: number])[] = [
+  [3, 'hardly any messages', 5000, 2, 0],
+  [3, 'messages all the time', 400, 2, 1],
+  [5, 'hardly any messages', 5000, 8, 0],
+  [5, 'messages all the time', 400, 8, 4],
 ]
 
-for (const [nodes, load, gapMs, stride] of CLUSTERS)
+for (const [nodes, load, gapMs, stride, first] of CLUSTERS)
   describe(`a cluster of ${nodes} with ${load}`, () => {
-    for (const cuts of patterns(nodes).filter((_, i) => i % stride === 0)) {
+    for (const cuts of patterns(nodes).filter((_, i) => SEEDS > 1 || i % stride === first)) {
       const name = cuts.length === 1 ? `from host ${cuts[0]!.join(' to ')}` : `between hosts ${cuts[0]!.join(' and ')}`
       it(`comes to rest under a lasting cut ${name}`, () => {
         for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {

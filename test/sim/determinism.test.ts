@@ -5,7 +5,7 @@ import { generateScenario, type Scenario } from '../../src/sim/scenario.js'
 import { formatFailure, formatStoryLine } from '../../src/sim/trace.js'
 
 const NEAR_WRAP = 0xfffffff0
-const SEEDS = [11, 12]
+const SEEDS = [5, 12]
 
 describe('a seed', () => {
   const firstRuns = new Map<number, ReturnType<typeof runSeed>>()

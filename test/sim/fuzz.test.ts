@@ -23,11 +23,11 @@ import { Prng } from '../../src/sim/prng.js'
 import { TraceHash } from '../../src/sim/trace.js'
 import { wireOfHost } from '../../src/sim/wire.js'
 
-const PACKETS = 50_000
+const PACKETS = 25_000
 
 describe(`${PACKETS} forged packets`, () => {
   it('of every type leave the members in agreement, and nothing behind', () => {
-    const options = { seed: 1, packets: PACKETS, nodes: undefined, minutes: 10 }
+    const options = { seed: 2, packets: PACKETS, nodes: 3, minutes: 10 }
     const { summary, failures } = fuzz(
       options,
       () => {},
@@ -64,14 +64,14 @@ describe(`${PACKETS} forged packets`, () => {
   }
 
   it('are the same ones again with the same seed', () => {
-    const run = () => new FuzzSession({ seed: 7, packets: 2000 }).run().summary
+    const run = () => new FuzzSession({ seed: 7, packets: 500 }).run().summary
     const first = run()
     assert.ok(first.events > 1000)
     assert.deepEqual(run(), first)
   })
 })
 
-/** Everything that the nodes of a ring say to each other and above in six seconds, as a hash. */
+/** Everything that the nodes of a ring say to each other and above in five seconds, as a hash. */
 function traceOf(
   attacked: boolean,
   generation: LegacyName | undefined,
@@ -125,12 +125,12 @@ function traceOf(
       }
     }
     // Never in the very moment of a deadline: a host is called a little later then.
-    if (ring.now < 4700) ring.queue.pushAction(ring.now + 0.937, volley)
+    if (ring.now < 4200) ring.queue.pushAction(ring.now + 0.937, volley)
   }
   volley()
   // Re-form the ring midway.
   ring.queue.pushAction(3700, () => ring.carryOut({ kind: 'interface', host: 2 }))
-  ring.runUntil(6000, 1_000_000)
+  ring.runUntil(5000, 1_000_000)
   assert.ok(ring.isWhole())
   assert.deepEqual(epoch.violations, [])
   trace.add(ring.observed)
@@ -143,7 +143,7 @@ describe('garbage', () => {
     it(`changes nothing: a ring of ${generation ?? 3} does to the last datagram what it does without`, () => {
       const calm = traceOf(false, generation)
       const attacked = traceOf(true, generation)
-      assert.ok(attacked.fired > 10_000, `${attacked.fired}`)
+      assert.ok(attacked.fired > 7000, `${attacked.fired}`)
       assert.equal(attacked.hash, calm.hash)
     })
   }

@@ -19,8 +19,10 @@ const TWO_LINKS: KnetPlan = { ...ONE_LINK, priorities: [1, 0] }
 
 /** Counts the configuration changes while a fault lasts. Redundant links should make this 0. */
 function changesUnder(fault: Fault, knet: KnetPlan, netMtu = SHORT_TIMERS.netMtu): number {
+  const generated = generateScenario(5, { nodes: NODES, faults: [], engine: 'node', transport: 'knet' })
   const scenario: Scenario = {
-    ...generateScenario(5, { nodes: NODES, faults: [], engine: 'node', transport: 'knet' }),
+    ...generated,
+    workload: { ...generated.workload, programsPerNode: 1 },
     totem: { ...SHORT_TIMERS, netMtu },
     startMs: [0, 0, 0],
     knet,

@@ -22,7 +22,7 @@ describe('a cluster whose node list changes', () => {
   it('repeats a history from its seed', async () => {
     const story = async () => {
       const lines: string[] = []
-      await runMembershipHistory(7, { tell: line => lines.push(line) })
+      await runMembershipHistory(3, { tell: line => lines.push(line) })
       return lines
     }
     assert.deepEqual(await story(), await story())

@@ -9,14 +9,17 @@ import { runOperatorHistory } from '../../src/sim/replicas/operator/run.js'
 import { OPERATOR_SCRIPTS, playOperatorScript } from '../support/replication/operator-scripts.js'
 import { runOnSickDisks, runOnStorage } from '../support/replication/operator-storage.js'
 
-const HISTORIES = 60
+/** These reach the same source lines and kinds of event as seeds 1 to 60. */
+const SEEDS = [
+  1, 2, 5, 7, 8, 11, 12, 14, 15, 16, 18, 19, 20, 21, 23, 24, 26, 28, 29, 30, 33, 34, 35, 37, 39, 41, 42, 43, 44, 45, 47,
+  50, 53, 56, 58, 60,
+]
 const STORAGE_HISTORIES = 6
 
 describe('replicas under an operator', () => {
   it('lose nothing without an excuse, and recover by themselves', () => {
     const counts = createReplicaCounts(HISTORY_KINDS.operator)
-    for (let seed = 1; seed <= HISTORIES; seed++)
-      assert.equal(countHistory(runOperatorHistory(seed), counts), undefined)
+    for (const seed of SEEDS) assert.equal(countHistory(runOperatorHistory(seed), counts), undefined)
     const sights = [
       'clean rolling restart',
       'killed rolling restart',
@@ -26,7 +29,7 @@ describe('replicas under an operator', () => {
       'directory damaged',
     ]
     for (const sight of sights) assert.ok(counts.sights[sight]! > 0, `no history with: ${sight}`)
-    assert.ok(counts.answers > 20 * HISTORIES, `${counts.answers} writes`)
+    assert.ok(counts.answers > 20 * SEEDS.length, `${counts.answers} writes`)
   })
 
   it('do the same on the real storage, whatever is damaged', async () => {

@@ -11,7 +11,6 @@ import type { SimNode, SimNodeFactory } from '../../src/sim/sim-node.js'
 import { livesOf, type Recording, recordRun } from '../support/sim/recorded-run.js'
 
 const SEEDS = 2
-const PARTIAL_SEEDS = 2
 /** A recording does not show that a ring id file was lost, so the consequences would look like a violation. */
 const RECORDABLE = FAULT_NAMES.filter(name => name !== 'disk')
 
@@ -25,36 +24,28 @@ function passes(seed: number, traces: readonly Recording[]): void {
 }
 
 describe('recordings of simulated runs', () => {
-  it(`pass as the runs did, seeds 1..${SEEDS}`, () => {
+  it('pass as the runs did, even when one node or two have none, like nodes that run the C daemon', () => {
     let delivered = 0
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const { result, traces } = recordRun(generateScenario(seed, { faults: RECORDABLE }))
-      assert.deepEqual(result.violations, [])
-      passes(seed, traces)
-      delivered += result.packetsDelivered
-    }
-    // Guard against passing on empty recordings.
-    assert.ok(delivered > 1000 * SEEDS)
-  })
-
-  it('pass when one node or two have none, like nodes that run the C daemon', () => {
-    for (let seed = 1; seed <= PARTIAL_SEEDS; seed++) {
       const scenario = generateScenario(seed, { nodes: [3, 6], faults: RECORDABLE })
-      const { traces } = recordRun(scenario)
-      const [first, second] = scenario.nodeIds
-      for (const without of [[first], [first, second]]) {
+      const { result, traces } = recordRun(scenario)
+      assert.deepEqual(result.violations, [])
+      delivered += result.packetsDelivered
+      for (const missing of [0, 1, 2]) {
         passes(
           seed,
-          traces.filter(({ node }) => !without.includes(node)),
+          traces.filter(({ node }) => scenario.nodeIds.indexOf(node) >= missing),
         )
       }
     }
+    // Guard against passing on empty recordings.
+    assert.ok(delivered > 1000 * SEEDS, `${delivered} packets`)
   })
 
   it('pass when they are cut off anywhere', () => {
     const { traces } = recordRun(generateScenario(2, { nodes: 4, faults: RECORDABLE }))
-    for (const trace of traces) {
-      for (const share of [0.1, 0.3, 0.5, 0.8]) {
+    for (const [index, trace] of traces.entries()) {
+      for (const share of index % 2 === 0 ? [0.1, 0.5] : [0.3, 0.8]) {
         const length = Math.max(1, Math.round(trace.lines.length * share))
         const cut = { ...trace, lines: trace.lines.slice(0, length) }
         passes(

@@ -18,7 +18,8 @@ import { RESET_ON_JOIN } from './replica-rules/optimistic-rules.js'
 
 const FIRST_SEED = 810_001
 /** Scenarios per kind; more in a campaign. */
-const SEEDS = Number(process.env.REPLICA_SEEDS ?? 6)
+const SEEDS = Number(process.env.REPLICA_SEEDS ?? 4)
+const COMMITTED_SEEDS = Math.max(SEEDS, 6)
 /** A slow machine needs some seconds. */
 const MUTANT_TIMEOUT_MS = 120_000
 
@@ -75,7 +76,7 @@ describe('replicas on nodes in virtual time', () => {
 describe('replicas that answer when committed, on nodes in virtual time', () => {
   it('have one history, lose no answer, and continue when the faults end', () => {
     let [committed, answered, reads, restored, refused, waits] = [0, 0, 0, 0, 0, 0]
-    for (let seed = 1; seed <= SEEDS; seed++) {
+    for (let seed = 1; seed <= COMMITTED_SEEDS; seed++) {
       const { result, replicas } = run(
         generateScenario(seed, { committed: true, nodes: [2, 5], mixedByteOrder: false }),
       )
@@ -87,10 +88,13 @@ describe('replicas that answer when committed, on nodes in virtual time', () => 
       refused += replicas.committed.refused
       waits += replicas.committed.waits
     }
-    assert.ok(committed > 100 * SEEDS && answered > 0.9 * committed, `${answered} of ${committed} were answered`)
-    assert.ok(reads > 10 * SEEDS, `${reads} reads after a sync`)
-    assert.ok(restored > SEEDS && refused > 0, `${restored} states were given, ${refused} commands refused`)
-    assert.ok(waits <= SEEDS / 5, `${waits} times too few remembered, or were there`)
+    assert.ok(
+      committed > 100 * COMMITTED_SEEDS && answered > 0.9 * committed,
+      `${answered} of ${committed} were answered`,
+    )
+    assert.ok(reads > 10 * COMMITTED_SEEDS, `${reads} reads after a sync`)
+    assert.ok(restored > COMMITTED_SEEDS && refused > 0, `${restored} states were given, ${refused} commands refused`)
+    assert.ok(waits <= COMMITTED_SEEDS / 5, `${waits} times too few remembered, or were there`)
   })
 })
 
@@ -182,14 +186,14 @@ describe('the laboratory notices replicas', () => {
   it('that begin again when one without a state joins (R3)', async () => {
     const mutation = mutate(RESET_ON_JOIN)
     // There are no partitions, so no acknowledged command may be lost.
-    const scenarios = [1].map(seed => {
-      const { workload } = scenarioOf(FIRST_SEED + seed, { majority: true, churn: 0.05 })
-      return { ...generateScenario(seed, { engine: 'node', nodes: 3, faults: [], mixedByteOrder: false }), workload }
-    })
-    const found = async (task: object) =>
-      (await runMutant({ scenarios, ...task }, MUTANT_TIMEOUT_MS)).map(({ violations }) => violations[0]?.property)
-    assert.deepEqual(await found({ mutation }), ['R3'])
-    assert.deepEqual(await found({}), [undefined])
+    const { workload } = scenarioOf(FIRST_SEED + 1, { majority: true, churn: 0.05 })
+    const scenario = {
+      ...generateScenario(1, { engine: 'node', nodes: 3, faults: [], mixedByteOrder: false }),
+      workload,
+    }
+    const [finding] = await runMutant({ scenarios: [scenario], mutation }, MUTANT_TIMEOUT_MS)
+    assert.equal(finding?.violations[0]?.property, 'R3')
+    assert.deepEqual(run(scenario).result.violations, [])
   })
 
   it('whose machine takes over only a part of the state (R1)', () => {

@@ -12,7 +12,7 @@ import { runSeeds } from '../support/sim/seeds.js'
 
 const NODES = 3
 const EVERYBODY = [0, 1, 2]
-const FAULT_AT_MS = 6000
+const FAULT_AT_MS = 2000
 const FAULT_MS = 3000
 
 interface Outcome {
@@ -23,8 +23,10 @@ interface Outcome {
 }
 
 function underFaults(mode: RingsPlan['mode'], faults: readonly Fault[], apartMs = 0): Outcome {
+  const generated = generateScenario(5, { nodes: NODES, faults: [], engine: 'node', transport: 'rings' })
   const scenario: Scenario = {
-    ...generateScenario(5, { nodes: NODES, faults: [], engine: 'node', transport: 'rings' }),
+    ...generated,
+    workload: { ...generated.workload, programsPerNode: 1 },
     totem: SHORT_TIMERS,
     startMs: EVERYBODY.map(() => 0),
     rings: { mode },

@@ -16,8 +16,6 @@ import { refusalOf, simulate } from '../support/sim/command.js'
 const COMMAND = fileURLToPath(new URL('../../../bin/corosync-sim', import.meta.url))
 /** Six nodes, ten faults, among them an end and a new start, which the defect needs. */
 const BROKEN_SEED = 5
-/** Twelve faults, the last of them not over when all faults end. */
-const UNSETTLED_SEED = 11
 const folder = mkdtempSync(join(tmpdir(), 'corosync-shrink-'))
 after(() => rmSync(folder, { recursive: true, force: true }))
 
@@ -40,7 +38,12 @@ describe('a cluster of nodes that forget their ring sequence numbers', () => {
     const scenario = generateScenario(BROKEN_SEED, { nodes: [3, 6], engine: 'node' })
     assert.ok(scenario.faults.length >= 6, `${scenario.faults.length} faults`)
     assert.equal(forgetful(scenario), 'C3')
-    const fails = (other: Scenario) => forgetful(other) === 'C3'
+    const verdicts = new Map<string, boolean>()
+    const fails = (other: Scenario) => {
+      const key = JSON.stringify(other)
+      if (!verdicts.has(key)) verdicts.set(key, forgetful(other) === 'C3')
+      return verdicts.get(key)!
+    }
     const found = shrink(scenario, fails)
     assert.ok(found.complete)
     assert.equal(forgetful(found.scenario), 'C3')
@@ -62,7 +65,16 @@ function command(...args: string[]) {
 
 /** Fails, because no cluster settles so fast: nodes have to come back. */
 function unsettled(): Scenario {
-  return { ...generateScenario(UNSETTLED_SEED, { nodes: 3, faults: ['crash', 'partition', 'loss'] }), settleMs: 1 }
+  return {
+    ...generateScenario(1, { nodes: 2, faults: [], engine: 'ring' }),
+    startMs: [0, 0],
+    faults: [
+      { atMs: 1000, fault: { kind: 'interface', host: 0 } },
+      { atMs: 1500, fault: { kind: 'crash', host: 1, forMs: 1000 } },
+    ],
+    faultEndMs: 2000,
+    settleMs: 1,
+  }
 }
 
 function file(name: string, content: unknown): string {

@@ -16,6 +16,8 @@ const COMPILED = fileURLToPath(new URL('../../../src/', import.meta.url))
 const PLACEHOLDER = /\$(?:it|(\d)|\(([\w-]+)\))/g
 
 let markers: readonly Marker[] | undefined
+/** By source text. Many mutations edit the same module. */
+const switchPoints = new Map<string, ReadonlyMap<string, AnyNode>>()
 
 export function mutate(change: Change): MutatedModule {
   markers ??= findMarkers(COMPILED, '.js')
@@ -24,7 +26,8 @@ export function mutate(change: Change): MutatedModule {
 }
 
 export function applyChange(source: string, change: Change): string {
-  const points = findSwitchPoints(source)
+  const points = switchPoints.get(source) ?? findSwitchPoints(source)
+  switchPoints.set(source, points)
 
   function pointOf(rule: string): AnyNode {
     const point = points.get(rule)

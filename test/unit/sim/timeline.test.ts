@@ -19,7 +19,7 @@ import { RingTable } from '../../../src/sim/timeline/rings.js'
 import { TrafficCounter } from '../../../src/sim/timeline/traffic.js'
 
 const HEAD: TimelineHead = { title: 'Seed 1', verdict: 'passed', passed: true, facts: [] }
-const SEEDS = [3, 11, 30]
+const SEEDS = [5, 11, 30]
 
 const kept = new Map<number, ReturnType<typeof draw>>()
 
@@ -135,7 +135,7 @@ describe('the phases of a lane', () => {
 
 describe('colours', () => {
   it('are the same for the same run', () => {
-    assert.deepEqual(draw(11).data, drawn(11).data)
+    assert.deepEqual(draw(5).data, drawn(5).data)
   })
 
   it('tell rings apart in which nodes stand at the same time', () => {

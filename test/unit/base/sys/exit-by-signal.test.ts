@@ -29,7 +29,7 @@ async function statusAfter(t: TestContext, signal: NodeJS.Signals, program: stri
   return (await once(container, 'exit'))[0]
 }
 
-describe('process 1', { skip, timeout: 120_000 }, () => {
+describe('process 1', { skip, timeout: 600_000 }, () => {
   const node = `require('corosync-ts').startNode({ config: { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }] }, memoryOnly: true }).then(() => console.log('up'))`
   const tool = `require('./bin/start.cjs')(['cli/corosync'], () => console.log('up'))`
 

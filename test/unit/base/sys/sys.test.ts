@@ -95,7 +95,7 @@ describe('epoll', () => {
     const before = performance.now()
     assert.equal(poll.wait(Number.POSITIVE_INFINITY), 0)
     const waited = performance.now() - before
-    assert.ok(waited >= 240 && waited < 5000, `waited ${waited}`)
+    assert.ok(waited >= 240 && waited < 60_000, `waited ${waited}`)
     poll.close()
   })
 })

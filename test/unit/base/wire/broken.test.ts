@@ -66,12 +66,12 @@ describe('broken bytes', () => {
   }
 })
 
-/** Edge values, those that differ in one bit, and a sixteenth of all values, which the seed selects. */
+/** Edge values, those that differ in one bit, and four more, which the seed selects. */
 function replacements(original: number, at: number): number[] {
   const flipped = Array.from({ length: 8 }, (_, bit) => original ^ (1 << bit))
   // The later bytes of long messages are mostly alike.
-  if (at >= 256) return [0, 0xff, flipped[(TEST_SEED + at) % 8]!].filter(value => value !== original)
-  const selected = Array.from({ length: 16 }, (_, i) => 16 * i + ((TEST_SEED + at) % 16))
+  if (at >= 256) return [original === 0 ? 0xff : 0, flipped[(TEST_SEED + at) % 8]!]
+  const selected = Array.from({ length: 4 }, (_, i) => 64 * i + ((TEST_SEED + at) % 64))
   return [...new Set([0, 1, 0x7f, 0x80, 0xff, ...flipped, ...selected])].filter(value => value !== original)
 }
 

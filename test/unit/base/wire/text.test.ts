@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { readText, textBytes, textLength } from '../../../../src/base/wire/text.js'
 import { fc } from '../../../support/properties.js'
+import { anyCharacter } from '../../../support/unicode.js'
 
 const read = (...bytes: number[]) => readText(Uint8Array.from(bytes), 0, bytes.length)
 
@@ -9,7 +10,7 @@ describe('text of any bytes', () => {
   it('comes back out byte for byte', () => {
     const piece = fc.oneof(
       fc.uint8Array({ maxLength: 6 }),
-      fc.string({ unit: 'binary' }).map(text => Buffer.from(text)),
+      fc.string({ unit: anyCharacter }).map(text => Buffer.from(text)),
     )
     fc.assert(
       fc.property(fc.array(piece), pieces => {
@@ -23,7 +24,7 @@ describe('text of any bytes', () => {
 
   it('is what UTF-8 says where that is what it is', () => {
     fc.assert(
-      fc.property(fc.string({ unit: 'binary' }), text => {
+      fc.property(fc.string({ unit: anyCharacter }), text => {
         assert.equal(readText(textBytes(text), 0, textLength(text)), text)
         assert.deepEqual(textBytes(text), new TextEncoder().encode(text))
       }),

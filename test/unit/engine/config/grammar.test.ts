@@ -6,6 +6,7 @@ import { loadConfiguration } from '../../../../src/engine/config/index.js'
 import { namesToResolve } from '../../../../src/engine/config/localnode.js'
 import { fakeHost } from '../../../support/engine/config-host.js'
 import { fc } from '../../../support/properties.js'
+import { anyCharacter } from '../../../support/unicode.js'
 
 function parse(text: string | Uint8Array) {
   return parseText(typeof text === 'string' ? Buffer.from(text) : text)
@@ -142,7 +143,7 @@ const fileLike = fc
       ),
       fc.constantFrom('version: 2', 'token: 9', 'ring0_addr: 127.0.0.1', 'nodeid: 1', 'transport: udpu', 'subsys: X'),
       fc.constantFrom('bindnetaddr: ::1', 'ringnumber: 1', 'linknumber: 9', 'ring9_addr: x', 'memberaddr: 127.0.0.1'),
-      fc.string({ unit: 'binary', maxLength: 40 }),
+      fc.string({ unit: anyCharacter, maxLength: 40 }),
     ),
     { maxLength: 25 },
   )

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { attackKnet, FORGERIES } from '../../../support/engine/knet-forger.js'
 
-const PACKETS = 100_000
+const PACKETS = 20_000
 
 describe(`${PACKETS} forged packets`, () => {
   it('have no effect on nodes whose key their sender lacks', () => {

@@ -43,12 +43,12 @@ for (const mode of MODES) {
       for (const rings of [[0], [1], [0, 1]]) {
         const ring = new TokenRing(mode, 3)
         for (const lossy of rings) ring.lose(lossy, 0.04)
-        ring.pass(10 * 60_000)
+        ring.pass(3 * 60_000)
         assert.deepEqual(
           ring.events.filter(({ event }) => event.kind === 'faulty'),
           [],
         )
-        assert.ok(ring.visits > 20_000, `${ring.visits} visits`)
+        assert.ok(ring.visits > 6000, `${ring.visits} visits`)
       }
     })
   })

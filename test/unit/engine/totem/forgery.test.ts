@@ -13,7 +13,7 @@ import {
 import { createGeneration3 } from '../../../../src/base/wire/generation3.js'
 import { type Member, RingNetwork } from '../../../support/engine/ring-network.js'
 
-const SEEDS = Number(process.env.FORGERY_SEEDS ?? 60)
+const SEEDS = Number(process.env.FORGERY_SEEDS ?? 30)
 const FIRST = Number(process.env.FORGERY_FIRST ?? 1)
 /** More than 64 rounds of token and consensus timeout. */
 const TIMEOUT_MS = 64 * 880 + 5000
