@@ -27,7 +27,8 @@ function inStartOrder(groups) {
     .map(({ group }) => group)
 }
 
-/** Groups of tests in their start order, and how many run at a time. */
-export function batchOf(root, tests) {
-  return { tests: inStartOrder(groupsOf(root, tests)), concurrency: CONCURRENCY, isOrdered: true }
+/** Groups of tests in their start order, and how many run at a time. A name pattern finds no test inside a group. */
+export function batchOf(root, tests, hasNamePattern = false) {
+  const groups = hasNamePattern ? tests.map(test => [test]) : groupsOf(root, tests)
+  return { tests: inStartOrder(groups), concurrency: CONCURRENCY, isOrdered: true }
 }

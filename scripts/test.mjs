@@ -136,7 +136,8 @@ async function runInterop(test) {
 
 await runPooled(interop, runInterop)
 const others = files.filter(file => !interop.includes(file))
-if (others.length > 0) results.push(await runBatch(batchOf(root, others), console.log))
+const hasNamePattern = options.some(option => option.startsWith('--test-name-pattern'))
+if (others.length > 0) results.push(await runBatch(batchOf(root, others, hasNamePattern), console.log))
 let status = results.find(({ code }) => code !== 0)?.code ?? 0
 const outcomes = results.flatMap(({ lines }) => lines)
 const skipped = outcomes.filter(line => line.startsWith('skipped: '))
