@@ -26,10 +26,9 @@ if (isMainThread) {
     if (how === 'exit') process.exit(7)
     if (how === 'handler') {
       process.on('exit', () => {
-        Atomics.store(shared, STOP, 1)
         signalEventFd(Atomics.load(shared, WAKER))
-        // Blocks this thread: the worker has to end without it, and sooner than a wait of the loop lasts.
-        process.exitCode = Atomics.wait(shared, STOPPED, 0, 220) === 'timed-out' ? 92 : 9
+        // Blocks this thread: the worker has to end without it.
+        process.exitCode = Atomics.wait(shared, STOPPED, 0, 30_000) === 'timed-out' ? 92 : 9
       })
       process.exit()
     }
@@ -52,12 +51,11 @@ if (isMainThread) {
   Atomics.store(
     shared,
     WAKER,
-    loop.addWaker(() => {}),
+    loop.addWaker(() => Atomics.store(shared, STOP, 1)),
   )
   await loop.run(() => Atomics.load(shared, STOP) !== 0)
   Atomics.store(shared, STOPPED, 1)
   Atomics.notify(shared, STOPPED)
   parentPort?.postMessage('stopped')
-  // Close late: the main thread may be about to write to the waker of a loop that already saw the flag.
-  setTimeout(() => loop.close(), 500)
+  loop.close()
 }

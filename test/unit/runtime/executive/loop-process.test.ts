@@ -49,10 +49,7 @@ describe('a process whose worker waits in the loop', () => {
   })
 
   it('ends by an exit handler that stops the loop, wakes it and waits', async () => {
-    // The handler gives the loop less than one wait of its own. On a busy machine it may need another chance.
-    let end = await ending('handler')
-    for (let i = 0; i < 5 && end.code === 92; i++) end = await ending('handler')
-    assert.equal(end.code, 9, end.err)
+    await assertEnds('handler', 9)
   })
 
   it('ends by itself when the loop is asked to stop, and its timers ran meanwhile', async () => {
