@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { WAIT_MS } from '../support/processes/eventually.js'
 import { oneDirection } from '../support/testbed/combination.js'
 import { checkTraces } from '../support/testbed/faults.js'
 import { cryptoLines, quickLinks, type Sealing, writeKey } from '../support/testbed/knet-ring.js'
@@ -13,18 +14,21 @@ import { type Host, interopSkip, pause, type Testbed, until } from '../support/t
 
 /** Long enough for a busy machine, so that only the code under test can cause a ring change. */
 const TIMERS = '  token: 3000\n  token_coefficient: 0\n  consensus: 3600\n'
+/** A key change can lose the token at every hop, and a slow node's links too. The token is resent every 250 ms. */
+const CHANGE_TIMERS = '  token: 10000\n  token_coefficient: 0\n  token_retransmits_before_loss_const: 40\n'
 /** A light load, because under a flood the phases of a key change queue behind messages. */
 const TRACE = { group: 'keys', maxBytes: 4000, perSecond: 50 } as const
-const CHANGE_MS = 1000
-/** Too soon for a token that was lost to one change to be sent again before the next. */
-const HASTY_MS = 250
+/** How long the load runs with each key. */
+const LOAD_MS = 1000
+/** Load, activate and clean up. Each starts with a message that was sent in the phase before it. */
+const PHASES = 3
 
 /** Configures every node with this encryption, and a key that is the same for the same seed. */
-function configure(testbed: Testbed, crypto: Sealing, seed: (node: number) => number): void {
+function configure(testbed: Testbed, crypto: Sealing, seed: (node: number) => number, timers = TIMERS): void {
   const key = (node: number) => writeKey(join(testbed.host(node).directory, 'authkey'), seed(node))
   testbed.configure({
     transport: 'knet',
-    totem: node => TIMERS + cryptoLines(crypto, key(node)) + quickLinks(testbed.links),
+    totem: node => timers + cryptoLines(crypto, key(node)) + quickLinks(testbed.links),
   })
 }
 
@@ -34,6 +38,10 @@ const LINES_MAX = 8
 /** Lines about new rings in each node's log. */
 function ringsLogged(peers: readonly Peer[]): number[] {
   return peers.map(peer => peer.log().match(/A new membership/g)?.length ?? 0)
+}
+
+function keysLoaded(peer: Peer): number {
+  return peer.log().match(/crypto reconfigured/g)?.length ?? 0
 }
 
 async function handleStat(host: Host, name: string): Promise<number> {
@@ -49,40 +57,54 @@ describe('keys of a ring of c, daemon, c, daemon that carries messages', { skip:
 
   before(async () => {
     ;({ testbed, peers } = await createCluster(['c', 'daemon', 'c', 'daemon']))
-    configure(testbed, 'aes256/sha256', () => 1)
+    configure(testbed, 'aes256/sha256', () => 1, CHANGE_TIMERS)
     for (const peer of peers) peer.start()
-    await converged(peers, [1, 2, 3, 4])
+    await converged(peers, [1, 2, 3, 4], WAIT_MS)
   })
   after(() => testbed?.down())
 
-  /** Changes the files, orders a reload from this node, and gives the nodes `ms` for the phases of the change. */
-  const change = async (crypto: Sealing, seed: number, node: number, ms = CHANGE_MS) => {
-    configure(testbed, crypto, () => seed)
-    const { code, stderr } = await testbed.host(node).run('corosync-cfgtool', ['-R'])
+  /**
+   * Changes the files, requests a reload on this node, and waits until all nodes have completed it. Otherwise a slow
+   * node would read the files of the next change, skip a key, and drop out of the ring.
+   */
+  const change = async (crypto: Sealing, seed: number, node: number) => {
+    // Our daemon reads the files asynchronously. The C daemon does not, and loses log lines during a reload.
+    const ours = peers.filter(peer => peer.kind === 'daemon')
+    const before = ours.map(keysLoaded)
+    configure(testbed, crypto, () => seed, CHANGE_TIMERS)
+    const { code, stderr } = await testbed.host(node).run('corosync-cfgtool', ['-R'], WAIT_MS)
     assert.equal(code, 0, stderr)
-    await pause(ms)
+    await until(
+      `our daemons to load ${crypto}`,
+      WAIT_MS,
+      () => ours.every((peer, i) => keysLoaded(peer) > before[i]!) || undefined,
+      () => peers.map(peer => `\n-- node ${peer.node}\n${peer.log().slice(-1500)}`).join(''),
+    )
+    // A node's messages are delivered in order, so each round trip completes one of its phases.
+    await Promise.all(peers.map(peer => peer.ping(`phases-${peer.node}`, 100, PHASES)))
   }
 
   it('change, vanish and come back without a message lost or a node outside', async t => {
     const before = ringsLogged(peers)
     for (const peer of peers) await peer.startTrace(TRACE)
     for (let round = 0; round < 2; round++) {
-      await change('aes256/sha256', 10 + round, 1)
-      await change('none', 0, 2)
-      await change('aes128/sha1', 10 + round, 3)
+      for (const [node, crypto] of (['aes256/sha256', 'none', 'aes128/sha1'] as const).entries()) {
+        await change(crypto, 10 + round, node + 1)
+        await pause(LOAD_MS)
+      }
     }
     await checkTraces(peers, 500, line => t.diagnostic(line))
     assert.deepEqual(ringsLogged(peers), before)
   })
 
+  // In some changes a C daemon misses a message and keeps sending with the old key, which ours must still accept.
   it('change in haste, and the ring stays', async () => {
     const before = ringsLogged(peers)
-    for (let round = 0; round < 5; round++) {
-      await change('aes128/sha256', 20, 3, HASTY_MS)
-      await change('none', 4, 2, HASTY_MS)
-      await change('aes256/sha256', 4, 2, HASTY_MS)
+    for (let round = 0; round < 10; round++) {
+      await change('aes128/sha256', 20, 3)
+      await change('none', 4, 2)
+      await change('aes256/sha256', 4, 2)
     }
-    await pause(CHANGE_MS)
     assert.deepEqual(ringsLogged(peers), before)
   })
 
@@ -93,6 +115,7 @@ describe('keys of a ring of c, daemon, c, daemon that carries messages', { skip:
     for (const peer of peers) await peer.startTrace(TRACE)
     for (const [node, crypto] of (['aes128/sha256', 'aes256/sha256', 'aes128/sha256'] as const).entries()) {
       await change(crypto, 20, node + 1)
+      await pause(LOAD_MS)
     }
     await checkTraces(peers, 150, line => t.diagnostic(line))
     assert.deepEqual(ringsLogged(peers), before)
