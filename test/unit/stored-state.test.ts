@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { newStateFolder } from '../support/library/loopback.js'
 import { eventually } from '../support/processes/eventually.js'
 import { checkBasics, checkContent, checkOwnersDropped } from '../support/releases/content.js'
 import { assertNothingSetAside } from '../support/releases/nodes.js'
@@ -14,7 +14,7 @@ import { loadRelease, THIS_BUILD } from '../support/releases/release.js'
 import { checkSaContent } from '../support/releases/sa-content.js'
 
 describe('a cluster on the files of 0.1.0', { timeout: 300_000 }, () => {
-  const folder = mkdtempSync(join(tmpdir(), 'corosync-stored-'))
+  const folder = newStateFolder('corosync-stored-')
   before(() => execFileSync('tar', ['-xzf', join(THIS_BUILD, 'test/data/releases/0.1.0.tar.gz'), '-C', folder]))
   after(() => rmSync(folder, { recursive: true }))
 

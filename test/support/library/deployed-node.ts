@@ -4,6 +4,7 @@
 import { startNode } from 'corosync-ts'
 
 const cluster = await startNode(JSON.parse(process.argv[2]!))
+await cluster.ready()
 await cluster.lock('writer')
 for (let count = 1; ; count++) {
   await cluster.map('counters').set('count', count)

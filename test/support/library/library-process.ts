@@ -1,16 +1,14 @@
 // A program with an embedded node, for tests of how such a program ends. Arguments: a description of the cluster as
 // JSON, the engine, and how to end: 'exit' calls process.exit, 'throw' throws, 'close' closes the cluster and lets the
-// process end by itself, 'busy' keeps the thread busy for three seconds and then exits. For signals: 'wait' has no
+// process end by itself, 'busy' blocks for longer than a ring change and then exits. For signals: 'wait' has no
 // handler, 'handle' has one that exits, 'polite' one that ends the program only if no other listener is there. It all
 // begins once the node shares a ring with node 1.
 
 import { startNode } from 'corosync-ts'
 
 const [description, engine, how] = process.argv.slice(2)
-const cluster = await startNode({
-  config: JSON.parse(description!),
-  engine: engine as 'native' | 'dgram',
-})
+const config = JSON.parse(description!)
+const cluster = await startNode({ config, engine: engine as 'native' | 'dgram' })
 const group = await cluster.cpg.join('g', { onEvent: () => {} })
 while (!cluster.members.includes(1)) await new Promise(resolve => cluster.once('ring', resolve))
 await group.send(`node ${cluster.nodeId} is here`)
@@ -46,8 +44,7 @@ switch (how) {
     break
   }
   case 'busy': {
-    const until = performance.now() + 3000
-    while (performance.now() < until);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2.5 * config.token)
     console.log(`awake, ring of ${cluster.members.length}`)
     await new Promise(resolve => setTimeout(resolve, 200))
     console.log(`then ring of ${cluster.members.length}`)

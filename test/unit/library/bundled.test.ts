@@ -1,11 +1,11 @@
 // Programs that are bundled with the package, and deployed without node_modules. See also `npm run campaign bundlers`.
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
+import { newStateFolder } from '../../support/library/loopback.js'
 import { COUNTER_SOURCE, checkCounter } from '../../support/packages/bundled-counter.js'
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
@@ -13,7 +13,7 @@ const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 describe('a bundle of esbuild', () => {
   for (const format of ['esm', 'cjs'] as const) {
     it(`keeps its stateDir across a crash, in format ${format}`, async t => {
-      const folder = mkdtempSync(join(tmpdir(), 'bundled-'))
+      const folder = newStateFolder('bundled-')
       t.after(() => rmSync(folder, { recursive: true }))
       const outfile = join(folder, format === 'esm' ? 'app.mjs' : 'app.cjs')
       const stdin = { contents: `${COUNTER_SOURCE}countStart()`, resolveDir: ROOT }

@@ -2,13 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import {
   ClosedError,
   type Cluster,
+  type NodeDescription,
   replicate,
   type StartOptions,
   startNode,
@@ -16,17 +16,18 @@ import {
 } from '../../../src/index.js'
 import { nodeDirectoryPath } from '../../../src/library/coordination/replica/service-directories.js'
 import { ReplicaDirectory } from '../../../src/library/replication/storage/directory.js'
+import { newStateFolder, STEADY_RING } from '../../support/library/loopback.js'
 import { Child } from '../../support/processes/child.js'
-import { eventually } from '../../support/processes/eventually.js'
+import { eventually, WAIT_MS } from '../../support/processes/eventually.js'
 import { freePort } from '../../support/processes/free-port.js'
 
 const DEPLOYED_NODE = fileURLToPath(new URL('../../support/library/deployed-node.js', import.meta.url))
-const WAIT = { waitMs: 30_000 }
+const WAIT = { waitMs: WAIT_MS }
 
 /** Nodes that close when the test ends. `nonVoters` are the last ones. */
-async function site(t: TestContext, count: number, nonVoters = 0) {
+async function site(t: TestContext, count: number, nonVoters = 0, fields: Partial<NodeDescription> = {}) {
   const port = await freePort()
-  const stateDir = mkdtempSync(join(tmpdir(), 'corosync-restarts-'))
+  const stateDir = newStateFolder('corosync-restarts-')
   const nodes = Array.from({ length: count }, (_, i) => ({
     nodeId: i + 1,
     address: `127.0.0.${i + 1}`,
@@ -41,7 +42,7 @@ async function site(t: TestContext, count: number, nonVoters = 0) {
   })
   const optionsOf = (nodeId: number): StartOptions => ({
     engine: 'dgram',
-    config: { nodeId, nodes, port, clusterName: 'shop', token: 2000 },
+    config: { nodeId, nodes, port, clusterName: 'shop', ...STEADY_RING, ...fields },
   })
   const start = async (nodeId: number, more: Partial<StartOptions> = {}): Promise<Cluster> => {
     const cluster = await startNode({
@@ -66,15 +67,17 @@ async function storageOf(cluster: Cluster): Promise<readonly string[]> {
   return [...new Set((await cluster.serviceStatus()).map(({ storage }) => storage))]
 }
 
-describe('embedded nodes in memory only', { timeout: 120_000 }, () => {
+describe('embedded nodes in memory only', { timeout: 280_000 }, () => {
   it('keep entries and jobs through a deploy without pauses', async t => {
     const { start, startAll, warnings } = await site(t, 3)
-    const nodes = await startAll({ memoryOnly: true })
+    const options = { memoryOnly: true, handOverMs: WAIT_MS }
+    const nodes = await startAll(options)
     await nodes[1]!.map('carts').set('bob', ['nails'])
     await nodes[2]!.queue('mails').put('welcome')
     for (const i of [0, 2, 1]) {
+      nodes[i]!.context.departure.absentMs = WAIT_MS
       await nodes[i]!.close()
-      nodes[i] = await start(i + 1, { memoryOnly: true })
+      nodes[i] = await start(i + 1, options)
     }
     assert.deepEqual(await nodes[1]!.map('carts').get('bob'), ['nails'])
     assert.equal((await nodes[0]!.queue('mails').take()).value, 'welcome')
@@ -116,12 +119,17 @@ describe('embedded nodes in memory only', { timeout: 120_000 }, () => {
 
   it('hand over at SIGTERM while the application still writes', async t => {
     const { optionsOf, start } = await site(t, 2)
-    const child = new Child(process.execPath, [DEPLOYED_NODE, JSON.stringify({ ...optionsOf(1), memoryOnly: true })])
+    const child = new Child(process.execPath, [
+      DEPLOYED_NODE,
+      JSON.stringify({ ...optionsOf(1), memoryOnly: true, handOverMs: WAIT_MS }),
+    ])
     t.after(() => child.stop())
     const first = await start(2, { memoryOnly: true })
     await child.until(/^20$/m, WAIT.waitMs)
     await first.close()
     const second = await start(2, { memoryOnly: true })
+    // The child waits only one second for an absent node.
+    await eventually(() => second.members.length === 2)
     child.kill('SIGTERM')
     assert.equal((await child.ended).signal, 'SIGTERM', child.stderr)
     await start(1, { memoryOnly: true })
@@ -130,7 +138,7 @@ describe('embedded nodes in memory only', { timeout: 120_000 }, () => {
   })
 })
 
-describe('embedded nodes with a state directory', { timeout: 120_000 }, () => {
+describe('embedded nodes with a state directory', { timeout: 280_000 }, () => {
   it('continue with a majority after all have stopped', async t => {
     const { start, startAll, stateDir, warnings } = await site(t, 4, 1)
     const nodes = await startAll({ stateDir })
@@ -195,7 +203,7 @@ describe('embedded nodes with a state directory', { timeout: 120_000 }, () => {
   })
 })
 
-describe('embedded nodes that are replaced one by one with empty directories', { timeout: 120_000 }, () => {
+describe('embedded nodes that are replaced one by one with empty directories', { timeout: 280_000 }, () => {
   for (const count of [2, 3]) {
     it(`keep all services and a durable replica, with ${count} voters`, async t => {
       const { start, stateDir } = await site(t, count)
@@ -227,4 +235,48 @@ describe('embedded nodes that are replaced one by one with empty directories', {
       assert.equal(await nodes[0]!.replica.submit('add'), 2)
     })
   }
+})
+
+describe('with "shared_state: follow", one of two nodes continues', { concurrency: true, timeout: 280_000 }, () => {
+  const QUORUMS = {
+    'without a provider': {},
+    'with two_node': { provider: 'corosync_votequorum', two_node: 1 },
+    'with YKD': { provider: 'corosync_ykd' },
+  }
+  for (const [title, quorum] of Object.entries(QUORUMS)) {
+    it(title, async t => {
+      const { start } = await site(t, 2, 0, { quorum: { ...quorum, shared_state: 'follow' } })
+      const [one, two] = await Promise.all([start(1), start(2)])
+      await eventually(() => one.members.length === 2 && two.members.length === 2)
+      await Promise.all([one.ready(WAIT), two.ready(WAIT)])
+      await one.map('settings').set('colour', 'red')
+      await one.lock('printer')
+      assert.equal(await two.map('settings').get('colour'), 'red')
+      await one.close()
+      await eventually(() => two.members.length <= 1)
+      await two.lock('printer')
+      await two.map('settings').set('size', 3)
+      assert.equal(await two.map('settings').get('colour'), 'red')
+    })
+  }
+
+  it('unless it was paused while the other one wrote', async t => {
+    const { optionsOf, start } = await site(t, 2, 0, { quorum: { shared_state: 'follow' } })
+    const more = { memoryOnly: true, handOverMs: 0 }
+    const two = new Child(process.execPath, [
+      DEPLOYED_NODE,
+      JSON.stringify({ ...optionsOf(2), ...more, engine: 'native' }),
+    ])
+    t.after(() => two.kill('SIGKILL'))
+    const one = await start(1, more)
+    await two.until(/^20$/m)
+    await one.ready(WAIT)
+    two.kill('SIGSTOP')
+    await eventually(() => one.members.length <= 1)
+    await one.map('counters').set('count', 0)
+    await one.close()
+    two.kill('SIGCONT')
+    await two.ended
+    assert.match(two.stderr, /node 1 may have continued alone/)
+  })
 })

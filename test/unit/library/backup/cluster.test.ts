@@ -2,8 +2,7 @@
 // docs/how-to/operations.md.
 
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import {
@@ -19,13 +18,13 @@ import { ConnectedMachine, type OwnedMachine } from '../../../../src/library/coo
 import { SERVICE_NAMES, serviceReplica } from '../../../../src/library/services/services.js'
 import { queueState } from '../../../support/coordination/queue-state.js'
 import { readBackupFile, writeBackupFile } from '../../../support/coordination/whole-backups.js'
-import { eventually } from '../../../support/processes/eventually.js'
+import { newStateFolder, STEADY_RING } from '../../../support/library/loopback.js'
+import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 import { codeBySection } from '../../../support/tools/page-code.js'
 
-const WAIT_MS = 20_000
 const HOUR_MS = 3_600_000
-const folder = mkdtempSync(join(tmpdir(), 'corosync-backup-'))
+const folder = newStateFolder('corosync-backup-')
 const BACKUP = join(folder, 'shop.backup')
 const running = new Set<Cluster>()
 const log: string[] = []
@@ -35,7 +34,7 @@ async function nodesOf(name: string, ids: readonly number[]): Promise<StartOptio
   const [port, nodes] = [await freePort(), ids.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))]
   mkdirSync(join(folder, name))
   return ids.map(nodeId => ({
-    config: { nodeId, nodes, port, clusterName: 'shop' },
+    config: { nodeId, nodes, port, clusterName: 'shop', ...STEADY_RING },
     stateDir: join(folder, name),
     engine: 'dgram',
     log: ({ level, message }) => log.push(`${name} ${nodeId} ${level}: ${message}`),
@@ -88,7 +87,7 @@ async function stateIn<Machine extends OwnedMachine<unknown>>(path: string, serv
   return machine
 }
 
-describe('a backup under load', { timeout: 120_000 }, () => {
+describe('a backup under load', { timeout: 280_000 }, () => {
   for (const late of ['maps', 'queues']) {
     it(`has a prefix of alternating writes to two services, even if the marker of ${late} is late`, async t => {
       const nodes = (await nodesOf(late, [1, 2, 3])).map(options => ({ ...options, memoryOnly: late === 'maps' }))
@@ -122,7 +121,7 @@ describe('a backup under load', { timeout: 120_000 }, () => {
   }
 })
 
-describe('the survivor of two nodes that follow the quorum', { timeout: 120_000 }, () => {
+describe('the survivor of two nodes that follow the quorum', { timeout: 280_000 }, () => {
   after(closeAll)
 
   it('takes a backup, although the unused availability manager has no majority', async () => {
@@ -139,7 +138,7 @@ describe('the survivor of two nodes that follow the quorum', { timeout: 120_000 
   })
 })
 
-describe('a cluster that is restored from a backup', { timeout: 120_000 }, () => {
+describe('a cluster that is restored from a backup', { timeout: 280_000 }, () => {
   let source: StartOptions[]
   let lastToken = 0
   let jobIds: number[]

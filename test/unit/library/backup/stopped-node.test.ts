@@ -2,14 +2,14 @@
 
 import assert from 'node:assert/strict'
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { backupStoppedNode, startNode } from '../../../../src/index.js'
+import { newStateFolder } from '../../../support/library/loopback.js'
 import { freePort } from '../../../support/processes/free-port.js'
 
 it('a backup of a crashed node has the last write, changes nothing, and refuses a running or damaged node', async t => {
-  const folder = fs.mkdtempSync(join(tmpdir(), 'corosync-stopped-'))
+  const folder = newStateFolder('corosync-stopped-')
   const [path, live, stateDir] = [join(folder, 'backup'), join(folder, 'live'), join(folder, 'crashed')]
   fs.mkdirSync(live)
   await assert.rejects(backupStoppedNode(path, { stateDir: live }), /it has no stored state/)

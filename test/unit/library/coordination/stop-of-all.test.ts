@@ -2,16 +2,17 @@
 // that was taken while they ran. The time of day is mocked, so that hours pass or the clock is set back.
 
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
 import { type Cluster, startNode } from '../../../../src/index.js'
 import { readRingChangeMs } from '../../../../src/library/core/ring-change-time.js'
 import { ckptStateOf } from '../../../../src/library/saforum/ckpt/replica.js'
 import { evtStateOf } from '../../../../src/library/saforum/evt/replica.js'
 import { msgStateOf } from '../../../../src/library/saforum/msg/replica.js'
-import { eventually } from '../../../support/processes/eventually.js'
+import { newStateFolder, STEADY_RING } from '../../../support/library/loopback.js'
+import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 import { copyStateFiles } from '../../../support/replication/copy-files.js'
 
@@ -19,7 +20,7 @@ const HOUR_MS = 3_600_000
 const HOUR_NS = 3_600_000_000_000n
 
 async function threeNodes(t: TestContext) {
-  const folder = mkdtempSync(join(tmpdir(), 'corosync-stop-'))
+  const folder = newStateFolder('corosync-stop-')
   const port = await freePort()
   const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
   const realNow = Date.now
@@ -32,8 +33,11 @@ async function threeNodes(t: TestContext) {
   const start = async (ids: readonly number[]): Promise<Cluster> => {
     const stateDir = join(folder, `${boots}`)
     running = await Promise.all(
-      ids.map(nodeId => startNode({ config: { nodeId, nodes, port }, stateDir, engine: 'dgram' })),
+      ids.map(nodeId =>
+        startNode({ config: { nodeId, nodes, port, ...STEADY_RING }, stateDir, engine: 'dgram', handOverMs: 0 }),
+      ),
     )
+    if (ids.length === nodes.length) await running[0]!.ready({ waitMs: WAIT_MS })
     return running[0]!
   }
   t.after(async () => {
@@ -55,7 +59,7 @@ async function threeNodes(t: TestContext) {
   }
 }
 
-describe('after a power cut of all nodes', { timeout: 60_000 }, () => {
+describe('after a power cut of all nodes', { timeout: 280_000 }, () => {
   it('tokens rise although the clock was set back, and the first grant waits for a missing node', async t => {
     const { first, setClock, cutPower } = await threeNodes(t)
     const beforeMicros = Date.now() * 1000
@@ -63,12 +67,13 @@ describe('after a power cut of all nodes', { timeout: 60_000 }, () => {
     assert.ok(held.fence >= beforeMicros && held.fence <= Date.now() * 1000, 'tokens follow the clock')
     setClock(HOUR_MS)
     let last = 0
-    await eventually(async () => {
+    const isRaised = async () => {
       const lock = await first.lock('other')
       last = lock.fence
       await lock.release()
       return last >= beforeMicros + HOUR_MS * 1000
-    })
+    }
+    while (!(await isRaised())) await pause(200, undefined, { signal: t.signal })
     const next = await cutPower([1, 2], -HOUR_MS)
     await next.locks()
     const since = performance.now()

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { type Cluster, type Group, type SafeGroupEvent, startNode } from '../../../../src/index.js'
+import { STEADY_RING } from '../../../support/library/loopback.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 
@@ -13,8 +14,10 @@ before(async () => {
   const port = await freePort()
   const nodes = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
   // A long token timeout, so that a busy machine does not break the ring. A clean leave is still immediate.
-  const config = { nodes, port, token: 10_000 }
-  clusters.push(...(await Promise.all(nodes.map(({ nodeId }) => startNode({ config: { nodeId, ...config } })))))
+  const config = { nodes, port, ...STEADY_RING, token: 10_000 }
+  const start = (nodeId: number) =>
+    startNode({ config: { nodeId, ...config }, engine: nodeId === 1 ? 'native' : 'dgram' })
+  clusters.push(...(await Promise.all(nodes.map(({ nodeId }) => start(nodeId)))))
   await eventually(() => clusters.every(cluster => cluster.members.length === 3))
   groups = await Promise.all(clusters.map(({ cpg }) => cpg.join('orders', { delivery: 'safe' })))
 })

@@ -21,7 +21,7 @@ const side = (text: string) => Uint8Array.from([...SIDE_MAGIC, ...Buffer.from(te
 
 async function start(t: TestContext, kind: (typeof KINDS)[number], config: NodeDescription) {
   const encryption = kind === 'native knet' && { key: 'b1946ac92492d2347c6235b4d2611184' }
-  const described = { quorum: { provider: 'corosync_votequorum' }, ...config }
+  const described = { quorum: { provider: 'corosync_votequorum' }, token: 3000, ...config }
   const configuration = await startConfiguration({ config: described, encryption, log() {} }, () => {})
   const setup = executiveSetup(configuration, { otherwise: -1, ranks: {} }, { stateDir: undefined })
   let engine!: EngineConnection
@@ -57,7 +57,7 @@ describe('the peers of an embedded node', { concurrency: true }, () => {
       assert.deepEqual(one.cluster.nodes, [3, 1, 2])
       assert.equal(one.peers.addressOf(2), '127.0.0.2')
       assert.equal(await one.value('nodelist.local_node_pos'), 1)
-      assert.equal(await one.value('runtime.config.totem.token'), 1650)
+      assert.equal(await one.value('runtime.config.totem.token'), 3650)
       await eventually('the voters', () => JSON.stringify(configured.lists) === '{"nodes":[1,2,3],"voters":[1,2]}')
       await expects(3)
       const two = await start(t, kind, { nodeId: 2, port, nodes: list(1, 2, 3) })
@@ -76,7 +76,7 @@ describe('the peers of an embedded node', { concurrency: true }, () => {
       await again.cluster.close()
       await ringOf('1', one)
       await expects(1)
-      assert.equal(await one.value('runtime.config.totem.token'), 1000)
+      assert.equal(await one.value('runtime.config.totem.token'), 3000)
       assert.equal(await one.value('nodelist.node.1.nodeid'), undefined)
     })
 

@@ -105,9 +105,13 @@ function channel() {
   return { service, members, client, events, settle, isUserRung: () => userRung, rings: () => rings }
 }
 
+/** The bytes of a pattern repeat after this many. */
+const PERIOD = 1 << 16
+
 function pattern(length: number, seed: number): Uint8Array {
   const bytes = new Uint8Array(length)
-  for (let i = 0; i < length; i++) bytes[i] = (i * 13 + seed + (i >> 8)) & 0xff
+  for (let i = 0; i < Math.min(length, PERIOD); i++) bytes[i] = (i * 13 + seed + (i >> 8)) & 0xff
+  for (let done = PERIOD; done < length; done *= 2) bytes.copyWithin(done, 0, done)
   return bytes
 }
 

@@ -11,7 +11,6 @@ import { Child } from '../../../support/processes/child.js'
 import { freePort } from '../../../support/processes/free-port.js'
 import { exampleOf } from '../../../support/tools/page-examples.js'
 
-const ROOT = new URL('../../../../../', import.meta.url)
 const skip = isSupportedPlatform() ? false : 'needs the binding'
 const key = randomBytes(96).toString('hex')
 const ENCRYPTED = { transport: 'knet', secauth: 'on', key }
@@ -26,6 +25,7 @@ async function warningsOf(fields: object, options: object = {}): Promise<string>
   const cluster = await startNode({
     config: { nodeId: 4, nodes: [NODE], port: await freePort(), ...fields },
     log: ({ message }) => void (/in force|in the clear/.test(message) && warnings.push(message)),
+    engine: 'dgram',
     ...options,
   })
   await cluster.close()
@@ -202,7 +202,7 @@ describe('fields that have nothing to do with the encryption of the ring', () =>
 describe('the example of encryption in docs/reference/library.md', { skip }, () => {
   it('starts a node that encrypts', async () => {
     const example = exampleOf('docs/reference/library.md', 'encryption')
-    const program = `import { startNode } from '${new URL('dist/src/index.js', ROOT)}'
+    const program = `import { startNode } from '${import.meta.resolve('corosync-ts')}'
       ${example.replace('5405', String(await freePort()))}
       for (const name of ['transport', 'secauth']) console.log((await cluster.cmap.get('totem.' + name)).value)
       await cluster.close()`

@@ -2,19 +2,19 @@
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { type Cluster, type StartOptions, startNode } from '../../../../src/index.js'
 import { configurationText } from '../../../../src/library/embedded/node-description.js'
-import { eventually } from '../../../support/processes/eventually.js'
+import { newStateFolder, STEADY_RING } from '../../../support/library/loopback.js'
+import { until, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 
 async function site(t: TestContext, count: number, engine: 'native' | 'dgram') {
-  const stateDir = mkdtempSync(join(tmpdir(), 'corosync-health-'))
+  const stateDir = newStateFolder('corosync-health-')
   const port = await freePort()
   const nodes = Array.from({ length: count }, (_, i) => ({ nodeId: i + 1, address: `127.0.0.${i + 1}` }))
   const open: Cluster[] = []
@@ -27,7 +27,7 @@ async function site(t: TestContext, count: number, engine: 'native' | 'dgram') {
     nodes,
     port,
     clusterName: 'shop',
-    totem: { token_coefficient: 0 },
+    ...STEADY_RING,
   })
   const start = async (nodeId: number, options: Partial<StartOptions> = {}) => {
     const cluster = await startNode({ config: description(nodeId), engine, stateDir, handOverMs: 200, ...options })
@@ -51,10 +51,9 @@ async function untilMatch(read: () => Promise<string>, pattern: RegExp): Promise
   let text = ''
   const matches = async () => {
     text = await read()
-    return pattern.test(text)
+    return pattern.test(text) ? text : undefined
   }
-  await eventually(`${pattern}`, matches, () => text)
-  return text
+  return until(`${pattern}`, WAIT_MS, matches, () => text)
 }
 
 describe('the health of an embedded node', { concurrency: true }, () => {
@@ -113,7 +112,10 @@ describe('the health of an embedded node', { concurrency: true }, () => {
 
     const json = JSON.parse((await get('/explain/timers', { headers: { accept: 'application/json' } })).slice(4))
     assert.equal(json.schema, 'corosync-explain/1')
-    assert.equal(json.timers.values.find(({ name }: { name: string }) => name === 'token').effectiveMs, 1000)
+    assert.equal(
+      json.timers.values.find(({ name }: { name: string }) => name === 'token').effectiveMs,
+      STEADY_RING.token,
+    )
   })
 
   it('is served at status_listen until the node closes, and says if the port is taken', async t => {

@@ -9,6 +9,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { STATUS_CONNECTIONS_MAX } from '../../../../src/library/health/status-server.js'
 import { FRESH_MS } from '../../../../src/runtime/observe/fresh.js'
 import type { NodeSnapshot } from '../../../../src/runtime/observe/snapshot.js'
+import { WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 import { RECORD, SNAPSHOT } from '../../../support/tools/snapshot.js'
 import { serveStatus } from '../../../support/tools/status-server.js'
@@ -134,7 +135,7 @@ describe('the status server', () => {
   })
 
   it('answers who only asks whether there are events', async () => {
-    const answer = await fetch(`${base}/events`, { method: 'HEAD', signal: AbortSignal.timeout(5000) })
+    const answer = await fetch(`${base}/events`, { method: 'HEAD', signal: AbortSignal.timeout(WAIT_MS) })
     assert.equal(answer.headers.get('content-type'), 'text/event-stream')
     assert.equal(await answer.text(), '')
   })

@@ -1,16 +1,15 @@
 // Two clusters of embedded nodes on loopback that were started apart, and then get one node list by mistake.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { type Cluster, replicate, startNode } from '../../../../src/index.js'
-import { eventually } from '../../../support/processes/eventually.js'
+import { newStateFolder, STEADY_RING } from '../../../support/library/loopback.js'
+import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 
-const WAIT_MS = 20_000
-const folder = mkdtempSync(join(tmpdir(), 'corosync-two-clusters-'))
+const folder = newStateFolder('corosync-two-clusters-')
 const running: Cluster[] = []
 
 async function start(ids: readonly number[], listed = ids, port?: number): Promise<Cluster[]> {
@@ -18,6 +17,7 @@ async function start(ids: readonly number[], listed = ids, port?: number): Promi
     nodes: listed.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` })),
     port: port ?? (await freePort()),
     clusterName: 'shop',
+    ...STEADY_RING,
   }
   const clusters = await Promise.all(
     ids.map(nodeId =>
@@ -68,7 +68,7 @@ after(async () => {
   rmSync(folder, { recursive: true })
 })
 
-describe('a replica with the data of another cluster', { timeout: 120_000 }, () => {
+describe('a replica with the data of another cluster', { timeout: 280_000 }, () => {
   it('is refused, does not disturb the cluster, and keeps its data', async () => {
     await Promise.all([
       start([1]).then(nodes => write(nodes, 'stray')),

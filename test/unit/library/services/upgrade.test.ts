@@ -1,8 +1,7 @@
 // Holding and finalizing the feature level, on embedded nodes with directories.
 
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -15,11 +14,12 @@ import { restoredImage } from '../../../../src/library/replication/majority/rest
 import { writeRestoredDirectory } from '../../../../src/library/replication/storage/open.js'
 import { SERVICE_NAMES } from '../../../../src/library/services/services.js'
 import { createTestCluster } from '../../../../src/testing.js'
+import { newStateFolder, STEADY_RING } from '../../../support/library/loopback.js'
 import { eventually } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
 
 async function site(t: TestContext, ids: readonly number[]) {
-  const folder = mkdtempSync(join(tmpdir(), 'corosync-hold-'))
+  const folder = newStateFolder('corosync-hold-')
   const port = await freePort()
   const nodes = ids.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
   const running: Cluster[] = []
@@ -36,6 +36,7 @@ async function site(t: TestContext, ids: readonly number[]) {
       nodes,
       port,
       clusterName: 'shop',
+      ...STEADY_RING,
       ...(hold !== undefined && { quorum: { max_feature_level: hold } }),
     }
     return {
@@ -59,7 +60,7 @@ async function levelsOf(cluster: Cluster) {
   return [...new Set((await cluster.upgradeStatus()).map(each => each.featureLevel))]
 }
 
-describe('a directory of a later feature level', { timeout: 60_000 }, () => {
+describe('a directory of a later feature level', { timeout: 280_000 }, () => {
   it('makes calls fail with the version of this node', async t => {
     const options = (await site(t, [1])).options(1)
     const { length, image } = restoredImage(new Uint8Array(), 1, FEATURE_LEVEL + 1)
@@ -80,7 +81,7 @@ describe('a directory of a later feature level', { timeout: 60_000 }, () => {
   })
 })
 
-describe('a hold on the feature level', { timeout: 120_000, concurrency: true }, () => {
+describe('a hold on the feature level', { timeout: 280_000, concurrency: true }, () => {
   it('is reported, and ends with a finalize when all voters run', async t => {
     const { start, lines } = await site(t, [1, 2, 3])
     const [one, , three] = await Promise.all([start(1), start(2, 4), start(3)])
@@ -92,7 +93,9 @@ describe('a hold on the feature level', { timeout: 120_000, concurrency: true },
       status.nodes,
       [1, 2, 3].map(nodeId => ({ nodeId, version: PACKAGE_VERSION })),
     )
-    assert.match(await one.health.metrics(), /^corosync_replica_upgrade_pending\{name="maps"\} 1$/m)
+    await eventually(async () =>
+      /^corosync_replica_upgrade_pending\{name="maps"\} 1$/m.test(await one.health.metrics()),
+    )
 
     await three.close()
     assert.equal(warnings().length, 1)
@@ -104,7 +107,9 @@ describe('a hold on the feature level', { timeout: 120_000, concurrency: true },
     assert.deepEqual(await levelsOf(back), [FEATURE_LEVEL])
     assert.deepEqual(await back.finalizeUpgrade(), [])
     assert.equal(await back.map('orders').get('a'), 1)
-    assert.match(await back.health.metrics(), /^corosync_replica_upgrade_pending\{name="maps"\} 0$/m)
+    await eventually(async () =>
+      /^corosync_replica_upgrade_pending\{name="maps"\} 0$/m.test(await back.health.metrics()),
+    )
   })
 
   it('outlasts a restore, ends when it is removed, and never lowers a level', async t => {

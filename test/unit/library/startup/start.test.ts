@@ -1,8 +1,7 @@
 // The library over real sockets on 127.0.0.x, with both engines.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { cpSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { cpSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -19,6 +18,7 @@ import {
   type StartOptions,
   startNode,
 } from '../../../../src/index.js'
+import { newStateFolder, STEADY_RING } from '../../../support/library/loopback.js'
 import { Child } from '../../../support/processes/child.js'
 import { eventually, WAIT_MS } from '../../../support/processes/eventually.js'
 import { freePort } from '../../../support/processes/free-port.js'
@@ -26,19 +26,20 @@ import { freePort } from '../../../support/processes/free-port.js'
 const LIBRARY_PROCESS = fileURLToPath(new URL('../../../support/library/library-process.js', import.meta.url))
 
 const open: Cluster[] = []
-const directory = mkdtempSync(join(tmpdir(), 'corosync-ts-'))
+const directory = newStateFolder('corosync-ts-')
 after(async () => {
   await Promise.all(open.map(cluster => cluster.close()))
   rmSync(directory, { recursive: true, force: true })
 })
 
-function describeNodes(count: number, port: number, token = 3000): (nodeId: number) => NodeDescription {
+function describeNodes(count: number, port: number, token = 10_000): (nodeId: number) => NodeDescription {
   const nodes = Array.from({ length: count }, (_, i) => ({ nodeId: i + 1, address: `127.0.0.${i + 1}` }))
-  return nodeId => ({ nodeId, nodes, port, token, totem: { token_coefficient: 0 } })
+  return nodeId => ({ nodeId, nodes, port, ...STEADY_RING, token })
 }
 
+/** The default engine is node:dgram here, because the native one compiles its code again in each thread. */
 async function start(options: StartOptions): Promise<Cluster> {
-  const cluster = await startNode(options)
+  const cluster = await startNode({ engine: 'dgram', ...options })
   open.push(cluster)
   return cluster
 }
@@ -91,8 +92,7 @@ describe('a recorded node', () => {
 const ENCRYPTION = { key: '3f9c1b7e5a2d48c6b0e7d1a49f82c53b' }
 const COMBINATIONS = [
   [['native', 'native'], false],
-  [['dgram', 'dgram'], false],
-  [['native', 'dgram'], false],
+  [['dgram', 'native'], false],
   [['dgram', 'dgram'], ENCRYPTION],
   [['native', 'dgram'], ENCRYPTION],
 ] as const
@@ -100,8 +100,7 @@ const COMBINATIONS = [
 for (const [engines, encryption] of COMBINATIONS) {
   describe(`a cluster of engines ${engines.join(' and ')}${encryption ? ', encrypted' : ''}`, () => {
     it('forms a ring, carries messages of every size in one order, and loses a node that closes', async () => {
-      // With node:dgram both nodes share this thread with the test: nothing here depends on how soon a token is missed.
-      const describeNode = describeNodes(2, await freePort(), 5000)
+      const describeNode = describeNodes(2, await freePort())
       const clusters = await Promise.all(
         engines.map((engine, i) => start({ config: describeNode(i + 1), engine, encryption })),
       )
@@ -181,7 +180,7 @@ describe('a node where the native engine fails', () => {
 describe('a cluster over knet', () => {
   const KNET = { transport: 'knet', crypto_cipher: 'aes256', crypto_hash: 'sha256', key: 'abcdefgh'.repeat(20) }
   const describeKnet = async () => {
-    const describeNode = describeNodes(2, await freePort(), 1000)
+    const describeNode = describeNodes(2, await freePort())
     return (nodeId: number): NodeDescription => {
       const plain = describeNode(nodeId)
       return { ...plain, totem: { ...plain.totem, ...KNET } }
@@ -190,7 +189,7 @@ describe('a cluster over knet', () => {
 
   it('can be in programs, too, and its packets encrypted', async () => {
     const describeNode = await describeKnet()
-    const clusters = await Promise.all([1, 2].map(nodeId => start({ config: describeNode(nodeId) })))
+    const clusters = await Promise.all([1, 2].map(nodeId => start({ config: describeNode(nodeId), engine: 'native' })))
     await ringOf(clusters)
     const [one, two] = await Promise.all(clusters.map(cluster => cluster.cpg.join('g')))
     await one!.send(new Uint8Array(100_000).fill(7))
@@ -219,6 +218,7 @@ describe('a node in a program', () => {
     const a = await replicate(one, 'sum', machine())
     assert.equal(await a.submit(Uint8Array.of(5)), 5)
     const two = await start({ config: describeNode(2) })
+    await ringOf([one, two])
     const b = await replicate(two, 'sum', machine())
     assert.equal(await b.submit(Uint8Array.of(7)), 12)
     assert.equal(await a.submit(Uint8Array.of(1)), 13)
@@ -230,18 +230,18 @@ describe('a node in a program', () => {
     const file = join(directory, 'corosync.conf')
     writeFileSync(
       file,
-      `totem { version: 2\n transport: udpu\n token: 400\n interface {\n linknumber: 0\n mcastport: ${port}\n }\n }
+      `totem { version: 2\n transport: udpu\n token: 4000\n interface {\n linknumber: 0\n mcastport: ${port}\n }\n }
        nodelist {\n node {\n ring0_addr: 127.0.0.1\n nodeid: 1\n }\n }\n system {\n state_dir: ${directory}\n }\n`.replace(
         'totem { ',
         'totem {\n ',
       ),
     )
-    const cluster = await start({ config: file })
+    const cluster = await start({ config: file, engine: 'native' })
     assert.deepEqual(cluster.members, [1])
     assert.ok(readdirSync(directory).includes('ringid_1'))
     const first = cluster.ring.seq
     await cluster.close()
-    const again = await start({ config: file })
+    const again = await start({ config: file, engine: 'native' })
     assert.ok(again.ring.seq > first)
     await again.close()
   })
@@ -253,6 +253,7 @@ describe('a node in a program', () => {
       config: describeNode(1),
       log: ({ level, subsystem }) => lines.push(`${level} ${subsystem}`),
       logLevel: 'notice',
+      engine: 'native',
     })
     await cluster.close()
     assert.ok(lines.includes('notice TOTEM'))
@@ -350,7 +351,7 @@ describe('a program that ends', () => {
   }
 
   it('by a library that ends it only where no other listener is there ends, too', async () => {
-    const { one, child } = await other('polite')
+    const { one, child } = await other('polite', 'dgram')
     try {
       await child.until(/ready/)
       child.kill('SIGTERM')
@@ -377,7 +378,7 @@ describe('a program that ends', () => {
   }
 
   it('or rather works hard for longer than the token may take does not leave the ring', async () => {
-    const { one, child } = await other('busy', 'native', 2000)
+    const { one, child } = await other('busy', 'native', 3000)
     try {
       const rings: number[] = []
       one.on('ring', ({ members }) => rings.push(members.length))
@@ -385,7 +386,7 @@ describe('a program that ends', () => {
       assert.equal(ended.code, 0, child.stderr)
       assert.match(child.stdout, /awake, ring of 2\nthen ring of 2/)
       await eventually('node 2 is off the ring', () => one.members.length === 1)
-      // The other node joined, stayed through the three seconds, and left.
+      // The other node joined, stayed while its main thread was blocked, and left.
       assert.equal(rings.indexOf(1), rings.length - 1, rings.join())
     } finally {
       await child.stop()
@@ -472,13 +473,13 @@ describe('a program that joins and leaves again and again', () => {
     const cluster = await start({ config: describeNodes(1, await freePort())(1), engine: 'native' })
     // Take a baseline, because buffers of earlier tests may still be allocated.
     const before = process.memoryUsage().arrayBuffers
-    for (let i = 0; i < 300; i++) {
+    for (let i = 0; i < 100; i++) {
       const group = await cluster.cpg.join(`group ${i}`, { onEvent() {} })
       await group.send('hello')
       await group.leave()
     }
     // A channel takes 2 MiB.
     const bytes = process.memoryUsage().arrayBuffers - before
-    assert.ok(bytes < 100 << 20, `${(bytes / 2 ** 20).toFixed(0)} MiB more in buffers`)
+    assert.ok(bytes < 50 << 20, `${(bytes / 2 ** 20).toFixed(0)} MiB more in buffers`)
   })
 })

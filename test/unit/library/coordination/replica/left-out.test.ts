@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { after, it } from 'node:test'
 import { type Cluster, startNode } from '../../../../../src/index.js'
-import { eventually } from '../../../../support/processes/eventually.js'
+import { STEADY_RING } from '../../../../support/library/loopback.js'
+import { eventually, WAIT_MS } from '../../../../support/processes/eventually.js'
 import { freePort } from '../../../../support/processes/free-port.js'
 
 const clusters: Cluster[] = []
@@ -10,10 +11,11 @@ after(() => Promise.all(clusters.map(cluster => cluster.close())))
 it('a node that is left out has no state of the services that others use, until it uses them', async () => {
   const port = await freePort()
   const nodes = [1, 2, 3, 4].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}`, sharedState: nodeId !== 1 }))
-  const configs = nodes.map(({ nodeId }) => ({ nodeId, nodes, port, continueAfterMs: 2000 }))
+  const configs = nodes.map(({ nodeId }) => ({ nodeId, nodes, port, ...STEADY_RING }))
   clusters.push(...(await Promise.all(configs.map(config => startNode({ config, engine: 'dgram' })))))
   const [one, two] = clusters as [Cluster, Cluster]
   await eventually(() => two.members.length >= nodes.length)
+  await Promise.all(clusters.slice(1).map(voter => voter.ready({ waitMs: WAIT_MS })))
   const keepers = async () => [...(await two.cpg.members('corosync-ts locks'))].map(({ nodeId }) => nodeId).sort()
 
   const lock = await two.lock('printer')

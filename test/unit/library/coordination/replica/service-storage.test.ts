@@ -1,16 +1,16 @@
 // Embedded nodes whose folder cannot be used, or is not read.
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { type Cluster, ReplicaFilesError, startNode } from '../../../../../src/index.js'
+import { newStateFolder } from '../../../../support/library/loopback.js'
 import { freePort } from '../../../../support/processes/free-port.js'
 import { until } from '../../../../support/testbed/testbed.js'
 
 async function nodeWithState(t: TestContext) {
-  const stateDir = mkdtempSync(join(tmpdir(), 'corosync-storage-'))
+  const stateDir = newStateFolder('corosync-storage-')
   t.after(() => rmSync(stateDir, { recursive: true }))
   const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
   const config = { nodeId: 1, clusterName: 'shop', nodes, port: await freePort() }

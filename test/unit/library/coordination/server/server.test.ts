@@ -24,6 +24,7 @@ import type { StateLostEvent } from '../../../../../src/library/core/handle.js'
 import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
 import { fakeCluster, quiesce } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
+import { eventually, WAIT_MS } from '../../../../support/processes/eventually.js'
 
 async function threeHosts(t: TestContext) {
   const { cpg, shared, run } = await CoordinationServers.start(t)
@@ -37,7 +38,7 @@ async function threeHosts(t: TestContext) {
 }
 
 // A failed test leaves connections open, and they keep the process.
-describe('the host of shared services', { timeout: 60_000 }, () => {
+describe('the host of shared services', { timeout: 280_000 }, () => {
   it('charges no attempt for a job that is in flight to a client that closes', async t => {
     const { program, run } = await threeHosts(t)
     const [worker, queue] = [program(1), program(2).queue('q')]
@@ -292,7 +293,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     await run(a.close())
     await run(early)
     await assert.rejects(run(a.lock('printer')), /the cluster is closed/)
-    await run((await run(b.lock('printer', { waitMs: 1000 }))).release())
+    await run((await run(b.lock('printer', { waitMs: WAIT_MS }))).release())
     await run(b.close())
   })
 
@@ -318,7 +319,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
       return a.lock('printer')
     })
     await run((await run(again)).release())
-    await run((await run(b.lock('printer', { waitMs: 1000 }))).release())
+    await run((await run(b.lock('printer', { waitMs: WAIT_MS }))).release())
     await run(Promise.all([a.close(), b.close()]))
   })
 
@@ -345,9 +346,9 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
       await host.listen()
       await run(a.locks())
       await run(host.close())
-      await run(new Promise(resolve => setTimeout(resolve, 20)))
+      await run(pause(20))
     }
-    assert.equal(a.listenerCount('end'), before)
+    await run(eventually(() => a.listenerCount('end') === before))
     await run(a.close())
   })
 

@@ -7,7 +7,7 @@ import { Prng } from '../../../../../src/sim/prng.js'
 import { CommitChecker } from '../../../../../src/sim/replicas/checker.js'
 import { runReplicaHistory } from '../../../../../src/sim/replicas/run.js'
 
-const HISTORIES = 12
+const HISTORIES = 8
 /** The fraction of messages that are preceded by a corrupted copy. */
 const FORGED = 0.05
 

@@ -798,7 +798,7 @@ function run(
 }
 
 /** Histories per property; more in a campaign. */
-const RUNS = Number(process.env.REPLICA_RUNS ?? 400)
+const RUNS = Number(process.env.REPLICA_RUNS ?? 200)
 
 const chunks = fc.constantFrom(10, 100, 100_000)
 

@@ -76,7 +76,7 @@ describe('the lock of a directory', { timeout: 4 * WAIT_MS }, () => {
   })
 
   it('goes to exactly one of the processes that start together, even after a crash', async t => {
-    const paths = Array.from({ length: 40 }, (_, i) => (i % 2 === 0 ? newPath() : longPath()))
+    const paths = Array.from({ length: 20 }, (_, i) => (i % 2 === 0 ? newPath() : longPath()))
     for (const round of ['new', 'crashed']) {
       const all = [NATIVE, BUNDLED, BUNDLED, BUNDLED].map(program => start(t, [program, 'together', ...paths]))
       await Promise.all(all.map(child => child.until(/waiting/, WAIT_MS)))

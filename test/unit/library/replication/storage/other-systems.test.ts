@@ -1,16 +1,16 @@
 // The files of a state directory under the injected rules of macOS and Windows.
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { replaceDurably } from '../../../../../src/base/sys/durable-files.js'
 import { restoreBackup, startNode } from '../../../../../src/index.js'
 import { DirectoryFiles } from '../../../../../src/library/replication/storage/files.js'
+import { newStateFolder, STEADY_RING } from '../../../../support/library/loopback.js'
 import { freePort } from '../../../../support/processes/free-port.js'
 import { pretendSystem } from '../../../../support/replication/other-system.js'
 
-const top = mkdtempSync(join(tmpdir(), 'other-systems-'))
+const top = newStateFolder('other-systems-')
 after(() => rmSync(top, { recursive: true }))
 
 function newFolder(): string {
@@ -54,7 +54,7 @@ for (const platform of ['darwin', 'win32'] as const) {
       const backup = join(stateDir, 'backup')
       const nodes = [{ nodeId: 1, address: '127.0.0.1' }]
       const port = await freePort()
-      const options = { config: { nodeId: 1, nodes, port }, stateDir }
+      const options = { config: { nodeId: 1, nodes, port, ...STEADY_RING }, stateDir }
       const countStart = async () => {
         const cluster = await startNode(options)
         try {

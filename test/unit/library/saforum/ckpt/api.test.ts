@@ -51,7 +51,7 @@ import * as ais from '../../../../../src/library/saforum/common/ais.js'
 import { saUseCluster } from '../../../../../src/library/saforum/common/cluster.js'
 import { type Programs, threePrograms } from '../../../../support/coordination/fake-programs.js'
 import { fakeCluster, quiesce, turn } from '../../../../support/library/fake-cluster.js'
-import { eventually } from '../../../../support/processes/eventually.js'
+import { eventually, until, WAIT_MS } from '../../../../support/processes/eventually.js'
 import { randomFrom } from '../../../../support/testbed/faults.js'
 
 const VERSION = { releaseCode: 'B', majorVersion: 1, minorVersion: 1 }
@@ -176,10 +176,10 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     const checkpoint = await service.open()
     await service.create(checkpoint, 'a', 'x')
     assert.equal(await service.read(checkpoint, 'a'), 'x')
-    const expirationTime = inMs(200)
+    const expirationTime = inMs(4000)
     const set = saCkptSectionExpirationTimeSet(checkpoint, bytesOf('a'), expirationTime)
     assert.equal(await service.rc(set), ais.SA_AIS_OK)
-    await eventually(async () => (await service.read(checkpoint, 'a')) !== 'x')
+    await until('the expiry', WAIT_MS, async () => (await service.read(checkpoint, 'a')) !== 'x' || undefined)
     assert.ok(inMs(0) >= expirationTime)
     assert.equal(await service.read(checkpoint, 'a'), ais.SA_AIS_ERR_NOT_EXIST)
   })
@@ -284,14 +284,18 @@ describe('checkpoints of the SA Forum', { concurrency: true }, () => {
     const empty = await service.stateSize()
     const checkpoint = await service.open({ retentionDuration: 5n * MS })
     await service.create(checkpoint, 'a', 'stays')
-    await service.create(checkpoint, 'b', 'expires', inMs(3000))
+    await service.create(checkpoint, 'b', 'expires', inMs(8000))
 
     const third = fakeCluster(cpg, 3).cluster
     cpg.reconfigure([[1, 2, 3]])
     const { checkpointHandle } = await service.reopen(await initialize(third))
     assert.deepEqual(await sectionsOf(service, checkpointHandle!), ['a', 'b'])
     assert.equal(await service.read(checkpointHandle!, 'a'), 'stays')
-    await eventually(async () => (await service.read(checkpointHandle!, 'b')) === ais.SA_AIS_ERR_NOT_EXIST)
+    await until(
+      'the expiry',
+      WAIT_MS,
+      async () => (await service.read(checkpointHandle!, 'b')) === ais.SA_AIS_ERR_NOT_EXIST || undefined,
+    )
     assert.equal(await service.create(checkpoint, 'b', 'again'), ais.SA_AIS_OK)
     assert.equal(await service.read(checkpointHandle!, 'b'), 'again')
     for (const handle of [checkpoint, checkpointHandle!]) await service.run(saCkptCheckpointClose(handle))

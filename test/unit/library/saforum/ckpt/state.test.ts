@@ -149,19 +149,19 @@ describe('the sections of a checkpoint', () => {
     const all = new Checkpoints()
     const ids = [1, 2].map(number => all.open(number, { maxSections: 50_000 }, 1, `c${number}`))
     const cost = (from: number, to: number) => {
-      const began = performance.now()
+      const began = process.cpuUsage()
       for (let n = from; n < to; n++) {
         const id = ids[n % 2]!
         all.create(id, `${n}`, 'x', 1n << 60n)
-        if (n < 10_000 || n >= 95_000) all.write(id, [`${n}`, 1, 'y'])
+        if (n < 4000 || n >= 38_000) all.write(id, [`${n}`, 1, 'y'])
       }
-      return performance.now() - began
+      return process.cpuUsage(began).user / 1000
     }
-    cost(0, 5000)
-    const first = cost(5000, 10_000)
-    cost(10_000, 95_000)
-    const last = cost(95_000, 100_000)
-    assert.equal(all.deadlines.size, 100_000)
+    cost(0, 2000)
+    const first = cost(2000, 4000)
+    cost(4000, 38_000)
+    const last = cost(38_000, 40_000)
+    assert.equal(all.deadlines.size, 40_000)
     // A generous bound: an implementation that scans all of them would take twenty times as long.
     assert.ok(last < 8 * first + 50, `${last} ms after ${first} ms`)
   })

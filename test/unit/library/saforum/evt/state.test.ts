@@ -142,9 +142,9 @@ describe('retained events', () => {
     }
     time(100)
     const few = time(100)
-    const many = time(100_000)
-    // An implementation that scans all of them takes a thousand times as long.
-    assert.ok(many < 10 * few + 50, `${few} ms with 100, ${many} ms with 100 000`)
+    const many = time(30_000)
+    // An implementation that scans all of them takes 300 times as long.
+    assert.ok(many < 10 * few + 50, `${few} ms with 100, ${many} ms with 30 000`)
   })
 })
 

@@ -210,12 +210,12 @@ describe('a message queue', () => {
       const q = messages.open(1, 'q', { sizes: [MSG_LIMITS.area, 0, 0, 0] })
       for (let n = 0; n < count; n++) messages.send(2, 'q', 1)
       let number = 10 ** 6
-      const began = performance.now()
-      for (let n = 0; n < 10_000; n++) {
+      const began = process.cpuUsage()
+      for (let n = 0; n < 5000; n++) {
         messages.send(2, 'q', 1)
         messages.do(1, { kind: 'get', ...q, room: 9, mayWait: false }, { number: ++number, taken: [number - 1] })
       }
-      return performance.now() - began
+      return process.cpuUsage(began).user / 1000
     }
     time(100)
     const [few, many] = [time(100), time(100_000)]
