@@ -263,7 +263,7 @@ class Site {
         return patterns.every(pattern => pattern.test(text)) ? text : undefined
       }
       const seen = () => text.replace(/^(#|.*_bucket).*\n/gm, '')
-      await until(`${patterns.join(' ')} on node ${node}`, WAIT_MS, read, seen, 100)
+      await until(`${patterns.join(' ')} on node ${node}`, WAIT_MS, read, seen, 250)
       // These gauges expire in real time, so they must not be held for minutes of virtual time.
       scrapes[`n${node}`] = text.replace(/^corosync_(node_sick|path_sick|link_avoided)\{.*\n/gm, '')
     }

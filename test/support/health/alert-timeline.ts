@@ -3,12 +3,14 @@
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const ALERT_RULES = fileURLToPath(new URL('../../../../examples/prometheus-alerts.yml', import.meta.url))
+/** Other series cannot affect an alert, and would only slow promtool down. */
+const NAMES_IN_RULES = new Set(readFileSync(ALERT_RULES, 'utf8').match(/\w+/g))
 
 /** The text of /metrics by instance. A node that is down has no entry. */
 export type Scrapes = Readonly<Record<string, string>>
@@ -74,6 +76,7 @@ export class AlertTimeline {
     for (const [minute, scrapes] of this.#minutes.entries()) {
       for (const [instance, text] of Object.entries(scrapes)) {
         for (const [, name, labels, value] of text.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)) {
+          if (!NAMES_IN_RULES.has(name!)) continue
           const series = `${name}{job="corosync",instance="${instance}"${labels ? `,${labels}` : ''}}`
           if (!values.has(series)) values.set(series, Array(this.#minutes.length).fill('stale'))
           values.get(series)![minute] = value!

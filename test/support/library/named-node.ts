@@ -1,4 +1,4 @@
-// An embedded node of three, named app-1 to app-3, that writes to a map without pause and reports to stdout.
+// An embedded node of three, named app-1 to app-3, that writes to a map periodically and reports to stdout.
 // Arguments: node id, state directory, and the further options of startNode as JSON.
 
 import { setTimeout } from 'node:timers/promises'
@@ -22,5 +22,5 @@ for (;;) {
   } catch (error) {
     console.error(Date.now(), String(error))
   }
-  await setTimeout(50)
+  await setTimeout(250)
 }

@@ -6,7 +6,7 @@ import { pause, until } from '../testbed/testbed.js'
 import { type Pod, PodNetwork, STEP_MS } from './pod-network.js'
 
 const WRITERS = 3
-const WRITE_PAUSE_MS = 20
+const WRITE_PAUSE_MS = 60
 
 /** Clients of the load balancer. Each repeats a write until a ready pod has acknowledged it. */
 class Writers {

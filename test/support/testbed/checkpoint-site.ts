@@ -8,6 +8,8 @@ import { type HostProcess, until } from './testbed.js'
 const CLIENT = fileURLToPath(new URL('../saforum/checkpoint-process.js', import.meta.url))
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 const CHANGE_MS = 40_000
+/** For polls that start a tool. */
+const TOOL_POLL_MS = 200
 
 interface Running {
   readonly server: HostProcess
@@ -118,12 +120,12 @@ export class CheckpointSite {
   async hasVotes(node: number, total: number): Promise<void> {
     const wanted = new RegExp(`^Quorate: +Yes$[^]*^Total votes: +${total}$`, 'm')
     const status = () => this.cluster.host(node).run('corosync-quorumtool', ['-s'])
-    await this.#until(`${total} votes on node ${node}`, async () => wanted.test((await status()).stdout))
+    await this.#until(`${total} votes on node ${node}`, async () => wanted.test((await status()).stdout), TOOL_POLL_MS)
   }
 
-  async #until(what: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
+  async #until(what: string, isDone: () => boolean | Promise<boolean>, everyMs = 20): Promise<void> {
     const look = async () => (await isDone()) || undefined
-    await until(what, CHANGE_MS, look, () => this.#logs(), 20)
+    await until(what, CHANGE_MS, look, () => this.#logs(), everyMs)
   }
 
   #logs(): string {
