@@ -27,8 +27,13 @@ import type { VolumeFiles } from './volume-files.js'
 const BATCH_BYTES = 4 << 20
 /** The most bytes of entries that may wait for the disk. Beyond that, the disk counts as failed. */
 const MAX_WAITING_BYTES = 64 << 20
-/** A new image is written once the log is larger than both this size and the last image. */
+/** A new image is written at the latest when the log is larger than both this size and the last image. */
 const LEAST_LOG_BYTES = 16 << 20
+/**
+ * The share of that limit at which a node compacts, by node id. All logs grow alike, and commits would wait if a
+ * majority compacted at the same time.
+ */
+const COMPACTION_SHARES = [0.93, 1, 0.87, 0.73, 0.8]
 /** Each start adds a log file. More than this many also trigger a new image. */
 const MAX_LOG_FILES = 32
 /** The overhead of an entry, in addition to its command. */
@@ -100,6 +105,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   readonly isSynced: boolean
   readonly #batchMs: number
   readonly #salt: number
+  readonly #compactionShare: number
   readonly #log: DirectoryOptions['log']
   #found: FoundFiles | undefined
   #core: StoredCore | undefined
@@ -202,6 +208,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.isSynced = options.isSynced
     this.#batchMs = options.batchMs ?? 0
     this.#salt = options.self.incarnation
+    this.#compactionShare = COMPACTION_SHARES[options.self.nodeId % COMPACTION_SHARES.length]!
     this.#log = options.log
     this.#found = found
     this.#resumable = found.resumable
@@ -421,7 +428,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     if (this.#manifest.unreadable !== undefined && this.#isListed) {
       this.#manifest = { ...this.#manifest, unreadable: stillUnreadable(this.#manifest.unreadable, entries) }
     }
-    const isLong = this.#loggedBytes > Math.max(LEAST_LOG_BYTES, this.#imageBytes)
+    const isLong = this.#loggedBytes > this.#compactionShare * Math.max(LEAST_LOG_BYTES, this.#imageBytes)
     const hasManyFiles = this.#logFiles.length > MAX_LOG_FILES && !this.#isRecovering
     if (isLong || hasManyFiles) this.compact()
   }
