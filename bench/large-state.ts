@@ -30,12 +30,26 @@ const COLUMNS = [
   '64 in flight, writes/s',
   'one at a time, ms',
   'bare `fdatasync`, ms',
+  'rounds',
 ]
 /** Gives all keys the same, realistic length. */
 const FIRST_KEY = 1e13
 const KEY_BYTES = `k${FIRST_KEY}`.length
 const ETCD_OVERWRITE_SECONDS = 20
 const SYNCS = 300
+const METHOD = 'medians of alternating rounds, with the range of the longest times in brackets'
+
+interface Round {
+  readonly blockMs: number
+  readonly blockCpuMs: number
+  readonly loadWriteMs: number
+  readonly transferWriteMs: number
+  readonly transferSeconds: number
+  readonly peakMegabytes: number
+  readonly perSecond: number
+  readonly singleMs: number
+  readonly syncMs: number
+}
 
 /** Three nodes, or three etcd servers and a client of their leader. */
 class Trio {
@@ -131,8 +145,7 @@ async function longestWriteDuring(writer: Store, bytes: number, work: Promise<vo
   return longestMs
 }
 
-/** Returns the cells of a row. */
-async function measure(isEtcd: boolean, entries: number, bytes: number): Promise<string[]> {
+async function measure(isEtcd: boolean, entries: number, bytes: number): Promise<Round> {
   const directory = mkdtempSync(`${options.directory}/corosync-large-`)
   const syncMs = bareSyncMs(directory, bytes)
   const trio = new Trio(directory, isEtcd)
@@ -157,27 +170,48 @@ async function measure(isEtcd: boolean, entries: number, bytes: number): Promise
     blocks.push(...(await trio.blocks()))
     const megabytes = peaks.map(peak => Math.round((peak - emptyBytes) / 1e6))
     console.error(`each node after the load, then after the transfer: ${megabytes} MB; ${durationsOf(blocks)} ms`)
-    const peakMegabytes = Math.max(...megabytes)
-    return [
-      isEtcd ? '-' : String(Math.max(...durationsOf(blocks))),
-      isEtcd ? '-' : Math.max(...blocks.map(block => block.longestCpuMs!)).toFixed(0),
-      Math.max(isEtcd ? 0 : fill.longestMs!, load.longestMs!).toFixed(0),
-      transferWriteMs.toFixed(0),
-      transferSeconds.toFixed(1),
-      `${((peakMegabytes * 1e6) / (entries * (KEY_BYTES + bytes))).toFixed(2)} (${peakMegabytes} MB)`,
-      load.perSecond.toFixed(0),
-      single.medianMs.toFixed(2),
-      syncMs.toFixed(2),
-    ]
+    return {
+      blockMs: Math.max(...durationsOf(blocks)),
+      blockCpuMs: Math.max(...blocks.map(block => block.longestCpuMs!)),
+      loadWriteMs: Math.max(isEtcd ? 0 : fill.longestMs!, load.longestMs!),
+      transferWriteMs,
+      transferSeconds,
+      peakMegabytes: Math.max(...megabytes),
+      perSecond: load.perSecond,
+      singleMs: single.medianMs,
+      syncMs,
+    }
   } finally {
     await trio.stop()
     rmSync(directory, { recursive: true, force: true })
   }
 }
 
+function cellsOf(measured: readonly Round[], isEtcd: boolean, dataBytes: number): string[] {
+  const medianOf = (figure: keyof Round): number => median(measured.map(round => round[figure]))
+  const withRange = (figure: keyof Round): string => {
+    const values = measured.map(round => Math.round(round[figure]))
+    const range = values.length > 1 ? ` (${Math.min(...values)} to ${Math.max(...values)})` : ''
+    return medianOf(figure).toFixed(0) + range
+  }
+  return [
+    isEtcd ? '-' : withRange('blockMs'),
+    isEtcd ? '-' : withRange('blockCpuMs'),
+    withRange('loadWriteMs'),
+    withRange('transferWriteMs'),
+    medianOf('transferSeconds').toFixed(1),
+    `${((medianOf('peakMegabytes') * 1e6) / dataBytes).toFixed(2)} (${medianOf('peakMegabytes')} MB)`,
+    medianOf('perSecond').toFixed(0),
+    medianOf('singleMs').toFixed(2),
+    medianOf('syncMs').toFixed(2),
+    String(measured.length),
+  ]
+}
+
 const options = readOptions({
   only: { type: 'string', default: SIZES.map(({ name }) => name).join() },
   systems: { type: 'string', default: SYSTEMS.join() },
+  rounds: { type: 'string', default: '1' },
   /** Divides the number of entries, for a trial. */
   divide: { type: 'string', default: '1' },
   /** The duration of the writes one at a time. */
@@ -187,6 +221,7 @@ const options = readOptions({
 })
 const sizes = byName('only', options.only, SIZES)
 const systems = choices('systems', options.systems, SYSTEMS)
+const rounds = wholeNumber('rounds', options.rounds, 1)
 const divisor = wholeNumber('divide', options.divide, 1)
 const seconds = Number(options.seconds)
 if (!(seconds > 0)) refuse(`--seconds: '${options.seconds}' is not a positive number`)
@@ -201,12 +236,16 @@ const rows = new Map(
 )
 const table = (): string => markdownTable(COLUMNS, [...rows.values()])
 for (const size of sizes) {
-  for (const system of systems) {
-    const entries = Math.ceil(size.entries / divisor)
-    const title = `${entries} x ${size.bytes} B, ${system}`
-    console.error(`${process.uptime().toFixed(0)} s: ${title}`)
-    rows.set(title, [title, ...(await measure(system === 'etcd', entries, size.bytes))])
-    if (options.write) recordTable('large-state', 'one run for each row', table(), 'npm run bench large-state')
+  const entries = Math.ceil(size.entries / divisor)
+  const results = new Map(systems.map(system => [system, [] as Round[]]))
+  for (let round = 0; round < rounds; round++) {
+    for (const [system, measured] of results) {
+      const title = `${entries} x ${size.bytes} B, ${system}`
+      console.error(`${process.uptime().toFixed(0)} s: ${title}`)
+      measured.push(await measure(system === 'etcd', entries, size.bytes))
+      rows.set(title, [title, ...cellsOf(measured, system === 'etcd', entries * (KEY_BYTES + size.bytes))])
+    }
   }
+  if (options.write) recordTable('large-state', METHOD, table(), 'npm run bench large-state')
 }
 console.log(`${machine()}\n\n${table()}`)
