@@ -78,8 +78,13 @@ export class QemuGuest {
     return { code: Number(code), output: output!.trim() }
   }
 
-  attempt(script: string): ReturnType<QemuGuest['reply']> {
+  /** For a script that may stop the shell before it replies. */
+  send(script: string): void {
     this.#shell.write(`${Buffer.from(script).toString('base64')}\n`)
+  }
+
+  attempt(script: string): ReturnType<QemuGuest['reply']> {
+    this.send(script)
     return this.reply(script)
   }
 

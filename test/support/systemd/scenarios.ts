@@ -161,7 +161,7 @@ const shutdown: Scenario = async (node, passed) => {
   const { guest } = node
   await node.configure(['resource', 'backend', 'worker'])
   await node.start()
-  await guest.run('systemctl --no-block poweroff')
+  guest.send('systemctl --no-block poweroff')
   assert.equal(await node.eventsUntil('stop resource'), STOPS)
   await guest.waitFor('the power to go off', () => !guest.isRunning)
   assert.match(guest.console.join('\n'), /reboot: Power down/)
