@@ -98,6 +98,7 @@ describe('maintenance mode', { skip: interopSkip() }, () => {
   })
 
   it('adopts the services without a failed request, and stops a second copy', async t => {
+    await site.sh(active, 'rm $(grep -l safComp=talker /run/corosync-amf/*.json)')
     site.startMissing(active)
     await site.sh(standby(), 'corosync-amf maintenance off; test ! -e /run/dummy')
     assert.equal(await isPermanent(), false)

@@ -35,7 +35,7 @@ import { NodeComponents } from './node-components.js'
 import { NodeMaintenance } from './node-maintenance.js'
 import { NodeWatchdog } from './node-watchdog.js'
 import { GUARD_NAME, guardReady, isGuarded } from './process-guard.js'
-import { BOOT_ID } from './run-records.js'
+import { BOOT_ID, HOST } from './run-records.js'
 
 const AGAIN_MS = 1000
 const LOOK_MS = 20
@@ -229,7 +229,7 @@ export class AmfAgent {
     const { endsWithinMs, leaseMs, stopMs } = this.#times
     const { quorum, removesSlowNodes, ms: ringChangeMs, decisionMs: deviceMs = 0 } = this.#ringChange
     const lease = { renewsInMemory: true, takeover: { leaseMs, ringChangeMs, deviceMs, stopMs } } as const
-    const host = { bootId: BOOT_ID, recordPath: this.#components.held.recordPath }
+    const host = { bootId: BOOT_ID, host: HOST, recordPath: this.#components.held.recordPath }
     return { endsWithinMs, quorum, hasWatchdog, ...host, ...lease, ...(removesSlowNodes && { leaseMs }) }
   }
 
@@ -458,6 +458,7 @@ export class AmfAgent {
   /** Resolves with the components that stay running in maintenance mode. */
   async #reviewHeld(): Promise<readonly string[]> {
     const { held } = this.#components
+    for (const { records } of this.manager.state?.maintenance?.values() ?? []) held.restore(records)
     if (held.names.length === 0) return []
     // A stale state must not stop a service.
     const context = AmfManager.contextOf(await this.#service.sync())

@@ -30,7 +30,7 @@ export class GuardRelay {
       isShuttingDown = true
     })
     const isNeeded = (file: string, families: readonly ProcessFamily[]): boolean =>
-      existsSync(file) && (!isShuttingDown || families.some(({ isAlive }) => isAlive))
+      (existsSync(file) && !isShuttingDown) || families.some(({ isAlive }) => isAlive)
     while ([...this.#started].some(([file, families]) => families && isNeeded(file, families))) await pause(POLL_MS)
   }
 }

@@ -8,7 +8,7 @@ import type { CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { guardKeyOf, runMonitor, statusMonitorOf } from './component-commands.js'
 import type { ComponentProgram } from './component-program.js'
 import { confirmLease, forgetProcesses } from './process-guard.js'
-import type { Leftover } from './run-records.js'
+import { copyOfRunRecord, type Leftover, restoreRunRecord } from './run-records.js'
 
 export interface ComponentHost {
   readonly cleanups: ComponentCleanups
@@ -35,6 +35,21 @@ export class HeldComponents {
 
   get recordPath(): string {
     return this.#host.cleanups.recordPath
+  }
+
+  /** Copies of the run records of these held components, for the manager's state. */
+  copiesOf(names: readonly string[]): Readonly<Record<string, string>> {
+    const records = this.#host.cleanups.heldRecords().filter(({ cleanup }) => names.includes(cleanup.component))
+    return Object.fromEntries(records.map(record => [record.cleanup.component, copyOfRunRecord(record)]))
+  }
+
+  /** Restores deleted records. Without its record, a running component would count as stopped, and start twice. */
+  restore(copies: Readonly<Record<string, string>> = {}): void {
+    const { cleanups } = this.#host
+    for (const [dn, copy] of Object.entries(copies)) {
+      if (cleanups.names.some(name => cleanups.componentOf(name) === dn)) continue
+      if (restoreRunRecord(copy, this.recordPath)) cleanups.warn(`it has restored the deleted run record of ${dn}`)
+    }
   }
 
   /** Resolves with the held components of these units. */

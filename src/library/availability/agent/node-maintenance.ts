@@ -13,7 +13,7 @@ import type { ManagerAccess } from './node-components.js'
 
 const AGAIN_MS = 1000
 
-type Findings = Pick<MaintenanceReport, 'running' | 'stuck'>
+type Findings = Pick<MaintenanceReport, 'running' | 'stuck' | 'records'>
 
 export interface MaintenanceEnvironment {
   /** True if this agent has joined and commands can be committed. */
@@ -82,11 +82,12 @@ export class NodeMaintenance {
     const context = AmfManager.contextOf(this.#access.manager)!
     const units = context.unitsOn(this.#nodeDn).filter(({ groupDn }) => groupDn === group)
     const isExpected = (dn: string): boolean => context.state.components.get(dn)!.presence === 'instantiated'
+    this.#held.restore(context.state.maintenance!.get(group)!.records)
     const findings =
       phase === 'ending' ? await this.#held.adopt(units, isExpected) : { running: await this.#held.hold(units) }
     const names = `${findings.running.map(nameInDn).join(', ')} of ${nameInDn(group)}`
     const words = phase === 'ending' ? `it has adopted ${names}` : `it leaves ${names} running in maintenance mode`
     if (findings.running.length > 0) this.#environment.log('notice', words)
-    return findings
+    return phase === 'ending' ? findings : { ...findings, records: this.#held.copiesOf(findings.running) }
   }
 }

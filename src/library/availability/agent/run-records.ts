@@ -1,7 +1,9 @@
 // Run records: one file for each component that may be running on this host. The file outlives the agent and its guard,
 // so that the next agent can stop leftover components. In: cleanups and process groups. Out: the leftovers.
 
+import { createHmac } from 'node:crypto'
 import {
+  existsSync,
   lstatSync,
   mkdirSync,
   readdirSync,
@@ -12,7 +14,8 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
+import type { HostIdentity } from '../manager/state.js'
 import { type Cleanup, COMPONENT_VARIABLE } from './guard-messages.js'
 import { type FamilyIdentity, ProcessFamily, type ProcessIdentity } from './process-family.js'
 import { readProcess, readProcesses, readProcessFile } from './process-table.js'
@@ -40,6 +43,14 @@ const OWNER_ONLY = 0o700
 const WRITABLE_BY_OTHERS = 0o022
 export const BOOT_ID = orEmpty(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim())
 const NETWORK = orEmpty(() => readlinkSync('/proc/self/ns/net'))
+export const HOST: HostIdentity = { machine: machineDigest(), network: NETWORK }
+
+/** Clones of a disk share the machine id, but not the firmware's UUID. machine-id(5) forbids publishing the id itself. */
+function machineDigest(): string {
+  const files = ['/etc/machine-id', '/sys/class/dmi/id/product_uuid']
+  const ids = files.map(file => orEmpty(() => readFileSync(file, 'latin1').trim())).join('')
+  return ids && createHmac('sha256', ids).update('corosync-amf').digest('base64url')
+}
 
 function orEmpty(read: () => string): string {
   try {
@@ -67,7 +78,7 @@ function identityOfProcess(pid: number): ProcessIdentity {
   return { pid, startTime: readProcess(pid)?.startTime }
 }
 
-/** Writes the record atomically. Only the guard calls this. */
+/** Writes the record atomically. While a guard is responsible for the component, only that guard calls this. */
 export function writeRunRecord(
   file: string,
   cleanup: Cleanup,
@@ -77,6 +88,23 @@ export function writeRunRecord(
   const record: RunRecord = { version: 1, bootId: BOOT_ID, network: NETWORK, guard, groups, cleanup }
   writeFileSync(`${file}.new`, JSON.stringify(record), { mode: 0o600 })
   renameSync(`${file}.new`, file)
+}
+
+/** The text from which `restoreRunRecord` works. It omits the commands, which an adoption takes from the model. */
+export function copyOfRunRecord({ cleanup: { command: _, monitor: __, ...cleanup }, groups }: Leftover): string {
+  const record: RunRecord = { version: 1, bootId: BOOT_ID, network: NETWORK, guard: NO_GUARD, groups, cleanup }
+  return JSON.stringify(record)
+}
+
+/** Writes a deleted record below `recordPath` again, if its processes still run on this host. Returns true if so. */
+export function restoreRunRecord(copy: string, recordPath: string): boolean {
+  const record: RunRecord = JSON.parse(copy)
+  if (record.bootId !== BOOT_ID || !record.cleanup.file?.startsWith(recordPath)) return false
+  const file = join(openRunFolder(), basename(record.cleanup.file))
+  const leftover = existsSync(file) ? undefined : leftoverOf(file, record)
+  if (leftover === undefined || leftover.groups.length === 0) return false
+  writeRunRecord(file, leftover.cleanup, leftover.groups, NO_GUARD)
+  return true
 }
 
 /** The records whose names start with `prefix`, the oldest first. Throws if a file cannot be read. */

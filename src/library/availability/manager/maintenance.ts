@@ -13,7 +13,7 @@ import { awaitsProbe, PROBE_WAIT_MS, probeTimer, quorumRuleOf } from './fencing.
 import type { AmfAnswer } from './manager.js'
 import type { JoinRequest } from './node-agents.js'
 import { groupsOf } from './progress.js'
-import { type AmfOwner, isSameOwner, type MaintenanceState } from './state.js'
+import { type AmfNodeState, type AmfOwner, isSameOwner, type MaintenanceState } from './state.js'
 
 /** An agent has done its part of the phase with that number. */
 export interface MaintenanceReport {
@@ -23,6 +23,7 @@ export interface MaintenanceReport {
   readonly running: readonly string[]
   /** The components that run on the wrong node at the end, and whose cleanup has failed. */
   readonly stuck?: readonly string[]
+  readonly records?: MaintenanceState['records']
 }
 
 /** The reason for refusing a failure report. The agent repeats the report. */
@@ -79,9 +80,9 @@ export class Maintenance {
   #enter({ dn }: CatalogGroup, phase: MaintenanceState['phase'], nodes: readonly string[]): void {
     const { state } = this.#context
     state.maintenance ??= new Map()
-    const { down = [], stopped = [] } = state.maintenance.get(dn) ?? {}
+    const { down = [], stopped = [], records = {} } = state.maintenance.get(dn) ?? {}
     const waiting = nodes.filter(node => !down.includes(node))
-    state.maintenance.set(dn, { number: ++state.lastNumber, phase, waiting, down, stopped })
+    state.maintenance.set(dn, { number: ++state.lastNumber, phase, waiting, down, stopped, records })
     this.#context.isChanged = true
   }
 
@@ -113,7 +114,7 @@ export class Maintenance {
     })
   }
 
-  reported({ group, number, running, stuck = [] }: MaintenanceReport, owner: AmfOwner): AmfAnswer {
+  reported({ group, number, running, stuck = [], records }: MaintenanceReport, owner: AmfOwner): AmfAnswer {
     const context = this.#context
     const mode = context.state.maintenance?.get(group)
     const nodeDn = mode?.waiting.find(dn => isSameOwner(owner, context.state.nodes.get(dn)!.owner))
@@ -122,6 +123,7 @@ export class Maintenance {
     if (!isCurrent || nodeDn === undefined) return { isDone: false, reason: 'the report is out of date' }
     mode.waiting = mode.waiting.filter(dn => dn !== nodeDn)
     if (mode.phase === 'announced') return DONE
+    mode.records = { ...mode.records, ...records }
     for (const unit of context.unitsOn(nodeDn).filter(({ groupDn }) => groupDn === group)) {
       this.#noteRunning(unit, running)
       for (const component of unit.components.filter(({ dn }) => stuck.includes(dn))) {
@@ -150,12 +152,14 @@ export class Maintenance {
     const context = this.#context
     const held = context.unitsOn(nodeDn).filter(unit => context.isHeld(unit))
     if (held.length === 0) return undefined
-    const { lastNodeId = owner.nodeId, bootId, recordPath = request.recordPath } = context.state.nodes.get(nodeDn)!
+    const node = context.state.nodes.get(nodeDn)!
+    const { lastNodeId = owner.nodeId, bootId, recordPath = request.recordPath } = node
     const doubt = `the last agent of ${request.node} may have left components running in maintenance mode`
     const advice = `or stop them and run: corosync-amf confirm-down ${request.node}`
     if (lastNodeId !== owner.nodeId) return `${doubt} on node ${lastNodeId}. Start the agent there, ${advice}`
-    const mayRun = bootId === request.bootId && held.some(unit => !context.hasEnded(unit))
-    if (!mayRun || recordPath === request.recordPath) return undefined
+    if (held.every(unit => context.hasEnded(unit))) return undefined
+    if (!isSameHost(node, request)) return `${doubt}, possibly on another host. Start the agent there, ${advice}`
+    if (bootId !== request.bootId || recordPath === request.recordPath) return undefined
     return `${doubt}, and their records are ${recordPath}*, not ${request.recordPath}*. Restore the earlier settings, ${advice}`
   }
 
@@ -242,6 +246,13 @@ export class Maintenance {
     }
     return undefined
   }
+}
+
+/** A new boot id proves a reboot only on the same machine. */
+function isSameHost({ host, bootId }: AmfNodeState, request: JoinRequest): boolean {
+  if (host === undefined) return true
+  if (bootId === request.bootId) return host.network === request.host?.network
+  return host.machine !== '' && host.machine === request.host?.machine
 }
 
 function nodesOf({ units }: CatalogGroup): readonly string[] {

@@ -120,7 +120,7 @@ export interface AmfWork {
   readonly part: string
 }
 
-const V0_2_FACTS: readonly (keyof AgentFacts)[] = ['leaseMs', 'renewsInMemory', 'takeover', 'recordPath']
+const V0_2_FACTS: readonly (keyof AgentFacts)[] = ['leaseMs', 'renewsInMemory', 'takeover', 'recordPath', 'host']
 const DONE: AmfAnswer = { isDone: true }
 const RETRY = { isRetry: true } as const
 const STARTUP = 'startup'

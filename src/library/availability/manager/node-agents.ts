@@ -5,7 +5,14 @@ import { nodeDnOf } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { dropClaim, lostTimer, mayBeSplit, needsConfirmation, quorumRuleOf } from './fencing.js'
 import { Maintenance } from './maintenance.js'
-import { type AmfNodeState, type AmfOwner, isSameOwner, type QuorumRule, type TakeoverParts } from './state.js'
+import {
+  type AmfNodeState,
+  type AmfOwner,
+  type HostIdentity,
+  isSameOwner,
+  type QuorumRule,
+  type TakeoverParts,
+} from './state.js'
 
 /** The facts that an agent reports when it joins, and with each heartbeat. */
 export interface AgentFacts {
@@ -21,6 +28,7 @@ export interface AgentFacts {
   readonly bootId?: string
   /** How the paths of the agent's run records begin. */
   readonly recordPath?: string
+  readonly host?: HostIdentity
   /** Set with `totem.remove_slow_nodes`: the agent keeps its work for this lease, even without a majority. */
   readonly leaseMs?: number | undefined
   /** The agent also renews its lease without the log, so its timer alone proves no expiry. */
@@ -107,11 +115,11 @@ export class NodeAgents {
   }
 
   #note(node: AmfNodeState, facts: AgentFacts): void {
-    const { endsWithinMs, quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover, recordPath } = facts
+    const { endsWithinMs, quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover, recordPath, host } = facts
     delete node.isAbsent
     node.endsWithinMs = endsWithinMs ?? node.endsWithinMs
     if (!this.#context.hasFailoverRules) return
-    const optional = { quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover, recordPath }
+    const optional = { quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover, recordPath, host }
     for (const [key, value] of Object.entries(optional)) {
       if (value === undefined) Reflect.deleteProperty(node, key)
       else Object.assign(node, { [key]: value })

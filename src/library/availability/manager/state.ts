@@ -67,6 +67,8 @@ export interface AmfNodeState {
   bootId?: string
   /** @internal */
   recordPath?: string
+  /** @internal */
+  host?: HostIdentity
   /** The lease for which the agent keeps its work if its node is removed from the ring. */
   leaseMs?: number
   /**
@@ -159,6 +161,16 @@ export interface MaintenanceState {
   stopped: readonly string[]
   /** While `ending`: all nodes know of the mode, and none has begun its probe, so no side of a partition can end it. */
   isReversible?: true
+  /** By component: a copy of its run record, in case the file is deleted. Only agents interpret it. */
+  records?: Readonly<Record<string, string>>
+}
+
+/** Distinguishes hosts that use the same node id. A field is empty if it is unknown. */
+export interface HostIdentity {
+  /** Stays the same across reboots. */
+  readonly machine: string
+  /** The network namespace, which distinguishes containers within one boot. */
+  readonly network: string
 }
 
 export interface TimerState {

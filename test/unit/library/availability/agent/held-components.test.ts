@@ -1,6 +1,8 @@
 // What an agent concludes from the run records that an earlier one has left in maintenance mode.
 
 import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +11,7 @@ import { ComponentCleanups } from '../../../../../src/library/availability/agent
 import { HeldComponents } from '../../../../../src/library/availability/agent/held-components.js'
 import { hostClock } from '../../../../../src/library/availability/agent/host-clock.js'
 import { guardUntil } from '../../../../../src/library/availability/agent/process-guard.js'
+import { readProcess } from '../../../../../src/library/availability/agent/process-table.js'
 import { NO_GUARD, writeRunRecord } from '../../../../../src/library/availability/agent/run-records.js'
 import { Catalog } from '../../../../../src/library/availability/manager/catalog.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
@@ -54,6 +57,25 @@ describe('a held component', { timeout: 240_000 }, () => {
       cleanups.stopped(dn)
     }
     assert.deepEqual(outcomes, ["'/bin/false': exit code 1", undefined, undefined])
+  })
+
+  it('gets its deleted record back, but only while its process runs', async t => {
+    const { dn, cleanups, held } = leftBehind('')
+    const child = spawn('/bin/sleep', ['1000'], { detached: true, stdio: 'ignore' })
+    t.after(() => child.kill())
+    const { cleanup } = cleanups.heldRecords()[0]!
+    writeRunRecord(cleanup.file, cleanup, [{ pid: child.pid!, startTime: readProcess(child.pid!)!.startTime }])
+    const copies = held.copiesOf([dn])
+    rmSync(process.env.COROSYNC_AMF_RUN_DIR!, { recursive: true })
+    held.restore({ [dn]: JSON.stringify({ ...JSON.parse(copies[dn]!), bootId: 'other' }) })
+    assert.deepEqual(held.names, [])
+    held.restore(copies)
+    assert.equal(cleanups.heldRecords()[0]?.groups[0]?.pid, child.pid)
+    child.kill()
+    await once(child, 'exit')
+    rmSync(cleanup.file)
+    held.restore(copies)
+    assert.deepEqual(held.names, [])
   })
 
   it('is confirmed only when its address is permanent', async () => {

@@ -12,6 +12,7 @@ import { amfModel, readModel } from '../../../../support/availability/amf-models
 import { AmfWorld } from '../../../../support/availability/amf-world.js'
 
 const GROUP = 'safSg=web,safApp=web'
+const HOST = { machine: 'first', network: '1' }
 const SERVICE = 'service = web {\nnodes = n1 n2\ncomponent = c {\nrun = /bin/web\n}\n}\n'
 const FILE = `${SERVICE}node = n1 {\nfence = /bin/fence\n}\n`
 
@@ -108,13 +109,16 @@ describe('maintenance mode', () => {
   for (const [what, nodeId, facts, refusal] of [
     ['on another host', 9, { bootId: 'b', recordPath: 'old' }, /on node 1\..*confirm-down n1/],
     ['with other run records', 1, { bootId: 'a', recordPath: 'new' }, /are old\*, not new\*.*confirm-down n1/],
+    ['on another host with the same node id', 1, { bootId: 'b', host: { ...HOST, machine: 'other' } }, /another host/],
+    ['on an unidentified host', 1, { bootId: 'b', host: { ...HOST, machine: '' } }, /another host/],
+    ['in another container', 1, { bootId: 'a', recordPath: 'old', host: { ...HOST, network: '2' } }, /another host/],
     ['after a reboot', 1, { bootId: 'b', recordPath: 'new' }, undefined],
   ] as const) {
     it(`${refusal ? 'refuses' : 'accepts'} an agent ${what}`, () => {
       const world = maintained()
-      world.say('n1', { do: 'alive', bootId: 'a', recordPath: 'old' })
+      world.say('n1', { do: 'alive', bootId: 'a', recordPath: 'old', host: HOST })
       world.leave('n1')
-      const join = (): AmfAnswer => world.submit({ do: 'join', node: 'n1', ...facts }, { nodeId, pid: 99 })
+      const join = (): AmfAnswer => world.submit({ do: 'join', node: 'n1', host: HOST, ...facts }, { nodeId, pid: 99 })
       if (refusal) {
         assert.match(join().reason!, refusal)
         world.submit({ do: 'confirm-down', node: 'n1' })
@@ -159,6 +163,17 @@ describe('maintenance mode', () => {
     turn(world, false)
     world.cutOff('n2')
     assert.match(turn(world, true).reason!, /n2 has no agent/)
+  })
+
+  it('keeps the copies of run records until the probe', () => {
+    const world = started()
+    const mode = () => world.manager.state!.maintenance!.get(GROUP)!
+    turn(world, true)
+    world.say('n1', { do: 'maintained', group: GROUP, number: mode().number, running: [], records: { c: 'copy' } })
+    report(world, 'n2')
+    world.restartAll()
+    turn(world, false)
+    assert.deepEqual(mode().records, { c: 'copy' })
   })
 
   it('restarts nothing beside a copy that cannot be stopped', () => {
