@@ -24,7 +24,7 @@ import { Failure, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-amf'
 const MS_PER_S = 1000
-const EFFECTS = ['restarted', 'stopped', 'suspended', 'updated', 'added', 'removed'] as const
+const EFFECTS = ['restarted', 'stopped', 'suspended', 'retried', 'updated', 'added', 'removed'] as const
 
 export interface LoadRequest {
   readonly file: string
@@ -78,8 +78,8 @@ export async function loadModelFile(
     const names = preview[effect].map(dn => `${nameInDn(dn)} of ${nameInDn(unitDnOf(dn))}`)
     if (names.length > 0) terminal.out(escapeControls(`To be ${effect}: ${names.join(', ')}.`))
   }
-  const interrupted = [...preview.restarted, ...preview.stopped, ...preview.suspended]
-  const calm = interrupted.length > 0 ? '' : ` Nothing ${isDryRun ? 'would be' : 'is'} restarted.`
+  const affected = [...preview.restarted, ...preview.stopped, ...preview.suspended, ...preview.retried]
+  const calm = affected.length > 0 ? '' : ` Nothing ${isDryRun ? 'would be' : 'is'} restarted.`
   if (isDryRun) return terminal.out(`${file} can be loaded.${calm} This was a dry run.`)
   if (timeoutS === 0 || preview.blockedBy !== undefined)
     return terminal.out(`${file} was accepted. ${PROGRAM} status shows if it is still waiting.`)
@@ -90,14 +90,29 @@ export async function loadModelFile(
     throw new Failure(`${PROGRAM}: ${file} was accepted, but is not in force yet: ${later.pendingModel}`)
   if (digestOf((await service.sync()).state!.model) !== digestOf(model))
     throw new Failure(`${PROGRAM}: ${file} was replaced by a later load`)
+  const activations = activationLines(earlier, later)
+  for (const line of activations) terminal.out(escapeControls(line))
   const problems = [
     ...failuresSince(earlier, later, groups),
     ...(isDone ? [] : [`Components are still starting or stopping after ${timeoutS} s.`]),
   ]
   if (problems.length > 0)
     throw new Failure([`${PROGRAM}: ${file} is in force, but:`, ...problems].map(escapeControls).join('\n'))
-  terminal.out(`${file} is in force.${calm} Keep amf.conf the same on all nodes.`)
+  terminal.out(`${file} is in force.${activations.length > 0 ? '' : calm} Keep amf.conf the same on all nodes.`)
   for (const instance of inactiveInstances(later, groups)) warn(escapeControls(inactiveLine(instance)))
+}
+
+/** One line for each instance of both states that has gained an active unit. */
+export function activationLines(earlier: AmfOverview, later: AmfOverview): readonly string[] {
+  const known = earlier.applications.flatMap(({ instances }) => instances)
+  return later.applications
+    .flatMap(({ instances }) => instances)
+    .flatMap(({ dn, name, active }) => {
+      const before = known.find(each => each.dn === dn)?.active
+      if (before === undefined || active.every(unit => before.includes(unit))) return []
+      const past = before.length > 0 ? `was active on ${before.join(', ')}` : 'had no active unit'
+      return `Instance ${name} is now active on ${active.join(', ')}; it ${past}.`
+    })
 }
 
 function groupDnOf(dn: string): string {

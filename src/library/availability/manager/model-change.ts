@@ -85,7 +85,7 @@ export function underChangedModel(context: ManagerContext, next: AmfModel): AmfS
 }
 
 /** The failed units of changed groups, with their components. The change may be the fix, so they are tried again. */
-function repairedBy(context: ManagerContext, next: Catalog): readonly string[] {
+export function repairedBy(context: ManagerContext, next: Catalog): readonly string[] {
   return [...context.catalog.groups.values()]
     .filter(group => !isDeepStrictEqual(group, next.groups.get(group.dn)))
     .flatMap(({ units }) => units)

@@ -2,10 +2,10 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
-import { Catalog } from './catalog.js'
+import { Catalog, unitDnOf } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { Maintenance } from './maintenance.js'
-import { changeBlocker, hasStopped, stoppingComponents } from './model-change.js'
+import { changeBlocker, hasStopped, repairedBy, stoppingComponents } from './model-change.js'
 import { diffModels, type ModelDiff } from './model-diff.js'
 import { endingGroups } from './replace-model.js'
 
@@ -18,6 +18,8 @@ export interface ModelPreview {
   readonly stopped: readonly string[]
   /** Components that lose their work if an instance that they depend on is missing for longer than they tolerate. */
   readonly suspended: readonly string[]
+  /** Components of failed units that the load enables again. A service that is down may start on any of them. */
+  readonly retried: readonly string[]
   /** Components that get new settings without a restart. */
   readonly updated: readonly string[]
   readonly added: readonly string[]
@@ -35,14 +37,16 @@ export function previewModel(context: ManagerContext, model: AmfModel, isInPlace
   const running = stoppingComponents(catalog, diff)
     .filter(each => !hasStopped(context, each))
     .map(({ dn }) => dn)
-  const others = [...catalog.components.keys()].filter(dn => !running.includes(dn))
   const isKept = (dn: string): boolean => next.components.has(dn)
+  const retried = repairedBy(context, next).filter(dn => isKept(dn) && (isInPlace || diff.units.has(unitDnOf(dn))))
+  const others = [...catalog.components.keys()].filter(dn => !running.includes(dn) && !retried.includes(dn))
   const blockedBy = new Maintenance(context).modelRefusal(model) ?? changeBlocker(context, diff)
   return {
     isChanged: !isDeepStrictEqual(state.model, model) || state.next !== undefined,
     restarted: running.filter(isKept),
     stopped: running.filter(dn => !isKept(dn)),
     suspended: dependentWork(context, next, running).filter(dn => !running.includes(dn)),
+    retried,
     updated: others.filter(dn => isKept(dn) && !isDeepStrictEqual(catalog.components.get(dn), next.components.get(dn))),
     added: [...next.components.keys()].filter(dn => !catalog.components.has(dn)),
     removed: others.filter(dn => !isKept(dn)),

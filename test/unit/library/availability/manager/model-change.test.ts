@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { activationLines } from '../../../../../src/cli/amf-load.js'
 import { type AmfAnswer, AmfManager } from '../../../../../src/library/availability/manager/manager.js'
 import { digestOf } from '../../../../../src/library/availability/manager/model-copies.js'
 import { previewModel } from '../../../../../src/library/availability/manager/model-preview.js'
@@ -108,6 +109,23 @@ describe('a load', () => {
     side.expire('cleanup')
     side.obey()
     assert.equal(side.manager.state!.next, undefined)
+  })
+
+  it('reports that a rollback starts the failed service, and where', () => {
+    const side = started(service({ a: '' }))
+    swap(side, 'n2')
+    side.obey()
+    side.fails = words => words.includes('instantiate')
+    load(side, service({ a: CHANGED }))
+    side.fails = () => false
+    const earlier = overviewOfAmf(side.manager.state!)
+    const preview = previewModel(AmfManager.contextOf(side.manager)!, asReplicated(readModel(service({ a: '' }))), true)
+    assert.equal(load(side, service({ a: '' })), 'n1 +a')
+    assert.deepEqual([preview.restarted, preview.updated], [[], []])
+    assert.deepEqual(preview.retried, [side.component('a', 1), side.component('a', 2)])
+    const later = overviewOfAmf(side.manager.state!)
+    assert.deepEqual(activationLines(earlier, later), ['Instance web is now active on web-n1; it had no active unit.'])
+    assert.deepEqual(activationLines(later, later), [])
   })
 
   it('tries a failed service again', () => {
