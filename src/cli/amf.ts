@@ -3,8 +3,10 @@
 
 import { escapeControls, printableJson } from '../base/printable.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
-import type { Availability } from '../library/availability/api.js'
+import { amfServiceOf } from '../library/availability/agent/manager-service.js'
+import { type Availability, findName } from '../library/availability/api.js'
 import type { AmfOverview } from '../library/availability/manager/overview.js'
+import { awaitsAbsentNode } from '../library/availability/manager/progress.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { NoQuorumError } from '../library/core/errors.js'
 import { connect } from '../library/startup/connect.js'
@@ -194,7 +196,7 @@ async function perform(cluster: Cluster, request: Request, terminal: Terminal): 
       { ...request, file: name!, timeoutS },
       terminal,
     )
-  else if (command !== undefined && command !== 'explain') await give(availability, request, terminal)
+  else if (command !== undefined && command !== 'explain') await give(cluster, availability, request, terminal)
   else if (name === undefined) {
     await show(local => availability.state({ local }), json, availabilityLines, terminal)
   } else {
@@ -221,18 +223,25 @@ async function show<Data extends object>(
   if (doubt !== undefined) throw new Failure(`${PROGRAM}: this may be out of date: ${doubt}`)
 }
 
-async function give(availability: Availability, request: Request, terminal: Terminal): Promise<void> {
+async function give(cluster: Cluster, availability: Availability, request: Request, terminal: Terminal): Promise<void> {
   const { command, timeoutS = TIMEOUT_S } = request
   const before = await availability.state()
   const name = request.name ?? before.dn
   const last = lastEvent(before)
   const isChanged = await ORDERS[command!]!(availability, name, request.target)
   if (!isChanged) terminal.out(`${command} ${name}: already in that state`)
+  const explain = async () => (await availability.explain(name)).map(withLocalTimes).map(escapeControls)
+  if (command === 'maintenance off') {
+    const { state, catalog } = await amfServiceOf(cluster).sync()
+    // The missing node may be fenced before the timeout, so the administrator must know now.
+    if (awaitsAbsentNode(state!, findName(catalog!, name, 'explain')))
+      for (const line of await explain()) terminal.out(line)
+  }
   if (timeoutS === 0) return
   const isDone = await availability.settled(name, { signal: AbortSignal.timeout(timeoutS * MS_PER_S) })
   const events = (await availability.state()).events.filter(({ number }) => number > last)
   for (const { text, what } of events) if (what !== 'administered') terminal.out(escapeControls(text))
-  const lines = (await availability.explain(name)).map(withLocalTimes).map(escapeControls)
+  const lines = await explain()
   const hasFailed = events.some(({ what }) => what === 'instantiation_failed' || what === 'termination_failed')
   if (isDone && hasFailed && (command === 'swap' || command === 'restart')) {
     throw new Failure([`${PROGRAM}: ${command} ${name} has failed`, ...lines].join('\n'))

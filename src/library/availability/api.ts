@@ -356,7 +356,8 @@ function namesFor(operation: Operation, catalog: Catalog): readonly string[] {
   return [...lockable]
 }
 
-function findName(catalog: Catalog, typed: string, operation: Operation): string {
+/** @internal */
+export function findName(catalog: Catalog, typed: string, operation: Operation): string {
   const possible = namesFor(operation, catalog)
   const found = new AmfNames(catalog).match(typed).filter(name => possible.includes(name))
   const [name, another] = found

@@ -7,6 +7,7 @@ import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { amfTool } from '../../../src/cli/amf.js'
 import { servicesTool } from '../../../src/cli/services.js'
 import { type Cluster, connect } from '../../../src/index.js'
+import { amfServiceOf } from '../../../src/library/availability/agent/manager-service.js'
 import { amfModel } from '../../support/availability/amf-models.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
@@ -121,5 +122,17 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     assert.match(await refused('lock', 'u4'), /there is no 'u4' for lock/)
     assert.match(await refused('repair', 'u2'), /^repair u2: nothing of it was given up$/m)
     assert.match(await refused('swap', 'w', 'n2'), /^swap w: u3 is not ready to take over/m)
+  })
+
+  it('names a missing node before it waits for the end of maintenance mode', async () => {
+    await using availability = await cluster.availability({ node: 'n1', model: MODEL })
+    await availability.settled('a')
+    // The tool would refuse, because this manager has no state on disk.
+    assert.ok((await amfServiceOf(cluster).submit({ do: 'maintenance', name: 'safApp=a', isOn: true })).isDone)
+    await availability.settled('a')
+    const { stdout } = await run('maintenance', 'off', '--timeout', '0')
+    await availability.confirmDown('n2')
+    await availability.settled('a')
+    assert.match(stdout, /after a probe of node n2\..*corosync-amf confirm-down n2/s)
   })
 })

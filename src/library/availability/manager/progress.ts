@@ -12,6 +12,14 @@ export function isAmfSettled(state: AmfState, dn: string): boolean {
   return groupsOf(context.catalog, dn).every(group => isAtRest(context, group))
 }
 
+/** True if the end of maintenance mode for the entity waits for a node that has no agent. */
+export function awaitsAbsentNode({ model, maintenance, nodes }: AmfState, dn: string): boolean {
+  return groupsOf(new Catalog(model), dn).some(group => {
+    const mode = maintenance?.get(group.dn)
+    return mode?.phase === 'ending' && mode.waiting.some(node => nodes.get(node)!.owner === undefined)
+  })
+}
+
 /** The service groups that the entity contains, belongs to or hosts. */
 export function groupsOf(catalog: Catalog, dn: string): readonly CatalogGroup[] {
   return [...catalog.groups.values()].filter(group => isAbout(catalog, group, dn))

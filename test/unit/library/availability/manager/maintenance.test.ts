@@ -6,6 +6,7 @@ import { explainAmf } from '../../../../../src/library/availability/manager/expl
 import { needsFence, PROBE_WAIT_MS } from '../../../../../src/library/availability/manager/fencing.js'
 import { type AmfAnswer, AmfManager } from '../../../../../src/library/availability/manager/manager.js'
 import { checkAmf } from '../../../../../src/library/availability/manager/problems.js'
+import { awaitsAbsentNode } from '../../../../../src/library/availability/manager/progress.js'
 import type { QuorumRule } from '../../../../../src/library/availability/manager/state.js'
 import { V0_1_LEVEL, V0_2_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
 import { amfModel, readModel } from '../../../../support/availability/amf-models.js'
@@ -163,6 +164,15 @@ describe('maintenance mode', () => {
     turn(world, false)
     world.cutOff('n2')
     assert.match(turn(world, true).reason!, /n2 has no agent/)
+  })
+
+  it('knows at once that its end waits for a missing node', () => {
+    const world = maintained()
+    world.leave('n2')
+    turn(world, false)
+    assert.equal(awaitsAbsentNode(world.manager.state!, GROUP), true)
+    world.join('n2')
+    assert.equal(awaitsAbsentNode(world.manager.state!, GROUP), false)
   })
 
   it('keeps the copies of run records until the probe', () => {
