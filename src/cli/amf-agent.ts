@@ -94,7 +94,9 @@ async function open(cluster: Cluster, say: Say): Promise<Availability> {
     const advice = `copy the current file to this node, or apply this one with 'corosync-amf load ${file}'`
     say('warning', `${file} differs from the applications that the cluster runs, and was not loaded: ${advice}.`)
   }
-  reportModelFile(service, file).catch(({ message }: Error) => say('error', `Cannot watch ${file}: ${message}.`))
+  reportModelFile(service, file, line => say('warning', line)).catch(({ message }: Error) =>
+    say('error', `Cannot watch ${file}: ${message}.`),
+  )
   await cleaning
   const names = await ownNames(cluster)
   for (let isFirst = true; ; isFirst = false) {

@@ -36,6 +36,7 @@ interface Progress {
 
 export class AddressKeeper {
   readonly #progress = new Map<number, Progress>()
+  readonly #warned = new Set<string>()
   #host: InterfaceDump | undefined
   #readAt = 0
 
@@ -77,7 +78,11 @@ export class AddressKeeper {
     const floating = Object.values(watched).map(({ ip }) => parseIp(ip)!.text)
     const hasRoute = addressesBeside(host, address).some(each => !floating.includes(formatIp(each.address)))
     const entry = copy ?? { index: link.index, address: bytes, prefixLength: address.prefixLength }
-    if (progress.expiresAt === 0 && family === 4) promoteSecondaries(link)
+    const warning = progress.expiresAt === 0 && family === 4 ? promoteSecondaries(link) : undefined
+    if (warning !== undefined && !this.#warned.has(warning)) {
+      this.#warned.add(warning)
+      warnings.push(warning)
+    }
     runOrBeKilled(ADDRESS_CALL_MS, () => {
       const now = hostClock()
       if (now >= lease.until) return
@@ -100,13 +105,18 @@ export class AddressKeeper {
 
 /**
  * A floating address that is added before the host's own becomes the primary one of its subnet. By default, Linux
- * removes all others with it.
+ * removes all others with it. Returns a warning if that cannot be prevented.
  */
-function promoteSecondaries({ name }: NetworkLink): void {
+function promoteSecondaries({ name }: NetworkLink): string | undefined {
+  const fileOf = (scope: string): string => `/proc/sys/net/ipv4/conf/${scope}/promote_secondaries`
   try {
-    writeFileSync(`/proc/sys/net/ipv4/conf/${name}/promote_secondaries`, '1')
-  } catch {
+    writeFileSync(fileOf(name), '1')
+    return undefined
+  } catch (error) {
     // Containers may not write the setting, and the address works without it.
+    if ([name, 'all'].some(scope => orErrorText(() => readFileSync(fileOf(scope), 'latin1').trim()) === '1'))
+      return undefined
+    return `removing a floating address may remove other addresses of ${name}: ${(error as Error).message}`
   }
 }
 

@@ -6,6 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { LogLevel } from '../../../base/log-types.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { OpenService } from '../../coordination/server/server.js'
+import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { isBaseLevel } from '../../replication/consensus/features.js'
 import { type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
@@ -86,7 +87,7 @@ export class AmfAgent {
   /** True if the agent has joined since this node was last partitioned. */
   #hasJoined = false
   #isJoining = false
-  /** The last logged reason why the manager refused this agent's join. */
+  /** The last logged reason why this agent could not join. */
   #refusal: string | undefined
   /** The model that was last checked for components that already run. Orders wait until that is done. */
   #probedModel: AmfModel | undefined
@@ -401,7 +402,11 @@ export class AmfAgent {
     if (this.#isJoining || this.#isClosed || !this.#mayJoin) return
     clearTimeout(this.#nextJoin)
     this.#isJoining = true
-    const start = await this.#askToJoin().catch(() => undefined)
+    const start = await this.#askToJoin().catch((error: Error) => {
+      // Errors of the cluster, such as a lost quorum, are routine.
+      if (!(error instanceof ClusterError)) this.#logRefusal(`its join has failed: ${error.message}`)
+      return undefined
+    })
     this.#isJoining = false
     this.#hasJoined = start !== undefined
     if (start !== undefined) {
@@ -450,9 +455,13 @@ export class AmfAgent {
       this.#refusal = undefined
       return start
     }
+    this.#logRefusal(reason)
+    return undefined
+  }
+
+  #logRefusal(reason: string | undefined): void {
     if (reason !== this.#refusal) this.#log('warning', `it waits, because ${reason}`)
     this.#refusal = reason
-    return undefined
   }
 
   /** Resolves with the components that stay running in maintenance mode. */

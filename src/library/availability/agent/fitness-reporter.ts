@@ -9,10 +9,12 @@ import { addressesOfUnit, hasActiveRole, reportsFitness } from '../manager/fitne
 import { AmfManager } from '../manager/manager.js'
 import { runToEnd } from './component-commands.js'
 import { hostClock } from './host-clock.js'
+import { startLongTimer } from './long-timer.js'
 import type { NodeAddresses } from './node-addresses.js'
 import type { ManagerAccess } from './node-components.js'
 
-const REVIEW_MS = 100
+/** The pause before a report is repeated. */
+const AGAIN_MS = 100
 
 interface StandbyCheck {
   readonly command: PeriodicMonitor
@@ -29,18 +31,20 @@ export class FitnessReporter {
   /** By unit. */
   readonly #checks = new Map<string, StandbyCheck>()
   readonly #submitting = new Set<string>()
-  #timer: NodeJS.Timeout | undefined
+  #nextCheck: ReturnType<typeof startLongTimer> | undefined
+  #nextReport: NodeJS.Timeout | undefined
 
   constructor(node: string, access: ManagerAccess, addresses: NodeAddresses, isJoined: () => boolean) {
     this.#nodeDn = nodeDnOf(node)
     this.#access = access
     this.#addresses = addresses
     this.#isJoined = isJoined
+    addresses.linkChanged = () => this.review()
   }
 
   /** Call this after each change of the manager's state. */
   review(): void {
-    clearTimeout(this.#timer)
+    this.#nextCheck?.cancel()
     const context = AmfManager.contextOf(this.#access.manager)
     if (context === undefined || !this.#isJoined()) {
       this.#checks.clear()
@@ -49,8 +53,9 @@ export class FitnessReporter {
     const units = context.unitsOn(this.#nodeDn).filter(unit => reportsFitness(context, unit))
     for (const dn of this.#checks.keys()) if (units.every(unit => unit.dn !== dn)) this.#checks.delete(dn)
     this.#addresses.watch(units.flatMap(addressesOfUnit))
-    if (units.length > 0) this.#timer = setTimeout(() => this.review(), REVIEW_MS).unref()
     for (const unit of units) this.#report(context, unit)
+    const dueAt = Math.min(...[...this.#checks.values()].map(check => check.dueAt))
+    if (Number.isFinite(dueAt)) this.#nextCheck = startLongTimer(Math.max(1, dueAt - hostClock()), () => this.review())
   }
 
   async #report(context: ManagerContext, unit: CatalogUnit): Promise<void> {
@@ -62,11 +67,13 @@ export class FitnessReporter {
     const { fitness } = context.unit(unit)
     if ((fitness !== undefined && fitness.problem === problem) || this.#submitting.has(unit.dn)) return
     this.#submitting.add(unit.dn)
-    // After an error, the next review repeats the report.
     const answer = await this.#access
       .submit({ do: 'fitness', unit: unit.dn, link, check: check ?? undefined })
       .catch(() => undefined)
     this.#submitting.delete(unit.dn)
+    // The report may have failed, or the fitness may have changed meanwhile.
+    clearTimeout(this.#nextReport)
+    this.#nextReport = setTimeout(() => this.review(), AGAIN_MS).unref()
     if (!answer?.isDone || (problem === undefined) === (fitness?.problem === undefined)) return
     this.#access.warn(`unit ${unit.unit.name} ${problem ? `cannot be active: ${problem}` : 'can be active again'}`)
   }
@@ -80,7 +87,7 @@ export class FitnessReporter {
     if (!isDeepStrictEqual(command, this.#checks.get(unit.dn)?.command))
       this.#checks.set(unit.dn, { command, dueAt: 0 })
     const check = this.#checks.get(unit.dn)!
-    if (hostClock() >= check.dueAt) runCheck(check)
+    if (hostClock() >= check.dueAt) runCheck(check).then(() => this.review())
     return check.problem
   }
 }

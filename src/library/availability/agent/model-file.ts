@@ -13,14 +13,20 @@ const POLL_MS = 1000
 /** The digest of a file that is missing, or has errors. */
 const INVALID = 'invalid'
 
-/** Runs until the cluster handle closes. */
-export async function reportModelFile(service: AmfService, path: string): Promise<void> {
+/** Runs until the cluster handle closes. `warn` gets each new read error, unless the file is missing. */
+export async function reportModelFile(service: AmfService, path: string, warn: (line: string) => void): Promise<void> {
   let lastText = ''
+  let lastError = ''
   let digest = INVALID
   while (!service.replica.cluster.context.departure.isClosed) {
     const text = await readFile(path)
       .then(textFileText)
-      .catch(() => '')
+      .catch(({ code, message }: NodeJS.ErrnoException) => {
+        if (code !== 'ENOENT' && message !== lastError) warn(`Cannot read ${path}: ${message}.`)
+        lastError = message
+        return ''
+      })
+    if (text !== '') lastError = ''
     if (text !== lastText) {
       const reading = readAmfModel(withPlainBlanks(text))
       digest = 'model' in reading ? digestOf(reading.model) : INVALID

@@ -34,6 +34,8 @@ export function keeperArguments(...words: readonly string[]): readonly string[] 
 }
 
 export class NodeAddresses {
+  /** Called when the result of `linkProblemOf` has changed. */
+  linkChanged: () => void = () => {}
   readonly #warn: (words: string) => void
   /** By component. */
   readonly #tasks = new Map<string, OpenTask>()
@@ -184,7 +186,10 @@ export class NodeAddresses {
   #noteLink(key: string, problem: string | null): void {
     const [last, at] = [this.#links.get(key), hostClock()]
     const isBrief = problem !== null && last?.problem === null && at < last.at + CARRIER_LOSS_MS
-    if (!isBrief) this.#links.set(key, { problem, at })
+    if (isBrief) return
+    this.#links.set(key, { problem, at })
+    // Deferred, because the listener calls `watch`, which may be the caller of this method.
+    if (problem !== last?.problem) queueMicrotask(this.linkChanged)
   }
 }
 

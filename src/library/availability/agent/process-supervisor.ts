@@ -43,8 +43,10 @@ export class ProcessSupervisor {
       becomeSubreaper()
       this.#isSubreaper = true
       process.on('SIGCHLD', () => this.#reapSoon())
-    } catch {
-      if (cgroup === undefined) this.#warn('without a subreaper, a daemon that clears its environment may be missed')
+    } catch (error) {
+      const [reason] = (error as Error).message.split('\n')
+      if (cgroup === undefined)
+        this.#warn(`without a subreaper, a daemon that clears its environment may be missed: ${reason}`)
     }
   }
 

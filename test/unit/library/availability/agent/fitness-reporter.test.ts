@@ -1,0 +1,34 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { FitnessReporter } from '../../../../../src/library/availability/agent/fitness-reporter.js'
+import type { AmfCommand } from '../../../../../src/library/availability/manager/manager.js'
+import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
+import { ManagerSide } from '../../../../support/availability/manager-side.js'
+
+const FILE = 'service = web {\nnodes = n1\ncomponent = ip {\naddress = 192.0.2.100/24\n}\n}'
+
+describe('the fitness reporter', () => {
+  it('is idle until a link changes, and repeats a failed report', async t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const side = new ManagerSide(FILE, {}, V0_2_LEVEL).start()
+    let problem: string | null | undefined
+    const addresses = { watch: t.mock.fn(), linkProblemOf: () => problem, linkChanged: () => {} }
+    const submit = t.mock.fn(async (command: AmfCommand) => side.submit(1, command))
+    new FitnessReporter(
+      'n1',
+      { manager: side.manager, submit, warn: () => {} },
+      addresses as never,
+      () => true,
+    ).review()
+    t.mock.timers.tick(60_000)
+    assert.equal(addresses.watch.mock.callCount(), 1)
+
+    submit.mock.mockImplementationOnce(() => Promise.reject(new Error('no quorum')))
+    problem = 'no carrier'
+    addresses.linkChanged()
+    await nextTurn()
+    t.mock.timers.tick(100)
+    assert.deepEqual([...side.manager.state!.units.values()][0]!.fitness, { problem })
+  })
+})
