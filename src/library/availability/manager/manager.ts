@@ -7,23 +7,21 @@ import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
 import type { AmfModel, Component, ComponentServiceInstance, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import type { Stake } from '../../coordination/state/tickets.js'
 import { isBaseLevel, V0_1_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
-import { Administration, type AmfOperation, type AmfRefusal, OPERATION_BLOCKERS } from './administration.js'
-import { Catalog, nodeDnOf } from './catalog.js'
+import type { AmfOperation, AmfRefusal } from './administration.js'
+import { Catalog } from './catalog.js'
 import { ManagerContext } from './context.js'
+import { decide, STARTUP } from './decide.js'
 import { waitsForDependents } from './dependencies.js'
-import { noteFenceTest } from './fence-tests.js'
-import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost, quorumRuleOf } from './fencing.js'
-import { applyFitness, type FitnessReport } from './fitness.js'
-import { Handover } from './handover.js'
+import { quorumRuleOf } from './fencing.js'
+import type { FitnessReport } from './fitness.js'
 import { causesOf, recordHistory } from './history.js'
-import { Lifecycle } from './lifecycle.js'
-import { IN_MAINTENANCE, Maintenance, type MaintenanceReport } from './maintenance.js'
+import { Maintenance, type MaintenanceReport } from './maintenance.js'
 import { underChangedModel } from './model-change.js'
-import { type CopyKind, noteCopy, noteDepartures, noteLoad, noteStart } from './model-copies.js'
+import { type CopyKind, noteDepartures, noteLoad, noteStart } from './model-copies.js'
 import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
 import { needsSubstitute, olderSnapshot } from './older-clients.js'
+import { amfRefused, DONE, perform, unknownAmfCommand } from './perform.js'
 import { readPlainText, writePlainText } from './plain-text.js'
-import { ErrorHandling } from './recovery.js'
 import { underNextModel } from './replace-model.js'
 import {
   type AmfOwner,
@@ -37,7 +35,6 @@ import {
   type TimerState,
   writeAmfState,
 } from './state.js'
-import { swapTo } from './swap-target.js'
 
 export type AmfCommand =
   /** Loads the initial model. The first model wins. */
@@ -121,13 +118,9 @@ export interface AmfWork {
 }
 
 const V0_2_FACTS: readonly (keyof AgentFacts)[] = ['leaseMs', 'renewsInMemory', 'takeover', 'recordPath', 'host']
-const DONE: AmfAnswer = { isDone: true }
 const RETRY = { isRetry: true } as const
-const STARTUP = 'startup'
 /** A timer whose only purpose is to trigger a command with a timestamp for the history. */
 const CLOCK = 'clock'
-/** The limit on decision rounds per event, which is far more than any event needs. */
-const ROUNDS_MAX = 10_000
 const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'load',
   'file',
@@ -181,10 +174,10 @@ export class AmfManager {
     const command = parseCommand(bytes)
     this.#lastCommand = command.do
     // Reject these commands as a replica of an older release would.
-    if (!this.#hasFailoverRules && FAILOVER_COMMANDS.includes(command.do)) throw unknownCommand(command)
-    if (!this.#keepsAbsentAgents && V0_2_COMMANDS.includes(command.do)) throw unknownCommand(command)
+    if (!this.#hasFailoverRules && FAILOVER_COMMANDS.includes(command.do)) throw unknownAmfCommand(command)
+    if (!this.#keepsAbsentAgents && V0_2_COMMANDS.includes(command.do)) throw unknownAmfCommand(command)
     if (!this.#keepsAbsentAgents) for (const fact of V0_2_FACTS) Reflect.deleteProperty(command, fact)
-    if (!this.#changesInPlace && (command.do === 'file' || command.do === 'swap')) throw unknownCommand(command)
+    if (!this.#changesInPlace && (command.do === 'file' || command.do === 'swap')) throw unknownAmfCommand(command)
     if (!this.#keepsAbsentAgents) Reflect.deleteProperty(command, 'held')
     const causes = this.#context === undefined ? [] : causesOf(this.#context, command, owner)
     const answer = this.#perform(command, owner)
@@ -263,71 +256,14 @@ export class AmfManager {
   #perform(command: AmfCommand, owner: AmfOwner): AmfAnswer {
     if (command.do === 'load') return this.#load(command.model, command.kind, owner)
     const context = this.#context
-    if (context === undefined) return refused('there is no model')
-    if (command.do === 'administer' || command.do === 'swap') {
-      const operation = command.do === 'swap' ? command.do : command.operation
-      const reason = new Maintenance(context).operationRefusal(operation, command.name)
-      if (reason !== undefined) return { ...refused(reason), refusal: 'bad_operation' }
-    }
-    switch (command.do) {
-      case 'replace':
-        return this.#replace(context, command.model)
-      case 'file':
-        noteCopy(context.state, owner, 'file', command.digest)
-        return DONE
-      case 'swap':
-        return swapTo(context, this.#lifecycle(context), command.name, command.to)
-      case 'join':
-        return answerOf(new NodeAgents(context).join(command, owner))
-      case 'alive':
-        return new NodeAgents(context).alive(command, owner) ? DONE : refused('this program is the agent of no node')
-      case 'absent':
-      case 'withdraw':
-      case 'leave':
-        new NodeAgents(context)[command.do](owner)
-        return DONE
-      case 'fence': {
-        const nodeDn = nodeDnOf(command.node)
-        const refusal = claimFence(context, nodeDn, owner)
-        return refusal ? refused(refusal) : { ...DONE, claim: context.state.timers.get(fenceTimer(nodeDn))!.number }
-      }
-      case 'fenced':
-        return this.#fenced(context, command)
-      case 'fence-tested':
-        noteFenceTest(context, owner, command.node, command.result)
-        return DONE
-      case 'confirm-down':
-        return this.#confirmDown(context, nodeDnOf(command.node))
-      case 'fitness':
-        return answerOf(applyFitness(context, command, owner))
-      case 'maintenance':
-        return new Maintenance(context)[command.isOn ? 'begin' : 'end'](command.name)
-      case 'maintained':
-        return new Maintenance(context).reported(command, owner)
-      case 'answer':
-        return this.#answered(context, command.number, command.isDone)
-      case 'error': {
-        const component = context.catalog.components.get(command.component)
-        if (component === undefined) return refused(`there is no component '${command.component}'`)
-        if (context.isMaintained(context.catalog.units.get(component.unitDn)!.groupDn)) return refused(IN_MAINTENANCE)
-        new ErrorHandling(context).failed(component, command.recovery)
-        return DONE
-      }
-      case 'administer': {
-        const refusal = new Administration(context).perform(command.operation, command.name)
-        return refusal === undefined ? DONE : { ...refused(wordsOf(refusal, command.operation)), refusal }
-      }
-      case 'time':
-        return this.#timePassed(context, command)
-      default:
-        throw unknownCommand(command)
-    }
+    if (context === undefined) return amfRefused('there is no model')
+    return command.do === 'replace' ? this.#replace(context, command.model) : perform(context, command, owner)
   }
 
   #load(model: AmfModel, kind: CopyKind | undefined, owner: AmfOwner): AmfAnswer {
     if (this.#context !== undefined) return this.#reload(this.#context, model, kind, owner)
     const [problem] = checkAmfModel(model)
-    if (problem !== undefined) return refused(problem.message)
+    if (problem !== undefined) return amfRefused(problem.message)
     const catalog = new Catalog(model)
     this.#context = new ManagerContext(catalog, createAmfState(model, catalog), this.#hasFailoverRules)
     this.#context.startTimer(STARTUP, model.startupTimeoutMs)
@@ -339,15 +275,15 @@ export class AmfManager {
     const { state } = context
     const applies = this.#changesInPlace ? noteStart(state, owner, kind, model) : state.awaitsModel
     delete state.awaitsModel
-    if (!applies) return refused('there is a model')
+    if (!applies) return amfRefused('there is a model')
     return isDeepStrictEqual(state.next ?? state.model, model) ? DONE : this.#replace(context, model)
   }
 
   #replace({ catalog, state }: ManagerContext, model: AmfModel): AmfAnswer {
     const [problem] = checkAmfModel(model)
-    if (problem !== undefined) return refused(problem.message)
+    if (problem !== undefined) return amfRefused(problem.message)
     const refusal = new Maintenance(this.#context!).modelRefusal(model)
-    if (refusal !== undefined) return refused(refusal)
+    if (refusal !== undefined) return amfRefused(refusal)
     if (this.#changesInPlace) {
       noteLoad(state)
       state.isNextInPlace = true
@@ -371,112 +307,11 @@ export class AmfManager {
     return true
   }
 
-  #fenced(context: ManagerContext, { number, isDone, reason = '' }: AmfCommand & { do: 'fenced' }): AmfAnswer {
-    const nodeDn = claimedNode(context, number)
-    if (nodeDn === undefined) return refused('the claim has expired')
-    // rule: only-success-releases
-    if (isDone) new NodeAgents(context).stopped(nodeDn)
-    else fenceFailed(context, nodeDn, reason)
-    return DONE
-  }
-
-  #confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
-    const node = context.state.nodes.get(nodeDn)
-    if (node === undefined) return { ...refused(`there is no ${nodeDn}`), refusal: 'not_exist' }
-    if (node.owner !== undefined) return { ...refused('it is up, and its agent is running'), refusal: 'bad_operation' }
-    const isInDoubt = isLost(context, nodeDn) || new Maintenance(context).dependsOn(nodeDn)
-    if (!isInDoubt) return { ...refused('it is known to be down'), refusal: 'no_op' }
-    new NodeAgents(context).stopped(nodeDn)
-    return DONE
-  }
-
-  #answered(context: ManagerContext, number: number, isDone: boolean): AmfAnswer {
-    for (const component of context.catalog.components.values()) {
-      if (context.component(component).order?.number !== number) continue
-      this.#lifecycle(context).answered(component, isDone)
-      return DONE
-    }
-    for (const part of context.state.parts.values()) {
-      const { order } = part
-      if (order?.number !== number) continue
-      part.order = undefined
-      if (isDone) {
-        part.state = order.to
-        part.mayBeActive = order.to === 'active'
-      } else new ErrorHandling(context).failed(context.catalog.components.get(part.component)!, 'no_recommendation')
-      return DONE
-    }
-    return refused('the order is out of date')
-  }
-
-  #timePassed(context: ManagerContext, { number, isSilent }: AmfCommand & { do: 'time' }): AmfAnswer {
-    const [purpose] = [...context.state.timers].find(([, timer]) => timer.number === number) ?? []
-    if (purpose === undefined) return refused('the timer is out of date')
-    const space = purpose.indexOf(' saf')
-    const [what, dn] = space < 0 ? [purpose, ''] : [purpose.slice(0, space), purpose.slice(space + 1)]
-    const { nodes, units, components, instances } = context.state
-    // rule: memory-lease-needs-silence
-    if (what === 'lost' && nodes.get(dn)!.renewsInMemory && !isSilent) {
-      return refused('the lease may have been renewed in memory')
-    }
-    context.stopTimer(purpose)
-    if (what === STARTUP) context.state.isStarted = true
-    else if (what === 'lost') new NodeAgents(context).leaseExpired(dn)
-    else if (what === 'fence' && nodes.get(dn)!.fencer)
-      fenceFailed(context, dn, 'the agent that ran it has not reported')
-    else if (what === 'cleanup') this.#lifecycle(context).retryCleanup(context.catalog.components.get(dn)!)
-    else if (what === 'retry') new Administration(context).perform('repaired', dn)
-    else if (what === 'attempt') components.get(dn)!.isDelayed = false
-    else if (what === 'adjust') context.state.plans.delete(dn)
-    else if (what === 'missing') instances.get(dn)!.isSuspended = true
-    else if (what === 'unit failovers') nodes.get(dn)!.unitFailovers = 0
-    else if (what === 'component restarts') units.get(dn)!.componentRestarts = 0
-    else if (what === 'unit restarts') Object.assign(units.get(dn)!, { unitRestarts: 0, isRestartedWhole: false })
-    return DONE
-  }
-
-  #lifecycle(context: ManagerContext): Lifecycle {
-    return new Lifecycle(context, nodeDn => new ErrorHandling(context).giveUpNode(nodeDn))
-  }
-
   /** Makes decisions until the state no longer changes. */
   #decide(): void {
-    do this.#decideOnce()
+    if (this.#context === undefined) return
+    do decide(this.#context)
     while (this.#switchModel())
-  }
-
-  #decideOnce(): void {
-    const context = this.#context
-    if (context === undefined) return
-    const lifecycle = this.#lifecycle(context)
-    const handover = new Handover(context)
-    const administration = new Administration(context)
-    for (let round = 0; round < ROUNDS_MAX; round++) {
-      context.isChanged = false
-      new Maintenance(context).step()
-      lifecycle.step()
-      if (!context.state.isStarted && this.#isSettled(context)) {
-        context.stopTimer(STARTUP)
-        context.state.isStarted = true
-      }
-      if (context.state.isStarted) {
-        for (const group of context.catalog.groups.values()) handover.step(group, lifecycle.wantedUnits(group.dn))
-      }
-      administration.finishShutdowns()
-      if (!context.isChanged) return
-    }
-    throw new Error('the decisions go round in a circle')
-  }
-
-  /** True if every component that should run is running or has failed to start. */
-  #isSettled({ catalog, state }: ManagerContext): boolean {
-    if (![...state.nodes.values()].every(node => node.owner !== undefined)) return false
-    return [...catalog.components.values()].every(component => {
-      const { presence, order } = state.components.get(component.dn)!
-      // Proxied components start only after their proxy has received its first work.
-      const isLater = !component.isPreinstantiable || component.component.category === 'proxied'
-      return order === undefined && (presence !== 'uninstantiated' || isLater)
-    })
   }
 
   /** The pending orders for all nodes of which `owner` is the agent. */
@@ -555,21 +390,4 @@ export function amfCommand(command: AmfCommand, at?: number): Uint8Array {
 
 function parseCommand(bytes: Uint8Array): DatedCommand {
   return readPlainText(new TextDecoder().decode(bytes)) as DatedCommand
-}
-
-function wordsOf(refusal: AmfRefusal, operation: AmfOperation): string {
-  if (refusal === 'not_exist') return 'there is nothing of that name'
-  return refusal === 'no_op' ? 'it is so already' : OPERATION_BLOCKERS[operation]
-}
-
-function unknownCommand(command: { readonly do?: unknown }): RangeError {
-  return new RangeError(`unknown command: ${command.do}`)
-}
-
-function answerOf(refusal: string | undefined): AmfAnswer {
-  return refusal === undefined ? DONE : refused(refusal)
-}
-
-function refused(reason: string): AmfAnswer {
-  return { isDone: false, reason }
 }

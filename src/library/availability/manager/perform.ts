@@ -1,0 +1,158 @@
+// Applies the commands that leave the model as it is. In: the context, a command and its sender. Out: the changed state,
+// and the result. The decisions that follow are made in decide.ts.
+
+import { Administration, type AmfOperation, type AmfRefusal, OPERATION_BLOCKERS } from './administration.js'
+import { nodeDnOf } from './catalog.js'
+import type { ManagerContext } from './context.js'
+import { lifecycleOf, STARTUP } from './decide.js'
+import { noteFenceTest } from './fence-tests.js'
+import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost } from './fencing.js'
+import { applyFitness } from './fitness.js'
+import { IN_MAINTENANCE, Maintenance } from './maintenance.js'
+import type { AmfAnswer, AmfCommand } from './manager.js'
+import { noteCopy } from './model-copies.js'
+import { NodeAgents } from './node-agents.js'
+import { ErrorHandling } from './recovery.js'
+import type { AmfOwner } from './state.js'
+import { swapTo } from './swap-target.js'
+
+export const DONE: AmfAnswer = { isDone: true }
+
+export function perform(context: ManagerContext, command: AmfCommand, owner: AmfOwner): AmfAnswer {
+  if (command.do === 'administer' || command.do === 'swap') {
+    const operation = command.do === 'swap' ? command.do : command.operation
+    const reason = new Maintenance(context).operationRefusal(operation, command.name)
+    if (reason !== undefined) return { ...amfRefused(reason), refusal: 'bad_operation' }
+  }
+  switch (command.do) {
+    case 'file':
+      noteCopy(context.state, owner, 'file', command.digest)
+      return DONE
+    case 'swap':
+      return swapTo(context, lifecycleOf(context), command.name, command.to)
+    case 'join':
+      return answerOf(new NodeAgents(context).join(command, owner))
+    case 'alive':
+      return new NodeAgents(context).alive(command, owner) ? DONE : amfRefused('this program is the agent of no node')
+    case 'absent':
+    case 'withdraw':
+    case 'leave':
+      new NodeAgents(context)[command.do](owner)
+      return DONE
+    case 'fence': {
+      const nodeDn = nodeDnOf(command.node)
+      const refusal = claimFence(context, nodeDn, owner)
+      return refusal ? amfRefused(refusal) : { ...DONE, claim: context.state.timers.get(fenceTimer(nodeDn))!.number }
+    }
+    case 'fenced':
+      return fenced(context, command)
+    case 'fence-tested':
+      noteFenceTest(context, owner, command.node, command.result)
+      return DONE
+    case 'confirm-down':
+      return confirmDown(context, nodeDnOf(command.node))
+    case 'fitness':
+      return answerOf(applyFitness(context, command, owner))
+    case 'maintenance':
+      return new Maintenance(context)[command.isOn ? 'begin' : 'end'](command.name)
+    case 'maintained':
+      return new Maintenance(context).reported(command, owner)
+    case 'answer':
+      return answered(context, command.number, command.isDone)
+    case 'error': {
+      const component = context.catalog.components.get(command.component)
+      if (component === undefined) return amfRefused(`there is no component '${command.component}'`)
+      if (context.isMaintained(context.catalog.units.get(component.unitDn)!.groupDn)) return amfRefused(IN_MAINTENANCE)
+      new ErrorHandling(context).failed(component, command.recovery)
+      return DONE
+    }
+    case 'administer': {
+      const refusal = new Administration(context).perform(command.operation, command.name)
+      return refusal === undefined ? DONE : { ...amfRefused(wordsOf(refusal, command.operation)), refusal }
+    }
+    case 'time':
+      return timePassed(context, command)
+    default:
+      throw unknownAmfCommand(command)
+  }
+}
+
+function fenced(context: ManagerContext, { number, isDone, reason = '' }: AmfCommand & { do: 'fenced' }): AmfAnswer {
+  const nodeDn = claimedNode(context, number)
+  if (nodeDn === undefined) return amfRefused('the claim has expired')
+  // rule: only-success-releases
+  if (isDone) new NodeAgents(context).stopped(nodeDn)
+  else fenceFailed(context, nodeDn, reason)
+  return DONE
+}
+
+function confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
+  const node = context.state.nodes.get(nodeDn)
+  if (node === undefined) return { ...amfRefused(`there is no ${nodeDn}`), refusal: 'not_exist' }
+  if (node.owner !== undefined) return { ...amfRefused('it is up, and its agent is running'), refusal: 'bad_operation' }
+  const isInDoubt = isLost(context, nodeDn) || new Maintenance(context).dependsOn(nodeDn)
+  if (!isInDoubt) return { ...amfRefused('it is known to be down'), refusal: 'no_op' }
+  new NodeAgents(context).stopped(nodeDn)
+  return DONE
+}
+
+function answered(context: ManagerContext, number: number, isDone: boolean): AmfAnswer {
+  for (const component of context.catalog.components.values()) {
+    if (context.component(component).order?.number !== number) continue
+    lifecycleOf(context).answered(component, isDone)
+    return DONE
+  }
+  for (const part of context.state.parts.values()) {
+    const { order } = part
+    if (order?.number !== number) continue
+    part.order = undefined
+    if (isDone) {
+      part.state = order.to
+      part.mayBeActive = order.to === 'active'
+    } else new ErrorHandling(context).failed(context.catalog.components.get(part.component)!, 'no_recommendation')
+    return DONE
+  }
+  return amfRefused('the order is out of date')
+}
+
+function timePassed(context: ManagerContext, { number, isSilent }: AmfCommand & { do: 'time' }): AmfAnswer {
+  const [purpose] = [...context.state.timers].find(([, timer]) => timer.number === number) ?? []
+  if (purpose === undefined) return amfRefused('the timer is out of date')
+  const space = purpose.indexOf(' saf')
+  const [what, dn] = space < 0 ? [purpose, ''] : [purpose.slice(0, space), purpose.slice(space + 1)]
+  const { nodes, units, components, instances } = context.state
+  // rule: memory-lease-needs-silence
+  if (what === 'lost' && nodes.get(dn)!.renewsInMemory && !isSilent) {
+    return amfRefused('the lease may have been renewed in memory')
+  }
+  context.stopTimer(purpose)
+  if (what === STARTUP) context.state.isStarted = true
+  else if (what === 'lost') new NodeAgents(context).leaseExpired(dn)
+  else if (what === 'fence' && nodes.get(dn)!.fencer) fenceFailed(context, dn, 'the agent that ran it has not reported')
+  else if (what === 'cleanup') lifecycleOf(context).retryCleanup(context.catalog.components.get(dn)!)
+  else if (what === 'retry') new Administration(context).perform('repaired', dn)
+  else if (what === 'attempt') components.get(dn)!.isDelayed = false
+  else if (what === 'adjust') context.state.plans.delete(dn)
+  else if (what === 'missing') instances.get(dn)!.isSuspended = true
+  else if (what === 'unit failovers') nodes.get(dn)!.unitFailovers = 0
+  else if (what === 'component restarts') units.get(dn)!.componentRestarts = 0
+  else if (what === 'unit restarts') Object.assign(units.get(dn)!, { unitRestarts: 0, isRestartedWhole: false })
+  return DONE
+}
+
+function wordsOf(refusal: AmfRefusal, operation: AmfOperation): string {
+  if (refusal === 'not_exist') return 'there is nothing of that name'
+  return refusal === 'no_op' ? 'it is so already' : OPERATION_BLOCKERS[operation]
+}
+
+export function unknownAmfCommand(command: { readonly do?: unknown }): RangeError {
+  return new RangeError(`unknown command: ${command.do}`)
+}
+
+function answerOf(refusal: string | undefined): AmfAnswer {
+  return refusal === undefined ? DONE : amfRefused(refusal)
+}
+
+export function amfRefused(reason: string): AmfAnswer {
+  return { isDone: false, reason }
+}
