@@ -196,6 +196,26 @@ describe('the files of a replica', () => {
     await next.directory.close()
   })
 
+  it('are compacted at different log sizes on different nodes, and by 16 MiB', async t => {
+    const top = mkdtempSync(join(tmpdir(), 'replica-files-'))
+    t.after(() => rmSync(top, { recursive: true }))
+    const lengths = new Set<number>()
+    for (const nodeId of [1, 2, 3]) {
+      const files = new DirectoryFiles(mkdtempSync(join(top, 'node-')))
+      const { writer } = await open(files, { isSynced: false, self: { ...SELF, nodeId } })
+      const compactions = t.mock.method(writer.begin().append('a'), 'renewImage', () => {}).mock
+      while (writer.storedLength < 1) await settle()
+      while (compactions.callCount() === 0) {
+        assert.ok(writer.storedLength <= 16)
+        writer.append('x'.repeat(1 << 20))
+        while (writer.storedLength < writer.log.point.length) await settle()
+      }
+      lengths.add(writer.storedLength)
+      await writer.directory.close()
+    }
+    assert.equal(lengths.size, 3)
+  })
+
   it('take one sync for a batch, and none for a start after a clean close', async () => {
     const files = new SimulatedFiles()
     const { writer } = await open(files)
