@@ -45,7 +45,7 @@ export const BOOT_ID = orEmpty(() => readFileSync('/proc/sys/kernel/random/boot_
 const NETWORK = orEmpty(() => readlinkSync('/proc/self/ns/net'))
 export const HOST: HostIdentity = { machine: machineDigest(), network: NETWORK }
 
-/** Clones of a disk share the machine id, but not the firmware's UUID. machine-id(5) forbids publishing the id itself. */
+/** Clones of a disk share the machine id, but not the firmware's UUID. machine-id(5) forbids publishing the id. */
 function machineDigest(): string {
   const files = ['/etc/machine-id', '/sys/class/dmi/id/product_uuid']
   const ids = files.map(file => orEmpty(() => readFileSync(file, 'latin1').trim())).join('')

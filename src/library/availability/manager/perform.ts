@@ -1,5 +1,5 @@
-// Applies the commands that leave the model as it is. In: the context, a command and its sender. Out: the changed state,
-// and the result. The decisions that follow are made in decide.ts.
+// Applies the commands that leave the model as it is. In: the context, a command and its sender. Out: the changed
+// state, and the result. The decisions that follow are made in decide.ts.
 
 import { Administration, type AmfOperation, type AmfRefusal, OPERATION_BLOCKERS } from './administration.js'
 import { nodeDnOf } from './catalog.js'
