@@ -62,7 +62,7 @@ describe("the lock on the daemon's code", () => {
       lock.start()
       lock.update()
       console.log(/VmLck.*/.exec(readFileSync('/proc/self/status', 'utf8'))[0])`
-    const command = 'ulimit -l 64; exec "$0" --input-type=module -e "$1" 2>&1'
+    const command = 'ulimit -l 64; unset NODE_V8_COVERAGE; exec "$0" --input-type=module -e "$1" 2>&1'
     const { stdout } = spawnSync('sh', ['-c', command, process.execPath, script], { encoding: 'utf8' })
     assert.match(stdout, /^warning MAIN Could not lock the executable .*LimitMEMLOCK.* size_mb=\d+\nVmLck:\s+0 kB\n$/)
   })

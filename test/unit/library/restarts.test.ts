@@ -48,6 +48,8 @@ async function site(t: TestContext, count: number, nonVoters = 0, fields: Partia
     const cluster = await startNode({
       ...optionsOf(nodeId),
       log: ({ level, subsystem, message }) => {
+        // Nodes that stop right after the first write may not have recorded their clock offsets yet.
+        if (message.includes('no second wall clock')) return
         if (subsystem === 'CPG' && (level === 'warning' || level === 'error')) warnings.push(`${nodeId}: ${message}`)
       },
       ...more,

@@ -13,6 +13,9 @@ const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 const PROGRAMS = join(ROOT, 'dist/programs')
 const { markOf } = createRequire(import.meta.url)(join(ROOT, 'bin/start.cjs'))
 
+// With coverage, programs start from their modules, which is not what these tests check.
+delete process.env.NODE_V8_COVERAGE
+
 function run(file: string, ...args: string[]) {
   const { status, stdout, stderr } = spawnSync(process.execPath, [file, ...args], { encoding: 'utf8' })
   return { status, stdout, stderr }
