@@ -23,6 +23,8 @@ import { freePort } from '../../support/processes/free-port.js'
 
 const DEPLOYED_NODE = fileURLToPath(new URL('../../support/library/deployed-node.js', import.meta.url))
 const WAIT = { waitMs: WAIT_MS }
+/** Warnings that only report a delay, or a stop before the nodes have recorded their clock offsets. */
+const OF_BUSY_HOST = /is slow: I\/O has been pending|no second wall clock/
 
 /** Nodes that close when the test ends. `nonVoters` are the last ones. */
 async function site(t: TestContext, count: number, nonVoters = 0, fields: Partial<NodeDescription> = {}) {
@@ -48,8 +50,7 @@ async function site(t: TestContext, count: number, nonVoters = 0, fields: Partia
     const cluster = await startNode({
       ...optionsOf(nodeId),
       log: ({ level, subsystem, message }) => {
-        // Nodes that stop right after the first write may not have recorded their clock offsets yet.
-        if (message.includes('no second wall clock')) return
+        if (OF_BUSY_HOST.test(message)) return
         if (subsystem === 'CPG' && (level === 'warning' || level === 'error')) warnings.push(`${nodeId}: ${message}`)
       },
       ...more,

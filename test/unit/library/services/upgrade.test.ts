@@ -84,9 +84,10 @@ describe('a directory of a later feature level', { timeout: 280_000 }, () => {
 describe('a hold on the feature level', { timeout: 280_000, concurrency: true }, () => {
   it('is reported, and ends with a finalize when all voters run', async t => {
     const { start, lines } = await site(t, [1, 2, 3])
-    const [one, , three] = await Promise.all([start(1), start(2, 4), start(3)])
+    // Every node has the hold, because a new state does not wait for a node that starts late.
+    const [one, , three] = await Promise.all([start(1, 4), start(2, 4), start(3, 4)])
     await one.map('orders').set('a', 1)
-    const warnings = () => lines.filter(line => /^1: .*stay at feature level 4 of \d+: node 2 holds level 4/.test(line))
+    const warnings = () => lines.filter(line => /^1: .*stay at feature level 4 of \d+: .*holds level 4/.test(line))
     while (warnings().length === 0) await pause(50, undefined, { signal: t.signal })
     const status = (await one.upgradeStatus()).find(({ service }) => service === 'maps')!
     assert.deepEqual(
