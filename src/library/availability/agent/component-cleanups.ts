@@ -12,6 +12,7 @@ import { type Cleanup, type LaunchedCommand, type MonitorCommand, stopsBeforeKil
 import { hostClock } from './host-clock.js'
 import { resultWithin } from './long-timer.js'
 import type { MonitorVerdict } from './monitor-results.js'
+import { namesOtherHost } from './monitor-targets.js'
 import {
   dropCleanup,
   GUARD_ENDED,
@@ -124,16 +125,17 @@ export class ComponentCleanups {
     if (verdict === 'stopped' || isKnown()) return isKnown() ? undefined : verdict
     // If the service address is not on this host, a monitor that connects to it reaches the active node instead.
     // rule: remote-reply-proves-nothing
-    const isTrusted = monitor.stoppedCodes !== undefined || !isAlone
+    const isTrusted = monitor.stoppedCodes !== undefined || !isAlone || !namesOtherHost(monitor)
     const isRunning = verdict === 'running' && isTrusted
     // A typo or a missing package must not get every node fenced.
     const hasFailed = isBuiltIn && refusal === undefined && !/^spawn .*E(NOENT|ACCES)/.test(`${outcome}`)
+    const mayHang = isTrusted && outcome === undefined
     this.warn(
       `it stops ${dn}, which ${isRunning ? 'is running' : `may be running (monitor ${text})`}, although the manager has not started it here`,
     )
     this.#keep(dn, component, {
       isStopCommand: true,
-      state: isRunning || hasFailed ? 'running' : 'unknown',
+      state: isRunning || hasFailed || mayHang ? 'running' : 'unknown',
       ...(!isTrusted && { monitor: undefined }),
     })
     return verdict

@@ -264,7 +264,11 @@ async function cleanUp(
   if (result?.outcome !== undefined) await terminate(kept, deadline)
   const failure = await killFamilies(groups)
   if (failure !== undefined) return failure
-  return result !== undefined && (await mayStillRun(kept, result)) ? result.text : undefined
+  if (result === undefined) return undefined
+  if (await mayStillRun(kept, result)) return result.text
+  if (result.outcome !== 0)
+    logFromGuard(`${cleanup.component} is not known to run, so its failed stop is ignored: ${result.text}`)
+  return undefined
 }
 
 interface CommandResult extends CommandEnd {

@@ -237,10 +237,10 @@ class Explainer {
     if (planned !== undefined) {
       const next = `safSu=${planned.unit},${groupDn}`
       const active = this.#context.partsOf({ instance: dn }).filter(part => part.mayBeActive)
-      const doubtful =
-        active.length > 0 ? undefined : doubtfulUnit(this.#context, this.#context.catalog.groups.get(groupDn)!)
-      const before = active.find(part => part.unit !== next)?.unit ?? doubtful?.dn
       const busy = this.#busyComponent(this.#context.catalog.units.get(next)!)
+      const doubtful =
+        active.length > 0 && busy ? undefined : doubtfulUnit(this.#context, this.#context.catalog.groups.get(groupDn)!)
+      const before = active.find(part => part.unit !== next)?.unit ?? doubtful?.dn
       if (before === undefined) return [`${this.#words(next)} is becoming active${busy ? `: ${busy.cause}` : ''}.`]
       return [`${this.#words(next)} takes over when ${this.#words(before)} is confirmed to have stopped.`]
     }

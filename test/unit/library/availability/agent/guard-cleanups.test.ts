@@ -133,10 +133,26 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
 })
 
 describe('a probe', { timeout: 240_000 }, () => {
+  it('reports the failed stop of a copy without its address, unless the monitor names another host', async () => {
+    process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'probes')
+    const script = join(FOLDER, 'check')
+    writeFileSync(script, '#!/bin/sh\ncurl http://[2001:db8::1]/')
+    const local = ['ping', '-h 127.0.0.1', 'http://localhost:80/']
+    const failed: string[] = []
+    for (const words of [...local, '-h db', 'http://www.example/', script]) {
+      const text = `service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\nmonitor = /bin/true ${words}\n}\n}`
+      const cleanups = new ComponentCleanups(() => {})
+      await cleanups.probe('c,u', readModel(text).applications[0]!.groups[0]!.units[0]!.components[0]!, true)
+      await cleanups.run('c,u', false, () => undefined).catch(() => failed.push(words))
+      cleanups.stopped('c,u')
+    }
+    assert.deepEqual(failed, local)
+  })
+
   it('does not trust a monitor that may have reached the active node', async () => {
     process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'probes')
     const text =
-      'service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\nmonitor = /bin/true\n}\n}'
+      'service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\nmonitor = /bin/true 203.0.113.9\n}\n}'
     const [component] = readModel(text).applications[0]!.groups[0]!.units[0]!.components
     const cleanups = new ComponentCleanups(() => {})
     const outcomes = []
