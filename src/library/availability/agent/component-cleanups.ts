@@ -25,6 +25,7 @@ import {
   sweepProcesses,
 } from './process-guard.js'
 import { readProcess, signalGroup } from './process-table.js'
+import { findRecordFile, runFolder } from './record-files.js'
 import { type Leftover, openRunFolder, readLeftovers } from './run-records.js'
 import { awaitUntil } from './stop-deadlines.js'
 
@@ -88,7 +89,7 @@ export class ComponentCleanups {
    */
   adopt(scope: readonly string[]): boolean {
     this.#prefix = scope.map(name => `${name.replace(/[^\w.-]/g, '_').slice(-90)}+`).join('')
-    this.recordPath = join(this.#folder() ?? '', this.#prefix)
+    this.recordPath = join(this.#folder(), this.#prefix)
     const leftovers = this.#leftovers()
     if (leftovers === undefined) return false
     const files = new Set([...this.#known.values()].map(({ cleanup }) => cleanup.file))
@@ -198,8 +199,7 @@ export class ComponentCleanups {
     const folder = this.#folder()
     // Pad the timestamp so that the record file names sort in the order in which the components started.
     const serial = `${process.hrtime.bigint()}`.padStart(20, '0')
-    const file =
-      this.#known.get(dn)?.cleanup.file ?? (folder && join(folder, `${this.#prefix}${serial}-${randomUUID()}.json`))
+    const file = this.#known.get(dn)?.cleanup.file ?? join(folder, `${this.#prefix}${serial}-${randomUUID()}.json`)
     const key = guardKeyOf(dn, component)
     const unit = guardKeyOf(unitDnOf(dn), component)
     const cleanup: Cleanup = {
@@ -279,7 +279,7 @@ export class ComponentCleanups {
 
   describeFailure(name: string, reason: string): CleanupFailure {
     const { component = name, file } = this.#known.get(name)?.cleanup ?? {}
-    const advice = file === undefined ? '' : `. If you have stopped it by hand, delete ${file}`
+    const advice = file === undefined ? '' : `. If you have stopped it by hand, delete ${findRecordFile(file) ?? file}`
     return {
       component,
       reason,
@@ -290,20 +290,20 @@ export class ComponentCleanups {
   #leftovers(): readonly Leftover[] | undefined {
     const folder = this.#folder()
     try {
-      return folder === undefined ? [] : readLeftovers(folder, this.#prefix, this.warn)
+      return readLeftovers(folder, this.#prefix, this.warn)
     } catch (error) {
       this.warn(`it waits, because a component of an earlier agent may be running: ${(error as Error).message}`)
       return undefined
     }
   }
 
-  #folder(): string | undefined {
+  #folder(): string {
     try {
       return openRunFolder()
     } catch (error) {
       const advice = 'Set COROSYNC_AMF_RUN_DIR to a private directory'
-      this.warn(`it cannot clean up after a crash of its guard: ${(error as Error).message}. ${advice}`)
-      return undefined
+      this.warn(`it keeps its run records in a fallback directory: ${(error as Error).message}. ${advice}`)
+      return runFolder()
     }
   }
 }

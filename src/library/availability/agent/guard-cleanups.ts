@@ -1,7 +1,6 @@
 // Runs component cleanups in the guard process. No other process runs them, so a cleanup never runs twice concurrently.
 // In: cleanups and processes by key. Out: commands, signals, run records on the host, and cleanup errors.
 
-import { existsSync, rmSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import {
   type Cleanup,
@@ -25,6 +24,7 @@ import { hostClock } from './host-clock.js'
 import { resultWithin } from './long-timer.js'
 import { askMonitor, type CommandEnd } from './monitor-results.js'
 import type { FamilyIdentity, ProcessFamily } from './process-family.js'
+import { findRecordFile, removeRecordFile } from './record-files.js'
 import { NO_GUARD, writeRunRecord } from './run-records.js'
 import { awaitUntil } from './stop-deadlines.js'
 
@@ -42,6 +42,8 @@ interface KeptCleanup {
   /** True until a process of the component has been spawned, and after its resource agent has refused to start. */
   isBeforeStart: boolean
   isRecorded: boolean
+  /** Why the latest write of the run record has failed. */
+  recordFailure?: string | undefined
   hasFailed: boolean
 }
 
@@ -106,7 +108,7 @@ export class GuardCleanups {
   /** Leaves the failed cleanups to the next agent, even though this process may stay. */
   disown(): void {
     for (const { cleanup, groups } of this.#kept.values()) {
-      if (cleanup.file === undefined || !existsSync(cleanup.file)) continue
+      if (cleanup.file === undefined || !findRecordFile(cleanup.file)) continue
       try {
         writeRunRecord(
           cleanup.file,
@@ -128,7 +130,7 @@ export class GuardCleanups {
     if (kept.cleanup.file !== undefined) this.relay.stopped(kept.cleanup.file)
     for (const group of kept.groups) this.#track(this.#others, group)
     try {
-      if (kept.cleanup.file !== undefined) rmSync(kept.cleanup.file, { force: true })
+      if (kept.cleanup.file !== undefined) removeRecordFile(kept.cleanup.file)
     } catch (error) {
       logFromGuard((error as Error).message)
     }
@@ -138,6 +140,8 @@ export class GuardCleanups {
   spawn(key: string | undefined, command: GuardedCommand): SpawnedGroup {
     const kept = this.#kept.get(key ?? '')
     if (kept?.running !== undefined) return notStarted('it is being cleaned up')
+    const isStart = kept?.isBeforeStart === true
+    if (isStart && kept.recordFailure !== undefined) return notStarted(kept.recordFailure)
     const spawned = spawnGroup(command)
     const { family } = spawned
     if (family === undefined) return spawned
@@ -146,6 +150,8 @@ export class GuardCleanups {
     }
     this.#track(kept?.groups ?? this.#others, family)
     if (kept !== undefined) this.keep(key!, kept.cleanup)
+    // No later agent could find these processes.
+    if (isStart && kept.recordFailure !== undefined) family.kill()
     // The record then names the daemons that the command has left.
     spawned.ended.then(() => {
       if (kept?.groups.has(family) && this.#kept.get(key!) === kept) record(kept)
@@ -208,7 +214,7 @@ export class GuardCleanups {
   }
 }
 
-/** Writes the run record. A write failure is only logged, so it does not prevent the component from starting. */
+/** Writes the run record. A failure prevents a start, but does not stop a component that runs. */
 function record(kept: KeptCleanup): void {
   const { cleanup, groups, hasFailed } = kept
   if (cleanup.file === undefined || hasFailed) return
@@ -219,8 +225,11 @@ function record(kept: KeptCleanup): void {
       [...groups].map(({ identity }) => identity),
     )
     kept.isRecorded = true
+    kept.recordFailure = undefined
   } catch (error) {
-    logFromGuard(`cannot record that ${cleanup.component} runs: ${(error as Error).message}`)
+    const failure = `cannot record that ${cleanup.component} runs: ${(error as Error).message}`
+    if (failure !== kept.recordFailure) logFromGuard(failure)
+    kept.recordFailure = failure
   }
 }
 
@@ -240,7 +249,7 @@ async function cleanUp(
 ): Promise<string | undefined> {
   const { cleanup, groups } = kept
   // By deleting the record, an administrator confirms that the component has stopped.
-  const isConfirmed = kept.hasFailed && kept.isRecorded && !existsSync(cleanup.file!)
+  const isConfirmed = kept.hasFailed && kept.isRecorded && !findRecordFile(cleanup.file!)
   if (!stopsBeforeKill(cleanup)) {
     if (!cleanup.isStopCommand && cleanup.graceMs !== undefined) {
       // Later components stop first, but may use only half of this one's time.

@@ -2,6 +2,8 @@
 // outlive the daemon's cgroup and do not share its limits. In: the environment. Out: a command line, and its stdio.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
+import { tmpdir } from 'node:os'
+import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { inheritedNodeFlags } from '../../../base/sys/jit.js'
 
@@ -44,7 +46,9 @@ export function launchGuard(mayUseScope: boolean): ChildProcess {
   const name = `corosync-amf-${process.pid}-${Date.now().toString(36)}`
   const [path, ...words] =
     mayUseScope && scope?.length ? [SYSTEMD_RUN, ...scope, `--unit=${name}`, '--', ...guard, name] : guard
+  // The agent and the guard must use the same fallback folders for run records.
+  const env = { TMPDIR: resolve(tmpdir()) }
   // Use a separate process group, so that signals to the agent's group miss the guard. The systemd unit discards
   // stderr.
-  return spawn(path!, words, { cwd: '/', env: {}, stdio: ['pipe', 1, unit ? 1 : 2, 'pipe'], detached: true })
+  return spawn(path!, words, { cwd: '/', env, stdio: ['pipe', 1, unit ? 1 : 2, 'pipe'], detached: true })
 }

@@ -1,9 +1,9 @@
 // Keeps a guard running after its agent has exited, while components that it has started live on. It is their parent,
 // reads their output and keeps their systemd scope; it never stops them. In: run records. Out: when the guard may exit.
 
-import { existsSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ProcessFamily } from './process-family.js'
+import { findRecordFile } from './record-files.js'
 
 const POLL_MS = 500
 
@@ -30,7 +30,7 @@ export class GuardRelay {
       isShuttingDown = true
     })
     const isNeeded = (file: string, families: readonly ProcessFamily[]): boolean =>
-      (existsSync(file) && !isShuttingDown) || families.some(({ isAlive }) => isAlive)
+      (findRecordFile(file) !== undefined && !isShuttingDown) || families.some(({ isAlive }) => isAlive)
     while ([...this.#started].some(([file, families]) => families && isNeeded(file, families))) await pause(POLL_MS)
   }
 }

@@ -1,13 +1,13 @@
 // Holds components in maintenance mode, and adopts them afterwards. The agent and the guard forget a held component, so
 // that only its run record remains, and any later agent on this host can adopt it. In: units. Out: what runs.
 
-import { rmSync } from 'node:fs'
 import type { Component } from '../../../engine/config/amf/model.js'
 import type { CatalogUnit } from '../manager/catalog.js'
 import type { CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { guardKeyOf, runMonitor, statusMonitorOf } from './component-commands.js'
 import type { ComponentProgram } from './component-program.js'
 import { confirmLease, forgetProcesses } from './process-guard.js'
+import { removeRecordFile } from './record-files.js'
 import { copyOfRunRecord, type Leftover, restoreRunRecord } from './run-records.js'
 
 export interface ComponentHost {
@@ -83,7 +83,7 @@ export class HeldComponents {
     else {
       // It is not added again, because an administrator may have moved it.
       cleanups.warn(`${dn} has disappeared before maintenance mode was confirmed`)
-      rmSync(record.cleanup.file, { force: true })
+      removeRecordFile(record.cleanup.file)
     }
     this.#host.forget(dn)
   }

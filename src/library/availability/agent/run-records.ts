@@ -2,23 +2,20 @@
 // so that the next agent can stop leftover components. In: cleanups and process groups. Out: the leftovers.
 
 import { createHmac } from 'node:crypto'
-import {
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, readlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { HostIdentity } from '../manager/state.js'
 import { type Cleanup, COMPONENT_VARIABLE } from './guard-messages.js'
 import { type FamilyIdentity, ProcessFamily, type ProcessIdentity } from './process-family.js'
 import { readProcess, readProcesses, readProcessFile } from './process-table.js'
+import {
+  createPrivateFolder,
+  findRecordFile,
+  listRecordFiles,
+  removeRecordFile,
+  runFolder,
+  writeRecordFile,
+} from './record-files.js'
 
 interface RunRecord {
   readonly version: 1
@@ -39,8 +36,6 @@ export interface Leftover {
 
 /** Matches no process. */
 export const NO_GUARD: ProcessIdentity = { pid: 0, startTime: '' }
-const OWNER_ONLY = 0o700
-const WRITABLE_BY_OTHERS = 0o022
 export const BOOT_ID = orEmpty(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim())
 const NETWORK = orEmpty(() => readlinkSync('/proc/self/ns/net'))
 export const HOST: HostIdentity = { machine: machineDigest(), network: NETWORK }
@@ -62,16 +57,7 @@ function orEmpty(read: () => string): string {
 
 /** Creates the folder for run records. Throws if that fails, or if another user could write commands into it. */
 export function openRunFolder(): string {
-  const uid = process.geteuid?.() ?? 0
-  const usual = uid === 0 ? '/run/corosync-amf' : join(tmpdir(), `corosync-amf-user-${uid}`)
-  const folder = process.env.COROSYNC_AMF_RUN_DIR || usual
-  mkdirSync(folder, { recursive: true, mode: OWNER_ONLY })
-  const stats = lstatSync(folder)
-  // rule: run-folder-is-private
-  if (!stats.isDirectory() || stats.uid !== uid || (stats.mode & WRITABLE_BY_OTHERS) !== 0) {
-    throw new Error(`${folder} must be a directory of user ${uid} that no other user can write`)
-  }
-  return folder
+  return createPrivateFolder(runFolder())
 }
 
 function identityOfProcess(pid: number): ProcessIdentity {
@@ -86,8 +72,7 @@ export function writeRunRecord(
   guard: ProcessIdentity = identityOfProcess(process.pid),
 ): void {
   const record: RunRecord = { version: 1, bootId: BOOT_ID, network: NETWORK, guard, groups, cleanup }
-  writeFileSync(`${file}.new`, JSON.stringify(record), { mode: 0o600 })
-  renameSync(`${file}.new`, file)
+  writeRecordFile(file, JSON.stringify(record))
 }
 
 /** The text from which `restoreRunRecord` works. It omits the commands, which an adoption takes from the model. */
@@ -100,8 +85,8 @@ export function copyOfRunRecord({ cleanup: { command: _, monitor: __, ...cleanup
 export function restoreRunRecord(copy: string, recordPath: string): boolean {
   const record: RunRecord = JSON.parse(copy)
   if (record.bootId !== BOOT_ID || !record.cleanup.file?.startsWith(recordPath)) return false
-  const file = join(openRunFolder(), basename(record.cleanup.file))
-  const leftover = existsSync(file) ? undefined : leftoverOf(file, record)
+  const file = join(runFolder(), basename(record.cleanup.file))
+  const leftover = findRecordFile(file) ? undefined : leftoverOf(file, record)
   if (leftover === undefined || leftover.groups.length === 0) return false
   writeRunRecord(file, leftover.cleanup, leftover.groups, NO_GUARD)
   return true
@@ -109,15 +94,17 @@ export function restoreRunRecord(copy: string, recordPath: string): boolean {
 
 /** The records whose names start with `prefix`, the oldest first. Throws if a file cannot be read. */
 export function readLeftovers(folder: string, prefix: string, warn: (line: string) => void): readonly Leftover[] {
-  const names = readdirSync(folder).filter(name => name.startsWith(prefix) && name.endsWith('.json'))
+  const names = listRecordFiles(folder).filter(name => name.startsWith(prefix) && name.endsWith('.json'))
   return names.sort().flatMap(name => {
     const file = join(folder, name)
     try {
-      return leftoverOf(file, JSON.parse(readFileSync(file, 'utf8'))) ?? []
+      const path = findRecordFile(file)
+      return path === undefined ? [] : (leftoverOf(file, JSON.parse(readFileSync(path, 'utf8'))) ?? [])
     } catch (error) {
       const { code, message, syscall } = error as NodeJS.ErrnoException
       if (code === 'ENOENT') return []
-      if (syscall === 'open' || syscall === 'read') throw new Error(`cannot read ${file}: ${message}`, { cause: error })
+      if (syscall === 'open' || syscall === 'read' || syscall === 'lstat')
+        throw new Error(`cannot read ${file}: ${message}`, { cause: error })
       // Records are written atomically, so a torn one is from before a reboot.
       warn(`it ignores ${file}, which it cannot read: ${message}`)
       return []
@@ -130,7 +117,7 @@ function leftoverOf(
   { version, bootId, network, guard, groups, cleanup }: RunRecord,
 ): Leftover | undefined {
   if (version !== 1) throw new Error(`its version is ${version}`)
-  if (bootId !== BOOT_ID) return void rmSync(file, { force: true })
+  if (bootId !== BOOT_ID) return void removeRecordFile(file)
   if (network !== NETWORK) return undefined
   const own = groups
     .map(group => (isSameGroup(group, cleanup.component) ? group : { ...group, hasLeftSession: true }))

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { ComponentCleanups } from '../../../../../src/library/availability/agent/component-cleanups.js'
 import {
@@ -16,6 +16,7 @@ import { GuardCleanups } from '../../../../../src/library/availability/agent/gua
 import type { Cleanup } from '../../../../../src/library/availability/agent/guard-messages.js'
 import { killFamilies, spawnGroup } from '../../../../../src/library/availability/agent/guard-processes.js'
 import { askMonitor } from '../../../../../src/library/availability/agent/monitor-results.js'
+import { findRecordFile } from '../../../../../src/library/availability/agent/record-files.js'
 import { openRunFolder, readLeftovers } from '../../../../../src/library/availability/agent/run-records.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
 import { eventually } from '../../../../support/processes/eventually.js'
@@ -307,5 +308,32 @@ describe('the records of running components', { timeout: 240_000 }, () => {
     process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'run')
     chmodSync(openRunFolder(), 0o777)
     assert.throws(openRunFolder, /that no other user can write/)
+  })
+})
+
+describe('a run record that its folder does not take', () => {
+  it('is found in a fallback folder, until the component has stopped', t => {
+    const folder = join(FOLDER, 'no-folder')
+    writeFileSync(folder, '')
+    const [cleanups, file] = [new GuardCleanups(), join(folder, 'c.json')]
+    cleanups.keep('c', stopWith('true', { file }))
+    const fallback = dirname(findRecordFile(file)!)
+    t.after(() => rmSync(fallback, { recursive: true }))
+    assert.equal(readLeftovers(folder, '', assert.fail)[0]?.cleanup.file, file)
+    cleanups.drop('c')
+    assert.deepEqual(readLeftovers(folder, '', assert.fail), [])
+  })
+
+  it('prevents the start if no folder takes it', async t => {
+    // No folder belongs to this user.
+    t.mock.method(process as { geteuid(): number }, 'geteuid', () => -1)
+    const cleanups = new GuardCleanups()
+    cleanups.keep('c', stopWith('true', { file: join(FOLDER, 'c.json'), state: 'starting' }), [], true)
+    const { family, ended } = cleanups.spawn('c', shell('true'))
+    const reason = `${await ended}`
+    for (const path of reason.match(/\S+corosync-amf-records\S+(?=:)/g) ?? [])
+      rmSync(path, { recursive: true, force: true })
+    assert.equal(family, undefined)
+    assert.match(reason, /cannot record that c runs/)
   })
 })

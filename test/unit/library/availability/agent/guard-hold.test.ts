@@ -19,9 +19,10 @@ import { eventually } from '../../../../support/processes/eventually.js'
 describe('a guard whose lease expires', { timeout: 240_000 }, () => {
   it('stops the components for which it has not confirmed maintenance mode', async t => {
     const folder = mkdtempSync(join(tmpdir(), 'corosync-hold-'))
-    const keys = ['held', 'late', 'missing/record']
+    const keys = ['held', 'late', 'unrecorded']
     const groups = keys.map(key => {
-      keepCleanup(key, { component: key, unit: key, isStopCommand: false, state: 'running', file: join(folder, key) })
+      const file = key === 'unrecorded' ? undefined : join(folder, key)
+      keepCleanup(key, { component: key, unit: key, isStopCommand: false, state: 'running', file })
       return new ProcessGroup({ path: '/bin/sleep', arguments: ['1000'], environment: {} }, false, key)
     })
     t.after(async () => {
@@ -31,7 +32,7 @@ describe('a guard whose lease expires', { timeout: 240_000 }, () => {
       rmSync(folder, { recursive: true })
     })
     await holdCleanup('held', {})
-    await assert.rejects(holdCleanup('missing/record', {}), /ENOENT/)
+    await assert.rejects(holdCleanup('unrecorded', {}), /run record/)
     guardUntil('lease', 0)
     await assert.rejects(holdCleanup('late', {}), /has begun to stop it/)
     await assert.rejects(confirmLease(), /has expired/)
