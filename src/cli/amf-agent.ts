@@ -9,6 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { LogLevel } from '../base/log-types.js'
 import { type AgentNotice, REPORT_REQUEST } from '../daemon/availability-agent.js'
 import { amfFilePath } from '../engine/config/index.js'
+import { ComponentCleanups } from '../library/availability/agent/component-cleanups.js'
 import { usualAgentSocket } from '../library/availability/agent/component-connection.js'
 import { hostClock } from '../library/availability/agent/host-clock.js'
 import { RingChangeTime } from '../library/availability/agent/lease-times.js'
@@ -83,7 +84,8 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
 
 /** Waits until the cluster's model includes this node, then starts the agent. */
 async function open(cluster: Cluster, say: Say): Promise<Availability> {
-  const cleaning = cleanUpLeftovers(cluster, words => say('warning', `The agent says: ${words}.`))
+  const leftovers = new ComponentCleanups(words => say('warning', `The agent says: ${words}.`))
+  const cleaning = cleanUpLeftovers(cluster, leftovers)
   await holdAgentReplicas(cluster)
   const service = amfServiceOf(cluster)
   service.replica.keepRunning()
@@ -97,12 +99,14 @@ async function open(cluster: Cluster, say: Say): Promise<Availability> {
   reportModelFile(service, file, line => say('warning', line)).catch(({ message }: Error) =>
     say('error', `Cannot watch ${file}: ${message}.`),
   )
-  await cleaning
   const names = await ownNames(cluster)
   for (let isFirst = true; ; isFirst = false) {
     const nodes = service.manager.state?.model.nodes ?? []
     const node = nodes.find(({ clusterNode }) => names.includes(clusterNode))
-    if (node !== undefined) return cluster.availability({ node: node.name, socket: usualAgentSocket() })
+    if (node !== undefined) {
+      await service.whileStopping(node.name, () => leftovers.components, cleaning)
+      return cluster.availability({ node: node.name, socket: usualAgentSocket() })
+    }
     const others = nodes.map(({ clusterNode }) => clusterNode).join(', ')
     const words = `This node, ${names.join(' or ')}, runs no components: the applications name the nodes ${others}.`
     if (isFirst) say('notice', words)

@@ -118,11 +118,11 @@ export class AmfAgent {
       this.#components.close()
     })
     this.#service = amfServiceOf(cluster)
+    // Clean up components left by an earlier agent, even without a quorum. `listen` may begin the join.
+    this.#adopting = this.#adoptLeftovers().then(() => this.#endAll())
     this.#service.listen(this.#listener)
     this.#stopMonitoring = startMonitoring(node, this.#service, (level, message) => cluster.context.log(level, message))
     this.#service.replica.keepRunning()
-    // Clean up components left by an earlier agent, even without a quorum.
-    this.#adopting = this.#adoptLeftovers().then(() => this.#endAll())
   }
 
   /** Resolves when clients can connect. Rejects if the socket cannot be opened. */
@@ -423,7 +423,7 @@ export class AmfAgent {
    * the start time of the lease, or undefined if the agent cannot join yet.
    */
   async #askToJoin(): Promise<{ readonly since: number; readonly times: LeaseTimes } | undefined> {
-    await this.#adopting
+    await this.#whileStopping(this.#adopting)
     // Stop the components first, because the steps below may wait for a daemon or a guard that hangs.
     await this.#endAllOnce()
     await this.#maintenance.interrupt()
@@ -436,8 +436,9 @@ export class AmfAgent {
     const held = isAlone ? await this.#reviewHeld() : []
     const owner = this.manager.state?.nodes.get(nodeDnOf(this.#node))?.owner ?? this.#service.self
     // Probe only if no other agent owns this node, because the running components may belong to that agent.
-    if (isAlone && isSameOwner(owner, this.#service.self)) await this.#components.probe()
-    await this.#endAllOnce()
+    if (isAlone && isSameOwner(owner, this.#service.self)) await this.#whileStopping(this.#components.probe())
+    await this.#whileStopping(this.#endAllOnce())
+    if (isAlone && this.#failures.length === 0) this.#service.reportStrays(this.#node, [])
     if (!isAlone || !this.#mayJoin) return undefined
     if (this.#failures.length === 0 && !(await this.#useWatchdog())) return undefined
     const start = { since: hostClock(), times: this.#times }
@@ -457,6 +458,10 @@ export class AmfAgent {
     }
     this.#logRefusal(reason)
     return undefined
+  }
+
+  #whileStopping(work: Promise<unknown>): Promise<void> {
+    return this.#service.whileStopping(this.#node, () => this.#components.unstopped, work)
   }
 
   #logRefusal(reason: string | undefined): void {

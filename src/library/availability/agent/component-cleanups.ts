@@ -74,6 +74,11 @@ export class ComponentCleanups {
     return [...this.#known.keys()]
   }
 
+  /** The components that may be running. */
+  get components(): readonly string[] {
+    return this.names.map(name => this.componentOf(name))
+  }
+
   componentOf(name: string): string {
     return this.#known.get(name)?.cleanup.component ?? name
   }

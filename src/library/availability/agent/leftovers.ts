@@ -2,7 +2,7 @@
 
 import type { ClusterHandle } from '../../core/handle.js'
 import { backoffMs } from '../manager/fencing.js'
-import { ComponentCleanups } from './component-cleanups.js'
+import type { ComponentCleanups } from './component-cleanups.js'
 
 /** A name that distinguishes this cluster node from others on the same host. */
 export async function runScopeOf({ engine, cmap, nodeId }: ClusterHandle): Promise<string> {
@@ -16,8 +16,7 @@ export async function runScopeOf({ engine, cmap, nodeId }: ClusterHandle): Promi
  * Stops leftover components without needing a quorum or a model. Resolves after the first attempt, and retries
  * failures.
  */
-export async function cleanUpLeftovers(cluster: ClusterHandle, warn: (line: string) => void): Promise<void> {
-  const cleanups = new ComponentCleanups(warn)
+export async function cleanUpLeftovers(cluster: ClusterHandle, cleanups: ComponentCleanups): Promise<void> {
   const scope = [await runScopeOf(cluster)]
   let mayAdopt = true
   const logged = new Set<string>()
@@ -25,7 +24,7 @@ export async function cleanUpLeftovers(cluster: ClusterHandle, warn: (line: stri
     cleanups
       .run(name, true, () => undefined)
       .catch(({ message }) => {
-        if (!logged.has(name)) warn(cleanups.describeFailure(name, message).line)
+        if (!logged.has(name)) cleanups.warn(cleanups.describeFailure(name, message).line)
         logged.add(name)
       })
   const attempt = async (failures: number): Promise<void> => {

@@ -10,6 +10,7 @@ import { FeatureKey } from '../../core/context.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { nodeDnOf } from '../manager/catalog.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../manager/manager.js'
 import type { CopyKind } from '../manager/model-copies.js'
 import { newerKeysOf } from '../manager/model-level.js'
@@ -79,6 +80,23 @@ export class AmfService {
   /** Resolves when the command is committed. */
   submit(command: AmfCommand): Promise<AmfAnswer> {
     return this.replica.submit(amfCommand(command, Date.now()))
+  }
+
+  /** Makes other nodes wait for these components of a node that has not joined yet. A failure must not delay their stop. */
+  reportStrays(node: string, components: readonly string[]): void {
+    const isReported = this.manager.state?.nodes.get(nodeDnOf(node))?.strays !== undefined
+    if (this.replica.level < V0_2_LEVEL || (components.length === 0 && !isReported)) return
+    this.submit({ do: 'strays', node, components }).catch(() => {})
+  }
+
+  /** Repeats that report until `work` has finished, because a change of the ring may lose it. */
+  async whileStopping(node: string, components: () => readonly string[], work: Promise<unknown>): Promise<void> {
+    const report = (): void => {
+      if (this.#isActive && components().length > 0) this.reportStrays(node, components())
+    }
+    const timer = setInterval(report, AGAIN_MS).unref()
+    report()
+    await work.finally(() => clearInterval(timer))
   }
 
   /** Rejects if the model has settings that some nodes would ignore. */

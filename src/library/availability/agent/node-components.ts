@@ -194,6 +194,10 @@ export class NodeComponents {
     return context?.unitsOn(this.#nodeDn).filter(unit => !context.isHeld(unit)) ?? []
   }
 
+  get unstopped(): readonly string[] {
+    return this.#cleanups.components
+  }
+
   get hasFailure(): boolean {
     return this.#failedOrders.size > 0
   }

@@ -60,9 +60,15 @@ export class Blockers {
 
   /** The reason why a node is blocked: its agent is missing or shutting down, or it was disabled after failures. */
   ofNode(nodeDn: string): UnitBlocker | undefined {
-    const { owner, isEnabled, isRepairing, isLeaving } = this.#context.state.nodes.get(nodeDn)!
+    const { owner, isEnabled, isRepairing, isLeaving, strays } = this.#context.state.nodes.get(nodeDn)!
     const node = this.words(nodeDn)
     if (owner === undefined) {
+      if (strays !== undefined) {
+        return {
+          cause: `${node} has found components that the manager has not started, and joins when it has stopped them`,
+          step: `If you are sure that it is powered off or runs nothing: ${this.command('confirm-down', nodeDn)}`,
+        }
+      }
       if (isLost(this.#context, nodeDn) && this.#awaitsConfirmation(nodeDn)) return this.#ofUnconfirmed(nodeDn)
       const timer = this.#context.state.timers.get(lostTimer(nodeDn))
       const step = `Start corosync on ${node}, or the process that acts as its agent.`

@@ -97,6 +97,7 @@ export function doubtfulUnit(context: ManagerContext, { units }: CatalogGroup): 
   return units.find(
     unit =>
       (mayHaveDecided && (isLost(context, unit.nodeDn) || context.node(unit).isAbsent)) ||
+      context.node(unit).strays?.includes(unit.dn) ||
       unit.components.some(component => context.component(component).isStray),
   )
 }

@@ -47,6 +47,8 @@ export type AmfCommand =
   | { readonly do: 'replace'; readonly model: AmfModel }
   /** The sender becomes the agent of that node. */
   | ({ readonly do: 'join' } & JoinRequest)
+  /** Before its join, an agent reports the components that it has found, and is still stopping. */
+  | { readonly do: 'strays'; readonly node: string; readonly components: readonly string[] }
   /** The heartbeat of an agent. `isBusy`: its node has active work, so its side should win a merge. */
   | ({ readonly do: 'alive'; readonly isBusy?: boolean } & AgentFacts)
   /** Never submitted: it is applied in the name of an agent that has left the group, and keeps its lease. */
@@ -125,6 +127,7 @@ const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'load',
   'file',
   'join',
+  'strays',
   'withdraw',
   'leave',
   'time',
@@ -133,7 +136,14 @@ const BOOKKEEPING: readonly AmfCommand['do'][] = [
   'fitness',
 ]
 const FAILOVER_COMMANDS: readonly AmfCommand['do'][] = ['fence', 'fenced', 'confirm-down']
-const V0_2_COMMANDS: readonly AmfCommand['do'][] = ['absent', 'fitness', 'fence-tested', 'maintenance', 'maintained']
+const V0_2_COMMANDS: readonly AmfCommand['do'][] = [
+  'absent',
+  'fitness',
+  'fence-tested',
+  'maintenance',
+  'maintained',
+  'strays',
+]
 
 export class AmfManager {
   readonly legacy = {

@@ -62,6 +62,18 @@ export class NodeAgents {
     return [...this.#context.state.nodes].filter(([, node]) => isSameOwner(owner, node.owner))
   }
 
+  /** No lease covers these copies, so no timeout ends the wait for them. */
+  noteStrays(nodeDn: string, components: readonly string[]): void {
+    const context = this.#context
+    const node = context.state.nodes.get(nodeDn)
+    if (node === undefined || node.owner !== undefined) return
+    const units = context
+      .unitsOn(nodeDn)
+      .filter(unit => context.hasEnded(unit) && unit.components.some(({ dn }) => components.includes(dn)))
+    if (units.length > 0) node.strays = units.map(({ dn }) => dn)
+    else delete node.strays
+  }
+
   /** Makes the sender the agent of a node. Returns the reason if that is refused. */
   join(request: JoinRequest, owner: AmfOwner): string | undefined {
     const context = this.#context
@@ -86,6 +98,7 @@ export class NodeAgents {
     // An unchanged boot id means that the node was not fenced, so no other node can have taken over its work.
     const keepsPrecedence =
       mayBeSplit(context) && isSure && request.bootId !== undefined && request.bootId === node.bootId
+    delete node.strays
     this.#release(nodeDn, failed, keepsPrecedence)
     new Maintenance(context).joined(nodeDn, request.held ?? [])
     const last = { lastNodeId: owner.nodeId, lastGuard: request.guard }
@@ -207,6 +220,7 @@ export class NodeAgents {
     const node = this.#context.state.nodes.get(nodeDn)!
     this.#dropOwner(nodeDn)
     delete node.quorum
+    delete node.strays
     this.#release(nodeDn)
     if (node.lastNodeId === undefined) node.isConfirmed = true
   }

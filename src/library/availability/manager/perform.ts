@@ -32,6 +32,9 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
       return swapTo(context, lifecycleOf(context), command.name, command.to)
     case 'join':
       return answerOf(new NodeAgents(context).join(command, owner))
+    case 'strays':
+      new NodeAgents(context).noteStrays(nodeDnOf(command.node), command.components)
+      return DONE
     case 'alive':
       return new NodeAgents(context).alive(command, owner) ? DONE : amfRefused('this program is the agent of no node')
     case 'absent':
@@ -90,7 +93,7 @@ function confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
   const node = context.state.nodes.get(nodeDn)
   if (node === undefined) return { ...amfRefused(`there is no ${nodeDn}`), refusal: 'not_exist' }
   if (node.owner !== undefined) return { ...amfRefused('it is up, and its agent is running'), refusal: 'bad_operation' }
-  const isInDoubt = isLost(context, nodeDn) || new Maintenance(context).dependsOn(nodeDn)
+  const isInDoubt = node.strays !== undefined || isLost(context, nodeDn) || new Maintenance(context).dependsOn(nodeDn)
   if (!isInDoubt) return { ...amfRefused('it is known to be down'), refusal: 'no_op' }
   new NodeAgents(context).stopped(nodeDn)
   return DONE

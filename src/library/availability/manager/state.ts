@@ -82,6 +82,11 @@ export interface AmfNodeState {
   isAbsent?: true
   /** Set if the lease has expired, and takeover waits for a fence, the node's return, or an administrator. */
   isUnconfirmed?: true
+  /**
+   * The units of which the node has found copies before its join, and has not stopped them yet.
+   * @internal
+   */
+  strays?: readonly string[]
   /** Set if the node has never joined, and is known to be down. */
   isConfirmed?: true
   /** The agent that is fencing this node. */

@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
+import { ComponentCleanups } from '../../../../../src/library/availability/agent/component-cleanups.js'
 import { cleanUpLeftovers } from '../../../../../src/library/availability/agent/leftovers.js'
 import { readProcess } from '../../../../../src/library/availability/agent/process-table.js'
 import { Child } from '../../../../support/processes/child.js'
@@ -30,7 +31,7 @@ describe('the leftovers of an agent', { timeout: 240_000 }, () => {
     })
     await guard.until(/\d+\n/)
     await eventually(() => readProcess(Number(guard.stdout))?.isStopped)
-    await cleanUpLeftovers({ engine: 'daemon' } as never, () => {})
+    await cleanUpLeftovers({ engine: 'daemon' } as never, new ComponentCleanups(() => {}))
     await eventually(() => readdirSync(run).length === 0)
     assert.deepEqual([(await guard.ended).signal, existsSync(address)], ['SIGKILL', false])
   })

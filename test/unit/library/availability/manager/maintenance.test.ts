@@ -200,3 +200,20 @@ describe('maintenance mode', () => {
     assert.equal(world.activeUnits('web'), 'web-n1')
   })
 })
+
+describe('a node that stops what a lost state has left running', () => {
+  for (const end of ['join', 'confirm-down']) {
+    it(`blocks the service beyond the startup timeout, until its ${end}`, () => {
+      const world = new AmfWorld(readModel(FILE), V0_2_LEVEL)
+      world.submit({ do: 'strays', node: 'n2', components: [`safComp=c,safSu=web-n2,${GROUP}`] })
+      world.join('n1')
+      world.run(60_000)
+      assert.equal(world.activeUnits('web'), '')
+      assert.match(explained(world), /n2 has found components.*confirm-down n2/s)
+      if (end === 'join') world.join('n2')
+      else world.submit({ do: 'confirm-down', node: 'n2' })
+      world.run(1000)
+      assert.equal(world.activeUnits('web'), 'web-n1')
+    })
+  }
+})
