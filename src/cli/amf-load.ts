@@ -49,7 +49,7 @@ export async function loadModelFile(
   const current = (await service.sync()).state?.model
   const nodelist = (await readNodeKeys(cluster.cmap)).flatMap(keys => [...keys.values()])
   const taken = addressesInUse(model, current, hostInterfaces()).map(
-    ip => `this host already has the floating address ${ip}, and would lose it (use a free address)`,
+    ip => `this host already has the floating address ${ip}, so the service would not start (use a free address)`,
   )
   const findings = [...findingsOf(model, nodelist), ...taken, ...(await unknownNodes(cluster, model, current))]
   const before = current === undefined || findings.length === 0 ? [] : findingsOf(current, nodelist)

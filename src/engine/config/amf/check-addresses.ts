@@ -37,7 +37,7 @@ export function checkAddressOnHost(
 ): readonly HostWarning[] {
   const { bytes, text } = parseIp(ip)!
   if (nodelist.some(value => parseIp(`${value}`)?.text === text)) {
-    return [[`the floating address ${ip} is in the nodelist, and would be taken from its node`, 'use a free address']]
+    return [[`the floating address ${ip} is in the nodelist, so the service would not start`, 'use a free address']]
   }
   const prefixes = interfaces
     .filter(({ address, prefix }) => sameNetwork(parseIp(address)?.bytes ?? new Uint8Array(), bytes, prefix))

@@ -18,7 +18,7 @@ import {
   removeFloatingAddress,
 } from './address-interfaces.js'
 import { ADDRESS_CALL_MS, nextLifetime } from './address-lifetime.js'
-import type { AddressTask, KeeperReport, KeeperRequest } from './address-messages.js'
+import { type AddressTask, type KeeperReport, type KeeperRequest, takenText } from './address-messages.js'
 import { hostClock } from './host-clock.js'
 
 const READ_INTERFACES_MS = 250
@@ -48,7 +48,12 @@ export class AddressKeeper {
     for (const id of this.#progress.keys()) if (tasks.every(task => task.id !== id)) this.#progress.delete(id)
     for (const task of tasks) report.tasks[task.id] = orErrorText(() => this.#perform(task, request, report.warnings))
     for (const [key, address] of Object.entries(watched)) {
-      report.links[key] = orErrorText(() => linkProblemOf(this.#interfaces(), address) ?? null)
+      const isOwn = tasks.some(task => task.address.ip === address.ip)
+      report.links[key] = orErrorText(() => {
+        const host = this.#interfaces()
+        if (!isOwn && copiesOfAddress(host, address).length > 0) return takenText(address)
+        return linkProblemOf(host, address) ?? null
+      })
     }
     return report
   }
@@ -62,6 +67,7 @@ export class AddressKeeper {
   #perform({ id, address, goal }: AddressTask, { lease, watched }: KeeperRequest, warnings: string[]): boolean {
     if (goal === 'removed') {
       removeFloatingAddress(readInterfaces(), address)
+      this.#host = undefined
       return true
     }
     const progress = this.#progress.get(id) ?? { expiresAt: 0, ...UNANNOUNCED }

@@ -4,6 +4,11 @@
 import type { FloatingAddress } from '../../../engine/config/amf/model.js'
 import type { AddressLease } from './address-lifetime.js'
 
+/** The problem of a watched address that this host has without a task. */
+export function takenText({ ip }: FloatingAddress): string {
+  return `its host has the address ${ip}, which the manager has not added. No node starts the service until you remove the address there, or load a free one`
+}
+
 export interface AddressTask {
   readonly id: number
   readonly address: FloatingAddress

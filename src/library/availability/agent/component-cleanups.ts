@@ -129,6 +129,8 @@ export class ComponentCleanups {
     const refusal = OCF_REFUSALS.find(code => isBuiltIn && code === outcome)
     this.#refusals.set(dn, refusal)
     if (verdict === 'stopped' || isKnown()) return isKnown() ? undefined : verdict
+    // An address without a run record is not ours to remove. The unit's fitness reports it.
+    if (component.address !== undefined) return undefined
     // If the service address is not on this host, a monitor that connects to it reaches the active node instead.
     // rule: remote-reply-proves-nothing
     const isTrusted = monitor.stoppedCodes !== undefined || !isAlone || !namesOtherHost(monitor)

@@ -7,6 +7,7 @@ import { type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
 import type { ManagerContext } from '../manager/context.js'
 import { addressesOfUnit, hasActiveRole, reportsFitness } from '../manager/fitness.js'
 import { AmfManager } from '../manager/manager.js'
+import { takenText } from './address-messages.js'
 import { runToEnd } from './component-commands.js'
 import { hostClock } from './host-clock.js'
 import { startLongTimer } from './long-timer.js'
@@ -59,16 +60,25 @@ export class FitnessReporter {
   }
 
   async #report(context: ManagerContext, unit: CatalogUnit): Promise<void> {
-    const links = addressesOfUnit(unit).map(address => this.#addresses.linkProblemOf(address))
-    const link = links.find(Boolean) ?? undefined
+    const addresses = addressesOfUnit(unit)
+    const links = this.#linkProblemsOf(context, unit)
+    const taken = addresses.map(takenText).find(text => links.includes(text))
+    const link = taken ?? links.find(Boolean) ?? undefined
     const check = this.#checkProblemOf(context, unit)
     const problem = link ?? check ?? undefined
-    if (problem === undefined && [...links, check].includes(undefined)) return
+    if (links.includes(undefined) || (problem === undefined && check === undefined)) return
     const { fitness } = context.unit(unit)
     if ((fitness !== undefined && fitness.problem === problem) || this.#submitting.has(unit.dn)) return
     this.#submitting.add(unit.dn)
     const answer = await this.#access
-      .submit({ do: 'fitness', unit: unit.dn, link, check: check ?? undefined })
+      .submit({
+        do: 'fitness',
+        unit: unit.dn,
+        link,
+        addresses,
+        isTaken: taken !== undefined,
+        check: check ?? undefined,
+      })
       .catch(() => undefined)
     this.#submitting.delete(unit.dn)
     // The report may have failed, or the fitness may have changed meanwhile.
@@ -76,6 +86,17 @@ export class FitnessReporter {
     this.#nextReport = setTimeout(() => this.review(), AGAIN_MS).unref()
     if (!answer?.isDone || (problem === undefined) === (fitness?.problem === undefined)) return
     this.#access.warn(`unit ${unit.unit.name} ${problem ? `cannot be active: ${problem}` : 'can be active again'}`)
+  }
+
+  #linkProblemsOf(context: ManagerContext, unit: CatalogUnit): readonly (string | null | undefined)[] {
+    return unit.components.flatMap(each => {
+      const { address } = each.component
+      if (address === undefined) return []
+      const problem = this.#addresses.linkProblemOf(address)
+      // The keeper does not know the addresses that are held in maintenance mode.
+      const isOwn = context.component(each).presence === 'instantiated'
+      return [isOwn && problem === takenText(address) ? null : problem]
+    })
   }
 
   #checkProblemOf(context: ManagerContext, unit: CatalogUnit): string | null | undefined {

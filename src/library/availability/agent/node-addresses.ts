@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { inheritedNodeFlags } from '../../../base/sys/jit.js'
 import type { FloatingAddress } from '../../../engine/config/amf/model.js'
 import { ADDRESS_TICK_MS, type AddressLease, KERNEL_LATE_MS } from './address-lifetime.js'
-import type { AddressTask, KeeperReport, KeeperRequest } from './address-messages.js'
+import { type AddressTask, type KeeperReport, type KeeperRequest, takenText } from './address-messages.js'
 import { hostClock } from './host-clock.js'
 
 /** Counted in ticks, so that a stall of this process is not blamed on the keeper. A new one gets START_TICKS more. */
@@ -186,7 +186,7 @@ export class NodeAddresses {
   #noteLink(key: string, problem: string | null): void {
     const [last, at] = [this.#links.get(key), hostClock()]
     const isBrief = problem !== null && last?.problem === null && at < last.at + CARRIER_LOSS_MS
-    if (isBrief) return
+    if (isBrief && problem !== takenText(this.#watched[key]!)) return
     this.#links.set(key, { problem, at })
     // Deferred, because the listener calls `watch`, which may be the caller of this method.
     if (problem !== last?.problem) queueMicrotask(this.linkChanged)

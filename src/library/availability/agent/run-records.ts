@@ -81,13 +81,13 @@ export function copyOfRunRecord({ cleanup: { command: _, monitor: __, ...cleanup
   return JSON.stringify(record)
 }
 
-/** Writes a deleted record below `recordPath` again, if its processes still run on this host. Returns true if so. */
+/** Writes a deleted record below `recordPath` again, for an address or for running processes. Returns true if so. */
 export function restoreRunRecord(copy: string, recordPath: string): boolean {
   const record: RunRecord = JSON.parse(copy)
   if (record.bootId !== BOOT_ID || !record.cleanup.file?.startsWith(recordPath)) return false
   const file = join(runFolder(), basename(record.cleanup.file))
   const leftover = findRecordFile(file) ? undefined : leftoverOf(file, record)
-  if (leftover === undefined || leftover.groups.length === 0) return false
+  if (leftover === undefined || (leftover.groups.length === 0 && !leftover.cleanup.expires)) return false
   writeRunRecord(file, leftover.cleanup, leftover.groups, NO_GUARD)
   return true
 }

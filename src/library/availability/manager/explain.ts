@@ -7,6 +7,7 @@ import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance
 import { ManagerContext } from './context.js'
 import { fenceTestLines } from './fence-tests.js'
 import { doubtfulUnit } from './fencing.js'
+import { addressRival } from './fitness.js'
 import { maintenanceLines } from './maintenance-lines.js'
 import { AmfNames } from './names.js'
 import { unitsWith, wantedAssignments } from './overview.js'
@@ -231,6 +232,8 @@ class Explainer {
       const step = `To see why: ${this.#blockers.command('explain', all[0]!)}`
       return [`It is waiting for ${this.#instances(all)} to become active.`, step]
     }
+    const rival = addressRival(this.#context, groupDn)
+    if (rival !== undefined && this.#context.unit(rival).fitness?.isTaken) return this.#blockerLines(rival)
     const planned = (this.#context.state.plans.get(groupDn) ?? []).find(
       each => each.role === 'active' && each.instance === instance.instance.name,
     )

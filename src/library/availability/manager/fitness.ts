@@ -1,6 +1,7 @@
 // Whether a unit is fit to be active: the interfaces of its addresses have a carrier, and its standby check succeeds.
 // An unfit unit is out of service, like a locked one. In: the reports of agents. Out: the fitness of each unit.
 
+import { isDeepStrictEqual } from 'node:util'
 import type { FloatingAddress } from '../../../engine/config/amf/model.js'
 import type { CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
@@ -10,6 +11,10 @@ export interface FitnessReport {
   readonly unit: string
   /** The problem of the interface of an address. */
   readonly link?: string | undefined
+  /** The addresses that were checked, which a new model may have replaced. */
+  readonly addresses?: readonly FloatingAddress[]
+  /** The host has one of them, although the manager has not added it. */
+  readonly isTaken?: boolean
   /** How the standby check has failed. */
   readonly check?: string | undefined
 }
@@ -42,11 +47,21 @@ export function awaitsFitness(context: ManagerContext, unit: CatalogUnit): boole
   return context.unit(unit).fitness === undefined && reportsFitness(context, unit)
 }
 
+/** A unit of the group whose host has one of its addresses without the manager, or has not checked that yet. */
+export function addressRival(context: ManagerContext, groupDn: string): CatalogUnit | undefined {
+  return context.catalog.groups.get(groupDn)!.units.find(unit => {
+    const { fitness } = context.unit(unit)
+    return addressesOfUnit(unit).length > 0 && (fitness === undefined ? context.isReachable(unit) : fitness.isTaken)
+  })
+}
+
 /** Returns the reason if the report is refused. */
 export function applyFitness(context: ManagerContext, report: FitnessReport, owner: AmfOwner): string | undefined {
   const unit = context.catalog.units.get(report.unit)
   if (unit === undefined || !isSameOwner(owner, context.node(unit).owner)) return 'this program is not its agent'
+  if (report.addresses && !isDeepStrictEqual(report.addresses, addressesOfUnit(unit)))
+    return 'the report is out of date'
   const problem = report.link ?? (hasActiveRole(context, unit) ? undefined : report.check)
-  context.unit(unit).fitness = problem === undefined ? {} : { problem }
+  context.unit(unit).fitness = problem === undefined ? {} : { problem, ...(report.isTaken && { isTaken: true }) }
   return undefined
 }

@@ -8,7 +8,7 @@ import type { CatalogGroup, CatalogInstance, CatalogUnit } from './catalog.js'
 import { type ManagerContext, partKey } from './context.js'
 import { dependentParts, hasDependencies } from './dependencies.js'
 import { doubtfulUnit } from './fencing.js'
-import { awaitsFitness, fitnessProblemOf, hasActiveRole } from './fitness.js'
+import { addressRival, awaitsFitness, fitnessProblemOf, hasActiveRole } from './fitness.js'
 import type { HaState, PartState } from './state.js'
 
 /** Automatic failback is disabled in a group once one of its units has failed over more often than this. */
@@ -243,8 +243,9 @@ export class Handover {
     if (isExclusive && state.instances.get(instance)!.lastUnit !== unit && doubtfulUnit(this.#context, group))
       return false
     const own = catalog.units.get(unit)!
+    const isUnchecked = awaitsFitness(this.#context, own) && !hasActiveRole(this.#context, own)
     // rule: activation-awaits-fitness
-    if (awaitsFitness(this.#context, own) && !hasActiveRole(this.#context, own)) return false
+    if (isUnchecked || addressRival(this.#context, group.dn) !== undefined) return false
     // rule: dependencies-first
     if (!hasDependencies(this.#context, part)) return false
     // rule: release-other-work-first

@@ -7,7 +7,7 @@ import type { AmfModel } from '../../../engine/config/amf/model.js'
 import { Catalog, type CatalogComponent } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { doubtfulUnit } from './fencing.js'
-import { reportsFitness } from './fitness.js'
+import { addressesOfUnit, reportsFitness } from './fitness.js'
 import type { ModelDiff } from './model-diff.js'
 import { type AmfState, createAmfState } from './state.js'
 
@@ -77,7 +77,11 @@ export function underChangedModel(context: ManagerContext, next: AmfModel): AmfS
   for (const instance of changed.instances.values()) if (!isKept(instance.lastUnit ?? '')) delete instance.lastUnit
   // A report from before the checks were removed must not count when they return.
   for (const unit of context.catalog.units.values()) {
-    if (!reportsFitness(context, unit)) delete changed.units.get(unit.dn)?.fitness
+    const hasSameAddresses = isDeepStrictEqual(
+      addressesOfUnit(unit),
+      addressesOfUnit(catalog.units.get(unit.dn) ?? unit),
+    )
+    if (!reportsFitness(context, unit) || !hasSameAddresses) delete changed.units.get(unit.dn)?.fitness
   }
   keepInService(changed, catalog)
   omitFalseEvents(context, catalog)

@@ -5,6 +5,7 @@ import type { CatalogInstance } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { explainAmf } from './explain.js'
 import { fenceTestLines } from './fence-tests.js'
+import { fitnessProblemOf } from './fitness.js'
 import { nameInDn, unitsWith, wantedAssignments } from './overview.js'
 
 export type ProblemKind =
@@ -12,6 +13,7 @@ export type ProblemKind =
   | 'service_locked'
   | 'service_in_maintenance'
   | 'standby_missing'
+  | 'unit_unfit'
   | 'cleanup_failed'
   | 'fence_test_failed'
 
@@ -78,6 +80,9 @@ export function problemsOf(context: ManagerContext, instanceDn?: string): readon
   for (const { dn, components } of units) {
     if (components.some(each => context.component(each).presence === 'termination_failed'))
       problems.push({ kind: 'cleanup_failed', dn })
+  }
+  for (const unit of units) {
+    if (fitnessProblemOf(context, unit) !== undefined) problems.push({ kind: 'unit_unfit', dn: unit.dn })
   }
   for (const dn of only ? new Set(units.map(({ nodeDn }) => nodeDn)) : catalog.nodes.keys()) {
     if (fenceTestLines(context, dn).length > 0) problems.push({ kind: 'fence_test_failed', dn })

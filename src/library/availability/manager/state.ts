@@ -113,7 +113,7 @@ export interface UnitState {
   /** The number of failovers since the unit's node joined, or since the last `repair` or `adjust`. */
   failovers: number
   /** The last report of the unit's current agent (fitness.ts). */
-  fitness?: { readonly problem?: string }
+  fitness?: { readonly problem?: string; readonly isTaken?: true }
 }
 
 export interface ComponentState {

@@ -217,3 +217,24 @@ describe('a node that stops what a lost state has left running', () => {
     })
   }
 })
+
+describe('a new address that a standby has already', () => {
+  it('is added nowhere until all nodes report that it is free', () => {
+    const modelWith = (ip: string) => readModel(SERVICE.replace('run = /bin/web', `address = ${ip}/24`))
+    const world = new AmfWorld(modelWith('192.0.2.100'), V0_2_LEVEL)
+    const activeAfter = (node: string, facts = {}): string => {
+      world.say(node, { do: 'fitness', unit: `safSu=web-${node},${GROUP}`, ...facts })
+      world.run(1000)
+      return world.activeUnits('web')
+    }
+    world.join()
+    assert.deepEqual([activeAfter('n1'), activeAfter('n2')], ['', 'web-n1'])
+    world.submit({ do: 'replace', model: modelWith('192.0.2.2') })
+    world.run(1000)
+    assert.equal(activeAfter('n1'), '')
+    assert.equal(activeAfter('n2', { addresses: [{ ip: '192.0.2.100', prefixLength: 24 }] }), '')
+    assert.equal(activeAfter('n2', { link: 'taken', isTaken: true }), '')
+    assert.equal(checkAmf(AmfManager.contextOf(world.manager)!).problems.at(-1)?.kind, 'unit_unfit')
+    assert.equal(activeAfter('n2'), 'web-n1')
+  })
+})
