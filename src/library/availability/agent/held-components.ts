@@ -4,11 +4,11 @@
 import type { Component } from '../../../engine/config/amf/model.js'
 import type { CatalogUnit } from '../manager/catalog.js'
 import type { CleanupFailure, ComponentCleanups } from './component-cleanups.js'
-import { guardKeyOf, runMonitor, statusMonitorOf } from './component-commands.js'
+import { guardKeyOf, monitorOf, runMonitor, statusMonitorOf } from './component-commands.js'
 import type { ComponentProgram } from './component-program.js'
 import { confirmLease, forgetProcesses } from './process-guard.js'
 import { removeRecordFile } from './record-files.js'
-import { copyOfRunRecord, type Leftover, restoreRunRecord } from './run-records.js'
+import { copyOfRunRecord, isProcessRunning, type Leftover, restoreRunRecord } from './run-records.js'
 
 export interface ComponentHost {
   readonly cleanups: ComponentCleanups
@@ -86,6 +86,21 @@ export class HeldComponents {
       removeRecordFile(record.cleanup.file)
     }
     this.#host.forget(dn)
+  }
+
+  /** Resolves with the components of these units that still work. Starts and stops nothing. */
+  async inspect(units: readonly CatalogUnit[]): Promise<readonly string[]> {
+    const own = componentsOf(units)
+    const working = own.filter(dn => this.#host.running.has(dn))
+    for (const { cleanup, groups } of this.#host.cleanups.heldRecords()) {
+      const { component: dn, held: { pid, watched } = {} } = cleanup
+      const family = groups.find(each => each.pid === pid)
+      const hasExited = family === undefined ? watched !== undefined : watched === 'first' && !isProcessRunning(family)
+      if (!own.includes(dn) || hasExited) continue
+      const monitor = monitorOf(dn, this.#host.open(dn).component)
+      if (monitor === undefined || (await runMonitor(monitor)).verdict === 'running') working.push(dn)
+    }
+    return working
   }
 
   /** Puts the units under the lease again, and stops the components that the manager does not expect on this node. */

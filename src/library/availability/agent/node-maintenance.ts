@@ -12,6 +12,8 @@ import type { HeldComponents } from './held-components.js'
 import type { ManagerAccess } from './node-components.js'
 
 const AGAIN_MS = 1000
+/** The pause between checks of held components while the end of the mode waits for another node. */
+const INSPECT_MS = 5000
 
 type Findings = Pick<MaintenanceReport, 'running' | 'stuck' | 'records'>
 
@@ -28,6 +30,7 @@ export class NodeMaintenance {
   readonly #environment: MaintenanceEnvironment
   /** By group: the work on this host, until its report has an answer. */
   readonly #steps = new Map<string, Promise<Findings>>()
+  readonly #inspected = new Set<string>()
   #interruptions = 0
   #failure: string | undefined
   /** An agent that is shutting down adopts nothing, because it would have to stop it. */
@@ -48,6 +51,7 @@ export class NodeMaintenance {
       // While the mode cannot end, the service stays independent of this node's lease.
       const mayEnd = !this.isClosing && mode.waiting.every(dn => state.nodes.get(dn)!.owner !== undefined)
       if (mode.phase !== 'ending' || mayEnd) this.#step(group, mode)
+      else if (!this.isClosing && !this.#inspected.has(group)) this.#inspect(group, mode)
     }
   }
 
@@ -55,6 +59,26 @@ export class NodeMaintenance {
   async interrupt(): Promise<void> {
     this.#interruptions++
     await Promise.allSettled(this.#steps.values())
+  }
+
+  async #inspect(group: string, { number, stopped }: MaintenanceState): Promise<void> {
+    this.#inspected.add(group)
+    try {
+      const context = AmfManager.contextOf(this.#access.manager)!
+      const units = context.unitsOn(this.#nodeDn).filter(({ groupDn }) => groupDn === group)
+      const expected = units
+        .flatMap(unit => unit.components)
+        .filter(each => context.component(each).presence === 'instantiated')
+      const running = await this.#held.inspect(units)
+      if (expected.some(({ dn }) => running.includes(dn) === stopped.includes(dn))) {
+        await this.#access.submit({ do: 'maintained', group, number, running, isInterim: true })
+      }
+    } catch (error) {
+      this.#environment.log('warning', `it cannot check ${nameInDn(group)}: ${(error as Error).message}`)
+    }
+    await pause(INSPECT_MS, undefined, { ref: false })
+    this.#inspected.delete(group)
+    this.review()
   }
 
   async #step(group: string, { number, phase }: MaintenanceState): Promise<void> {

@@ -24,6 +24,8 @@ export interface MaintenanceReport {
   /** The components that run on the wrong node at the end, and whose cleanup has failed. */
   readonly stuck?: readonly string[]
   readonly records?: MaintenanceState['records']
+  /** The node has only checked what still runs, because the mode cannot end yet. */
+  readonly isInterim?: true
 }
 
 /** The reason for refusing a failure report. The agent repeats the report. */
@@ -114,14 +116,14 @@ export class Maintenance {
     })
   }
 
-  reported({ group, number, running, stuck = [], records }: MaintenanceReport, owner: AmfOwner): AmfAnswer {
+  reported({ group, number, running, stuck = [], records, isInterim }: MaintenanceReport, owner: AmfOwner): AmfAnswer {
     const context = this.#context
     const mode = context.state.maintenance?.get(group)
     const nodeDn = mode?.waiting.find(dn => isSameOwner(owner, context.state.nodes.get(dn)!.owner))
     // rule: maintenance-report-is-current
     const isCurrent = mode?.number === number
     if (!isCurrent || nodeDn === undefined) return { isDone: false, reason: 'the report is out of date' }
-    mode.waiting = mode.waiting.filter(dn => dn !== nodeDn)
+    if (!isInterim) mode.waiting = mode.waiting.filter(dn => dn !== nodeDn)
     if (mode.phase === 'announced') return DONE
     mode.records = { ...mode.records, ...records }
     for (const unit of context.unitsOn(nodeDn).filter(({ groupDn }) => groupDn === group)) {

@@ -78,6 +78,13 @@ describe('a held component', { timeout: 240_000 }, () => {
     assert.deepEqual(held.names, [])
   })
 
+  it('is checked by its monitor without being adopted', async () => {
+    for (const works of [true, false]) {
+      const { dn, held, units } = leftBehind(`monitor = /bin/${works}`)
+      assert.deepEqual([await held.inspect(units), held.names], [works ? [dn] : [], [dn]])
+    }
+  })
+
   it('is confirmed only when its address is permanent', async () => {
     const present = leftBehind('monitor = /bin/true', true)
     assert.deepEqual([await present.held.hold(present.units), present.hold.mock.callCount()], [[present.dn], 1])

@@ -76,6 +76,17 @@ describe('maintenance mode', () => {
     assert.match(explained(world), /has stopped, and starts at the end of the mode/)
   })
 
+  it('is critical if the service fails while the end waits for another node', () => {
+    const world = maintained()
+    world.leave('n2')
+    turn(world, false)
+    const { number } = world.manager.state!.maintenance!.get(GROUP)!
+    world.say('n1', { do: 'maintained', group: GROUP, number, running: [], isInterim: true })
+    assert.equal(checkAmf(AmfManager.contextOf(world.manager)!).status, 'critical')
+    world.submit({ do: 'confirm-down', node: 'n2' })
+    assert.equal(phaseOf(world), 'ending')
+  })
+
   it('refuses to change the service, and outlasts other changes of the model', () => {
     const world = maintained()
     const lock = world.submit({ do: 'administer', operation: 'lock', name: 'safAmfNode=n1' })
