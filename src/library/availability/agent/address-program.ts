@@ -1,5 +1,6 @@
 // Controls a built-in address component. In: orders. Out: goals for the address keeper, and commands for the guard.
 
+import { setTimeout as pause } from 'node:timers/promises'
 import { DEFAULT_MONITOR, OCF_NOT_RUNNING } from '../../../engine/config/amf/component-types.js'
 import type { Component, ComponentCommand } from '../../../engine/config/amf/model.js'
 import type { AddressTask } from './address-messages.js'
@@ -8,6 +9,8 @@ import type { ComponentProgram } from './component-program.js'
 import { keeperArguments, type NodeAddresses } from './node-addresses.js'
 
 const TIMEOUT_MS = DEFAULT_MONITOR.timeoutMs
+/** The time for another node to report an address that was moved just before the end of maintenance mode. */
+const REPORT_MS = 1000
 
 /** Gives an address component a stop command and a monitor, with which it is probed and cleaned up like any other. */
 export function withAddressCommands(component: Component): Component {
@@ -30,10 +33,18 @@ export class AddressProgram implements ComponentProgram {
   readonly #component: Component
   readonly #addresses: NodeAddresses
   readonly #failed: (reason: string) => void
+  readonly #isFree: () => boolean
   #stops = 0
 
-  /** `component`: a result of `withAddressCommands`. */
-  constructor(dn: string, component: Component, addresses: NodeAddresses, failed: (reason: string) => void) {
+  /** `component`: a result of `withAddressCommands`. `isFree`: no other node reports the address. */
+  constructor(
+    dn: string,
+    component: Component,
+    addresses: NodeAddresses,
+    failed: (reason: string) => void,
+    isFree: () => boolean,
+  ) {
+    this.#isFree = isFree
     this.#dn = dn
     this.#component = component
     this.#addresses = addresses
@@ -68,12 +79,13 @@ export class AddressProgram implements ComponentProgram {
     })
   }
 
-  /** Puts the address under the lease again. Resolves with false if this host does not have it. */
+  /** Puts the address under the lease again. Resolves with false if it may have been moved to another node. */
   async adopt(): Promise<boolean> {
     const stops = this.#stops
     const { verdict, text } = await runMonitor(statusMonitorOf(this.#dn, this.#component)!)
     if (verdict === 'unclear') throw new Error(text)
-    if (verdict === 'stopped' || this.#stops !== stops) return false
+    if (verdict === 'stopped') await pause(REPORT_MS)
+    if ((verdict === 'stopped' && !this.#isFree()) || this.#stops !== stops) return false
     await this.instantiate()
     return true
   }

@@ -114,14 +114,20 @@ export class HeldComponents {
     const records = cleanups.heldRecords().filter(({ cleanup }) => own.includes(cleanup.component))
     for (const dn of own) if (!cleanups.names.includes(dn)) host.forget(dn)
     const unwanted = own.filter(dn => !isExpected(dn))
+    const addresses: Promise<boolean>[] = []
     const adoptions = records.map(async record => {
-      const { component: dn, held } = record.cleanup
+      const { component: dn, held, expires } = record.cleanup
       const { program, component } = host.open(dn)
       cleanups.resume(record, component)
       if (!isExpected(dn)) return
       running.add(dn)
       try {
-        if (await program.adopt!(held!, record.groups)) return
+        // A monitor may need an earlier address that has to be added again.
+        if (!expires) await Promise.allSettled(addresses)
+        if (!running.has(dn)) return
+        const adoption = program.adopt!(held!, record.groups)
+        if (expires) addresses.push(adoption)
+        if (await adoption) return
         // A sick component fails its monitor too. Where there is one, only its "not running" excuses a failed stop.
         if (running.has(dn) && statusMonitorOf(dn, component) === undefined) cleanups.move(dn, ['running'], 'unknown')
       } catch (error) {

@@ -8,6 +8,7 @@ import { CsError } from '../../../base/cs-errors.js'
 import type { Component, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
 import { type CatalogUnit, isPreinstantiable, nodeDnOf, unitDnOf } from '../manager/catalog.js'
+import { addressRival } from '../manager/fitness.js'
 import { IN_MAINTENANCE } from '../manager/maintenance.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
 import { needsRestart } from '../manager/model-diff.js'
@@ -313,6 +314,12 @@ export class NodeComponents {
     return { instance, part, attributes: this.#access.manager.attributesOf([{ instance, part }]) }
   }
 
+  #isAddressFree(dn: string): boolean {
+    const context = AmfManager.contextOf(this.#access.manager)
+    const unit = context?.catalog.units.get(unitDnOf(dn))
+    return unit !== undefined && addressRival(context!, unit.groupDn) === undefined
+  }
+
   #isLocal(component: string): boolean {
     const unit = unitDnOf(component)
     const { catalog } = this.#access.manager
@@ -402,7 +409,8 @@ export class NodeComponents {
   }
 
   #createProgram(dn: string, component: Component, failed: (reason: string) => void): ComponentProgram {
-    if (component.address !== undefined) return new AddressProgram(dn, component, this.addresses, failed)
+    if (component.address !== undefined)
+      return new AddressProgram(dn, component, this.addresses, failed, () => this.#isAddressFree(dn))
     if (component.category === 'proxied') return new ProxiedProgram(dn, component, this.#registry)
     if (!isPreinstantiable(component)) return new LocalProgram(dn, component, failed)
     const program = new AwareProgram(dn, component, this.#registry)

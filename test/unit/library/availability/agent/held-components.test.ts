@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it, mock } from 'node:test'
+import { AddressProgram } from '../../../../../src/library/availability/agent/address-program.js'
 import { ComponentCleanups } from '../../../../../src/library/availability/agent/component-cleanups.js'
 import { HeldComponents } from '../../../../../src/library/availability/agent/held-components.js'
 import { hostClock } from '../../../../../src/library/availability/agent/host-clock.js'
@@ -83,6 +84,16 @@ describe('a held component', { timeout: 240_000 }, () => {
       const { dn, held, units } = leftBehind(`monitor = /bin/${works}`)
       assert.deepEqual([await held.inspect(units), held.names], [works ? [dn] : [], [dn]])
     }
+  })
+
+  it('gets its deleted address back, unless another node has it', async () => {
+    const { dn, component } = leftBehind('monitor = /bin/false').units[0]!.components[0]!
+    const adopt = async (isFree: boolean) => {
+      const change = mock.fn()
+      const program = new AddressProgram(dn, component, { change } as never, assert.fail, () => isFree)
+      assert.deepEqual([await program.adopt(), change.mock.callCount()], [isFree, Number(isFree)])
+    }
+    await Promise.all([true, false].map(adopt))
   })
 
   it('is confirmed only when its address is permanent', async () => {
