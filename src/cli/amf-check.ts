@@ -14,6 +14,7 @@ const WORDS: Readonly<Record<ProblemKind, string>> = {
   service_in_maintenance: 'is in maintenance mode',
   standby_missing: 'lacks a standby',
   unit_unfit: 'cannot be active',
+  disk_full: 'has a full disk',
   cleanup_failed: 'could not be stopped',
   fence_test_failed: 'has a fence device that fails its test',
 }

@@ -24,6 +24,8 @@ const WAIT_FOR_ALL_ADVICE =
   'corosync-cmapctl -s quorum.cancel_wait_for_all u8 1'
 const TIMEOUT_MAX_S = 86_400
 const MS_PER_S = 1000
+/** After this time, `maintenance on` says what it waits for. */
+const SILENT_S = 5
 /** The number of past events that `watch` prints first, plus one. */
 const EARLIER_EVENTS = 11
 
@@ -238,7 +240,12 @@ async function give(cluster: Cluster, availability: Availability, request: Reque
       for (const line of await explain()) terminal.out(line)
   }
   if (timeoutS === 0) return
-  const isDone = await availability.settled(name, { signal: AbortSignal.timeout(timeoutS * MS_PER_S) })
+  const signal = AbortSignal.timeout(timeoutS * MS_PER_S)
+  if (command === 'maintenance on' && timeoutS > SILENT_S) {
+    const isPrompt = await availability.settled(name, { signal: AbortSignal.timeout(SILENT_S * MS_PER_S) })
+    if (!isPrompt) for (const line of await explain()) terminal.out(line)
+  }
+  const isDone = await availability.settled(name, { signal })
   const events = (await availability.state()).events.filter(({ number }) => number > last)
   for (const { text, what } of events) if (what !== 'administered') terminal.out(escapeControls(text))
   const lines = await explain()

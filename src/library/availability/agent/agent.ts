@@ -5,6 +5,7 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { LogLevel } from '../../../base/log-types.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
+import { spaceOf } from '../../coordination/replica/service-space.js'
 import type { OpenService } from '../../coordination/server/server.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -231,7 +232,9 @@ export class AmfAgent {
     const { quorum, removesSlowNodes, ms: ringChangeMs, decisionMs: deviceMs = 0 } = this.#ringChange
     const lease = { renewsInMemory: true, takeover: { leaseMs, ringChangeMs, deviceMs, stopMs } } as const
     const host = { bootId: BOOT_ID, host: HOST, recordPath: this.#components.held.recordPath }
-    return { endsWithinMs, quorum, hasWatchdog, ...host, ...lease, ...(removesSlowNodes && { leaseMs }) }
+    const { isFull, lacksInodes } = spaceOf(this.#cluster).volume
+    const disk = (isFull || lacksInodes) && ({ isDiskFull: true } as const)
+    return { endsWithinMs, quorum, hasWatchdog, ...host, ...disk, ...lease, ...(removesSlowNodes && { leaseMs }) }
   }
 
   async #renew(endsWithinMs: number): Promise<boolean> {

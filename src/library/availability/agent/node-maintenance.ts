@@ -81,7 +81,7 @@ export class NodeMaintenance {
     this.review()
   }
 
-  async #step(group: string, { number, phase }: MaintenanceState): Promise<void> {
+  async #step(group: string, { number, phase, failures }: MaintenanceState): Promise<void> {
     const interruptions = this.#interruptions
     const work = this.#work(group, phase)
     this.#steps.set(group, work)
@@ -95,6 +95,9 @@ export class NodeMaintenance {
       const failure = `it cannot ${phase === 'ending' ? 'end' : 'confirm'} maintenance mode for ${nameInDn(group)}, and retries: ${(error as Error).message}`
       if (failure !== this.#failure) this.#environment.log('error', failure)
       this.#failure = failure
+      if (failure !== failures?.[this.#nodeDn]) {
+        await this.#access.submit({ do: 'maintained', group, number, running: [], failure }).catch(() => {})
+      }
       await pause(AGAIN_MS, undefined, { ref: false })
     }
     this.#steps.delete(group)

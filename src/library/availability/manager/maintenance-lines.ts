@@ -20,6 +20,9 @@ export function* maintenanceLines(context: ManagerContext, blockers: Blockers, n
     } else if (mode.phase === 'ending') yield `${group} leaves maintenance mode after a probe of ${awaited}.`
     else yield `${group} enters maintenance mode after a confirmation from ${awaited}. Do not stop corosync yet.`
     if (mode.phase === 'ending' && absent.length > 0) yield 'Until then, it is not restarted, and does not fail over.'
+    for (const [node, failure] of Object.entries(mode.failures ?? {})) {
+      if (mode.waiting.includes(node)) yield `${blockers.words(node)} reports that ${failure}`
+    }
     for (const each of mode.stopped) yield `${blockers.words(each)} has stopped, and starts at the end of the mode.`
     for (const unit of units.filter(each => !context.isReachable(each) && !context.hasEnded(each))) {
       yield `${blockers.words(unit.nodeDn)} has no agent, so it is unknown whether ${blockers.words(unit.dn)} still runs.`

@@ -26,6 +26,8 @@ export interface MaintenanceReport {
   readonly records?: MaintenanceState['records']
   /** The node has only checked what still runs, because the mode cannot end yet. */
   readonly isInterim?: true
+  /** Why the node could not do its part. The report then says nothing else. */
+  readonly failure?: string
 }
 
 /** The reason for refusing a failure report. The agent repeats the report. */
@@ -116,13 +118,20 @@ export class Maintenance {
     })
   }
 
-  reported({ group, number, running, stuck = [], records, isInterim }: MaintenanceReport, owner: AmfOwner): AmfAnswer {
+  reported(
+    { group, number, running, stuck = [], records, isInterim, failure }: MaintenanceReport,
+    owner: AmfOwner,
+  ): AmfAnswer {
     const context = this.#context
     const mode = context.state.maintenance?.get(group)
     const nodeDn = mode?.waiting.find(dn => isSameOwner(owner, context.state.nodes.get(dn)!.owner))
     // rule: maintenance-report-is-current
     const isCurrent = mode?.number === number
     if (!isCurrent || nodeDn === undefined) return { isDone: false, reason: 'the report is out of date' }
+    if (failure !== undefined) {
+      mode.failures = { ...mode.failures, [nodeDn]: failure }
+      return DONE
+    }
     if (!isInterim) mode.waiting = mode.waiting.filter(dn => dn !== nodeDn)
     if (mode.phase === 'announced') return DONE
     mode.records = { ...mode.records, ...records }

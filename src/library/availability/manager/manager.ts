@@ -119,7 +119,14 @@ export interface AmfWork {
   readonly part: string
 }
 
-const V0_2_FACTS: readonly (keyof AgentFacts)[] = ['leaseMs', 'renewsInMemory', 'takeover', 'recordPath', 'host']
+const V0_2_FACTS: readonly (keyof AgentFacts)[] = [
+  'leaseMs',
+  'renewsInMemory',
+  'takeover',
+  'recordPath',
+  'host',
+  'isDiskFull',
+]
 const RETRY = { isRetry: true } as const
 /** A timer whose only purpose is to trigger a command with a timestamp for the history. */
 const CLOCK = 'clock'

@@ -34,6 +34,8 @@ export interface AgentFacts {
   /** The agent also renews its lease without the log, so its timer alone proves no expiry. */
   readonly renewsInMemory?: true
   readonly takeover?: TakeoverParts
+  /** The volume of the node's stored state is full. */
+  readonly isDiskFull?: true
 }
 
 export interface JoinRequest extends AgentFacts {
@@ -132,7 +134,17 @@ export class NodeAgents {
     delete node.isAbsent
     node.endsWithinMs = endsWithinMs ?? node.endsWithinMs
     if (!this.#context.hasFailoverRules) return
-    const optional = { quorum, hasWatchdog, bootId, leaseMs, renewsInMemory, takeover, recordPath, host }
+    const optional = {
+      quorum,
+      hasWatchdog,
+      bootId,
+      leaseMs,
+      renewsInMemory,
+      takeover,
+      recordPath,
+      host,
+      isDiskFull: facts.isDiskFull,
+    }
     for (const [key, value] of Object.entries(optional)) {
       if (value === undefined) Reflect.deleteProperty(node, key)
       else Object.assign(node, { [key]: value })

@@ -14,6 +14,7 @@ export type ProblemKind =
   | 'service_in_maintenance'
   | 'standby_missing'
   | 'unit_unfit'
+  | 'disk_full'
   | 'cleanup_failed'
   | 'fence_test_failed'
 
@@ -87,6 +88,9 @@ export function problemsOf(context: ManagerContext, instanceDn?: string): readon
   for (const dn of only ? new Set(units.map(({ nodeDn }) => nodeDn)) : catalog.nodes.keys()) {
     if (fenceTestLines(context, dn).length > 0) problems.push({ kind: 'fence_test_failed', dn })
   }
+  for (const [dn, { owner, isDiskFull }] of context.state.nodes) {
+    if (isDiskFull && owner !== undefined) problems.push({ kind: 'disk_full', dn })
+  }
   return problems.sort((a, b) => Number(isCritical(b)) - Number(isCritical(a)))
 }
 
@@ -96,6 +100,9 @@ function isCritical({ kind }: Problem): boolean {
 
 /** The cause, and the command that helps. */
 export function explainProblem(context: ManagerContext, { kind, dn }: Problem): readonly string[] {
+  if (kind === 'disk_full') {
+    return [`Free space on the state volume of node ${nameInDn(dn)}. When a majority cannot write, nothing fails over.`]
+  }
   return kind === 'fence_test_failed' ? fenceTestLines(context, dn) : (explainAmf(context.state, dn) ?? [])
 }
 

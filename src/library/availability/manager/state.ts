@@ -78,6 +78,8 @@ export interface AmfNodeState {
   renewsInMemory?: true
   /** @internal */
   takeover?: TakeoverParts
+  /** @internal */
+  isDiskFull?: true
   /** Set while an agent with `leaseMs` is away, if the manager follows the quorum. */
   isAbsent?: true
   /** Set if the lease has expired, and takeover waits for a fence, the node's return, or an administrator. */
@@ -166,6 +168,8 @@ export interface MaintenanceState {
   stopped: readonly string[]
   /** While `ending`: all nodes know of the mode, and none has begun its probe, so no side of a partition can end it. */
   isReversible?: true
+  /** By node: why its part of this phase has failed. The agent retries. */
+  failures?: Readonly<Record<string, string>>
   /** By component: a copy of its run record, in case the file is deleted. Only agents interpret it. */
   records?: Readonly<Record<string, string>>
 }

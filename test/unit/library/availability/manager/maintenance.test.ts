@@ -249,3 +249,23 @@ describe('a new address that a standby has already', () => {
     assert.equal(activeAfter('n2'), 'web-n1')
   })
 })
+
+describe('a full disk', () => {
+  it('is named while it delays maintenance mode', () => {
+    const world = started()
+    turn(world, true)
+    report(world, 'n2')
+    const { number } = world.manager.state!.maintenance!.get(GROUP)!
+    world.say('n1', { do: 'maintained', group: GROUP, number, running: [], failure: 'ENOSPC' })
+    assert.match(explained(world), /Do not stop corosync yet.\nNode n1 reports that ENOSPC/)
+  })
+
+  it('is a warning until it has room again', () => {
+    const world = started()
+    const statuses = [{ isDiskFull: true } as const, {}].map(facts => {
+      world.say('n2', { do: 'alive', ...facts })
+      return checkAmf(AmfManager.contextOf(world.manager)!).status
+    })
+    assert.deepEqual(statuses, ['warning', 'ok'])
+  })
+})
