@@ -14,6 +14,8 @@ const WORDS: Readonly<Record<ProblemKind, string>> = {
   service_in_maintenance: 'is in maintenance mode',
   standby_missing: 'lacks a standby',
   unit_unfit: 'cannot be active',
+  address_conflict: 'has the address of the active unit',
+  possible_copy: 'may have a copy that it cannot stop',
   disk_full: 'has a full disk',
   cleanup_failed: 'could not be stopped',
   fence_test_failed: 'has a fence device that fails its test',

@@ -6,7 +6,7 @@ import type { AddressLease } from './address-lifetime.js'
 
 /** The problem of a watched address that this host has without a task. */
 export function takenText({ ip }: FloatingAddress): string {
-  return `its host has the address ${ip}, which the manager has not added. No node starts the service until you remove the address there, or load a free one`
+  return `its host has the address ${ip}, which the manager has not added. No node adds the address until you remove it there, or load a free one`
 }
 
 export interface AddressTask {

@@ -9,7 +9,7 @@ import { spaceOf } from '../../coordination/replica/service-space.js'
 import type { OpenService } from '../../coordination/server/server.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { isBaseLevel } from '../../replication/consensus/features.js'
+import { isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
 import { addressesOfUnit } from '../manager/fitness.js'
@@ -36,6 +36,7 @@ import { startMonitoring } from './monitoring.js'
 import { NodeComponents } from './node-components.js'
 import { NodeMaintenance } from './node-maintenance.js'
 import { NodeWatchdog } from './node-watchdog.js'
+import { PossibleCopies } from './possible-copies.js'
 import { GUARD_NAME, guardReady, isGuarded } from './process-guard.js'
 import { BOOT_ID, HOST } from './run-records.js'
 
@@ -76,6 +77,7 @@ export class AmfAgent {
   readonly #events: EventLog
   readonly #stopMonitoring: () => void
   readonly #fitness: FitnessReporter
+  readonly #copies: PossibleCopies
   readonly #adopting: Promise<boolean>
   #ending: Promise<boolean> | undefined
   /** The failed cleanups that have already been logged. */
@@ -107,6 +109,7 @@ export class AmfAgent {
     const sharing = cluster.engine === 'daemon' ? undefined : new CoordinationSocket(cluster, openService)
     this.#components = new NodeComponents(node, this, path, sharing)
     this.#fitness = new FitnessReporter(node, this, this.#components.addresses, () => this.#isJoined && !this.#isClosed)
+    this.#copies = new PossibleCopies(node, this, () => this.#isJoined && !this.#isClosed)
     this.#events = new EventLog(node, (level, message) => cluster.context.log(level, message))
     this.#fencer = new Fencer(node, this, { members: () => cluster.members, isJoined: () => this.#isJoined })
     this.#maintenance = new NodeMaintenance(node, this, this.#components.held, {
@@ -147,6 +150,10 @@ export class AmfAgent {
   /** This node's replica of the manager. */
   get manager(): AmfManager {
     return this.#service.manager
+  }
+
+  get copies(): PossibleCopies | undefined {
+    return this.#service.replica.level >= V0_2_LEVEL && !this.#isClosed ? this.#copies : undefined
   }
 
   /** Hands this node's work over to other nodes, stops its components, and releases the node for another agent. */
@@ -299,6 +306,7 @@ export class AmfAgent {
   #stopRetries(): void {
     this.#isClosed = true
     this.#stopMonitoring()
+    this.#copies.close()
     clearTimeout(this.#nextCleanup)
     clearTimeout(this.#nextJoin)
   }
@@ -330,6 +338,7 @@ export class AmfAgent {
   /** Reacts to the manager's current state. Called after every state change. */
   #review(): void {
     this.#fitness.review()
+    this.#copies.report()
     this.#components.review()
     const isCovered = this.#followTimeouts()
     if (!this.#isActive || this.manager.state === undefined) return
@@ -452,6 +461,7 @@ export class AmfAgent {
       isUnsure,
       guard: GUARD_NAME,
       failed,
+      copies: this.copies?.names,
       ...(held.length > 0 && { held }),
     }
     const { isDone, reason } = await this.submit({ do: 'join', ...request })

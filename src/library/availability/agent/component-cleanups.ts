@@ -12,7 +12,7 @@ import { type Cleanup, type LaunchedCommand, type MonitorCommand, stopsBeforeKil
 import { hostClock } from './host-clock.js'
 import { resultWithin } from './long-timer.js'
 import type { MonitorVerdict } from './monitor-results.js'
-import { namesOtherHost } from './monitor-targets.js'
+import type { PossibleCopies } from './possible-copies.js'
 import {
   dropCleanup,
   GUARD_ENDED,
@@ -61,8 +61,11 @@ export class ComponentCleanups {
   #prefix = ''
   /** The directory and the prefix with which the last `adopt` has looked for run records. */
   recordPath = ''
+  readonly #copies: () => PossibleCopies | undefined
 
-  constructor(warn: (line: string) => void) {
+  /** `copies` returns undefined while the manager accepts no report of them. */
+  constructor(warn: (line: string) => void, copies: () => PossibleCopies | undefined = () => undefined) {
+    this.#copies = copies
     this.warn = line => {
       if (!this.#warnings.has(line)) warn(line)
       this.#warnings.add(line)
@@ -74,9 +77,9 @@ export class ComponentCleanups {
     return [...this.#known.keys()]
   }
 
-  /** The components that may be running. */
+  /** The components that were started here, or that a trusted monitor has found. */
   get components(): readonly string[] {
-    return this.names.map(name => this.componentOf(name))
+    return [...this.#known.values()].flatMap(({ cleanup }) => (cleanup.state === 'unknown' ? [] : cleanup.component))
   }
 
   componentOf(name: string): string {
@@ -128,23 +131,24 @@ export class ComponentCleanups {
     const isBuiltIn = builtInMonitor(component) !== undefined
     const refusal = OCF_REFUSALS.find(code => isBuiltIn && code === outcome)
     this.#refusals.set(dn, refusal)
+    if (verdict === 'stopped') this.#copies()?.forget(dn)
     if (verdict === 'stopped' || isKnown()) return isKnown() ? undefined : verdict
     // An address without a run record is not ours to remove. The unit's fitness reports it.
     if (component.address !== undefined) return undefined
     // If the service address is not on this host, a monitor that connects to it reaches the active node instead.
     // rule: remote-reply-proves-nothing
-    const isTrusted = monitor.stoppedCodes !== undefined || !isAlone || !namesOtherHost(monitor)
+    const isTrusted = monitor.stoppedCodes !== undefined || !isAlone
     const isRunning = verdict === 'running' && isTrusted
     // A typo or a missing package must not get every node fenced.
     const hasFailed = isBuiltIn && refusal === undefined && !/^spawn .*E(NOENT|ACCES)/.test(`${outcome}`)
-    const mayHang = isTrusted && outcome === undefined
     this.warn(
       `it stops ${dn}, which ${isRunning ? 'is running' : `may be running (monitor ${text})`}, although the manager has not started it here`,
     )
     this.#keep(dn, component, {
       isStopCommand: true,
-      state: isRunning || hasFailed || mayHang ? 'running' : 'unknown',
+      state: isRunning || hasFailed ? 'running' : 'unknown',
       ...(!isTrusted && { monitor: undefined }),
+      ...(!isTrusted && verdict === 'running' && this.#copies() && { untrustedMonitor: monitor }),
     })
     return verdict
   }
@@ -198,7 +202,7 @@ export class ComponentCleanups {
   #keep(
     dn: string,
     component: Component,
-    how: Pick<Cleanup, 'isStopCommand' | 'state' | 'monitor'>,
+    how: Pick<Cleanup, 'isStopCommand' | 'state' | 'monitor' | 'untrustedMonitor'>,
     groups: Leftover['groups'] = [],
   ): void {
     const name = cleanupCommandName(component)
@@ -280,7 +284,11 @@ export class ComponentCleanups {
     const needsGuard = cleanup.command !== undefined || key === cleanup.file
     const outcome = await resultWithin((needsGuard ? allMs : 0) + KILL_MS, running)
     const isUnanswered = outcome === undefined || outcome === GUARD_ENDED
-    if (isUnanswered ? needsGuard : outcome !== 0) throw new Error(`${outcome ?? 'the guard does not respond'}`)
+    if (isUnanswered ? needsGuard : outcome !== 0) {
+      const reason = `${outcome ?? 'the guard does not respond'}`
+      if (isUnanswered || cleanup.untrustedMonitor === undefined) throw new Error(reason)
+      this.#copies()?.watch(cleanup, reason)
+    } else this.#copies()?.forget(cleanup.component)
     if (this.#known.get(name) === known) this.stopped(name)
   }
 

@@ -66,9 +66,13 @@ export class FitnessReporter {
     const link = taken ?? links.find(Boolean) ?? undefined
     const check = this.#checkProblemOf(context, unit)
     const problem = link ?? check ?? undefined
-    if (links.includes(undefined) || (problem === undefined && check === undefined)) return
+    const isChecking = problem === undefined && check === undefined
     const { fitness } = context.unit(unit)
-    if ((fitness !== undefined && fitness.problem === problem) || this.#submitting.has(unit.dn)) return
+    // Other nodes wait for the result for the addresses, so it does not wait for the standby check.
+    const isNews = isChecking
+      ? addresses.length > 0 && (fitness === undefined || fitness.isTaken)
+      : fitness === undefined || fitness.isChecking || fitness.problem !== problem
+    if (links.includes(undefined) || !isNews || this.#submitting.has(unit.dn)) return
     this.#submitting.add(unit.dn)
     const answer = await this.#access
       .submit({
@@ -78,13 +82,14 @@ export class FitnessReporter {
         addresses,
         isTaken: taken !== undefined,
         check: check ?? undefined,
+        isChecking,
       })
       .catch(() => undefined)
     this.#submitting.delete(unit.dn)
     // The report may have failed, or the fitness may have changed meanwhile.
     clearTimeout(this.#nextReport)
     this.#nextReport = setTimeout(() => this.review(), AGAIN_MS).unref()
-    if (!answer?.isDone || (problem === undefined) === (fitness?.problem === undefined)) return
+    if (!answer?.isDone || isChecking || (problem === undefined) === (fitness?.problem === undefined)) return
     this.#access.warn(`unit ${unit.unit.name} ${problem ? `cannot be active: ${problem}` : 'can be active again'}`)
   }
 

@@ -199,8 +199,9 @@ export class GuardCleanups {
     const deadline = (): number =>
       this.#killDeadline(key, new Map([...this.#kept].map(([each, { cleanup }]) => [each, cleanup])))
     kept.running ??= cleanUp(kept, isInOrder ? this.#runLater(key) : undefined, deadline).then(failure => {
-      Object.assign(kept, { running: undefined, hasFailed: failure !== undefined })
-      if (failure === undefined && this.#kept.get(key) === kept) this.drop(key)
+      const hasFailed = failure !== undefined && kept.cleanup.untrustedMonitor === undefined
+      Object.assign(kept, { running: undefined, hasFailed })
+      if (!hasFailed && this.#kept.get(key) === kept) this.drop(key)
       return failure
     })
     return kept.running
@@ -300,10 +301,11 @@ async function runWithin(
 }
 
 async function mayStillRun(
-  { cleanup: { monitor, isStopCommand, state }, isBeforeStart, groups }: KeptCleanup,
+  { cleanup: { monitor, untrustedMonitor, isStopCommand, state }, isBeforeStart, groups }: KeptCleanup,
   { outcome, leftMs }: CommandResult,
 ): Promise<boolean> {
   if (outcome === 0 || outcome === undefined) return outcome === undefined
+  if (untrustedMonitor !== undefined) return true
   if (monitor !== undefined) {
     // Limit the monitor to the rest of the command's timeout, because other nodes wait no longer before they take over.
     const timeoutMs = Math.max(1, Math.min(monitor.timeoutMs, leftMs))

@@ -63,6 +63,8 @@ export interface Cleanup {
   readonly graceMs?: number | undefined
   /** The monitor decides whether the component still runs if the cleanup command fails. */
   readonly monitor?: MonitorCommand | undefined
+  /** A monitor that has succeeded, but may have reached the active node. A failed stop is then no failed cleanup. */
+  readonly untrustedMonitor?: MonitorCommand
   /** True if `command` is the stop command, because the component has no cleanup command. */
   readonly isStopCommand: boolean
   /** `unknown`: the manager has not started the component, or its stop command or an administrator has stopped it. */

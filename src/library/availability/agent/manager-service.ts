@@ -34,6 +34,7 @@ export class AmfService {
   readonly replica: ServiceReplica<AmfManager, AmfAnswer>
   readonly #listeners = new Set<AmfListener>()
   readonly #expiries = new LeaseExpiries(command => this.submit(command))
+  #strays: readonly string[] = []
   #isActive = false
   /** True once the cluster handle has closed. */
   #isOver = false
@@ -82,17 +83,19 @@ export class AmfService {
     return this.replica.submit(amfCommand(command, Date.now()))
   }
 
-  /** Makes other nodes wait for these components of a node that has not joined yet. A failure must not delay their stop. */
+  /** Reports the components that a node must stop before it joins, so that other nodes do not start them. */
   reportStrays(node: string, components: readonly string[]): void {
+    this.#strays = components
     const isReported = this.manager.state?.nodes.get(nodeDnOf(node))?.strays !== undefined
     if (this.replica.level < V0_2_LEVEL || (components.length === 0 && !isReported)) return
     this.submit({ do: 'strays', node, components }).catch(() => {})
   }
 
-  /** Repeats that report until `work` has finished, because a change of the ring may lose it. */
+  /** Repeats that report until `work` has finished, because a node that stops reporting is fenced. */
   async whileStopping(node: string, components: () => readonly string[], work: Promise<unknown>): Promise<void> {
     const report = (): void => {
-      if (this.#isActive && components().length > 0) this.reportStrays(node, components())
+      const strays = components().length > 0 ? components() : this.#strays
+      if (this.#isActive && strays.length > 0) this.reportStrays(node, strays)
     }
     const timer = setInterval(report, AGAIN_MS).unref()
     report()

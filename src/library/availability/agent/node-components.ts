@@ -30,11 +30,14 @@ import { hostClock } from './host-clock.js'
 import { LocalProgram } from './local-program.js'
 import { NodeAddresses } from './node-addresses.js'
 import { PolledProgram } from './polled-program.js'
+import type { PossibleCopies } from './possible-copies.js'
 import { createSocketFolder, removeSocketFolder } from './process-guard.js'
 import { ProxiedProgram } from './proxied-program.js'
 
 export interface ManagerAccess {
   readonly manager: AmfManager
+  /** Undefined below feature level 5. */
+  readonly copies?: PossibleCopies | undefined
   submit(command: AmfCommand): Promise<AmfAnswer>
   warn(words: string): void
 }
@@ -65,7 +68,10 @@ export class NodeComponents {
   readonly #aware = new Map<string, AwareProgram>()
   /** The number of cleanups of each component, used to discard errors from before the latest one. */
   readonly #ends = new Map<string, number>()
-  readonly #cleanups = new ComponentCleanups(words => this.#access.warn(words))
+  readonly #cleanups = new ComponentCleanups(
+    words => this.#access.warn(words),
+    () => this.#access.copies,
+  )
   /** The cleanups in progress. Errors of these components are not reported as failures. */
   readonly #cleaning = new Map<string, Promise<void>>()
   /** For each component whose last cleanup failed, the number of the order that requested it. */
@@ -237,6 +243,7 @@ export class NodeComponents {
         await Promise.allSettled([this.#listenToComponents(), this.#sharing?.listen()])
         // With an unknown user, the stop command would fail too, and block the service or get the node fenced.
         await checkUser(this.#runnable.get(dn)!)
+        await this.#access.copies?.forget(dn)
         if (this.#ends.get(dn) !== ends) throw new Error('it has to end before it has started')
         this.#cleanups.starting(dn, this.#runnable.get(dn)!)
         await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))

@@ -88,7 +88,7 @@ export class NodeMaintenance {
     try {
       const findings = await work
       if (interruptions === this.#interruptions && this.#environment.isJoined()) {
-        await this.#access.submit({ do: 'maintained', group, number, ...findings })
+        await this.#access.submit({ do: 'maintained', group, number, ...findings, copies: this.#access.copies?.names })
       }
       this.#failure = undefined
     } catch (error) {

@@ -2,13 +2,15 @@
 // In: the usual path of a record, which remains its name. Out: its actual path. Must not know what a record means.
 
 import { createHash } from 'node:crypto'
-import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 
 const OWNER_ONLY = 0o700
 const WRITABLE_BY_OTHERS = 0o022
 const ABSENT = ['ENOENT', 'ENOTDIR', 'EACCES']
+/** The files that this process has last written to their usual folder. A rewrite need not search for other copies. */
+const inUsualFolder = new Set<string>()
 
 function ownUid(): number {
   return process.geteuid?.() ?? 0
@@ -30,19 +32,34 @@ export function createPrivateFolder(folder: string): string {
 }
 
 function isPrivate(folder: string): boolean {
+  const stats = unlessAbsent(() => lstatSync(folder))
+  return stats?.isDirectory() === true && stats.uid === ownUid() && (stats.mode & WRITABLE_BY_OTHERS) === 0
+}
+
+function unlessAbsent<Result>(read: () => Result): Result | undefined {
   try {
-    const stats = lstatSync(folder)
-    return stats.isDirectory() && stats.uid === ownUid() && (stats.mode & WRITABLE_BY_OTHERS) === 0
+    return read()
   } catch (error) {
-    if (ABSENT.includes((error as NodeJS.ErrnoException).code ?? '')) return false
+    if (ABSENT.includes((error as NodeJS.ErrnoException).code ?? '')) return undefined
     throw error
   }
 }
 
-/** The folder and its fallbacks, in the order of preference. */
+/** How the paths of the fallbacks begin. The rest is random, so that no other user can create them first. */
+function fallbackPrefixesOf(folder: string): readonly string[] {
+  const digest = createHash('sha256').update(resolve(folder)).digest('hex').slice(0, 16)
+  return ['/dev/shm', tmpdir()].map(parent => join(parent, `corosync-amf-records-${ownUid()}-${digest}-`))
+}
+
+function fallbacksWith(prefix: string): readonly string[] {
+  const [parent, start] = [dirname(prefix), basename(prefix)]
+  const names = readdirSync(parent).filter(name => name.startsWith(start))
+  return names.map(name => join(parent, name)).filter(isPrivate)
+}
+
+/** The folder and its existing fallbacks, in the order of preference. */
 function placesOf(folder: string): readonly string[] {
-  const name = `corosync-amf-records-${ownUid()}-${createHash('sha256').update(resolve(folder)).digest('hex').slice(0, 16)}`
-  return [folder, ...['/dev/shm', tmpdir()].filter(existsSync).map(parent => join(parent, name))]
+  return [folder, ...fallbackPrefixesOf(folder).flatMap(prefix => unlessAbsent(() => fallbacksWith(prefix)) ?? [])]
 }
 
 function copiesOf(file: string): readonly string[] {
@@ -66,18 +83,22 @@ export function listRecordFiles(folder: string): readonly string[] {
 }
 
 export function removeRecordFile(file: string): void {
+  inUsualFolder.delete(file)
   for (const path of copiesOf(file).toReversed()) rmSync(path, { force: true })
 }
 
 /** Writes atomically. Throws if no folder takes the file. */
 export function writeRecordFile(file: string, text: string): void {
   const reasons: string[] = []
-  for (const place of placesOf(dirname(file))) {
-    const path = join(place, basename(file))
+  const usual = dirname(file)
+  const wasUsual = inUsualFolder.delete(file)
+  for (const place of [usual, ...fallbackPrefixesOf(usual)]) {
     try {
-      createPrivateFolder(place)
+      const folder = place === usual ? usual : (fallbacksWith(place)[0] ?? mkdtempSync(place))
+      const path = join(createPrivateFolder(folder), basename(file))
       replaceFile(path, text)
-      for (const other of copiesOf(file)) if (other !== path) discard(other)
+      for (const other of place === usual && wasUsual ? [] : copiesOf(file)) if (other !== path) discard(other)
+      if (place === usual) inUsualFolder.add(file)
       return
     } catch (error) {
       reasons.push(`${place}: ${(error as Error).message}`)

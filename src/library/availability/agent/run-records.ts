@@ -75,8 +75,8 @@ export function writeRunRecord(
   writeRecordFile(file, JSON.stringify(record))
 }
 
-/** The text from which `restoreRunRecord` works. It omits the commands, which an adoption takes from the model. */
-export function copyOfRunRecord({ cleanup: { command: _, monitor: __, ...cleanup }, groups }: Leftover): string {
+/** The text from which `restoreRunRecord` works. It includes the commands, in case the component is abandoned. */
+export function copyOfRunRecord({ cleanup, groups }: Leftover): string {
   const record: RunRecord = { version: 1, bootId: BOOT_ID, network: NETWORK, guard: NO_GUARD, groups, cleanup }
   return JSON.stringify(record)
 }

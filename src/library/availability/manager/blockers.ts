@@ -65,7 +65,7 @@ export class Blockers {
     if (owner === undefined) {
       if (strays !== undefined) {
         return {
-          cause: `${node} has found components that the manager has not started, and joins when it has stopped them`,
+          cause: `${node} has found components that the manager has not started, and joins when it has stopped them${this.#fencingOf(nodeDn)}`,
           step: `If you are sure that it is powered off or runs nothing: ${this.command('confirm-down', nodeDn)}`,
         }
       }

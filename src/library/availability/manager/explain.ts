@@ -7,10 +7,11 @@ import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance
 import { ManagerContext } from './context.js'
 import { fenceTestLines } from './fence-tests.js'
 import { doubtfulUnit } from './fencing.js'
-import { addressRival } from './fitness.js'
+import { addressRival, holdsAddresses } from './fitness.js'
 import { maintenanceLines } from './maintenance-lines.js'
 import { AmfNames } from './names.js'
 import { unitsWith, wantedAssignments } from './overview.js'
+import { awaitsPossibleCopy, possibleCopiesOf } from './possible-copies.js'
 import type { AmfState, PartState } from './state.js'
 import { takeoverLines } from './takeover-time.js'
 import { counted, seconds } from './words.js'
@@ -120,6 +121,17 @@ class Explainer {
 
   /** Explains a unit. The first line gives its node and roles, or the reason why it is out of service. */
   #unit(unit: CatalogUnit): readonly string[] {
+    return [...this.#unitState(unit), ...this.#copyLines(unit)]
+  }
+
+  #copyLines(unit: CatalogUnit): readonly string[] {
+    return possibleCopiesOf(this.#context, unit).flatMap(({ dn }) => [
+      `${this.#words(unit.nodeDn)} may have a copy of ${this.#words(dn)}: its stop has failed, and no other node starts it while its monitor succeeds there.`,
+      'Stop the copy by hand. If the monitor only reaches the active node, make the stop command succeed when nothing runs.',
+    ])
+  }
+
+  #unitState(unit: CatalogUnit): readonly string[] {
     const blocker = this.#blockers.ofUnit(unit)
     const own = this.#context.partsOf({ unit: unit.dn })
     const instances = [...new Set(own.map(({ instance }) => instance))]
@@ -200,6 +212,7 @@ class Explainer {
     else if (!this.#context.isMaintained(groupDn))
       for (const { dn, nodeDn } of standby)
         lines.push(`${this.#words(dn)} on ${this.#words(nodeDn)} is ready to take over.`)
+    lines.push(...units.flatMap(unit => this.#copyLines(unit)))
     lines.push(...active.flatMap(({ nodeDn }) => fenceTestLines(this.#context, nodeDn)))
     if (active.length >= wanted.active && standby.length >= wanted.standby) return lines
     const idle = units.filter(unit => !active.includes(unit) && !standby.includes(unit))
@@ -232,7 +245,10 @@ class Explainer {
       const step = `To see why: ${this.#blockers.command('explain', all[0]!)}`
       return [`It is waiting for ${this.#instances(all)} to become active.`, step]
     }
-    const rival = addressRival(this.#context, groupDn)
+    if (units.some(unit => awaitsPossibleCopy(this.#context, unit))) return []
+    const rival = units.some(unit => holdsAddresses(this.#context, unit))
+      ? undefined
+      : addressRival(this.#context, groupDn)
     if (rival !== undefined && this.#context.unit(rival).fitness?.isTaken) return this.#blockerLines(rival)
     const planned = (this.#context.state.plans.get(groupDn) ?? []).find(
       each => each.role === 'active' && each.instance === instance.instance.name,

@@ -21,6 +21,11 @@ export function probeTimer(nodeDn: string): string {
   return `probe ${nodeDn}`
 }
 
+/** The name of the timer that each report of stray components restarts. */
+export function straysTimer(nodeDn: string): string {
+  return `strays ${nodeDn}`
+}
+
 /** The name of the timer that fires when a lost node's lease has expired. */
 export function lostTimer(nodeDn: string): string {
   return `lost ${nodeDn}`
@@ -78,6 +83,10 @@ function missesProbe(context: ManagerContext, nodeDn: string): boolean {
   return nodes.get(nodeDn)!.owner === undefined && awaitsProbe(context, nodeDn) && !timers.has(probeTimer(nodeDn))
 }
 
+function isLostWithStrays({ state }: ManagerContext, nodeDn: string): boolean {
+  return state.nodes.get(nodeDn)!.strays !== undefined && !state.timers.has(straysTimer(nodeDn))
+}
+
 /** True if the expiry of its lease does not prove that a lost node has stopped its components. */
 export function needsConfirmation(context: ManagerContext, nodeDn: string): boolean {
   if (!context.hasFailoverRules) return false
@@ -117,7 +126,7 @@ export function needsFence(context: ManagerContext, nodeDn: string): boolean {
   if (missesProbe(context, nodeDn)) return true
   // Where both sides can be quorate, even an idle node would be fenced.
   if (context.state.maintenance !== undefined && context.managedUnitsOn(nodeDn).length === 0) return false
-  if (hasFailedCleanup(context, nodeDn)) return true
+  if (hasFailedCleanup(context, nodeDn) || isLostWithStrays(context, nodeDn)) return true
   return isLost(context, nodeDn) && (mayRunSomething(context, nodeDn) || needsConfirmation(context, nodeDn))
 }
 

@@ -17,6 +17,8 @@ export interface FitnessReport {
   readonly isTaken?: boolean
   /** How the standby check has failed. */
   readonly check?: string | undefined
+  /** The standby check has no result yet. */
+  readonly isChecking?: boolean
 }
 
 export function addressesOfUnit({ unit }: CatalogUnit): readonly FloatingAddress[] {
@@ -42,9 +44,10 @@ export function fitnessProblemOf(context: ManagerContext, unit: CatalogUnit): st
   return problem !== undefined && reportsFitness(context, unit) ? problem : undefined
 }
 
-/** True until the first report. The unit keeps its place in the plan, so that its rank counts, and not its speed. */
+/** True until the first full report. The unit keeps its place in the plan, so that its rank counts, not its speed. */
 export function awaitsFitness(context: ManagerContext, unit: CatalogUnit): boolean {
-  return context.unit(unit).fitness === undefined && reportsFitness(context, unit)
+  const { fitness } = context.unit(unit)
+  return (fitness === undefined || fitness.isChecking === true) && reportsFitness(context, unit)
 }
 
 /** A unit of the group whose host has one of its addresses without the manager, or has not checked that yet. */
@@ -55,6 +58,12 @@ export function addressRival(context: ManagerContext, groupDn: string): CatalogU
   })
 }
 
+/** True if the unit has addresses, and the manager has added all of them. */
+export function holdsAddresses(context: ManagerContext, { components }: CatalogUnit): boolean {
+  const addresses = components.filter(({ component }) => component.address !== undefined)
+  return addresses.length > 0 && addresses.every(each => context.component(each).presence === 'instantiated')
+}
+
 /** Returns the reason if the report is refused. */
 export function applyFitness(context: ManagerContext, report: FitnessReport, owner: AmfOwner): string | undefined {
   const unit = context.catalog.units.get(report.unit)
@@ -62,6 +71,9 @@ export function applyFitness(context: ManagerContext, report: FitnessReport, own
   if (report.addresses && !isDeepStrictEqual(report.addresses, addressesOfUnit(unit)))
     return 'the report is out of date'
   const problem = report.link ?? (hasActiveRole(context, unit) ? undefined : report.check)
-  context.unit(unit).fitness = problem === undefined ? {} : { problem, ...(report.isTaken && { isTaken: true }) }
+  context.unit(unit).fitness =
+    problem === undefined
+      ? { ...(report.isChecking && { isChecking: true }) }
+      : { problem, ...(report.isTaken && { isTaken: true }) }
   return undefined
 }

@@ -8,7 +8,8 @@ import type { CatalogGroup, CatalogInstance, CatalogUnit } from './catalog.js'
 import { type ManagerContext, partKey } from './context.js'
 import { dependentParts, hasDependencies } from './dependencies.js'
 import { doubtfulUnit } from './fencing.js'
-import { addressRival, awaitsFitness, fitnessProblemOf, hasActiveRole } from './fitness.js'
+import { addressRival, awaitsFitness, fitnessProblemOf, hasActiveRole, holdsAddresses } from './fitness.js'
+import { awaitsPossibleCopy } from './possible-copies.js'
 import type { HaState, PartState } from './state.js'
 
 /** Automatic failback is disabled in a group once one of its units has failed over more often than this. */
@@ -244,8 +245,10 @@ export class Handover {
       return false
     const own = catalog.units.get(unit)!
     const isUnchecked = awaitsFitness(this.#context, own) && !hasActiveRole(this.#context, own)
+    const hasRival = addressRival(this.#context, group.dn) !== undefined && !holdsAddresses(this.#context, own)
     // rule: activation-awaits-fitness
-    if (isUnchecked || addressRival(this.#context, group.dn) !== undefined) return false
+    if (isUnchecked || hasRival) return false
+    if (awaitsPossibleCopy(this.#context, own)) return false
     // rule: dependencies-first
     if (!hasDependencies(this.#context, part)) return false
     // rule: release-other-work-first

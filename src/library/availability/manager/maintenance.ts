@@ -12,6 +12,7 @@ import type { ManagerContext } from './context.js'
 import { awaitsProbe, PROBE_WAIT_MS, probeTimer, quorumRuleOf } from './fencing.js'
 import type { AmfAnswer } from './manager.js'
 import type { JoinRequest } from './node-agents.js'
+import { notePossibleCopies } from './possible-copies.js'
 import { groupsOf } from './progress.js'
 import { type AmfNodeState, type AmfOwner, isSameOwner, type MaintenanceState } from './state.js'
 
@@ -24,6 +25,8 @@ export interface MaintenanceReport {
   /** The components that run on the wrong node at the end, and whose cleanup has failed. */
   readonly stuck?: readonly string[]
   readonly records?: MaintenanceState['records']
+  /** The components of which the node may have a copy. */
+  readonly copies?: readonly string[] | undefined
   /** The node has only checked what still runs, because the mode cannot end yet. */
   readonly isInterim?: true
   /** Why the node could not do its part. The report then says nothing else. */
@@ -119,7 +122,7 @@ export class Maintenance {
   }
 
   reported(
-    { group, number, running, stuck = [], records, isInterim, failure }: MaintenanceReport,
+    { group, number, running, stuck = [], records, copies, isInterim, failure }: MaintenanceReport,
     owner: AmfOwner,
   ): AmfAnswer {
     const context = this.#context
@@ -132,6 +135,7 @@ export class Maintenance {
       mode.failures = { ...mode.failures, [nodeDn]: failure }
       return DONE
     }
+    if (copies !== undefined) notePossibleCopies(context, owner, copies)
     if (!isInterim) mode.waiting = mode.waiting.filter(dn => dn !== nodeDn)
     if (mode.phase === 'announced') return DONE
     mode.records = { ...mode.records, ...records }

@@ -3,8 +3,17 @@
 
 import { nodeDnOf } from './catalog.js'
 import type { ManagerContext } from './context.js'
-import { dropClaim, lostTimer, mayBeSplit, needsConfirmation, quorumRuleOf } from './fencing.js'
+import {
+  dropClaim,
+  lostTimer,
+  mayBeSplit,
+  needsConfirmation,
+  PROBE_WAIT_MS,
+  quorumRuleOf,
+  straysTimer,
+} from './fencing.js'
 import { Maintenance } from './maintenance.js'
+import { notePossibleCopies } from './possible-copies.js'
 import {
   type AmfNodeState,
   type AmfOwner,
@@ -49,6 +58,8 @@ export interface JoinRequest extends AgentFacts {
   readonly guard?: string
   /** Components that the node has left running in maintenance mode. */
   readonly held?: readonly string[]
+  /** The components of which the node may have a copy. */
+  readonly copies?: readonly string[] | undefined
   /** Components whose cleanup has failed. All others have stopped. */
   readonly failed?: readonly { readonly component: string; readonly reason: string }[]
 }
@@ -64,7 +75,7 @@ export class NodeAgents {
     return [...this.#context.state.nodes].filter(([, node]) => isSameOwner(owner, node.owner))
   }
 
-  /** No lease covers these copies, so no timeout ends the wait for them. */
+  /** No lease covers these copies, so a node that stops reporting them must be fenced or confirmed down. */
   noteStrays(nodeDn: string, components: readonly string[]): void {
     const context = this.#context
     const node = context.state.nodes.get(nodeDn)
@@ -72,8 +83,15 @@ export class NodeAgents {
     const units = context
       .unitsOn(nodeDn)
       .filter(unit => context.hasEnded(unit) && unit.components.some(({ dn }) => components.includes(dn)))
-    if (units.length > 0) node.strays = units.map(({ dn }) => dn)
-    else delete node.strays
+    this.#dropStrays(nodeDn)
+    if (units.length === 0) return
+    node.strays = units.map(({ dn }) => dn)
+    context.startTimer(straysTimer(nodeDn), PROBE_WAIT_MS)
+  }
+
+  #dropStrays(nodeDn: string): void {
+    delete this.#context.state.nodes.get(nodeDn)!.strays
+    this.#context.stopTimer(straysTimer(nodeDn))
   }
 
   /** Makes the sender the agent of a node. Returns the reason if that is refused. */
@@ -100,13 +118,14 @@ export class NodeAgents {
     // An unchanged boot id means that the node was not fenced, so no other node can have taken over its work.
     const keepsPrecedence =
       mayBeSplit(context) && isSure && request.bootId !== undefined && request.bootId === node.bootId
-    delete node.strays
+    this.#dropStrays(nodeDn)
     this.#release(nodeDn, failed, keepsPrecedence)
     new Maintenance(context).joined(nodeDn, request.held ?? [])
     const last = { lastNodeId: owner.nodeId, lastGuard: request.guard }
     Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
     const hasRebooted = node.bootId !== undefined && node.bootId !== request.bootId
     this.#note(node, request)
+    notePossibleCopies(context, owner, request.copies)
     // rule: reboot-voids-confirmations
     if (hasRebooted && mayBeSplit(context)) this.#doubtAbsentNodes()
     if (request.endsWithinMs !== undefined) context.startTimer(lostTimer(nodeDn), node.endsWithinMs)
@@ -212,6 +231,7 @@ export class NodeAgents {
   leaseExpired(nodeDn: string): void {
     const node = this.#context.state.nodes.get(nodeDn)!
     this.#dropOwner(nodeDn)
+    delete node.copies
     if (needsConfirmation(this.#context, nodeDn)) node.isUnconfirmed = true
     else this.#release(nodeDn)
   }
@@ -232,7 +252,8 @@ export class NodeAgents {
     const node = this.#context.state.nodes.get(nodeDn)!
     this.#dropOwner(nodeDn)
     delete node.quorum
-    delete node.strays
+    delete node.copies
+    this.#dropStrays(nodeDn)
     this.#release(nodeDn)
     if (node.lastNodeId === undefined) node.isConfirmed = true
   }

@@ -12,6 +12,7 @@ import { IN_MAINTENANCE, Maintenance } from './maintenance.js'
 import type { AmfAnswer, AmfCommand } from './manager.js'
 import { noteCopy } from './model-copies.js'
 import { NodeAgents } from './node-agents.js'
+import { notePossibleCopies } from './possible-copies.js'
 import { ErrorHandling } from './recovery.js'
 import type { AmfOwner } from './state.js'
 import { swapTo } from './swap-target.js'
@@ -34,6 +35,9 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
       return answerOf(new NodeAgents(context).join(command, owner))
     case 'strays':
       new NodeAgents(context).noteStrays(nodeDnOf(command.node), command.components)
+      return DONE
+    case 'copies':
+      notePossibleCopies(context, owner, command.copies)
       return DONE
     case 'alive':
       return new NodeAgents(context).alive(command, owner) ? DONE : amfRefused('this program is the agent of no node')

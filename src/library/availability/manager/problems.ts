@@ -5,8 +5,9 @@ import type { CatalogInstance } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { explainAmf } from './explain.js'
 import { fenceTestLines } from './fence-tests.js'
-import { fitnessProblemOf } from './fitness.js'
+import { fitnessProblemOf, holdsAddresses } from './fitness.js'
 import { nameInDn, unitsWith, wantedAssignments } from './overview.js'
+import { possibleCopiesOf } from './possible-copies.js'
 
 export type ProblemKind =
   | 'service_down'
@@ -14,11 +15,13 @@ export type ProblemKind =
   | 'service_in_maintenance'
   | 'standby_missing'
   | 'unit_unfit'
+  | 'address_conflict'
+  | 'possible_copy'
   | 'disk_full'
   | 'cleanup_failed'
   | 'fence_test_failed'
 
-const CRITICAL: readonly ProblemKind[] = ['service_down', 'cleanup_failed']
+const CRITICAL: readonly ProblemKind[] = ['service_down', 'cleanup_failed', 'address_conflict']
 
 export interface Problem {
   readonly kind: ProblemKind
@@ -83,7 +86,11 @@ export function problemsOf(context: ManagerContext, instanceDn?: string): readon
       problems.push({ kind: 'cleanup_failed', dn })
   }
   for (const unit of units) {
-    if (fitnessProblemOf(context, unit) !== undefined) problems.push({ kind: 'unit_unfit', dn: unit.dn })
+    if (possibleCopiesOf(context, unit).length > 0) problems.push({ kind: 'possible_copy', dn: unit.dn })
+    if (fitnessProblemOf(context, unit) === undefined) continue
+    const others = catalog.groups.get(unit.groupDn)!.units.filter(({ nodeDn }) => nodeDn !== unit.nodeDn)
+    const isConflict = context.unit(unit).fitness?.isTaken && others.some(each => holdsAddresses(context, each))
+    problems.push({ kind: isConflict ? 'address_conflict' : 'unit_unfit', dn: unit.dn })
   }
   for (const dn of only ? new Set(units.map(({ nodeDn }) => nodeDn)) : catalog.nodes.keys()) {
     if (fenceTestLines(context, dn).length > 0) problems.push({ kind: 'fence_test_failed', dn })

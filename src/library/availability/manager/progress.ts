@@ -4,6 +4,7 @@
 import { Catalog, type CatalogGroup, type CatalogUnit } from './catalog.js'
 import { ManagerContext } from './context.js'
 import { awaitsFitness } from './fitness.js'
+import { awaitsPossibleCopy } from './possible-copies.js'
 import type { AmfState } from './state.js'
 
 /** True if nothing in the entity's service groups is starting, stopping or being handed over. */
@@ -29,6 +30,7 @@ export function groupsOf(catalog: Catalog, dn: string): readonly CatalogGroup[] 
 export function hasOrders(state: AmfState, groups: ReadonlySet<string>): boolean {
   const context = new ManagerContext(new Catalog(state.model), state)
   const units = [...context.catalog.units.values()].filter(({ groupDn }) => groups.has(groupDn))
+  if (units.some(unit => awaitsPossibleCopy(context, unit))) return true
   return units.some(unit => isBusy(context, unit) || (context.isFit(unit) && awaitsFitness(context, unit)))
 }
 

@@ -89,6 +89,11 @@ export interface AmfNodeState {
    * @internal
    */
   strays?: readonly string[]
+  /**
+   * The components of which the node may have a copy (possible-copies.ts).
+   * @internal
+   */
+  copies?: readonly string[]
   /** Set if the node has never joined, and is known to be down. */
   isConfirmed?: true
   /** The agent that is fencing this node. */
@@ -115,7 +120,7 @@ export interface UnitState {
   /** The number of failovers since the unit's node joined, or since the last `repair` or `adjust`. */
   failovers: number
   /** The last report of the unit's current agent (fitness.ts). */
-  fitness?: { readonly problem?: string; readonly isTaken?: true }
+  fitness?: { readonly problem?: string; readonly isTaken?: true; readonly isChecking?: true }
 }
 
 export interface ComponentState {

@@ -2,13 +2,40 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { FitnessReporter } from '../../../../../src/library/availability/agent/fitness-reporter.js'
+import { hostClock } from '../../../../../src/library/availability/agent/host-clock.js'
+import { guardUntil } from '../../../../../src/library/availability/agent/process-guard.js'
 import type { AmfCommand } from '../../../../../src/library/availability/manager/manager.js'
 import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
 import { ManagerSide } from '../../../../support/availability/manager-side.js'
+import { eventually } from '../../../../support/processes/eventually.js'
 
 const FILE = 'service = web {\nnodes = n1\ncomponent = ip {\naddress = 192.0.2.100/24\n}\n}'
 
 describe('the fitness reporter', () => {
+  it('reports a free address before the standby check ends', async t => {
+    guardUntil('lease', hostClock() + 600_000)
+    const side = new ManagerSide(FILE.replace('n1', 'n1\nstandby_check = /bin/true'), {}, V0_2_LEVEL).start()
+    const access = { manager: side.manager, submit: async (each: AmfCommand) => side.submit(1, each), warn: () => {} }
+    let isJoined = true
+    const reporter = new FitnessReporter(
+      'n1',
+      access,
+      { watch: () => {}, linkProblemOf: () => null } as never,
+      () => isJoined,
+    )
+    t.after(() => {
+      isJoined = false
+      reporter.review()
+      guardUntil('lease', undefined)
+    })
+    reporter.review()
+    const { units, parts } = side.manager.state!
+    const unit = [...units.values()][0]!
+    assert.deepEqual(unit.fitness, { isChecking: true })
+    assert.ok([...parts.values()].every(part => !part.mayBeActive))
+    await eventually(() => !unit.fitness?.isChecking)
+  })
+
   it('is idle until a link changes, and repeats a failed report', async t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const side = new ManagerSide(FILE, {}, V0_2_LEVEL).start()

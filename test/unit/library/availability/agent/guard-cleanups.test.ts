@@ -16,7 +16,7 @@ import { GuardCleanups } from '../../../../../src/library/availability/agent/gua
 import type { Cleanup } from '../../../../../src/library/availability/agent/guard-messages.js'
 import { killFamilies, spawnGroup } from '../../../../../src/library/availability/agent/guard-processes.js'
 import { askMonitor } from '../../../../../src/library/availability/agent/monitor-results.js'
-import { findRecordFile } from '../../../../../src/library/availability/agent/record-files.js'
+import { findRecordFile, writeRecordFile } from '../../../../../src/library/availability/agent/record-files.js'
 import { openRunFolder, readLeftovers } from '../../../../../src/library/availability/agent/run-records.js'
 import { readModel } from '../../../../support/availability/amf-models.js'
 import { eventually } from '../../../../support/processes/eventually.js'
@@ -134,26 +134,10 @@ describe('the cleanups of a guard', { timeout: 240_000 }, () => {
 })
 
 describe('a probe', { timeout: 240_000 }, () => {
-  it('reports the failed stop of a copy without its address, unless the monitor names another host', async () => {
-    process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'probes')
-    const script = join(FOLDER, 'check')
-    writeFileSync(script, '#!/bin/sh\ncurl http://[2001:db8::1]/')
-    const local = ['ping', '-h 127.0.0.1', 'http://localhost:80/']
-    const failed: string[] = []
-    for (const words of [...local, '-h db', 'http://www.example/', script]) {
-      const text = `service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\nmonitor = /bin/true ${words}\n}\n}`
-      const cleanups = new ComponentCleanups(() => {})
-      await cleanups.probe('c,u', readModel(text).applications[0]!.groups[0]!.units[0]!.components[0]!, true)
-      await cleanups.run('c,u', false, () => undefined).catch(() => failed.push(words))
-      cleanups.stopped('c,u')
-    }
-    assert.deepEqual(failed, local)
-  })
-
   it('does not trust a monitor that may have reached the active node', async () => {
     process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'probes')
     const text =
-      'service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\nmonitor = /bin/true 203.0.113.9\n}\n}'
+      'service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\nmonitor = /bin/true\n}\n}'
     const [component] = readModel(text).applications[0]!.groups[0]!.units[0]!.components
     const cleanups = new ComponentCleanups(() => {})
     const outcomes = []
@@ -324,6 +308,20 @@ describe('a run record that its folder does not take', () => {
     assert.deepEqual(readLeftovers(folder, '', assert.fail), [])
   })
 
+  it('avoids a fallback folder that other users can write', t => {
+    const file = join(FOLDER, 'blocked', 'c.json')
+    writeFileSync(dirname(file), '')
+    const [first, second] = [1, 2].map(() => {
+      writeRecordFile(file, '')
+      const fallback = dirname(findRecordFile(file)!)
+      t.after(() => rmSync(fallback, { recursive: true }))
+      chmodSync(fallback, 0o777)
+      return fallback
+    })
+    assert.equal(dirname(first!), dirname(second!))
+    assert.equal(findRecordFile(file), undefined)
+  })
+
   it('prevents the start if no folder takes it', async t => {
     // No folder belongs to this user.
     t.mock.method(process as { geteuid(): number }, 'geteuid', () => -1)
@@ -331,7 +329,7 @@ describe('a run record that its folder does not take', () => {
     cleanups.keep('c', stopWith('true', { file: join(FOLDER, 'c.json'), state: 'starting' }), [], true)
     const { family, ended } = cleanups.spawn('c', shell('true'))
     const reason = `${await ended}`
-    for (const path of reason.match(/\S+corosync-amf-records\S+(?=:)/g) ?? [])
+    for (const path of reason.match(/\S+corosync-amf-records\S+(?= must)/g) ?? [])
       rmSync(path, { recursive: true, force: true })
     assert.equal(family, undefined)
     assert.match(reason, /cannot record that c runs/)

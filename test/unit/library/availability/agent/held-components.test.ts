@@ -79,6 +79,17 @@ describe('a held component', { timeout: 240_000 }, () => {
     assert.deepEqual(held.names, [])
   })
 
+  it('keeps the stop command in a restored record', () => {
+    const { dn, cleanups, held } = leftBehind('', true)
+    const { cleanup } = cleanups.heldRecords()[0]!
+    const command = { path: '/bin/true', arguments: [], environment: {}, timeoutMs: 1 }
+    writeRunRecord(cleanup.file, { ...cleanup, command }, [])
+    const copies = held.copiesOf([dn])
+    rmSync(cleanup.file)
+    held.restore(copies)
+    assert.deepEqual(cleanups.heldRecords()[0]?.cleanup.command, command)
+  })
+
   it('is checked by its monitor without being adopted', async () => {
     for (const works of [true, false]) {
       const { dn, held, units } = leftBehind(`monitor = /bin/${works}`)

@@ -213,6 +213,18 @@ describe('maintenance mode', () => {
 })
 
 describe('a node that stops what a lost state has left running', () => {
+  it('is fenced only when its reports end', () => {
+    const world = new AmfWorld(readModel(FILE), V0_2_LEVEL)
+    world.join('n2')
+    for (let reports = 0; reports < 3; reports++) {
+      world.submit({ do: 'strays', node: 'n1', components: [`safComp=c,safSu=web-n1,${GROUP}`] })
+      world.run(PROBE_WAIT_MS - 1000)
+      assert.ok(!isFenceDue(world))
+    }
+    world.run(2000)
+    assert.ok(isFenceDue(world))
+  })
+
   for (const end of ['join', 'confirm-down']) {
     it(`blocks the service beyond the startup timeout, until its ${end}`, () => {
       const world = new AmfWorld(readModel(FILE), V0_2_LEVEL)
@@ -247,6 +259,72 @@ describe('a new address that a standby has already', () => {
     assert.equal(activeAfter('n2', { link: 'taken', isTaken: true }), '')
     assert.equal(checkAmf(AmfManager.contextOf(world.manager)!).problems.at(-1)?.kind, 'unit_unfit')
     assert.equal(activeAfter('n2'), 'web-n1')
+  })
+})
+
+describe('an address that is added by hand on a standby', () => {
+  it('is critical, and lets the active node restart its server', () => {
+    const world = new AmfWorld(
+      readModel(SERVICE.replace('component', 'component = ip {\naddress = 192.0.2.100/24\n}\n$&')),
+      V0_2_LEVEL,
+    )
+    world.join()
+    for (const node of world.nodes)
+      world.say(node, { do: 'fitness', unit: `safSu=web-${node},${GROUP}`, isChecking: node === 'n2' })
+    world.run(1000)
+    world.say('n2', { do: 'fitness', unit: `safSu=web-n2,${GROUP}`, link: 'taken', isTaken: true })
+    world.crash(`safComp=c,safSu=web-n1,${GROUP}`)
+    world.run(1000)
+    const { status, problems } = checkAmf(AmfManager.contextOf(world.manager)!)
+    assert.deepEqual([world.activeUnits('web'), status, problems[0]?.kind], ['web-n1', 'critical', 'address_conflict'])
+  })
+})
+
+describe('a node that may have a copy', () => {
+  const copies = [`safComp=c,safSu=web-n3,${GROUP}`]
+  function reported(level = V0_2_LEVEL): AmfWorld {
+    const world = new AmfWorld(
+      readModel(SERVICE.replace('n2', 'n2 n3').replace('}', '}\ncomponent = later {\nrun = /bin/later\n}')),
+      level,
+    )
+    world.join()
+    world.run(1000)
+    world.say('n3', { do: 'join', node: 'n3', copies })
+    return world
+  }
+  const changes: Record<string, (world: AmfWorld) => unknown> = {
+    restart: world => world.crash(`safComp=c,safSu=web-n1,${GROUP}`),
+    swap: world => world.submit({ do: 'administer', operation: 'swap', name: 'safSi=web,safApp=web' }),
+    failover: world => world.cutOff('n1'),
+  }
+
+  for (const [name, change] of Object.entries(changes)) {
+    it(`delays a ${name} until its monitor fails`, () => {
+      const world = reported()
+      assert.equal(checkAmf(AmfManager.contextOf(world.manager)!).problems[0]?.kind, 'possible_copy')
+      change(world)
+      world.run(60_000)
+      assert.match(explained(world), /no active unit.*n3 may have a copy/s)
+      world.say('n3', { do: 'copies', copies: [] })
+      world.run(1000)
+      assert.equal(world.activeUnits('web'), name === 'restart' ? 'web-n1' : 'web-n2')
+    })
+  }
+
+  it('does not delay the restart of another component', () => {
+    const world = reported()
+    world.crash(`safComp=later,safSu=web-n1,${GROUP}`)
+    world.run(1000)
+    assert.match(explained(world), /is active on unit web-n1/)
+  })
+
+  it('blocks nothing after its lease, or below level 5', () => {
+    for (const level of [V0_1_LEVEL, V0_2_LEVEL]) {
+      const world = reported(level)
+      world.cutOff('n1', ...(level === V0_2_LEVEL ? ['n3'] : []))
+      world.run(60_000)
+      assert.equal(world.activeUnits('web'), 'web-n2')
+    }
   })
 })
 
