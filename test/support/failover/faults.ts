@@ -62,6 +62,7 @@ const amf =
     trial.site.sh(standby, `corosync-amf ${command}`)
 
 const cut: Step = async ({ trial, node }) => trial.site.host(node).cut()
+const heal: Step = async ({ trial, node }) => trial.site.host(node).heal()
 const powerOff: Step = ({ trial, node }) => trial.site.power.off(node)
 const terminate: Step = async ({ trial, node }) => trial.site.host(node).daemon!.signal('SIGTERM')
 const kill: Step = ({ trial, node }) => trial.site.signal(node, { daemon: 'KILL', agent: 'KILL' })
@@ -188,6 +189,8 @@ export const FAULTS: readonly Fault[] = [
     run: inMaintenance(
       oneOf({ stop, kill, cut, 'stop all': onAll(stop), 'kill all': onAll(kill) }),
       outlastLease,
+      // The service must not move, so a client cannot reach it through a cut cable.
+      heal,
       serving,
     ),
   },
