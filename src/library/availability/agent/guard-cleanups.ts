@@ -13,6 +13,7 @@ import {
 import { logFromGuard } from './guard-output.js'
 import {
   guardSupervisor,
+  keepOutputOpen,
   killFamilies,
   notStarted,
   type SpawnedGroup,
@@ -101,6 +102,7 @@ export class GuardCleanups {
       return (error as Error).message
     }
     this.#kept.delete(key)
+    for (const family of groups) keepOutputOpen(family)
     this.relay.held(cleanup.file, [...groups])
     return undefined
   }

@@ -7,6 +7,7 @@ import { constants, getPriority, setPriority } from 'node:os'
 import { openPipe } from '../../../base/sys/pipe.js'
 import type { GuardedCommand } from './guard-messages.js'
 import { followOutput, logFromGuard } from './guard-output.js'
+import { type OutputPipe, startSpareReader } from './guard-spare-reader.js'
 import { asItsUser } from './guard-user.js'
 import { hostClock } from './host-clock.js'
 import type { ProcessFamily } from './process-family.js'
@@ -17,6 +18,8 @@ import { pollUntil } from './stop-deadlines.js'
 /** How long to wait for killed processes to exit. */
 const KILLED_MS = 1000
 const USUAL_PRIORITY = getPriority()
+/** The standard output and error of the commands that have no spare readers. */
+const outputPipes = new WeakMap<ProcessFamily, readonly (OutputPipe | undefined)[]>()
 
 export const guardSupervisor = new ProcessSupervisor(logFromGuard)
 
@@ -39,6 +42,7 @@ export function spawnGroup(command: GuardedCommand): SpawnedGroup {
       marks => spawn(path, words, { cwd: '/', env: { ...environment, ...marks }, stdio, detached: true }),
       isQuiet,
     )
+    if (family !== undefined && !isQuiet) outputPipes.set(family, pipes)
     child.stdin?.on('error', () => {}).end(input)
     const output = followOutput([pipes[0]?.reader ?? child.stdout, pipes[1]?.reader ?? child.stderr], isQuiet !== true)
     const ended = new Promise<ProcessOutcome>(resolve => {
@@ -57,15 +61,32 @@ export function spawnGroup(command: GuardedCommand): SpawnedGroup {
   }
 }
 
+/** Lets a command that this guard has started write its output even after the guard is killed. Never throws. */
+export function keepOutputOpen(family: ProcessFamily): void {
+  const warn = ({ message }: Error): void =>
+    logFromGuard(`process ${family.pid} cannot write its output if this guard is killed: ${message}`)
+  prioritize(USUAL_PRIORITY)
+  try {
+    for (const [i, pipe] of outputPipes.get(family)?.entries() ?? []) {
+      if (pipe?.reader.destroyed === false) guardSupervisor.exempt(startSpareReader(pipe, i + 1).on('error', warn))
+    }
+    outputPipes.delete(family)
+  } catch (error) {
+    warn(error as Error)
+  } finally {
+    prioritize()
+  }
+}
+
 export function notStarted(reason: string): SpawnedGroup {
   return { family: undefined, ended: Promise.resolve(reason), output: () => '' }
 }
 
 /** Opens an operating system pipe. Returns undefined where the C library cannot be called. */
-function realPipe(): { readonly reader: Socket; readonly writeFd: number } | undefined {
+function realPipe(): OutputPipe | undefined {
   try {
     const { readFd, writeFd } = openPipe()
-    return { reader: new Socket({ fd: readFd, readable: true, writable: false }).unref(), writeFd }
+    return { reader: new Socket({ fd: readFd, readable: true, writable: false }).unref(), readFd, writeFd }
   } catch {
     return undefined
   }

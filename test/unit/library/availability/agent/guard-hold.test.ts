@@ -1,7 +1,7 @@
-// A real guard at the end of its lease, with components that it holds in maintenance mode, and others.
+// A real guard that is killed or loses its lease, with components that it holds in maintenance mode, and others.
 
 import assert from 'node:assert/strict'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
@@ -10,9 +10,12 @@ import { ProcessGroup } from '../../../../../src/library/availability/agent/proc
 import {
   confirmLease,
   dropCleanup,
+  forgetProcesses,
+  guardPid,
   guardUntil,
   holdCleanup,
   keepCleanup,
+  startGuarded,
 } from '../../../../../src/library/availability/agent/process-guard.js'
 import { eventually } from '../../../../support/processes/eventually.js'
 
@@ -41,5 +44,24 @@ describe('a guard whose lease expires', { timeout: 240_000 }, () => {
       groups.map(({ isAlive }) => isAlive),
       [true, false, false],
     )
+  })
+})
+
+describe('a guard that is killed', { timeout: 240_000 }, () => {
+  it('leaves a held component able to write its output', async t => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-hold-'))
+    const key = 'writer'
+    keepCleanup(key, { component: key, unit: key, isStopCommand: false, state: 'running', file: join(folder, key) })
+    const script = `cd ${folder}; until [ -e go ]; do sleep 0.01; done; echo && echo >&2 && touch written`
+    const command = { path: '/bin/sh', arguments: ['-c', script], environment: {} }
+    const family = (await startGuarded(command, false, key).started)!
+    t.after(() => family.kill().then(() => rmSync(folder, { recursive: true })))
+    await holdCleanup(key, {})
+    forgetProcesses(key)
+    process.kill(guardPid()!, 'SIGKILL')
+    await eventually(() => guardPid() === undefined)
+    writeFileSync(join(folder, 'go'), '')
+    await eventually(() => !family.isAlive)
+    assert.ok(existsSync(join(folder, 'written')))
   })
 })

@@ -1,0 +1,28 @@
+// Keeps the output of a command readable if the guard is killed, because a write to a pipe without a reader raises
+// SIGPIPE. A shell process holds the pipe open, and reads it only when the guard no longer does. In: a pipe. Out: the
+// same bytes on the guard's output, until the last writer has closed the pipe.
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import type { Socket } from 'node:net'
+
+export interface OutputPipe {
+  readonly reader: Socket
+  readonly readFd: number
+  readonly writeFd: number
+}
+
+const READER_NAME = 'corosync-amf-output'
+/** The pipe is opened again, because the guard's descriptor is non-blocking. Output that fails is discarded. */
+const READ = `trap '' TERM INT HUP QUIT; read _; cat /proc/self/fd/3 || exec cat /proc/self/fd/3 >/dev/null`
+
+export function startSpareReader({ reader, readFd }: OutputPipe, outputFd: number): ChildProcess {
+  // As descriptor 0, the pipe would become blocking for the guard too.
+  const child = spawn('/bin/sh', ['-c', READ, READER_NAME], {
+    cwd: '/',
+    env: {},
+    stdio: ['pipe', outputFd, 'ignore', readFd],
+    detached: true,
+  })
+  reader.once('close', () => child.stdin?.destroy())
+  return child
+}
