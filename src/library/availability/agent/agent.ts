@@ -30,6 +30,7 @@ import { memoryLeaseTimers } from './lease-expiries.js'
 import { type LeaseTimes, leaseTimesOf, RingChangeTime } from './lease-times.js'
 import { runScopeOf } from './leftovers.js'
 import { resultWithin } from './long-timer.js'
+import { MajorityWait } from './majority-wait.js'
 import { type AmfListener, type AmfService, amfServiceOf } from './manager-service.js'
 import { ManagerTimers } from './manager-timers.js'
 import { startMonitoring } from './monitoring.js'
@@ -69,6 +70,11 @@ export class AmfAgent {
     renewInMemory: () => this.#service.replica.heartbeat(),
     stalled: isStalled => (isStalled ? this.warn(STALLED) : this.#log('notice', 'heartbeats are committed again')),
     expired: () => this.#expired(),
+  })
+  readonly #majorityWait = new MajorityWait({
+    remainingLeaseMs: () => this.#lease.remainingMs,
+    hasMajority: () => this.#service.replica.clients.replica?.keepsOwnership === true,
+    stopComponents: () => this.#abandonWork(),
   })
   readonly #ringChange: RingChangeTime
   readonly #watchdog = new NodeWatchdog((level, words) => this.#log(level, words))
@@ -118,6 +124,7 @@ export class AmfAgent {
     })
     cluster.on('ring', this.#reviewFences)
     cluster.once('end', () => {
+      this.#majorityWait.giveUp()
       this.#stopRetries()
       this.#components.close()
     })
@@ -159,6 +166,7 @@ export class AmfAgent {
   /** Hands this node's work over to other nodes, stops its components, and releases the node for another agent. */
   async close(): Promise<void> {
     this.#maintenance.isClosing = true
+    this.#majorityWait.giveUp()
     await resultWithin(
       AGENT_CLOSE_MS + stopTimeOf(this.manager.catalog),
       this.#withdraw().catch(() => {}),
@@ -204,19 +212,32 @@ export class AmfAgent {
 
   #activeChanged(isActive: boolean, keepsOwnership: boolean): void {
     this.#isActive = isActive
+    this.#majorityWait.cancel()
     const outlastsBlock = this.#mayRenewInMemory || this.manager.leaseMsOf(this.#service.self) !== undefined
     // rule: removed-agent-keeps-running
     const keepsWork = (isActive || keepsOwnership) && outlastsBlock
     if (this.#ringChange.quorum === 'majority' && !keepsWork) {
-      // The agent must rejoin, because the manager may not know that all components have stopped here.
-      this.#hasJoined = false
-      if (!isActive) this.#endAll()
+      if (isActive) this.#hasJoined = false
+      else if (outlastsBlock && this.#mayAwaitMajority) this.#majorityWait.start()
+      else this.#abandonWork()
     } else if (!isActive) {
       // The disks may recover, this node may be readmitted, or a quorum device may decide in its favour, so the
       // components run until the lease expires. A merge may bring another state, whose timers have the same numbers.
       this.#timers.close()
     }
     if (isActive) this.#review()
+  }
+
+  get #mayAwaitMajority(): boolean {
+    const state = this.#service.replica.clients.replica?.state ?? 'closed'
+    return this.#hasJoined && state !== 'closed' && !this.#isClosed && !this.#maintenance.isClosing
+  }
+
+  #abandonWork(): void {
+    this.#majorityWait.cancel()
+    // The agent must rejoin, because the manager may not know that all components have stopped here.
+    this.#hasJoined = false
+    this.#endAll()
   }
 
   get #isJoined(): boolean {
@@ -261,9 +282,13 @@ export class AmfAgent {
 
   /** Called when no heartbeat was committed within the lease, so other nodes may take over. */
   #expired(): void {
-    this.#log('warning', 'no heartbeat was committed in time, so it stops all its components')
-    this.#hasJoined = false
-    this.#endAll()
+    const { blockingReason, diskError } = this.#service.replica
+    const sentences = ['no heartbeat was committed in time, so it stops all its components']
+    if (blockingReason !== undefined) sentences.push(`Commits are blocked: ${blockingReason}`)
+    if (diskError !== undefined && this.#ringChange.quorum !== 'majority')
+      sentences.push(`This node cannot continue alone, because it cannot write to its state disk: ${diskError.message}`)
+    this.warn(sentences.join('. '))
+    this.#abandonWork()
     this.#review()
   }
 

@@ -58,6 +58,10 @@ export class NodeLease {
     this.#owner = owner
   }
 
+  get remainingMs(): number {
+    return Math.max((this.#until ?? 0) - hostClock(), 0)
+  }
+
   /** Starts the lease. `since`: the host's clock just before the agent submitted its join with `times`. */
   begin(since: number, times = this.#owner.times()): void {
     this.#stop()

@@ -7,6 +7,7 @@ import { AmfAgent } from '../../../../../src/library/availability/agent/agent.js
 import { hostClock } from '../../../../../src/library/availability/agent/host-clock.js'
 import { NodeLease } from '../../../../../src/library/availability/agent/lease.js'
 import { amfServiceOf } from '../../../../../src/library/availability/agent/manager-service.js'
+import { NodeComponents } from '../../../../../src/library/availability/agent/node-components.js'
 import { AGENT_CLOSE_MS } from '../../../../../src/library/availability/manager/times.js'
 import { RING_TIMER_KEYS, SLOW_NODES_KEY } from '../../../../../src/library/core/ring-change-time.js'
 import { EXPLAIN_SICK } from '../../../../../src/runtime/observe/keys.js'
@@ -23,13 +24,13 @@ const SETTINGS = {
   [SLOW_NODES_KEY]: 'yes',
 }
 
-async function removedAgent(t: TestContext) {
+async function activeAgent(t: TestContext, settings = SETTINGS) {
   const cpg = new FakeCpg()
   const until = async (isDone: () => unknown) => {
     for (await quiesce(cpg); !isDone(); await quiesce(cpg)) await pause(5)
   }
   const clusters = [1, 2, 3].map(nodeId => fakeCluster(cpg, nodeId).cluster)
-  for (const cluster of clusters) new ListedNodesMap({ 1: 'yes', 2: 'yes', 3: 'yes' }).serve(cluster, SETTINGS)
+  for (const cluster of clusters) new ListedNodesMap({ 1: 'yes', 2: 'yes', 3: 'yes' }).serve(cluster, settings)
   cpg.reconfigure([[1, 2, 3]])
   for (const cluster of clusters) amfServiceOf(cluster).load(MODEL)
   const service = amfServiceOf(clusters[0]!)
@@ -40,9 +41,14 @@ async function removedAgent(t: TestContext) {
     await until(() => closed.mock.callCount())
   })
   await until(() => [...(agent.manager.state?.parts.values() ?? [])].some(({ state }) => state === 'active'))
-  cpg.reconfigure([[1], [2, 3]])
-  await until(() => !service.isActive)
   return { cpg, until, service, agent, cluster: clusters[0]! }
+}
+
+async function removedAgent(t: TestContext) {
+  const active = await activeAgent(t)
+  active.cpg.reconfigure([[1], [2, 3]])
+  await active.until(() => !active.service.isActive)
+  return active
 }
 
 describe('an agent whose node is removed as slow', { timeout: 240_000 }, () => {
@@ -81,5 +87,32 @@ describe('an agent whose node is removed as slow', { timeout: 240_000 }, () => {
     const lease = begin.mock.calls[0]!.this as NodeLease
     lease.begin(hostClock() - 1_000_000)
     await until(() => closed.mock.callCount())
+    assert.match(warn.mock.calls[1]!.arguments[0], /stops all its components. Commits are blocked: .* nodes 2 3/)
+  })
+})
+
+describe('an agent that loses the majority', { timeout: 240_000 }, () => {
+  it('stops before its lease expires, unless another majority includes it', async t => {
+    const { cpg, until, service, agent } = await activeAgent(t, { ...SETTINGS, [SLOW_NODES_KEY]: 'no' })
+    const { mock } = t.mock.method(NodeComponents.prototype, 'endAll')
+    const formRing = async (...nodes: number[]): Promise<void> => {
+      cpg.reconfigure([nodes])
+      await until(() => service.isActive === (nodes.includes(1) && nodes.length > 1))
+    }
+    for (const nodes of [[1, 2], [1, 3], [1], [1, 2]]) await formRing(...nodes)
+    assert.equal(mock.callCount(), 0)
+    assert.ok(agent.manager.hasJoined(service.self))
+
+    // This majority drops the agent.
+    await formRing(2, 3)
+    await formRing(1, 2, 3)
+    await until(() => mock.callCount() > 0 && agent.manager.hasJoined(service.self))
+
+    mock.resetCalls()
+    const warn = t.mock.method(agent, 'warn')
+    t.mock.getter(NodeLease.prototype, 'remainingMs', () => 4)
+    await formRing(1)
+    await until(() => mock.callCount() > 0)
+    assert.equal(warn.mock.callCount(), 0)
   })
 })

@@ -1,0 +1,42 @@
+// Delays the stop of a node's components after it has lost the majority. When the ring changes from {1, 3} to {2, 3},
+// node 3 is alone for a moment. In: the rest of the lease, and whether the ring has a majority. Out: when to stop.
+// Safety does not depend on this wait, because the lease expires regardless of it.
+
+/** The part of the remaining lease to wait. Components need the rest to exit after SIGTERM. */
+const WAIT_PART = 1 / 4
+
+export interface MajorityWaitOwner {
+  remainingLeaseMs(): number
+  /** True if the ring has a majority of the voters, even if they cannot commit yet. */
+  hasMajority(): boolean
+  stopComponents(): void
+}
+
+export class MajorityWait {
+  readonly #owner: MajorityWaitOwner
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(owner: MajorityWaitOwner) {
+    this.#owner = owner
+  }
+
+  start(): void {
+    this.cancel()
+    const review = (): void => (this.#owner.hasMajority() ? this.start() : this.giveUp())
+    const waitMs = this.#owner.remainingLeaseMs() * WAIT_PART
+    if (waitMs > 0) this.#timer = setTimeout(review, waitMs).unref()
+    else this.#owner.stopComponents()
+  }
+
+  cancel(): void {
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+  }
+
+  /** Stops the components now, if a wait is in progress. */
+  giveUp(): void {
+    if (this.#timer === undefined) return
+    this.cancel()
+    this.#owner.stopComponents()
+  }
+}
