@@ -131,7 +131,11 @@ export class ComponentCleanups {
     const isBuiltIn = builtInMonitor(component) !== undefined
     const refusal = OCF_REFUSALS.find(code => isBuiltIn && code === outcome)
     this.#refusals.set(dn, refusal)
-    if (verdict === 'stopped') this.#copies()?.forget(dn)
+    if (verdict !== 'running' && this.#copies()?.names.includes(dn)) {
+      const command = commandOf(dn, component, cleanupCommandName(component)!)
+      this.#copies()?.update(dn, { command, untrustedMonitor: monitor })
+      return verdict === 'stopped' ? verdict : undefined
+    }
     if (verdict === 'stopped' || isKnown()) return isKnown() ? undefined : verdict
     // An address without a run record is not ours to remove. The unit's fitness reports it.
     if (component.address !== undefined) return undefined

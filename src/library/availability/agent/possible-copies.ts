@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { nodeDnOf, unitDnOf } from '../manager/catalog.js'
 import { backoffMs } from '../manager/fencing.js'
 import { AmfManager } from '../manager/manager.js'
+import { COPY_REMEDY } from '../manager/possible-copies.js'
 import { runMonitor, runToEnd } from './component-commands.js'
 import type { Cleanup } from './guard-messages.js'
 import { hostClock } from './host-clock.js'
@@ -13,6 +14,8 @@ import type { ManagerAccess } from './node-components.js'
 
 /** Shorter than the usual monitor interval, because a failover waits for the result. */
 const MONITOR_MS = 1000
+/** A copy that is busy fails its monitor too, so only this many failures in a row count as stopped. */
+const STOPPED_RESULTS = 3
 const REPORT_AGAIN_MS = 100
 
 export class PossibleCopies {
@@ -22,9 +25,11 @@ export class PossibleCopies {
   /** By component. */
   readonly #watched = new Map<string, Cleanup>()
   readonly #stops = new Map<string, Promise<unknown>>()
+  readonly #monitorMs: number
   #isReporting = false
 
-  constructor(node: string, access: ManagerAccess, isJoined: () => boolean) {
+  constructor(node: string, access: ManagerAccess, isJoined: () => boolean, monitorMs = MONITOR_MS) {
+    this.#monitorMs = monitorMs
     this.#nodeDn = nodeDnOf(node)
     this.#access = access
     this.#isJoined = isJoined
@@ -35,15 +40,32 @@ export class PossibleCopies {
   }
 
   /** Resolves when the component no longer counts as a possible copy. */
-  async watch(cleanup: Cleanup, reason: string): Promise<void> {
+  watch(cleanup: Cleanup, reason: string): Promise<void> {
+    this.#access.warn(
+      `it may have a copy of ${cleanup.component}, whose monitor has succeeded and whose stop has failed: ${reason}. ${COPY_REMEDY}`,
+    )
+    return this.#follow(cleanup)
+  }
+
+  /** Continues to watch a possible copy with the commands of the current model. */
+  update(dn: string, commands: Pick<Cleanup, 'command' | 'untrustedMonitor'>): void {
+    const cleanup = this.#watched.get(dn)
+    if (cleanup !== undefined) this.#follow({ ...cleanup, ...commands })
+  }
+
+  async #follow(cleanup: Cleanup): Promise<void> {
     const { component: dn, untrustedMonitor, command } = cleanup
     const isCurrent = (): boolean => this.#watched.get(dn) === cleanup
     this.#watched.set(dn, cleanup)
-    this.#access.warn(`it may have a copy of ${dn}, whose monitor succeeds and whose stop has failed: ${reason}`)
     this.report()
     let failures = 0
     let retryAt = hostClock() + backoffMs(failures)
-    while (isCurrent() && (await runMonitor(untrustedMonitor!)).verdict === 'running') {
+    let stoppedResults = 0
+    await this.#stops.get(dn)
+    while (isCurrent()) {
+      const { verdict } = await runMonitor(untrustedMonitor!)
+      stoppedResults = verdict === 'stopped' ? stoppedResults + 1 : 0
+      if (stoppedResults === STOPPED_RESULTS) break
       const context = AmfManager.contextOf(this.#access.manager)
       const unit = context?.catalog.units.get(unitDnOf(dn))
       if (context !== undefined && (unit?.nodeDn !== this.#nodeDn || !context.catalog.components.has(dn))) break
@@ -53,7 +75,7 @@ export class PossibleCopies {
         if ((await stop).outcome === 0) break
         retryAt = hostClock() + backoffMs(++failures)
       }
-      await pause(MONITOR_MS, undefined, { ref: false })
+      await pause(this.#monitorMs, undefined, { ref: false })
     }
     if (isCurrent()) await this.forget(dn)
   }

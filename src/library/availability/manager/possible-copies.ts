@@ -5,6 +5,9 @@ import type { CatalogComponent, CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { type AmfOwner, isSameOwner } from './state.js'
 
+export const COPY_REMEDY =
+  'Stop the copy by hand. If there is none, make the stop command succeed when nothing runs, or load a monitor that checks only its own host'
+
 export function notePossibleCopies({ state }: ManagerContext, owner: AmfOwner, copies: readonly string[] = []): void {
   for (const node of state.nodes.values()) {
     if (!isSameOwner(owner, node.owner)) continue

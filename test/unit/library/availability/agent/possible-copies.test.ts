@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
 import { ComponentCleanups } from '../../../../../src/library/availability/agent/component-cleanups.js'
 import { hostClock } from '../../../../../src/library/availability/agent/host-clock.js'
 import { PossibleCopies } from '../../../../../src/library/availability/agent/possible-copies.js'
@@ -12,30 +12,56 @@ import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/fea
 import { ManagerSide } from '../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../support/processes/eventually.js'
 
+/** Probes and stops a component whose stop fails until the file `stop` exists. */
+async function probed(t: TestContext, monitorIn: (folder: string) => string) {
+  const folder = mkdtempSync(join(tmpdir(), 'corosync-copies-'))
+  process.env.COROSYNC_AMF_RUN_DIR = folder
+  guardUntil('lease', hostClock() + 600_000)
+  const lines = `start = /bin/true\nstop = /usr/bin/test -e ${folder}/stop\nmonitor = ${monitorIn(folder)}`
+  const side = new ManagerSide(`service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`, {}, V0_2_LEVEL).start()
+  const access = { manager: side.manager, submit: async (each: AmfCommand) => side.submit(1, each), warn: () => {} }
+  const copies = new PossibleCopies('n1', access, () => true, 20)
+  t.after(() => {
+    copies.close()
+    guardUntil('lease', undefined)
+    rmSync(folder, { recursive: true, maxRetries: 3 })
+  })
+  const cleanups = new ComponentCleanups(access.warn, () => copies)
+  const { dn, component } = [...side.manager.catalog!.components.values()][0]!
+  const probe = async (): Promise<void> => {
+    if ((await cleanups.probe(dn, component, true)) === undefined) return
+    assert.deepEqual(cleanups.components, [], 'it is no stray')
+    await cleanups.run(dn, true, () => undefined)
+  }
+  await probe()
+  return { folder, dn, side, copies, cleanups, probe, node: side.manager.state!.nodes.get('safAmfNode=n1')! }
+}
+
+function script(folder: string, text: string): string {
+  writeFileSync(join(folder, 'script'), `cd ${folder}; echo >>runs; ${text}`)
+  return `/bin/sh ${folder}/script`
+}
+
 describe('a failed stop after an untrusted probe', { timeout: 240_000 }, () => {
   for (const command of ['monitor', 'stop']) {
     it(`is reported as a possible copy until the result of the ${command} changes`, async t => {
-      const folder = mkdtempSync(join(tmpdir(), 'corosync-copies-'))
-      process.env.COROSYNC_AMF_RUN_DIR = folder
-      guardUntil('lease', hostClock() + 600_000)
-      const lines = `start = /bin/true\nstop = /usr/bin/test -e ${folder}/stop\nmonitor = /usr/bin/test ! -e ${folder}/monitor`
-      const side = new ManagerSide(`service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`, {}, V0_2_LEVEL).start()
-      const access = { manager: side.manager, submit: async (each: AmfCommand) => side.submit(1, each), warn: () => {} }
-      const copies = new PossibleCopies('n1', access, () => true)
-      t.after(() => {
-        copies.close()
-        guardUntil('lease', undefined)
-        rmSync(folder, { recursive: true })
-      })
-      const cleanups = new ComponentCleanups(access.warn, () => copies)
-      const { dn, component } = [...side.manager.catalog!.components.values()][0]!
-      await cleanups.probe(dn, component, true)
-      assert.deepEqual(cleanups.components, [], 'it is no stray')
-      await cleanups.run(dn, true, () => undefined)
-      const node = side.manager.state!.nodes.get('safAmfNode=n1')!
+      const { folder, dn, node, cleanups } = await probed(t, folder => `/usr/bin/test ! -e ${folder}/monitor`)
       assert.deepEqual([node.copies, cleanups.names], [[dn], []])
       writeFileSync(join(folder, command), '')
       await eventually(() => node.copies === undefined)
     })
   }
+
+  it('is reported until three failures in a row, of which an unclear result is none', async t => {
+    const text = 'case $(wc -l <runs) in 1) ;; 4) kill -9 $$;; *) exit 1;; esac'
+    const { folder, node } = await probed(t, folder => script(folder, text))
+    await eventually(() => node.copies === undefined)
+    assert.equal(readFileSync(join(folder, 'runs')).length, 7)
+  })
+
+  it('is still reported after an unclear probe', async t => {
+    const { dn, copies, probe } = await probed(t, folder => script(folder, '[ $(wc -l <runs) = 1 ] || kill -9 $$'))
+    await probe()
+    assert.deepEqual(copies.names, [dn])
+  })
 })
