@@ -3,7 +3,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { builtInMonitor, OCF_NOT_RUNNING, OCF_REFUSALS } from '../../../engine/config/amf/component-types.js'
 import type { Component } from '../../../engine/config/amf/model.js'
 import { cleanupCommandName, unitDnOf } from '../manager/catalog.js'
@@ -152,7 +152,10 @@ export class ComponentCleanups {
       isStopCommand: true,
       state: isRunning || hasFailed ? 'running' : 'unknown',
       ...(!isTrusted && { monitor: undefined }),
-      ...(!isTrusted && verdict === 'running' && this.#copies() && { untrustedMonitor: monitor }),
+      ...(!isTrusted &&
+        verdict === 'running' &&
+        !isPlaceholder(monitor) &&
+        this.#copies() && { untrustedMonitor: monitor }),
     })
     return verdict
   }
@@ -325,6 +328,11 @@ export class ComponentCleanups {
       return runFolder()
     }
   }
+}
+
+/** The success of `true` is no more evidence of a copy than a missing monitor is. */
+function isPlaceholder({ path }: MonitorCommand): boolean {
+  return basename(path) === 'true'
 }
 
 /** "Not installed" counts as stopped only in a probe: a package can be removed while its server runs. */

@@ -104,7 +104,9 @@ export function writeRecordFile(file: string, text: string): void {
       reasons.push(`${place}: ${(error as Error).message}`)
     }
   }
-  throw new Error(reasons.join('; '))
+  throw new Error(
+    `${reasons.join('; ')}. Free space there, or set COROSYNC_AMF_RUN_DIR to a private, writable directory`,
+  )
 }
 
 function replaceFile(path: string, text: string): void {

@@ -332,6 +332,6 @@ describe('a run record that its folder does not take', () => {
     for (const path of reason.match(/\S+corosync-amf-records\S+(?= must)/g) ?? [])
       rmSync(path, { recursive: true, force: true })
     assert.equal(family, undefined)
-    assert.match(reason, /cannot record that c runs/)
+    assert.match(reason, /cannot record that c runs.*set COROSYNC_AMF_RUN_DIR/)
   })
 })

@@ -59,6 +59,10 @@ describe('a failed stop after an untrusted probe', { timeout: 240_000 }, () => {
     assert.equal(readFileSync(join(folder, 'runs')).length, 7)
   })
 
+  it('is ignored if the monitor is /bin/true', async t => {
+    assert.deepEqual((await probed(t, () => '/bin/true')).copies.names, [])
+  })
+
   it('is still reported after an unclear probe', async t => {
     const { dn, copies, probe } = await probed(t, folder => script(folder, '[ $(wc -l <runs) = 1 ] || kill -9 $$'))
     await probe()
