@@ -14,6 +14,7 @@ import { type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
 import { addressesOfUnit } from '../manager/fitness.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
+import { digestOf } from '../manager/model-copies.js'
 import type { AgentFacts } from '../manager/node-agents.js'
 import { isSameOwner } from '../manager/state.js'
 import { AGENT_CLOSE_MS, cleanupTimeOf, stopTimeOf } from '../manager/times.js'
@@ -363,7 +364,7 @@ export class AmfAgent {
   /** Reacts to the manager's current state. Called after every state change. */
   #review(): void {
     this.#fitness.review()
-    this.#copies.report()
+    this.copies?.report()
     this.#components.review()
     const isCovered = this.#followTimeouts()
     if (!this.#isActive || this.manager.state === undefined) return
@@ -414,6 +415,7 @@ export class AmfAgent {
     this.#probedModel = this.manager.state!.model
     const failures = await this.#components.endAll(await this.#components.probe())
     this.#isProbing = false
+    this.#copies.probedModel = this.#probedModel
     // The manager learns of a failure from the next join.
     if (failures.length > 0) this.#hasJoined = false
     this.#review()
@@ -472,6 +474,7 @@ export class AmfAgent {
     const isAlone = await this.#adoptLeftovers()
     const held = isAlone ? await this.#reviewHeld() : []
     const owner = this.manager.state?.nodes.get(nodeDnOf(this.#node))?.owner ?? this.#service.self
+    const model = this.manager.state?.model
     // Probe only if no other agent owns this node, because the running components may belong to that agent.
     if (isAlone && isSameOwner(owner, this.#service.self)) await this.#whileStopping(this.#components.probe())
     await this.#whileStopping(this.#endAllOnce())
@@ -487,6 +490,7 @@ export class AmfAgent {
       guard: GUARD_NAME,
       failed,
       copies: this.copies?.names,
+      probed: model && digestOf(model),
       ...(held.length > 0 && { held }),
     }
     const { isDone, reason } = await this.submit({ do: 'join', ...request })

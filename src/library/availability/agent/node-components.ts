@@ -176,6 +176,8 @@ export class NodeComponents {
 
   /** Runs the monitor of each component that this agent has not probed yet. Resolves with those that need a cleanup. */
   async probe(units: readonly CatalogUnit[] = this.#leasedUnits): Promise<readonly string[]> {
+    for (const dn of this.#probed.keys())
+      if (this.#access.manager.componentOf(dn) === undefined) this.#probed.delete(dn)
     const probes = units.map(async ({ components }) => {
       const found: string[] = []
       let hasGap = false

@@ -3,9 +3,12 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
+import type { AmfModel } from '../../../engine/config/amf/model.js'
 import { nodeDnOf, unitDnOf } from '../manager/catalog.js'
 import { backoffMs } from '../manager/fencing.js'
 import { AmfManager } from '../manager/manager.js'
+import { digestOf } from '../manager/model-copies.js'
+import { awaitsProbeReport } from '../manager/model-probes.js'
 import { COPY_REMEDY } from '../manager/possible-copies.js'
 import { runMonitor, runToEnd } from './component-commands.js'
 import type { Cleanup } from './guard-messages.js'
@@ -27,6 +30,8 @@ export class PossibleCopies {
   readonly #stops = new Map<string, Promise<unknown>>()
   readonly #monitorMs: number
   #isReporting = false
+  /** The model whose components were probed, and stopped where they ran. */
+  probedModel: AmfModel | undefined
 
   constructor(node: string, access: ManagerAccess, isJoined: () => boolean, monitorMs = MONITOR_MS) {
     this.#monitorMs = monitorMs
@@ -88,10 +93,14 @@ export class PossibleCopies {
 
   /** Call this after each change of the manager's state. */
   async report(): Promise<void> {
-    const reported = this.#access.manager.state?.nodes.get(this.#nodeDn)?.copies ?? []
-    if (this.#isReporting || isDeepStrictEqual(reported, this.names) || !this.#isJoined()) return
+    const { state } = this.#access.manager
+    const node = state?.nodes.get(this.#nodeDn)
+    if (state === undefined || node === undefined || this.#isReporting || !this.#isJoined()) return
+    const probe = state.model === this.probedModel &&
+      awaitsProbeReport(state, node) && { probed: digestOf(state.model) }
+    if (!probe && isDeepStrictEqual(node.copies ?? [], this.names)) return
     this.#isReporting = true
-    await this.#access.submit({ do: 'copies', copies: this.names }).catch(() => {})
+    await this.#access.submit({ do: 'copies', copies: this.names, ...probe }).catch(() => {})
     await pause(REPORT_AGAIN_MS, undefined, { ref: false })
     this.#isReporting = false
     this.report()

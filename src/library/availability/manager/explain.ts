@@ -11,7 +11,7 @@ import { addressRival, holdsAddresses } from './fitness.js'
 import { maintenanceLines } from './maintenance-lines.js'
 import { AmfNames } from './names.js'
 import { unitsWith, wantedAssignments } from './overview.js'
-import { awaitsPossibleCopy, COPY_REMEDY, possibleCopiesOf } from './possible-copies.js'
+import { awaitsPossibleCopy, COPY_REMEDY, possibleCopiesOf, unprobedOf } from './possible-copies.js'
 import type { AmfState, PartState } from './state.js'
 import { takeoverLines } from './takeover-time.js'
 import { counted, seconds } from './words.js'
@@ -125,10 +125,15 @@ class Explainer {
   }
 
   #copyLines(unit: CatalogUnit): readonly string[] {
-    return possibleCopiesOf(this.#context, unit).flatMap(({ dn }) => [
+    const probes = unprobedOf(this.#context, unit).map(
+      ({ dn }) =>
+        `${this.#words(unit.nodeDn)} must probe ${this.#words(dn)}, and stop any copy, before another node starts it.`,
+    )
+    const copies = possibleCopiesOf(this.#context, unit).flatMap(({ dn }) => [
       `${this.#words(unit.nodeDn)} may have a copy of ${this.#words(dn)}: its stop has failed, and no other node starts it until its monitor reports that it has stopped there.`,
       `${COPY_REMEDY}.`,
     ])
+    return [...probes, ...copies]
   }
 
   #unitState(unit: CatalogUnit): readonly string[] {

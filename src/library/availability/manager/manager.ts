@@ -49,8 +49,8 @@ export type AmfCommand =
   | ({ readonly do: 'join' } & JoinRequest)
   /** Before its join, an agent reports the components that it has found, and is still stopping. */
   | { readonly do: 'strays'; readonly node: string; readonly components: readonly string[] }
-  /** The components of which the sender's node may have a copy. */
-  | { readonly do: 'copies'; readonly copies: readonly string[] }
+  /** The components of which the sender's node may have a copy. `probed`: as in a join. */
+  | { readonly do: 'copies'; readonly copies: readonly string[]; readonly probed?: string }
   /** The heartbeat of an agent. `isBusy`: its node has active work, so its side should win a merge. */
   | ({ readonly do: 'alive'; readonly isBusy?: boolean } & AgentFacts)
   /** Never submitted: it is applied in the name of an agent that has left the group, and keeps its lease. */
@@ -199,7 +199,7 @@ export class AmfManager {
     if (!this.#keepsAbsentAgents && V0_2_COMMANDS.includes(command.do)) throw unknownAmfCommand(command)
     if (!this.#keepsAbsentAgents) for (const fact of V0_2_FACTS) Reflect.deleteProperty(command, fact)
     if (!this.#changesInPlace && (command.do === 'file' || command.do === 'swap')) throw unknownAmfCommand(command)
-    if (!this.#keepsAbsentAgents) for (const key of ['held', 'copies']) Reflect.deleteProperty(command, key)
+    if (!this.#keepsAbsentAgents) for (const key of ['held', 'copies', 'probed']) Reflect.deleteProperty(command, key)
     const causes = this.#context === undefined ? [] : causesOf(this.#context, command, owner)
     const answer = this.#perform(command, owner)
     // Heartbeats are frequent and change no decision, so skip the decision step.

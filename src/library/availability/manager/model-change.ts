@@ -9,6 +9,7 @@ import type { ManagerContext } from './context.js'
 import { doubtfulUnit } from './fencing.js'
 import { addressesOfUnit, reportsFitness } from './fitness.js'
 import type { ModelDiff } from './model-diff.js'
+import { requireProbes } from './model-probes.js'
 import { type AmfState, createAmfState } from './state.js'
 
 export function stoppingComponents({ components }: Catalog, diff: ModelDiff): readonly CatalogComponent[] {
@@ -83,6 +84,7 @@ export function underChangedModel(context: ManagerContext, next: AmfModel): AmfS
     )
     if (!reportsFitness(context, unit) || !hasSameAddresses) delete changed.units.get(unit.dn)?.fitness
   }
+  requireProbes(changed, catalog, dn => !context.catalog.components.has(dn) || reset.has(dn))
   keepInService(changed, catalog)
   omitFalseEvents(context, catalog)
   return changed

@@ -13,6 +13,7 @@ import {
   straysTimer,
 } from './fencing.js'
 import { Maintenance } from './maintenance.js'
+import { unprobedAtJoin } from './model-probes.js'
 import { notePossibleCopies } from './possible-copies.js'
 import {
   type AmfNodeState,
@@ -60,6 +61,8 @@ export interface JoinRequest extends AgentFacts {
   readonly held?: readonly string[]
   /** The components of which the node may have a copy. */
   readonly copies?: readonly string[] | undefined
+  /** The digest of the model whose components the node has probed. */
+  readonly probed?: string | undefined
   /** Components whose cleanup has failed. All others have stopped. */
   readonly failed?: readonly { readonly component: string; readonly reason: string }[]
 }
@@ -119,7 +122,9 @@ export class NodeAgents {
     const keepsPrecedence =
       mayBeSplit(context) && isSure && request.bootId !== undefined && request.bootId === node.bootId
     this.#dropStrays(nodeDn)
+    const stuck = failed.filter(dn => node.unprobed?.includes(dn))
     this.#release(nodeDn, failed, keepsPrecedence)
+    if (request.probed !== undefined) node.unprobed = unprobedAtJoin(context, nodeDn, request.probed, stuck)
     new Maintenance(context).joined(nodeDn, request.held ?? [])
     const last = { lastNodeId: owner.nodeId, lastGuard: request.guard }
     Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
@@ -266,6 +271,7 @@ export class NodeAgents {
     delete node.isAbsent
     delete node.isUnconfirmed
     delete node.fenceFailure
+    delete node.unprobed
     dropClaim(context, nodeDn)
     context.stopTimer(lostTimer(nodeDn))
     for (const unit of context.unitsOn(nodeDn)) {

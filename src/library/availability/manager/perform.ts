@@ -11,6 +11,7 @@ import { applyFitness } from './fitness.js'
 import { IN_MAINTENANCE, Maintenance } from './maintenance.js'
 import type { AmfAnswer, AmfCommand } from './manager.js'
 import { noteCopy } from './model-copies.js'
+import { noteProbe } from './model-probes.js'
 import { NodeAgents } from './node-agents.js'
 import { notePossibleCopies } from './possible-copies.js'
 import { ErrorHandling } from './recovery.js'
@@ -38,6 +39,7 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
       return DONE
     case 'copies':
       notePossibleCopies(context, owner, command.copies)
+      if (command.probed !== undefined) noteProbe(context, owner, command.probed)
       return DONE
     case 'alive':
       return new NodeAgents(context).alive(command, owner) ? DONE : amfRefused('this program is the agent of no node')

@@ -21,10 +21,16 @@ export function possibleCopiesOf(context: ManagerContext, unit: CatalogUnit): re
   return copies === undefined ? [] : unit.components.filter(({ dn }) => copies.includes(dn))
 }
 
+export function unprobedOf(context: ManagerContext, unit: CatalogUnit): readonly CatalogComponent[] {
+  return unit.components.filter(({ dn }) => context.node(unit).unprobed?.includes(dn))
+}
+
 /** True if the unit is planned to be active, and must wait because another node may have a copy. */
 export function awaitsPossibleCopy(context: ManagerContext, own: CatalogUnit): boolean {
   const { group, units } = context.catalog.groups.get(own.groupDn)!
-  const copies = units.flatMap(unit => (unit.nodeDn === own.nodeDn ? [] : possibleCopiesOf(context, unit)))
+  const copies = units.flatMap(unit =>
+    unit.nodeDn === own.nodeDn ? [] : [...possibleCopiesOf(context, unit), ...unprobedOf(context, unit)],
+  )
   if (copies.length === 0 || group.redundancy === 'nwayactive') return false
   const plan = context.state.plans.get(own.groupDn) ?? []
   if (!plan.some(({ unit, role }) => unit === own.unit.name && role === 'active')) return false

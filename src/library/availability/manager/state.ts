@@ -94,6 +94,12 @@ export interface AmfNodeState {
    * @internal
    */
   copies?: readonly string[]
+  /**
+   * The components of a new model of which the node has yet to find and stop any copy. Unset if its agent does not
+   * report that.
+   * @internal
+   */
+  unprobed?: readonly string[]
   /** Set if the node has never joined, and is known to be down. */
   isConfirmed?: true
   /** The agent that is fencing this node. */

@@ -69,3 +69,15 @@ describe('a failed stop after an untrusted probe', { timeout: 240_000 }, () => {
     assert.deepEqual(copies.names, [dn])
   })
 })
+
+describe('the probe of a new model', () => {
+  it('is reported only when it is complete', async t => {
+    const { side, dn, copies, node } = await probed(t, () => '/bin/false')
+    side.join(1, { probed: 'older' })
+    copies.report()
+    assert.deepEqual(node.unprobed, [dn])
+    copies.probedModel = side.manager.state!.model
+    copies.report()
+    assert.deepEqual(node.unprobed, [])
+  })
+})
