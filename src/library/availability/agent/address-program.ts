@@ -9,8 +9,7 @@ import type { ComponentProgram } from './component-program.js'
 import { keeperArguments, type NodeAddresses } from './node-addresses.js'
 
 const TIMEOUT_MS = DEFAULT_MONITOR.timeoutMs
-/** The time for another node to report an address that was moved just before the end of maintenance mode. */
-const REPORT_MS = 1000
+const POLL_MS = 20
 
 /** Gives an address component a stop command and a monitor, with which it is probed and cleaned up like any other. */
 export function withAddressCommands(component: Component): Component {
@@ -33,16 +32,16 @@ export class AddressProgram implements ComponentProgram {
   readonly #component: Component
   readonly #addresses: NodeAddresses
   readonly #failed: (reason: string) => void
-  readonly #isFree: () => boolean
+  readonly #isFree: () => boolean | undefined
   #stops = 0
 
-  /** `component`: a result of `withAddressCommands`. `isFree`: no other node reports the address. */
+  /** `component`: a result of `withAddressCommands`. `isFree`: no other node has the address; undefined until known. */
   constructor(
     dn: string,
     component: Component,
     addresses: NodeAddresses,
     failed: (reason: string) => void,
-    isFree: () => boolean,
+    isFree: () => boolean | undefined,
   ) {
     this.#isFree = isFree
     this.#dn = dn
@@ -84,7 +83,7 @@ export class AddressProgram implements ComponentProgram {
     const stops = this.#stops
     const { verdict, text } = await runMonitor(statusMonitorOf(this.#dn, this.#component)!)
     if (verdict === 'unclear') throw new Error(text)
-    if (verdict === 'stopped') await pause(REPORT_MS)
+    while (verdict === 'stopped' && this.#stops === stops && this.#isFree() === undefined) await pause(POLL_MS)
     if ((verdict === 'stopped' && !this.#isFree()) || this.#stops !== stops) return false
     await this.instantiate()
     return true

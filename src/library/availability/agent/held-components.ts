@@ -3,6 +3,8 @@
 
 import type { Component } from '../../../engine/config/amf/model.js'
 import type { CatalogUnit } from '../manager/catalog.js'
+import type { UnitState } from '../manager/state.js'
+import { takenText } from './address-messages.js'
 import type { CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { guardKeyOf, monitorOf, runMonitor, statusMonitorOf } from './component-commands.js'
 import type { ComponentProgram } from './component-program.js'
@@ -143,6 +145,19 @@ export class HeldComponents {
     const failures = await host.endAll([...new Set([...unwanted, ...leftovers, ...(await host.probe(units))])])
     await confirmLease()
     return { running: own.filter(dn => running.has(dn)), stuck: failures.map(({ component }) => component) }
+  }
+
+  /** Rejects if the host may have an address of this idle unit that its fitness, which lags, does not show yet. */
+  async confirmAddresses({ components }: CatalogUnit, fitness: () => UnitState['fitness']): Promise<void> {
+    for (const {
+      dn,
+      component: { address },
+    } of components) {
+      if (address === undefined) continue
+      const { verdict, text } = await runMonitor(statusMonitorOf(dn, this.#host.open(dn).component)!)
+      if (verdict === 'running' && !fitness()?.isTaken) throw new Error(takenText(address))
+      if (verdict === 'unclear' && fitness()?.problem === undefined) throw new Error(text)
+    }
   }
 
   /** Adds the components that the manager no longer knows as held to the next cleanup. */

@@ -8,7 +8,7 @@ import { CsError } from '../../../base/cs-errors.js'
 import type { Component, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
 import { type CatalogUnit, isPreinstantiable, nodeDnOf, unitDnOf } from '../manager/catalog.js'
-import { addressRival } from '../manager/fitness.js'
+import { mayRestoreAddress } from '../manager/fitness.js'
 import { IN_MAINTENANCE } from '../manager/maintenance.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
 import { needsRestart } from '../manager/model-diff.js'
@@ -323,10 +323,10 @@ export class NodeComponents {
     return { instance, part, attributes: this.#access.manager.attributesOf([{ instance, part }]) }
   }
 
-  #isAddressFree(dn: string): boolean {
+  #isAddressFree(dn: string): boolean | undefined {
     const context = AmfManager.contextOf(this.#access.manager)
     const unit = context?.catalog.units.get(unitDnOf(dn))
-    return unit !== undefined && addressRival(context!, unit.groupDn) === undefined
+    return unit !== undefined && mayRestoreAddress(context!, unit.groupDn)
   }
 
   #isLocal(component: string): boolean {

@@ -112,6 +112,11 @@ export class NodeMaintenance {
     this.#held.restore(context.state.maintenance!.get(group)!.records)
     const findings =
       phase === 'ending' ? await this.#held.adopt(units, isExpected) : { running: await this.#held.hold(units) }
+    // The active node restores a deleted address as soon as the idle ones have reported.
+    const isIdle = units.every(({ components }) => components.every(({ dn }) => !isExpected(dn)))
+    for (const unit of phase === 'ending' && isIdle ? units : []) {
+      await this.#held.confirmAddresses(unit, () => this.#access.manager.state?.units.get(unit.dn)?.fitness)
+    }
     const names = `${findings.running.map(nameInDn).join(', ')} of ${nameInDn(group)}`
     const words = phase === 'ending' ? `it has adopted ${names}` : `it leaves ${names} running in maintenance mode`
     if (findings.running.length > 0) this.#environment.log('notice', words)

@@ -58,6 +58,22 @@ export function addressRival(context: ManagerContext, groupDn: string): CatalogU
   })
 }
 
+/** Whether a deleted address may be added at the end of maintenance mode. Undefined while other nodes look for it. */
+export function mayRestoreAddress(context: ManagerContext, groupDn: string): boolean | undefined {
+  const mode = context.state.maintenance?.get(groupDn)
+  if (mode?.phase !== 'ending') return false
+  const { units } = context.catalog.groups.get(groupDn)!
+  // Nodes that adopt addresses must not wait for each other.
+  const adopting = units.filter(({ components }) =>
+    components.some(each => each.component.address && context.component(each).presence === 'instantiated'),
+  )
+  const awaited = units.filter(
+    ({ nodeDn }) => mode.waiting.includes(nodeDn) && adopting.every(each => each.nodeDn !== nodeDn),
+  )
+  if (awaited.some(unit => !context.isReachable(unit))) return false
+  return awaited.length > 0 ? undefined : addressRival(context, groupDn) === undefined
+}
+
 /** True if the unit has addresses, and the manager has added all of them. */
 export function holdsAddresses(context: ManagerContext, { components }: CatalogUnit): boolean {
   const addresses = components.filter(({ component }) => component.address !== undefined)

@@ -101,10 +101,23 @@ describe('a held component', { timeout: 240_000 }, () => {
     const { dn, component } = leftBehind('monitor = /bin/false').units[0]!.components[0]!
     const adopt = async (isFree: boolean) => {
       const change = mock.fn()
-      const program = new AddressProgram(dn, component, { change } as never, assert.fail, () => isFree)
+      const answers = [undefined, undefined]
+      const program = new AddressProgram(dn, component, { change } as never, assert.fail, () =>
+        answers.length > 0 ? answers.pop() : isFree,
+      )
       assert.deepEqual([await program.adopt(), change.mock.callCount()], [isFree, Number(isFree)])
     }
     await Promise.all([true, false].map(adopt))
+  })
+
+  it('is not reported before the fitness shows an address that was moved here', async () => {
+    const { held, units } = leftBehind('monitor = /bin/true')
+    Object.assign(units[0]!.components[0]!.component, { address: { ip: '192.0.2.1' } })
+    await assert.rejects(
+      held.confirmAddresses(units[0]!, () => ({})),
+      /has the address 192.0.2.1/,
+    )
+    await held.confirmAddresses(units[0]!, () => ({ problem: 'taken', isTaken: true }))
   })
 
   it('is confirmed only when its address is permanent', async () => {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { explainAmf } from '../../../../../src/library/availability/manager/explain.js'
 import { needsFence, PROBE_WAIT_MS } from '../../../../../src/library/availability/manager/fencing.js'
+import { mayRestoreAddress } from '../../../../../src/library/availability/manager/fitness.js'
 import { type AmfAnswer, AmfManager } from '../../../../../src/library/availability/manager/manager.js'
 import { checkAmf } from '../../../../../src/library/availability/manager/problems.js'
 import { awaitsAbsentNode } from '../../../../../src/library/availability/manager/progress.js'
@@ -44,6 +45,18 @@ function maintained(quorum?: QuorumRule): AmfWorld {
 }
 
 describe('maintenance mode', () => {
+  it('restores a deleted address only after the report of the standby', () => {
+    const world = new AmfWorld(readModel(SERVICE.replace('run = /bin/web', 'address = 192.0.2.1/24')), V0_2_LEVEL)
+    world.join()
+    for (const node of world.nodes) world.say(node, { do: 'fitness', unit: `safSu=web-${node},${GROUP}` })
+    world.run(1000)
+    for (const isOn of [true, false]) turn(world, isOn)
+    const mayRestore = (): boolean | undefined => mayRestoreAddress(AmfManager.contextOf(world.manager)!, GROUP)
+    assert.equal(mayRestore(), undefined)
+    report(world, 'n2')
+    assert.equal(mayRestore(), true)
+  })
+
   it('is unknown below level 5', () => {
     assert.throws(() => turn(new AmfWorld(readModel(FILE), V0_1_LEVEL), true), /unknown command/)
   })
