@@ -24,7 +24,7 @@ const WAIT_FOR_ALL_ADVICE =
   'corosync-cmapctl -s quorum.cancel_wait_for_all u8 1'
 const TIMEOUT_MAX_S = 86_400
 const MS_PER_S = 1000
-/** After this time, `maintenance on` says what it waits for. */
+/** After this time, `maintenance` says what it waits for. */
 const SILENT_S = 5
 /** The number of past events that `watch` prints first, plus one. */
 const EARLIER_EVENTS = 11
@@ -233,15 +233,16 @@ async function give(cluster: Cluster, availability: Availability, request: Reque
   const isChanged = await ORDERS[command!]!(availability, name, request.target)
   if (!isChanged) terminal.out(`${command} ${name}: already in that state`)
   const explain = async () => (await availability.explain(name)).map(withLocalTimes).map(escapeControls)
+  let isExplained = false
   if (command === 'maintenance off') {
     const { state, catalog } = await amfServiceOf(cluster).sync()
     // The missing node may be fenced before the timeout, so the administrator must know now.
-    if (awaitsAbsentNode(state!, findName(catalog!, name, 'explain')))
-      for (const line of await explain()) terminal.out(line)
+    isExplained = awaitsAbsentNode(state!, findName(catalog!, name, 'explain'))
+    if (isExplained) for (const line of await explain()) terminal.out(line)
   }
   if (timeoutS === 0) return
   const signal = AbortSignal.timeout(timeoutS * MS_PER_S)
-  if (command === 'maintenance on' && timeoutS > SILENT_S) {
+  if (command!.startsWith('maintenance ') && !isExplained && timeoutS > SILENT_S) {
     const isPrompt = await availability.settled(name, { signal: AbortSignal.timeout(SILENT_S * MS_PER_S) })
     if (!isPrompt) for (const line of await explain()) terminal.out(line)
   }

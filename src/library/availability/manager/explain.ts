@@ -283,6 +283,7 @@ class Explainer {
       ...(locks === undefined ? [] : linesOf(locks)),
       ...units.map(unit => this.#unit(unit)[0]!),
       ...instances.map(instance => this.#instance(instance)[0]!),
+      ...units.flatMap(unit => this.#copyLines(unit)),
     ]
   }
 
@@ -302,11 +303,14 @@ class Explainer {
     const isCluster = dn === catalog.clusterDn
     const locks = this.#blockers.ofLocks([dn])
     const nodes = isCluster ? [...state.nodes.keys()].flatMap(node => this.#blockers.ofNode(node) ?? []) : []
+    const units = [...catalog.units.values()].filter(each => isCluster || each.dn.endsWith(`,${dn}`))
     const own = [...catalog.instances.values()].filter(each => isCluster || each.dn.endsWith(`,${dn}`))
     return [
       ...(locks === undefined ? [`${this.#words(dn)} is unlocked.`] : linesOf(locks)),
       ...nodes.flatMap(linesOf),
       ...own.map(instance => this.#instance(instance)[0]!),
+      ...units.flatMap(unit => this.#copyLines(unit)),
+      ...units.flatMap(unit => (state.units.get(unit.dn)!.fitness?.isTaken ? this.#blockerLines(unit) : [])),
     ]
   }
 }

@@ -324,6 +324,12 @@ describe('a node that may have a copy', () => {
     })
   }
 
+  it('is named with the remedy for whatever maintenance off can wait for', () => {
+    const { state, catalog } = reported().manager
+    for (const dn of [catalog!.clusterDn, 'safApp=web', GROUP])
+      assert.match(explainAmf(state!, dn)!.join(' '), /n3 may have a copy.*Stop the copy by hand/)
+  })
+
   it('does not delay the restart of another component', () => {
     const world = reported()
     world.crash(`safComp=later,safSu=web-n1,${GROUP}`)
