@@ -3,9 +3,9 @@
 
 import { resolve } from 'node:path'
 import { escapeControls } from '../base/printable.js'
-import { addressesInUse } from '../engine/config/amf/check-addresses.js'
+import { addressesInUse, fixedInterfaces, type HostNetwork } from '../engine/config/amf/check-addresses.js'
 import { checkHost } from '../engine/config/amf/check-host.js'
-import type { AmfModel } from '../engine/config/amf/model.js'
+import { type AmfModel, allComponents } from '../engine/config/amf/model.js'
 import { managerChanges } from '../library/availability/agent/manager-changes.js'
 import { type AmfService, amfServiceOf } from '../library/availability/agent/manager-service.js'
 import { loadAmfModel } from '../library/availability/agent/model-source.js'
@@ -48,15 +48,17 @@ export async function loadModelFile(
   await service.checkLevel(model)
   const current = (await service.sync()).state?.model
   const nodelist = (await readNodeKeys(cluster.cmap)).flatMap(keys => [...keys.values()])
+  const network = { interfaces: fixedInterfaces(current, hostInterfaces()), nodelist }
   const taken = addressesInUse(model, current, hostInterfaces()).map(
     ip => `this host already has the floating address ${ip}, so the service would not start (use a free address)`,
   )
-  const findings = [...findingsOf(model, nodelist), ...taken, ...(await unknownNodes(cluster, model, current))]
-  const before = current === undefined || findings.length === 0 ? [] : findingsOf(current, nodelist)
+  const findings = [...findingsOf(model, network), ...taken, ...(await unknownNodes(cluster, model, current))]
+  const before = current === undefined || findings.length === 0 ? [] : findingsOf(current, network)
   for (const finding of findings) warn(`${file}: ${finding}`)
-  // Only short-form files are rejected, because scripts rely on the exit status for long-form files.
+  // Scripts rely on the exit status for the long-form files of earlier releases, which have no built-in address.
   const isShort = /^\s*service\s*=/m.test(Buffer.from(HOST_FILES.read(path)).toString().replaceAll('\0', ''))
-  if (isShort && !isForced && findings.some(finding => !before.includes(finding))) {
+  const hasAddress = allComponents(model).some(({ address }) => address !== undefined)
+  if ((isShort || hasAddress) && !isForced && findings.some(finding => !before.includes(finding))) {
     throw new Failure(`${PROGRAM}: ${file} was not loaded, and nothing has changed. Correct it, or use --force`)
   }
   if (current === undefined) {
@@ -147,8 +149,7 @@ function inactiveLine({ name }: ServiceInstanceInfo): string {
   return `Instance ${name} has no active unit (${PROGRAM} explain ${name}).`
 }
 
-function findingsOf(model: AmfModel, nodelist: readonly unknown[]): readonly string[] {
-  const network = { interfaces: hostInterfaces(), nodelist }
+function findingsOf(model: AmfModel, network: HostNetwork): readonly string[] {
   return checkHost(model, { ...HOST_FILES, runAgent: agentRunner() }, network).map(
     ({ message, help }) => `${message} (${help})`,
   )

@@ -22,12 +22,16 @@ export interface ShortModel {
 
 /** Units are u1, u2, ..., each with a component c; all work is of one part p. */
 export function amfModel(short: ShortModel): AmfModel {
+  return readModel(amfText(short))
+}
+
+export function amfText(short: ShortModel): string {
   const { group, units, work, component = '', instance = {}, category = 'sa_aware', node = '', part = '' } = short
   const capability =
     typeof component === 'string' && component.includes('saAmfCompCapability')
       ? ''
       : 'saAmfCompCapability = x_active_or_y_standby'
-  return readModel(`safAmfCluster = c {
+  return `safAmfCluster = c {
 ${[...new Set(units)].map(name => `safAmfNode = ${name} {\n${node}\n}`).join('\n')}
 safApp = a {
 safSg = g {
@@ -50,7 +54,7 @@ t
 }
 ${work.map(name => `safSi = ${name} {\n${instance[name] ?? ''}\nsafCsi = p {\nsaAmfCSTypeName = t\n${part}\n}\n}`).join('\n')}
 }
-}`)
+}`
 }
 
 /** Parses a model, and asserts that it is valid. */

@@ -1,6 +1,9 @@
 // corosync-amf on a daemon of this machine's loopback. The test's own program is the agent of a node.
 
 import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
@@ -8,7 +11,7 @@ import { amfTool } from '../../../src/cli/amf.js'
 import { servicesTool } from '../../../src/cli/services.js'
 import { type Cluster, connect } from '../../../src/index.js'
 import { amfServiceOf } from '../../../src/library/availability/agent/manager-service.js'
-import { amfModel } from '../../support/availability/amf-models.js'
+import { amfModel, amfText } from '../../support/availability/amf-models.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 import { Child } from '../../support/processes/child.js'
 
@@ -122,6 +125,25 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     assert.match(await refused('lock', 'u4'), /there is no 'u4' for lock/)
     assert.match(await refused('repair', 'u2'), /^repair u2: nothing of it was given up$/m)
     assert.match(await refused('swap', 'w', 'n2'), /^swap w: u3 is not ready to take over/m)
+  })
+
+  it('refuses a mistyped address in the long form', async t => {
+    await using availability = await cluster.availability({ node: 'n1', model: MODEL })
+    await availability.settled('a')
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-load-'))
+    t.after(() => rmSync(folder, { recursive: true }))
+    const file = join(folder, 'amf.conf')
+    writeFileSync(
+      file,
+      amfText({
+        group: 'saAmfSGRedundancyModel=2n',
+        units: ['n1', 'n2'],
+        work: ['w'],
+        category: 'local',
+        component: 'address = 203.0.113.9/24',
+      }),
+    )
+    assert.match((await run('load', '--dry-run', file)).stderr, /no interface of this host.*nothing has changed/s)
   })
 
   it('names a missing node before it waits for the end of maintenance mode', async () => {

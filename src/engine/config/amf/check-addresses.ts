@@ -29,6 +29,17 @@ export function addressesInUse(
   )
 }
 
+/** Omits the floating addresses of `current`, which a load may remove, so that they prove no subnet. */
+export function fixedInterfaces(
+  current: AmfModel | undefined,
+  interfaces: readonly HostInterface[],
+): readonly HostInterface[] {
+  const floating = (current ? allComponents(current) : []).flatMap(({ address }) =>
+    address ? parseIp(address.ip)!.text : [],
+  )
+  return interfaces.filter(({ address }) => !floating.includes(parseIp(address)?.text ?? ''))
+}
+
 /** `devices`: the text of /proc/net/dev, which also has the interfaces without an address. */
 export function checkAddressOnHost(
   { ip, prefixLength, interface: name }: FloatingAddress,
@@ -40,6 +51,7 @@ export function checkAddressOnHost(
     return [[`the floating address ${ip} is in the nodelist, so the service would not start`, 'use a free address']]
   }
   const prefixes = interfaces
+    .filter(each => each.name !== 'lo' || name === 'lo')
     .filter(({ address, prefix }) => sameNetwork(parseIp(address)?.bytes ?? new Uint8Array(), bytes, prefix))
     .map(({ prefix }) => prefix)
   if (prefixes.length > 0 && prefixLength < Math.min(...prefixes)) {

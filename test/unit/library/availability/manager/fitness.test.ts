@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { addressesInUse } from '../../../../../src/engine/config/amf/check-addresses.js'
+import { addressesInUse, fixedInterfaces } from '../../../../../src/engine/config/amf/check-addresses.js'
 import { checkHost } from '../../../../../src/engine/config/amf/check-host.js'
 import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
 import { describeModel } from '../../../../../src/library/availability/manager/describe-model.js'
@@ -156,6 +156,19 @@ describe('the keys address and standby_check', () => {
       const [warning] = checkHost(readModel(service(address)), files, { interfaces, nodelist: ['n2', '192.0.2.2'] })
       assert.match(warning?.message ?? '', message)
     }
+  })
+
+  it('get no subnet from loopback, or from the address that they replace', () => {
+    const interfaces = fixedInterfaces(MODEL, [
+      { name: 'eth0', family: 4, address: '192.0.2.100', prefix: 24 },
+      { name: 'lo', family: 4, address: '192.0.2.1', prefix: 24 },
+    ])
+    const [warning] = checkHost(
+      readModel(service('192.0.2.9/24')),
+      { read: () => Buffer.from('') },
+      { interfaces, nodelist: [] },
+    )
+    assert.match(warning!.message, /no interface of this host/)
   })
 
   it('must be free, unless the current model manages them', () => {
