@@ -2,7 +2,7 @@
 // past the end of its input, or finds an invalid number, returns zeros from then on and reports it through `isWhole`,
 // so a decoder needs only one check, after its last field.
 
-import { bytesWithHeadroom, pooledBytes, withHeader } from './pooled-bytes.js'
+import { bytesWithHeadroom, pooledBytes, truncated, withHeader } from './pooled-bytes.js'
 
 const DEFAULT_CAPACITY = 256
 const ENCODER = new TextEncoder()
@@ -18,17 +18,16 @@ const CHAR_CODES = Array.from({ length: SHORT_TEXT_BYTES_MAX + 1 }, (_, length) 
 export class FieldWriter {
   #bytes: Uint8Array
   #length = 0
-  #isSingleUse = false
+  readonly #isSingleUse: boolean
 
-  constructor(capacity = DEFAULT_CAPACITY) {
-    this.#bytes = pooledBytes(capacity)
+  constructor(capacity = DEFAULT_CAPACITY, isSingleUse = false) {
+    this.#bytes = isSingleUse ? bytesWithHeadroom(capacity) : pooledBytes(capacity)
+    this.#isSingleUse = isSingleUse
   }
 
   /** A writer that is never reset, so that headers can be added to a large result without a copy. */
-  static singleUse(): FieldWriter {
-    const fields = new FieldWriter()
-    fields.#isSingleUse = true
-    return fields
+  static singleUse(capacity = DEFAULT_CAPACITY): FieldWriter {
+    return new FieldWriter(capacity, true)
   }
 
   get length(): number {
@@ -102,6 +101,7 @@ export class FieldWriter {
 
   /** The encoded bytes. They may be a view of a pooled block: copy them to retain them. */
   finish(): Uint8Array {
+    if (this.#isSingleUse) this.#bytes = truncated(this.#bytes, this.#length)
     return this.#length === this.#bytes.length ? this.#bytes : this.#bytes.subarray(0, this.#length)
   }
 

@@ -11,6 +11,8 @@ const PIECE_BYTES_MAX = 4 * 1024
 const HEADER_BYTES = 64
 /** Enough for the headers that all layers put in front of a command. */
 const HEADROOM_BYTES = 128
+/** A larger command gets headroom, because V8 may start a full collection after every 8 MB of dropped copies. */
+const COPIED_BYTES_MAX = 1024
 
 class HeadroomBuffer extends ArrayBuffer {
   /** No array covers the bytes before this offset. */
@@ -19,6 +21,7 @@ class HeadroomBuffer extends ArrayBuffer {
 
 let block = new ArrayBuffer(BLOCK_BYTES)
 let used = 0
+let lastPiece: Uint8Array | undefined
 
 /** Prepares a view for retention: copies it unless it covers at least half of its buffer, not counting headers. */
 export function keptBytes(part: Uint8Array): Uint8Array {
@@ -32,20 +35,28 @@ export function pooledBytes(length: number): Uint8Array {
     block = new ArrayBuffer(BLOCK_BYTES)
     used = 0
   }
-  const piece = new Uint8Array(block, used, length)
+  lastPiece = new Uint8Array(block, used, length)
   used += length
-  return piece
+  return lastPiece
+}
+
+/** Returns the start of an array. The rest must still be zero, and may go back to the pool. */
+export function truncated(bytes: Uint8Array, length: number): Uint8Array {
+  if (length === bytes.length) return bytes
+  if (bytes === lastPiece) used -= bytes.length - length
+  lastPiece = undefined
+  return bytes.subarray(0, length)
 }
 
 /** Like `pooledBytes`, for bytes that are written only once. `withHeader` can extend a large array without a copy. */
 export function bytesWithHeadroom(length: number): Uint8Array {
-  if (length <= PIECE_BYTES_MAX) return pooledBytes(length)
+  if (length <= COPIED_BYTES_MAX) return pooledBytes(length)
   return new Uint8Array(new HeadroomBuffer(HEADROOM_BYTES + length), HEADROOM_BYTES)
 }
 
 /** Returns `headerBytes` zeros, followed by `body`. The first caller gets the body's headroom, and others a copy. */
 export function withHeader(headerBytes: number, body: Uint8Array): Uint8Array {
-  const buffer = body.length > PIECE_BYTES_MAX ? body.buffer : undefined
+  const buffer = body.length > COPIED_BYTES_MAX ? body.buffer : undefined
   if (buffer instanceof HeadroomBuffer && body.byteOffset === buffer.headroomBytes && headerBytes <= body.byteOffset) {
     buffer.headroomBytes -= headerBytes
     return new Uint8Array(buffer, buffer.headroomBytes, headerBytes + body.length)

@@ -165,7 +165,7 @@ export function directCommand(command: Uint8Array): Uint8Array {
 
 /** Commands of the replica itself. The result is a list with the result or the `BatchFailure` of each. */
 export function batchCommand(commands: readonly Uint8Array[]): Uint8Array {
-  const fields = new FieldWriter(commands.reduce((sum, { length }) => sum + 4 + length, 8))
+  const fields = FieldWriter.singleUse(commands.reduce((sum, { length }) => sum + 4 + length, 8))
   fields.u32(BATCH_CONNECTION)
   BATCH.write(fields, commands)
   return fields.finish()

@@ -4,10 +4,30 @@ import { releaseBytes, separateCopy } from '../../../../src/base/spare-bytes.js'
 import { encodeWith, REST } from '../../../../src/library/codecs/codecs.js'
 import { FieldWriter } from '../../../../src/library/codecs/fields.js'
 import { pooledBytes, withHeader } from '../../../../src/library/codecs/pooled-bytes.js'
-import { directCommand, stampedCommand } from '../../../../src/library/coordination/state/connections.js'
+import { batchCommand, directCommand, stampedCommand } from '../../../../src/library/coordination/state/connections.js'
 import { splitCommand } from '../../../../src/library/replication/consensus/command-parts.js'
 
 const VALUE = new Uint8Array(5000).fill(7)
+
+describe('a small command', () => {
+  it('takes only its own size from the pool', () => {
+    const commands = Array.from({ length: 1000 }, (_, i) => encodeWith(REST, new Uint8Array(10).fill(i)))
+    assert.ok(new Set(commands.map(({ buffer }) => buffer)).size <= 2)
+    for (const [i, command] of commands.entries()) assert.deepEqual(command, new Uint8Array(10).fill(i))
+  })
+
+  it('returns nothing to the pool after a later allocation', () => {
+    const fields = FieldWriter.singleUse()
+    pooledBytes(100).fill(1)
+    fields.finish()
+    assert.deepEqual(pooledBytes(400), new Uint8Array(400))
+  })
+
+  it('is not copied again once it is in a full batch', () => {
+    const batch = batchCommand(Array(16).fill(VALUE.subarray(0, 100)))
+    assert.equal(withHeader(20, batch).buffer, batch.buffer)
+  })
+})
 
 describe('a released array', () => {
   it('is reused once, without its content', () => {
