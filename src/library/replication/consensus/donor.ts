@@ -17,6 +17,9 @@ import type { TransferPace } from './transfer-pace.js'
 const NO_BYTES = new Uint8Array()
 /** The steps of a transfer that may be sent and not yet delivered. Commands queue behind them. */
 const WINDOW_STEPS = 4
+/** The window while it suffices for `LEAST_STEPS_PER_TICK`, as it does on a LAN unless the application is busy. */
+const SMALL_WINDOW_STEPS = 1 / 2
+const LEAST_STEPS_PER_TICK = 64
 /** The bytes of a snapshot that may be sent and not yet decoded. The receiver holds them in memory. */
 export const UNDECODED_BYTES_MAX = 4 << 20
 /** A receiver that reports nothing for this long may have dropped the transfer, and must not keep the view open. */
@@ -31,6 +34,8 @@ export class Donor {
   #outgoing: OutgoingState | undefined
   /** How much of the outgoing transfer is no longer in flight. */
   #deliveredBytes = 0
+  /** The ticks since the outgoing transfer began. */
+  #ticks = 0
   /** The progress of the fastest receiver of the latest snapshot. Undefined if one is of a release without reports. */
   #progress: { readonly counter: number; readonly offset: number; silentTicks: number } | undefined
   /** The next chunk needs more steps. */
@@ -85,6 +90,7 @@ export class Donor {
     this.#outgoing?.close()
     this.#outgoing = outgoing
     this.#deliveredBytes = 0
+    this.#ticks = 0
     this.#isEncoding = false
     if (this.#isClosed && outgoing !== undefined) this.close()
   }
@@ -112,9 +118,19 @@ export class Donor {
     return isDurable || (group.holders.length > 1 && group.isQuorate(voters))
   }
 
+  #isWindowFull({ sentBytes }: OutgoingState): boolean {
+    const { group, memory, options } = this.#context
+    const { stepBytes = STEP_BYTES } = options
+    // The first tick may come at once.
+    const isLate = sentBytes < (this.#ticks - 1) * LEAST_STEPS_PER_TICK * stepBytes
+    const isUrgent = isLate || this.#pace.needsChunks || !group.isQuorate(memory.log.voters)
+    return sentBytes - this.#deliveredBytes >= (isUrgent ? WINDOW_STEPS : SMALL_WINDOW_STEPS) * stepBytes
+  }
+
   /** Opens the window again, because a C daemon may lose messages. */
   tick(): void {
     this.#deliveredBytes = this.#outgoing?.sentBytes ?? 0
+    this.#ticks++
     if (this.#progress !== undefined) this.#progress.silentTicks++
   }
 
@@ -209,8 +225,7 @@ export class Donor {
   takeChunk(onDone: () => void): TransferChunk | undefined {
     const outgoing = this.#outgoing
     if (outgoing === undefined || this.#isEncoding) return undefined
-    const { stepBytes = STEP_BYTES } = this.#context.options
-    if (outgoing.sentBytes - this.#deliveredBytes >= WINDOW_STEPS * stepBytes) return undefined
+    if (this.#isWindowFull(outgoing)) return undefined
     // rule: donor-waits-for-decoder
     if (this.#awaitsReceiver(outgoing)) return undefined
     this.step()

@@ -13,6 +13,7 @@ import { RECENT_BYTES_MAX, RecentEntries } from '../../../../../src/library/repl
 import { MAX_BACKLOG_BYTES } from '../../../../../src/library/replication/consensus/transfer.js'
 import { MajorityReplica } from '../../../../../src/library/replication/majority/replica.js'
 import { ReplicaDirectory } from '../../../../../src/library/replication/storage/directory.js'
+import { isStateChunk } from '../../../../../src/library/replication/upgrade/messages.js'
 import { SimulatedFiles } from '../../../../support/replication/simulated-files.js'
 import { open, SELF, settle, TERM } from '../../../../support/replication/stored-writer.js'
 
@@ -178,6 +179,19 @@ describe('a state transfer', () => {
     assert.equal(stale.replica.activity, 'receiving')
     await ring.ready()
     assert.deepEqual([stale.machine.count, stale.machine.installs], [40, 1])
+  })
+
+  it('keeps one chunk in flight, and more once it is slow', async () => {
+    const [, { replica }] = await staleReplica()
+    const chunksInFlight = (): number => {
+      let count = 0
+      for (let bytes = replica.take(); bytes !== undefined; bytes = replica.take()) if (isStateChunk(bytes)) count++
+      return count
+    }
+    replica.confirmationsTimedOut()
+    assert.equal(chunksInFlight(), 1)
+    replica.confirmationsTimedOut()
+    assert.equal(chunksInFlight(), 4)
   })
 
   it('closes its view and leaves the old state when it is aborted', async () => {
