@@ -257,7 +257,7 @@ class DiskThreads {
       })
     }
     if (now - this.#repliesBeganAt < REPLIES_MS) settle()
-    else setImmediate(settle)
+    else setImmediate(() => this.#settle(settle))
   }
 }
 
