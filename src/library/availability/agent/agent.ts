@@ -474,7 +474,8 @@ export class AmfAgent {
     const isAlone = await this.#adoptLeftovers()
     const held = isAlone ? await this.#reviewHeld() : []
     const owner = this.manager.state?.nodes.get(nodeDnOf(this.#node))?.owner ?? this.#service.self
-    const model = this.manager.state?.model
+    // The probe below skips the components that a running probe has begun.
+    const model = this.#isProbing ? undefined : this.manager.state?.model
     // Probe only if no other agent owns this node, because the running components may belong to that agent.
     if (isAlone && isSameOwner(owner, this.#service.self)) await this.#whileStopping(this.#components.probe())
     await this.#whileStopping(this.#endAllOnce())
@@ -490,7 +491,7 @@ export class AmfAgent {
       guard: GUARD_NAME,
       failed,
       copies: this.copies?.names,
-      probed: model && digestOf(model),
+      probed: model === undefined ? '' : digestOf(model),
       ...(held.length > 0 && { held }),
     }
     const { isDone, reason } = await this.submit({ do: 'join', ...request })

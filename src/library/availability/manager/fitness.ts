@@ -70,7 +70,6 @@ export function mayRestoreAddress(context: ManagerContext, groupDn: string): boo
   const awaited = units.filter(
     ({ nodeDn }) => mode.waiting.includes(nodeDn) && adopting.every(each => each.nodeDn !== nodeDn),
   )
-  if (awaited.some(unit => !context.isReachable(unit))) return false
   return awaited.length > 0 ? undefined : addressRival(context, groupDn) === undefined
 }
 

@@ -29,8 +29,13 @@ export function unprobedAtJoin(
 export function noteProbe({ state }: ManagerContext, owner: AmfOwner, digest: string): void {
   if (digest !== digestOf(state.model)) return
   for (const node of state.nodes.values()) {
-    if (isSameOwner(owner, node.owner)) node.unprobed = node.unprobed?.filter(dn => isStuck(state, dn)) ?? []
+    if (isSameOwner(owner, node.owner)) endProbeWait(state, node)
   }
+}
+
+/** Other nodes then wait only for the copies that this node has failed to stop. */
+export function endProbeWait(state: AmfState, node: AmfNodeState): void {
+  node.unprobed = node.unprobed?.filter(dn => isStuck(state, dn)) ?? []
 }
 
 /** Also true for an agent that has joined below feature level 5, and has not reported since. */

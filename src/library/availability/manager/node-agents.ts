@@ -13,7 +13,7 @@ import {
   straysTimer,
 } from './fencing.js'
 import { Maintenance } from './maintenance.js'
-import { unprobedAtJoin } from './model-probes.js'
+import { endProbeWait, unprobedAtJoin } from './model-probes.js'
 import { notePossibleCopies } from './possible-copies.js'
 import {
   type AmfNodeState,
@@ -237,6 +237,7 @@ export class NodeAgents {
     const node = this.#context.state.nodes.get(nodeDn)!
     this.#dropOwner(nodeDn)
     delete node.copies
+    if (node.unprobed !== undefined) endProbeWait(this.#context.state, node)
     if (needsConfirmation(this.#context, nodeDn)) node.isUnconfirmed = true
     else this.#release(nodeDn)
   }

@@ -10,8 +10,8 @@ const NEXT = readModel(FILE.replace('}', '}\ncomponent = b {\nstart = /bin/b\nst
 const OLD = { probed: digestOf(readModel(FILE)) }
 const REPORT = { do: 'copies', copies: [], probed: digestOf(NEXT) } as const
 
-function loaded(): ManagerSide {
-  const side = new ManagerSide(FILE, OLD, V0_2_LEVEL).start()
+function loaded(facts = {}): ManagerSide {
+  const side = new ManagerSide(FILE, { ...OLD, ...facts }, V0_2_LEVEL).start()
   side.submit(1, { do: 'replace', model: NEXT })
   assert.deepEqual(side.obey(), [])
   return side
@@ -40,9 +40,10 @@ describe('a component that a load adds', () => {
   })
 
   it('does not wait beyond the lease of a lost node', () => {
-    const side = loaded()
-    side.lose(2)
-    side.expire('lost safAmfNode=n2')
-    assert.deepEqual(side.obey(), ['n1 instantiate b'])
+    for (const side of [loaded(), loaded({ quorum: 'split' })]) {
+      side.lose(2)
+      side.expire('lost safAmfNode=n2')
+      assert.deepEqual(side.obey(), ['n1 instantiate b'])
+    }
   })
 })
