@@ -62,12 +62,13 @@ describe('disk I/O', () => {
     assert.deepEqual(run(BUNDLE, `${load}; ${other}`), [0, 'preloaded true\n'])
   })
 
-  it('lets the event loop turn during a chain of calls whose replies are already there', () => {
+  it('lets the event loop turn during a chain or a burst of calls whose replies are already there', () => {
     const count = 'let turns = 0; const count = () => { turns++; setImmediate(count).unref() }'
     const work = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4)'
     const chain = `for (let i = 0; i < 10; i++) { const call = disk.stat('.'); ${work}; await call }`
-    const code = `${count}; await disk.stat('.'); count(); ${chain}; console.log(turns > 4)`
-    assert.deepEqual(run(BUNDLE, code), [0, 'preloaded true\n'])
+    const burst = `await Promise.all(Array.from({ length: 20 }, () => disk.stat('.').then(() => (${work}, turns))))`
+    const code = `${count}; await disk.stat('.'); count(); ${chain}; console.log(turns > 4, new Set(${burst}).size > 6)`
+    assert.deepEqual(run(BUNDLE, code), [0, 'preloaded true true\n'])
   })
 
   it('uses the pool if no worker can start', () => {
