@@ -14,7 +14,7 @@ import { type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
 import { backoffMs, lostTimer } from '../manager/fencing.js'
 import { addressesOfUnit } from '../manager/fitness.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
-import { digestOf } from '../manager/model-copies.js'
+import { probeIdOf } from '../manager/model-probes.js'
 import type { AgentFacts } from '../manager/node-agents.js'
 import { isSameOwner } from '../manager/state.js'
 import { AGENT_CLOSE_MS, cleanupTimeOf, stopTimeOf } from '../manager/times.js'
@@ -100,7 +100,7 @@ export class AmfAgent {
   /** The last logged reason why this agent could not join. */
   #refusal: string | undefined
   /** The model that was last checked for components that already run. Orders wait until that is done. */
-  #probedModel: AmfModel | undefined
+  #probeId: string | undefined
   #isProbing = false
   /** The last model for whose stop timeouts the other nodes are known to wait. */
   #coveredModel: AmfModel | undefined
@@ -377,7 +377,7 @@ export class AmfAgent {
       return
     }
     this.#warnOfLevel(this.manager.state.model)
-    if (!this.#isProbing && this.manager.state.model !== this.#probedModel) this.#probeNewModel()
+    if (!this.#isProbing && probeIdOf(this.manager.state) !== this.#probeId) this.#probeAgain()
     if (this.#isProbing) return
     this.#maintenance.review()
     const orders = this.manager.ordersOf(this.#service.self)
@@ -410,12 +410,13 @@ export class AmfAgent {
     if (this.#hasWarnedOfLevel) this.warn('no node is fenced until every voter runs this release with amf.mode enabled')
   }
 
-  async #probeNewModel(): Promise<void> {
+  async #probeAgain(): Promise<void> {
     this.#isProbing = true
-    this.#probedModel = this.manager.state!.model
+    this.#probeId = probeIdOf(this.manager.state!)
+    this.#copies.probeId = undefined
     const failures = await this.#components.endAll(await this.#components.probe())
     this.#isProbing = false
-    this.#copies.probedModel = this.#probedModel
+    this.#copies.probeId = this.#probeId
     // The manager learns of a failure from the next join.
     if (failures.length > 0) this.#hasJoined = false
     this.#review()
@@ -475,7 +476,7 @@ export class AmfAgent {
     const held = isAlone ? await this.#reviewHeld() : []
     const owner = this.manager.state?.nodes.get(nodeDnOf(this.#node))?.owner ?? this.#service.self
     // The probe below skips the components that a running probe has begun.
-    const model = this.#isProbing ? undefined : this.manager.state?.model
+    const probed = this.#isProbing || this.manager.state === undefined ? '' : probeIdOf(this.manager.state)
     // Probe only if no other agent owns this node, because the running components may belong to that agent.
     if (isAlone && isSameOwner(owner, this.#service.self)) await this.#whileStopping(this.#components.probe())
     await this.#whileStopping(this.#endAllOnce())
@@ -491,7 +492,7 @@ export class AmfAgent {
       guard: GUARD_NAME,
       failed,
       copies: this.copies?.names,
-      probed: model === undefined ? '' : digestOf(model),
+      probed,
       ...(held.length > 0 && { held }),
     }
     const { isDone, reason } = await this.submit({ do: 'join', ...request })

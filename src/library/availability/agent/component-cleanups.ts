@@ -11,7 +11,7 @@ import { commandOf, graceMsOf, guardKeyOf, KILL_MS, runMonitor, statusMonitorOf 
 import { type Cleanup, type LaunchedCommand, type MonitorCommand, stopsBeforeKill } from './guard-messages.js'
 import { hostClock } from './host-clock.js'
 import { resultWithin } from './long-timer.js'
-import type { MonitorVerdict } from './monitor-results.js'
+import { awaitStopped, type MonitorVerdict, STILL_RUNNING } from './monitor-results.js'
 import type { PossibleCopies } from './possible-copies.js'
 import {
   dropCleanup,
@@ -131,6 +131,9 @@ export class ComponentCleanups {
     const isBuiltIn = builtInMonitor(component) !== undefined
     const refusal = OCF_REFUSALS.find(code => isBuiltIn && code === outcome)
     this.#refusals.set(dn, refusal)
+    if (verdict === 'running' && !isBuiltIn && !isPlaceholder(monitor) && !component.address)
+      this.#copies()?.found.set(dn, monitor)
+    else this.#copies()?.found.delete(dn)
     if (verdict !== 'running' && this.#copies()?.names.includes(dn)) {
       const command = commandOf(dn, component, cleanupCommandName(component)!)
       this.#copies()?.update(dn, { command, untrustedMonitor: monitor })
@@ -177,9 +180,11 @@ export class ComponentCleanups {
 
   /** Registers the cleanup of a held component again, with the commands of this release. */
   resume({ cleanup, groups }: Leftover, component: Component): void {
-    const { component: dn, isStopCommand, state } = cleanup
+    const { component: dn, isStopCommand, state, held, hadProcesses, monitor } = cleanup
+    const isReplaced = hadProcesses === true && groups.every(({ pid }) => pid !== held?.pid)
+    const isUntracked = (cleanup.isUntracked || isReplaced) && monitor !== undefined && !isPlaceholder(monitor)
     this.#known.set(dn, { key: guardKeyOf(dn, component), cleanup })
-    this.#keep(dn, component, { isStopCommand, state }, groups)
+    this.#keep(dn, component, { isStopCommand, state, isUntracked }, groups)
   }
 
   /** Makes a held component an ordinary leftover. */
@@ -209,7 +214,7 @@ export class ComponentCleanups {
   #keep(
     dn: string,
     component: Component,
-    how: Pick<Cleanup, 'isStopCommand' | 'state' | 'monitor' | 'untrustedMonitor'>,
+    how: Pick<Cleanup, 'isStopCommand' | 'state' | 'monitor' | 'untrustedMonitor' | 'isUntracked'>,
     groups: Leftover['groups'] = [],
   ): void {
     const name = cleanupCommandName(component)
@@ -256,6 +261,9 @@ export class ComponentCleanups {
     const known = this.#known.get(dn)
     const outcome = known === undefined ? 0 : await sweepProcesses(known.key)
     if (outcome !== 0) throw new Error(`${outcome}`)
+    const { isUntracked, monitor, command } = known?.cleanup ?? {}
+    if (isUntracked && monitor && !(await awaitStopped(monitor, command!.timeoutMs, runMonitor)))
+      throw new Error(STILL_RUNNING)
   }
 
   stopped(dn: string): void {

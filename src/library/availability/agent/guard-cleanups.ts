@@ -23,7 +23,7 @@ import {
 import { GuardRelay } from './guard-relay.js'
 import { hostClock } from './host-clock.js'
 import { resultWithin } from './long-timer.js'
-import { askMonitor, type CommandEnd } from './monitor-results.js'
+import { askMonitor, awaitStopped, type CommandEnd, STILL_RUNNING } from './monitor-results.js'
 import type { FamilyIdentity, ProcessFamily } from './process-family.js'
 import { findRecordFile, removeRecordFile } from './record-files.js'
 import { NO_GUARD, writeRunRecord } from './run-records.js'
@@ -95,7 +95,7 @@ export class GuardCleanups {
     try {
       writeRunRecord(
         cleanup.file,
-        { ...cleanup, held },
+        { ...cleanup, held, hadProcesses: [...groups].some(({ pid }) => pid === held.pid) },
         [...groups].map(({ identity }) => identity),
       )
     } catch (error) {
@@ -278,6 +278,12 @@ async function cleanUp(
   if (failure !== undefined) return failure
   if (result === undefined) return undefined
   if (await mayStillRun(kept, result)) return result.text
+  const { isUntracked, monitor } = cleanup
+  if (result.outcome === 0 && isUntracked && monitor !== undefined) {
+    // A retry must run the command again.
+    kept.stop = undefined
+    if (!(await awaitStopped(monitor, result.leftMs, each => runWithin(groups, each)))) return STILL_RUNNING
+  }
   if (result.outcome !== 0)
     logFromGuard(`${cleanup.component} is not known to run, so its failed stop is ignored: ${result.text}`)
   return undefined

@@ -73,6 +73,10 @@ export interface Cleanup {
   readonly refusalCode?: number | undefined
   /** Set in the run record of a component in maintenance mode, which no guard stops. */
   readonly held?: LaunchedCommand | undefined
+  /** Set beside `held` if processes of the start command were running. */
+  readonly hadProcesses?: boolean
+  /** An administrator may have restarted the component, so only its monitor can confirm a stop. */
+  readonly isUntracked?: boolean
   /** The path of the component's run record (run-records.ts). */
   readonly file?: string | undefined
 }

@@ -18,6 +18,7 @@ export interface MonitorResult extends CommandEnd {
   readonly verdict: MonitorVerdict
 }
 
+export const STILL_RUNNING = 'its stop command has succeeded, but its monitor does not confirm that it has stopped'
 const REPEAT_MS = 250
 
 /** Runs the monitor, and repeats it within its timeout while it reports a transient state. */
@@ -34,6 +35,21 @@ export async function askMonitor(
     if (next.outcome !== undefined) end = next
   }
   return { ...end, verdict: verdictOf(monitor, end.outcome) }
+}
+
+/** Repeats the monitor until it reports that the component has stopped. Resolves with false after `withinMs`. */
+export async function awaitStopped(
+  monitor: MonitorCommand,
+  withinMs: number,
+  run: (command: MonitorCommand) => Promise<CommandEnd>,
+): Promise<boolean> {
+  const deadline = hostClock() + withinMs
+  for (;;) {
+    const timeoutMs = Math.max(1, Math.min(monitor.timeoutMs, Math.floor(deadline - hostClock())))
+    if (verdictOf(monitor, (await run({ ...monitor, timeoutMs })).outcome) === 'stopped') return true
+    if (hostClock() + REPEAT_MS >= deadline) return false
+    await pause(REPEAT_MS)
+  }
 }
 
 function verdictOf(

@@ -178,6 +178,7 @@ export class NodeComponents {
   async probe(units: readonly CatalogUnit[] = this.#leasedUnits): Promise<readonly string[]> {
     for (const dn of this.#probed.keys())
       if (this.#access.manager.componentOf(dn) === undefined) this.#probed.delete(dn)
+    for (const dn of this.#access.manager.state?.nodes.get(this.#nodeDn)?.unprobed ?? []) this.#probed.delete(dn)
     const probes = units.map(async ({ components }) => {
       const found: string[] = []
       let hasGap = false

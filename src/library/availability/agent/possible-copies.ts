@@ -3,15 +3,13 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import type { AmfModel } from '../../../engine/config/amf/model.js'
 import { nodeDnOf, unitDnOf } from '../manager/catalog.js'
 import { backoffMs } from '../manager/fencing.js'
 import { AmfManager } from '../manager/manager.js'
-import { digestOf } from '../manager/model-copies.js'
-import { awaitsProbeReport } from '../manager/model-probes.js'
+import { awaitedOf, awaitsProbeReport, probeIdOf } from '../manager/model-probes.js'
 import { COPY_REMEDY } from '../manager/possible-copies.js'
 import { runMonitor, runToEnd } from './component-commands.js'
-import type { Cleanup } from './guard-messages.js'
+import type { Cleanup, MonitorCommand } from './guard-messages.js'
 import { hostClock } from './host-clock.js'
 import type { ManagerAccess } from './node-components.js'
 
@@ -30,8 +28,10 @@ export class PossibleCopies {
   readonly #stops = new Map<string, Promise<unknown>>()
   readonly #monitorMs: number
   #isReporting = false
-  /** The model whose components were probed, and stopped where they ran. */
-  probedModel: AmfModel | undefined
+  /** Identifies the last probe, once the stop commands of the components that it has found have run. */
+  probeId: string | undefined
+  /** By component: the plain monitors that have succeeded in their last probe. */
+  readonly found = new Map<string, MonitorCommand>()
 
   constructor(node: string, access: ManagerAccess, isJoined: () => boolean, monitorMs = MONITOR_MS) {
     this.#monitorMs = monitorMs
@@ -96,17 +96,30 @@ export class PossibleCopies {
     const { state } = this.#access.manager
     const node = state?.nodes.get(this.#nodeDn)
     if (state === undefined || node === undefined || this.#isReporting || !this.#isJoined()) return
-    const probe = state.model === this.probedModel &&
-      awaitsProbeReport(state, node) && { probed: digestOf(state.model) }
-    if (!probe && isDeepStrictEqual(node.copies ?? [], this.names)) return
+    const probed = probeIdOf(state)
+    const isProbeDue = probed === this.probeId && awaitsProbeReport(state, node)
+    if (!isProbeDue && isDeepStrictEqual(node.copies ?? [], this.names)) return
     this.#isReporting = true
-    await this.#access.submit({ do: 'copies', copies: this.names, ...probe }).catch(() => {})
-    await pause(REPORT_AGAIN_MS, undefined, { ref: false })
+    const lingering = isProbeDue ? await this.#stillRunning(awaitedOf(node)) : []
+    await this.#access
+      .submit({ do: 'copies', copies: this.names, ...(isProbeDue && { probed, lingering }) })
+      .catch(() => {})
+    await pause(lingering.length > 0 ? this.#monitorMs : REPORT_AGAIN_MS, undefined, { ref: false })
     this.#isReporting = false
     this.report()
   }
 
+  /** A stop command may only send a signal, and the guard does not know the processes of a copy. */
+  async #stillRunning(names: readonly string[]): Promise<readonly string[]> {
+    const results = names.map(async dn => {
+      const monitor = this.found.get(dn)
+      return monitor === undefined || (await runMonitor(monitor)).verdict === 'stopped' ? [] : dn
+    })
+    return (await Promise.all(results)).flat()
+  }
+
   close(): void {
     this.#watched.clear()
+    this.probeId = undefined
   }
 }

@@ -4,6 +4,8 @@
 import type { PlannedAssignment } from './assignment.js'
 import type { Catalog, CatalogComponent, CatalogUnit } from './catalog.js'
 import type { ManagerContext } from './context.js'
+import { fitnessProblemOf, holdsAddresses } from './fitness.js'
+import { groupsOf } from './progress.js'
 import type { AdminState } from './state.js'
 
 export const AMF_OPERATIONS = [
@@ -43,6 +45,17 @@ const NEXT: Readonly<Record<AdminState, Partial<Record<Locking, AdminState>>>> =
   shutting_down: { unlock: 'unlocked', lock: 'locked', shutdown: 'shutting_down' },
   locked: { unlock: 'unlocked', lock: 'locked', shutdown: 'locked', 'lock-instantiation': 'locked_instantiation' },
   locked_instantiation: { 'lock-instantiation': 'locked_instantiation', 'unlock-instantiation': 'locked' },
+}
+
+/** Refuses an operation that would remove an address, if another host prevents adding it again. */
+export function addressRefusal(context: ManagerContext, operation: AmfOperation, dn: string): string | undefined {
+  const one = context.catalog.components.get(dn)?.component
+  if (!['swap', 'restart', 'adjust'].includes(operation) || (one && one.address === undefined)) return undefined
+  const taken = groupsOf(context.catalog, dn)
+    .filter(({ units }) => units.some(unit => holdsAddresses(context, unit)))
+    .flatMap(({ units }) => units)
+    .find(unit => context.unit(unit).fitness?.isTaken)
+  return taken && `it could not start again, because of node ${taken.unit.node}: ${fitnessProblemOf(context, taken)}`
 }
 
 export class Administration {

@@ -11,7 +11,7 @@ import { addressRival, holdsAddresses } from './fitness.js'
 import { maintenanceLines } from './maintenance-lines.js'
 import { AmfNames } from './names.js'
 import { unitsWith, wantedAssignments } from './overview.js'
-import { awaitsPossibleCopy, COPY_REMEDY, possibleCopiesOf, unprobedOf } from './possible-copies.js'
+import { awaitsPossibleCopy, COPY_REMEDY, lingeringOf, possibleCopiesOf, unprobedOf } from './possible-copies.js'
 import type { AmfState, PartState } from './state.js'
 import { takeoverLines } from './takeover-time.js'
 import { counted, seconds } from './words.js'
@@ -133,7 +133,14 @@ class Explainer {
       `${this.#words(unit.nodeDn)} may have a copy of ${this.#words(dn)}: its stop has failed, and no other node starts it until its monitor reports that it has stopped there.`,
       `${COPY_REMEDY}.`,
     ])
-    return [...probes, ...copies]
+    const advice = this.#context.isReachable(unit)
+      ? ''
+      : `, then: ${this.#blockers.command('confirm-down', unit.nodeDn)}`
+    const lingering = lingeringOf(this.#context, unit).map(
+      ({ dn }) =>
+        `The monitor of ${this.#words(dn)} still succeeds after its stop. If ${this.#words(unit.nodeDn)} has a copy, stop it by hand${advice}.`,
+    )
+    return [...probes, ...copies, ...lingering]
   }
 
   #unitState(unit: CatalogUnit): readonly string[] {

@@ -50,7 +50,12 @@ export type AmfCommand =
   /** Before its join, an agent reports the components that it has found, and is still stopping. */
   | { readonly do: 'strays'; readonly node: string; readonly components: readonly string[] }
   /** The components of which the sender's node may have a copy. `probed`: as in a join. */
-  | { readonly do: 'copies'; readonly copies: readonly string[]; readonly probed?: string }
+  | {
+      readonly do: 'copies'
+      readonly copies: readonly string[]
+      readonly probed?: string
+      readonly lingering?: readonly string[]
+    }
   /** The heartbeat of an agent. `isBusy`: its node has active work, so its side should win a merge. */
   | ({ readonly do: 'alive'; readonly isBusy?: boolean } & AgentFacts)
   /** Never submitted: it is applied in the name of an agent that has left the group, and keeps its lease. */

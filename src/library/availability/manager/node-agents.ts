@@ -61,7 +61,7 @@ export interface JoinRequest extends AgentFacts {
   readonly held?: readonly string[]
   /** The components of which the node may have a copy. */
   readonly copies?: readonly string[] | undefined
-  /** The digest of the model whose components the node has probed. */
+  /** The result of `probeIdOf` before the node's probe. */
   readonly probed?: string | undefined
   /** Components whose cleanup has failed. All others have stopped. */
   readonly failed?: readonly { readonly component: string; readonly reason: string }[]
@@ -245,6 +245,7 @@ export class NodeAgents {
   /** The node runs nothing: it was fenced, or an administrator has confirmed that it is down. */
   stopped(nodeDn: string): void {
     new Maintenance(this.#context).down(nodeDn)
+    delete this.#context.state.nodes.get(nodeDn)!.lingering
     this.#vacate(nodeDn)
   }
 

@@ -1,7 +1,13 @@
 // Applies the commands that leave the model as it is. In: the context, a command and its sender. Out: the changed
 // state, and the result. The decisions that follow are made in decide.ts.
 
-import { Administration, type AmfOperation, type AmfRefusal, OPERATION_BLOCKERS } from './administration.js'
+import {
+  Administration,
+  type AmfOperation,
+  type AmfRefusal,
+  addressRefusal,
+  OPERATION_BLOCKERS,
+} from './administration.js'
 import { nodeDnOf } from './catalog.js'
 import type { ManagerContext } from './context.js'
 import { lifecycleOf, STARTUP } from './decide.js'
@@ -11,9 +17,10 @@ import { applyFitness } from './fitness.js'
 import { IN_MAINTENANCE, Maintenance } from './maintenance.js'
 import type { AmfAnswer, AmfCommand } from './manager.js'
 import { noteCopy } from './model-copies.js'
-import { noteProbe } from './model-probes.js'
+import { noteProbe, probeIdleComponents } from './model-probes.js'
 import { NodeAgents } from './node-agents.js'
 import { notePossibleCopies } from './possible-copies.js'
+import { groupsOf } from './progress.js'
 import { ErrorHandling } from './recovery.js'
 import type { AmfOwner } from './state.js'
 import { swapTo } from './swap-target.js'
@@ -23,7 +30,9 @@ export const DONE: AmfAnswer = { isDone: true }
 export function perform(context: ManagerContext, command: AmfCommand, owner: AmfOwner): AmfAnswer {
   if (command.do === 'administer' || command.do === 'swap') {
     const operation = command.do === 'swap' ? command.do : command.operation
-    const reason = new Maintenance(context).operationRefusal(operation, command.name)
+    const reason =
+      new Maintenance(context).operationRefusal(operation, command.name) ??
+      addressRefusal(context, operation, command.name)
     if (reason !== undefined) return { ...amfRefused(reason), refusal: 'bad_operation' }
   }
   switch (command.do) {
@@ -39,7 +48,7 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
       return DONE
     case 'copies':
       notePossibleCopies(context, owner, command.copies)
-      if (command.probed !== undefined) noteProbe(context, owner, command.probed)
+      if (command.probed !== undefined) noteProbe(context, owner, command.probed, command.lingering)
       return DONE
     case 'alive':
       return new NodeAgents(context).alive(command, owner) ? DONE : amfRefused('this program is the agent of no node')
@@ -77,7 +86,10 @@ export function perform(context: ManagerContext, command: AmfCommand, owner: Amf
     }
     case 'administer': {
       const refusal = new Administration(context).perform(command.operation, command.name)
-      return refusal === undefined ? DONE : { ...amfRefused(wordsOf(refusal, command.operation)), refusal }
+      if (refusal !== undefined) return { ...amfRefused(wordsOf(refusal, command.operation)), refusal }
+      if (command.operation === 'unlock' || command.operation === 'repaired')
+        probeIdleComponents(context, groupsOf(context.catalog, command.name))
+      return DONE
     }
     case 'time':
       return timePassed(context, command)
@@ -99,7 +111,8 @@ function confirmDown(context: ManagerContext, nodeDn: string): AmfAnswer {
   const node = context.state.nodes.get(nodeDn)
   if (node === undefined) return { ...amfRefused(`there is no ${nodeDn}`), refusal: 'not_exist' }
   if (node.owner !== undefined) return { ...amfRefused('it is up, and its agent is running'), refusal: 'bad_operation' }
-  const isInDoubt = node.strays !== undefined || isLost(context, nodeDn) || new Maintenance(context).dependsOn(nodeDn)
+  const mayHaveCopy = node.strays !== undefined || node.lingering !== undefined
+  const isInDoubt = mayHaveCopy || isLost(context, nodeDn) || new Maintenance(context).dependsOn(nodeDn)
   if (!isInDoubt) return { ...amfRefused('it is known to be down'), refusal: 'no_op' }
   new NodeAgents(context).stopped(nodeDn)
   return DONE

@@ -25,12 +25,23 @@ export function unprobedOf(context: ManagerContext, unit: CatalogUnit): readonly
   return unit.components.filter(({ dn }) => context.node(unit).unprobed?.includes(dn))
 }
 
+export function lingeringOf(context: ManagerContext, unit: CatalogUnit): readonly CatalogComponent[] {
+  return unit.components.filter(({ dn }) => context.node(unit).lingering?.includes(dn))
+}
+
 /** True if the unit is planned to be active, and must wait because another node may have a copy. */
 export function awaitsPossibleCopy(context: ManagerContext, own: CatalogUnit): boolean {
   const { group, units } = context.catalog.groups.get(own.groupDn)!
-  const copies = units.flatMap(unit =>
-    unit.nodeDn === own.nodeDn ? [] : [...possibleCopiesOf(context, unit), ...unprobedOf(context, unit)],
-  )
+  // A monitor that also succeeds here after a stop may always succeed.
+  const isEvidence = ({ component }: CatalogComponent): boolean =>
+    lingeringOf(context, own).every(each => each.component.name !== component.name)
+  const copies = units
+    .filter(({ nodeDn }) => nodeDn !== own.nodeDn)
+    .flatMap(unit => [
+      ...possibleCopiesOf(context, unit),
+      ...unprobedOf(context, unit),
+      ...lingeringOf(context, unit).filter(isEvidence),
+    ])
   if (copies.length === 0 || group.redundancy === 'nwayactive') return false
   const plan = context.state.plans.get(own.groupDn) ?? []
   if (!plan.some(({ unit, role }) => unit === own.unit.name && role === 'active')) return false

@@ -95,11 +95,15 @@ export interface AmfNodeState {
    */
   copies?: readonly string[]
   /**
-   * The components of a new model of which the node has yet to find and stop any copy. Unset if its agent does not
-   * report that.
+   * The components of which the node has yet to find and stop any copy. Unset if its agent does not report that.
    * @internal
    */
   unprobed?: readonly string[]
+  /**
+   * Those of them whose monitor still succeeds after a successful stop.
+   * @internal
+   */
+  lingering?: readonly string[]
   /** Set if the node has never joined, and is known to be down. */
   isConfirmed?: true
   /** The agent that is fencing this node. */
@@ -257,6 +261,11 @@ export interface ModelCopy {
 }
 
 export interface AmfState {
+  /**
+   * Counts the unlocks and repairs after which the agents had to probe again.
+   * @internal
+   */
+  probeRound?: number
   readonly model: AmfModel
   /** The model that replaces the current one once all removed or changed groups have stopped. */
   next: AmfModel | undefined

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it, mock } from 'node:test'
@@ -58,6 +58,21 @@ describe('a held component', { timeout: 240_000 }, () => {
       cleanups.stopped(dn)
     }
     assert.deepEqual(outcomes, ["'/bin/false': exit code 1", undefined, undefined])
+  })
+
+  it('has stopped only when its monitor says so, if it was restarted by hand', async () => {
+    for (const isSwept of [false, true]) {
+      const runs = join(FOLDER, `runs-${isSwept}`)
+      const { dn, units, cleanups } = leftBehind(`monitor = /bin/sh -c 'echo >>${runs}; [ $(wc -l <${runs}) = 1 ]'`)
+      const { component } = units[0]!.components[0]!
+      Object.assign(component.commands.terminate!, { path: '/bin/true' })
+      const record = cleanups.heldRecords()[0]!
+      const cleanup = { ...record.cleanup, hadProcesses: true, monitor: { environment: {}, ...component.monitor! } }
+      cleanups.resume({ ...record, cleanup }, component)
+      await (isSwept ? cleanups.sweep(dn) : cleanups.run(dn, false, () => undefined))
+      cleanups.stopped(dn)
+      assert.equal(readFileSync(runs).length, 2)
+    }
   })
 
   it('gets its deleted record back, but only while its process runs', async t => {

@@ -8,6 +8,7 @@ import { hostClock } from '../../../../../src/library/availability/agent/host-cl
 import { PossibleCopies } from '../../../../../src/library/availability/agent/possible-copies.js'
 import { guardUntil } from '../../../../../src/library/availability/agent/process-guard.js'
 import type { AmfCommand } from '../../../../../src/library/availability/manager/manager.js'
+import { probeIdOf } from '../../../../../src/library/availability/manager/model-probes.js'
 import { V0_2_LEVEL } from '../../../../../src/library/replication/consensus/features.js'
 import { ManagerSide } from '../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../support/processes/eventually.js'
@@ -76,8 +77,20 @@ describe('the probe of a new model', () => {
     side.join(1, { probed: 'older' })
     copies.report()
     assert.deepEqual(node.unprobed, [dn])
-    copies.probedModel = side.manager.state!.model
+    copies.probeId = probeIdOf(side.manager.state!)
     copies.report()
-    assert.deepEqual(node.unprobed, [])
+    await eventually(() => node.unprobed?.length === 0)
+  })
+
+  it('reports a copy until its monitor fails, even after a successful stop', async t => {
+    const { folder, side, dn, copies, node } = await probed(t, folder => script(folder, 'touch stop; test ! -e gone'))
+    side.join(1, { probed: 'older' })
+    copies.probeId = probeIdOf(side.manager.state!)
+    copies.report()
+    await eventually(() => node.lingering?.[0] === dn)
+    copies.probeId = probeIdOf(side.manager.state!)
+    copies.report()
+    writeFileSync(join(folder, 'gone'), '')
+    await eventually(() => node.lingering === undefined)
   })
 })

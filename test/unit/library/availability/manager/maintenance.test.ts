@@ -290,6 +290,9 @@ describe('an address that is added by hand on a standby', () => {
     world.run(1000)
     const { status, problems } = checkAmf(AmfManager.contextOf(world.manager)!)
     assert.deepEqual([world.activeUnits('web'), status, problems[0]?.kind], ['web-n1', 'critical', 'address_conflict'])
+    const restart = (name: string) => world.submit({ do: 'administer', operation: 'restart', name })
+    assert.match(restart(`safSu=web-n1,${GROUP}`).reason!, /could not start again, because of node n2: taken/)
+    assert.ok(restart(`safComp=c,safSu=web-n1,${GROUP}`).isDone)
   })
 })
 
