@@ -3,14 +3,16 @@
 
 import { resolve } from 'node:path'
 import { escapeControls } from '../base/printable.js'
-import { addressesInUse, fixedInterfaces, type HostNetwork } from '../engine/config/amf/check-addresses.js'
-import { checkHost } from '../engine/config/amf/check-host.js'
-import { type AmfModel, allComponents } from '../engine/config/amf/model.js'
+import { fixedInterfaces, type HostNetwork, newAddresses } from '../engine/config/amf/check-addresses.js'
+import { checkHost, textOf } from '../engine/config/amf/check-host.js'
+import { type AmfModel, allComponents, type FloatingAddress } from '../engine/config/amf/model.js'
+import { parseIp } from '../engine/config/ip.js'
+import { isOnAnotherHost } from '../library/availability/agent/address-duplicates.js'
 import { managerChanges } from '../library/availability/agent/manager-changes.js'
 import { type AmfService, amfServiceOf } from '../library/availability/agent/manager-service.js'
 import { loadAmfModel } from '../library/availability/agent/model-source.js'
 import type { Availability } from '../library/availability/api.js'
-import { unitDnOf } from '../library/availability/manager/catalog.js'
+import { Catalog, unitDnOf } from '../library/availability/manager/catalog.js'
 import { Maintenance } from '../library/availability/manager/maintenance.js'
 import { AmfManager } from '../library/availability/manager/manager.js'
 import { digestOf } from '../library/availability/manager/model-copies.js'
@@ -49,9 +51,8 @@ export async function loadModelFile(
   const current = (await service.sync()).state?.model
   const nodelist = (await readNodeKeys(cluster.cmap)).flatMap(keys => [...keys.values()])
   const network = { interfaces: fixedInterfaces(current, hostInterfaces()), nodelist }
-  const taken = addressesInUse(model, current, hostInterfaces()).map(
-    ip => `this host already has the floating address ${ip}, so the service would not start (use a free address)`,
-  )
+  const addresses = newAddresses(model, current, script => textOf(script, HOST_FILES.read))
+  const taken = (await Promise.all(addresses.map(address => conflictsOf(address, warn)))).flat()
   const findings = [...findingsOf(model, network), ...taken, ...(await unknownNodes(cluster, model, current))]
   const before = current === undefined || findings.length === 0 ? [] : findingsOf(current, network)
   for (const finding of findings) warn(`${file}: ${finding}`)
@@ -81,7 +82,11 @@ export async function loadModelFile(
     if (names.length > 0) terminal.out(escapeControls(`To be ${effect}: ${names.join(', ')}.`))
   }
   const affected = [...preview.restarted, ...preview.stopped, ...preview.suspended, ...preview.retried]
-  const calm = affected.length > 0 ? '' : ` Nothing ${isDryRun ? 'would be' : 'is'} restarted.`
+  const { components } = new Catalog(model)
+  const probed = new Set(preview.added.filter(dn => components.get(dn)?.component.monitor !== undefined).map(nameInDn))
+  if (probed.size > 0)
+    terminal.out(escapeControls(`To be stopped first, if started by hand: ${[...probed].join(', ')}.`))
+  const calm = affected.length > 0 || probed.size > 0 ? '' : ` Nothing ${isDryRun ? 'would be' : 'is'} restarted.`
   if (isDryRun) return terminal.out(`${file} can be loaded.${calm} This was a dry run.`)
   if (timeoutS === 0 || preview.blockedBy !== undefined)
     return terminal.out(`${file} was accepted. ${PROGRAM} status shows if it is still waiting.`)
@@ -147,6 +152,20 @@ function inactiveInstances({ applications }: AmfOverview, groups: ReadonlySet<st
 
 function inactiveLine({ name }: ServiceInstanceInfo): string {
   return `Instance ${name} has no active unit (${PROGRAM} explain ${name}).`
+}
+
+async function conflictsOf(address: FloatingAddress, warn: (line: string) => void): Promise<readonly string[]> {
+  const ip = parseIp(address.ip)!.text
+  if (hostInterfaces().some(each => parseIp(each.address)?.text === ip))
+    return [`this host already has the floating address ${ip}, so the service would not start (use a free address)`]
+  try {
+    return (await isOnAnotherHost(address))
+      ? [`another host already has the floating address ${ip} (use a free address)`]
+      : []
+  } catch (error) {
+    warn(`cannot check whether another host has ${ip}: ${(error as Error).message}`)
+    return []
+  }
 }
 
 function findingsOf(model: AmfModel, network: HostNetwork): readonly string[] {

@@ -88,6 +88,31 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
       })
 
       if (kind === 'three nodes') {
+        it('load refuses the address of another host, and ignores a stale neighbour entry', async () => {
+          await site.whole()
+          const [v4, v6] = [ADDRESS.replace(/\d+$/, '99'), 'fd77::99']
+          const edit = `sed 's/= ${ADDRESS}/= ${v4}/; s/${ADDRESS_V6}/${v6}/' /etc/corosync/amf.conf >/run/new`
+          const load = 'corosync-amf load --dry-run /run/new'
+          await site.sh(CLIENT, `ip address add ${v4}/24 dev eth0; ip address add ${v6}/64 dev eth0 nodad`)
+          const { stderr } = await site.sh(1, `${edit}; ! ${load}`)
+          assert.match(stderr, /another host.*\.99 .*another host.*::99 .*nothing has changed/s)
+          assert.match((await site.sh(1, load.replace('load', 'load --force'))).stdout, /can be loaded/)
+          await site.sh(CLIENT, `ip address del ${v4}/24 dev eth0; ip address del ${v6}/64 dev eth0`)
+          await site.sh(
+            1,
+            `for ip in ${v4} ${v6}; do ip neigh replace $ip dev eth0 lladdr 2:0:0:0:0:1 nud reachable; done`,
+          )
+          assert.match((await site.sh(1, load)).stdout, /can be loaded/)
+        })
+
+        it('load says that it stops a copy that was started by hand', async () => {
+          const added =
+            'service = b {\nnodes = n1\ncomponent = db {\nstart = /bin/true\nstop = /bin/true\nmonitor = /bin/false\n}\n}'
+          const edit = `echo '${added}' | cat /etc/corosync/amf.conf - >/run/new`
+          const { stdout } = await site.sh(1, `${edit}; corosync-amf load --dry-run /run/new`)
+          assert.match(stdout, /if started by hand: db\.\n.*can be loaded\. This was/)
+        })
+
         it('leaves a node without a carrier, and repeats its announcements', async () => {
           await site.whole()
           const active = await site.serving()

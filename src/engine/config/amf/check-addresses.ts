@@ -4,7 +4,7 @@
 import { parseIp, sameNetwork } from '../ip.js'
 import type { HostInterface } from '../localnode.js'
 import type { HostWarning } from './check-resource-agents.js'
-import { type AmfModel, allComponents, type FloatingAddress } from './model.js'
+import { type AmfModel, allComponents, type Component, type FloatingAddress } from './model.js'
 
 export interface HostNetwork {
   readonly interfaces: readonly HostInterface[]
@@ -12,21 +12,43 @@ export interface HostNetwork {
   readonly nodelist: readonly unknown[]
 }
 
-/** The floating addresses of `next` that this host already has, although `current` does not manage them. */
-export function addressesInUse(
+type ReadText = (path: string) => string | undefined
+
+/** The floating addresses of `next` that `current` does not manage, so that no host should have them. */
+export function newAddresses(
   next: AmfModel,
   current: AmfModel | undefined,
-  interfaces: readonly HostInterface[],
+  read: ReadText,
+): readonly FloatingAddress[] {
+  const wanted = new Map(
+    allComponents(next).flatMap(({ address }) => (address ? [[parseIp(address.ip)!.text, address]] : [])),
+  )
+  const keyOf = ({ name, commands }: Component): string => `${name} ${commands.instantiate?.path}`
+  const mentionsOf = (component: Component): readonly string[] => addressesOfStart(component, read)
+  for (const old of current ? allComponents(current) : []) {
+    if (old.address !== undefined) wanted.delete(parseIp(old.address.ip)!.text)
+  }
+  for (const old of current && wanted.size > 0 ? allComponents(current) : []) {
+    for (const ip of mentionsOf(old).filter(each => wanted.has(each))) {
+      // A component that keeps the address is not migrated. It may ping the gateway, for example.
+      const isKept = allComponents(next).some(each => keyOf(each) === keyOf(old) && mentionsOf(each).includes(ip))
+      if (!isKept) wanted.delete(ip)
+    }
+  }
+  return [...wanted.values()]
+}
+
+/** The addresses in a component's parameters, start command and start script. */
+function addressesOfStart(
+  { commands: { instantiate: start }, environment }: Component,
+  read: ReadText,
 ): readonly string[] {
-  const textOf = (ip = ''): string | undefined => parseIp(ip)?.text
-  // A resource agent has its address among its parameters.
-  const managed = (current ? allComponents(current) : []).flatMap(({ address, environment }) =>
-    [address?.ip, ...Object.values(environment)].map(textOf),
+  // The text of a resource agent has only example addresses.
+  const file = start && environment.OCF_RESOURCE_TYPE === undefined ? read(start.path) : undefined
+  const text = [...Object.values(environment), ...(start?.arguments ?? []), file?.startsWith('#!') ? file : ''].join(
+    ' ',
   )
-  const wanted = allComponents(next).flatMap(({ address }) => textOf(address?.ip) ?? [])
-  return [...new Set(wanted)].filter(
-    ip => !managed.includes(ip) && interfaces.some(({ address }) => textOf(address) === ip),
-  )
+  return text.split(/[^\w.:]+/).flatMap(word => parseIp(word)?.text ?? [])
 }
 
 /** Omits the floating addresses of `current`, which a load may remove, so that they prove no subnet. */

@@ -102,7 +102,7 @@ function checkFenceAgent({ name, fence }: AmfNode, read: ReadFile): readonly Hos
   ])
 }
 
-function textOf(path: string, read: ReadFile): string | undefined {
+export function textOf(path: string, read: ReadFile): string | undefined {
   try {
     return new TextDecoder().decode(read(path))
   } catch {

@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { addressesInUse, fixedInterfaces } from '../../../../../src/engine/config/amf/check-addresses.js'
+import { fixedInterfaces, newAddresses } from '../../../../../src/engine/config/amf/check-addresses.js'
 import { checkHost } from '../../../../../src/engine/config/amf/check-host.js'
 import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
 import { describeModel } from '../../../../../src/library/availability/manager/describe-model.js'
@@ -172,13 +172,18 @@ describe('the keys address and standby_check', () => {
   })
 
   it('must be free, unless the current model manages them', () => {
-    const interfaces = [{ name: 'eth0', family: 4, address: '192.0.2.100', prefix: 24 }] as const
-    const agent = service('').replace('address = ', 'ocf = heartbeat:IPaddr2 ip=192.0.2.100')
-    const currents = [readModel(service('192.0.2.9/24')), MODEL, readModel(agent)]
-    assert.deepEqual(
-      currents.map(current => addressesInUse(MODEL, current, interfaces)),
-      [['192.0.2.100'], [], []],
-    )
+    const countNew = (current: string, next = MODEL): number =>
+      newAddresses(next, readModel(current), path => (path === '/vip' ? '#!/bin/sh\nIP=192.0.2.100' : undefined)).length
+    assert.equal(countNew(service('192.0.2.9/24')), 1)
+    for (const keys of [
+      'address = 192.0.2.100/24',
+      'ocf = heartbeat:IPaddr2 ip=192.0.2.100',
+      'start = /sbin/ip address add 192.0.2.100/24 dev eth0\nstop = /down',
+      'start = /vip\nstop = /down',
+    ])
+      assert.equal(countNew(service('').replace('address = ', keys)), 0, keys)
+    const pinging = (ip: string): string => service(`${ip}/24\n}\ncomponent = ping {\nrun = /bin/ping 192.0.2.1`)
+    assert.equal(countNew(pinging('192.0.2.100'), readModel(pinging('192.0.2.1'))), 1)
   })
 
   it('refuse what cannot work', () => {
