@@ -4,6 +4,7 @@
 
 /** The part of the remaining lease to wait. Components need the rest to exit after SIGTERM. */
 const WAIT_PART = 1 / 4
+const WAIT_MAX_MS = 2000
 
 export interface MajorityWaitOwner {
   remainingLeaseMs(): number
@@ -23,7 +24,7 @@ export class MajorityWait {
   start(): void {
     this.cancel()
     const review = (): void => (this.#owner.hasMajority() ? this.start() : this.giveUp())
-    const waitMs = this.#owner.remainingLeaseMs() * WAIT_PART
+    const waitMs = Math.min(this.#owner.remainingLeaseMs() * WAIT_PART, WAIT_MAX_MS)
     if (waitMs > 0) this.#timer = setTimeout(review, waitMs).unref()
     else this.#owner.stopComponents()
   }

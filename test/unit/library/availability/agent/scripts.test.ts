@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { AmfAgent } from '../../../../../src/library/availability/agent/agent.js'
+import { NodeLease } from '../../../../../src/library/availability/agent/lease.js'
 import { RingChangeTime } from '../../../../../src/library/availability/agent/lease-times.js'
 import { loadAmfModel } from '../../../../../src/library/availability/agent/model-source.js'
 import { NodeComponents } from '../../../../../src/library/availability/agent/node-components.js'
@@ -26,6 +27,8 @@ function fixture(t: TestContext, { monitor, ...scripts }: Readonly<Record<string
   t.mock.method(RingChangeTime.prototype, 'follow', async function (this: RingChangeTime) {
     this.ms = 600_000
   })
+  // Skips the wait for a new majority.
+  t.mock.getter(NodeLease.prototype, 'remainingMs', () => 0)
   const cpg = new FakeCpg()
   const clusters = [1, 2, 3].map(id => fakeCluster(cpg, id).cluster)
   cpg.reconfigure([[1, 2, 3]])
