@@ -6,7 +6,7 @@ import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
 import { amfServiceOf } from '../library/availability/agent/manager-service.js'
 import { type Availability, findName } from '../library/availability/api.js'
 import type { AmfOverview } from '../library/availability/manager/overview.js'
-import { awaitsAbsentNode } from '../library/availability/manager/progress.js'
+import { awaitsAbsentNode, groupsOf } from '../library/availability/manager/progress.js'
 import type { Cluster } from '../library/cluster/cluster.js'
 import { NoQuorumError } from '../library/core/errors.js'
 import { connect } from '../library/startup/connect.js'
@@ -233,6 +233,13 @@ async function give(cluster: Cluster, availability: Availability, request: Reque
   const isChanged = await ORDERS[command!]!(availability, name, request.target)
   if (!isChanged) terminal.out(`${command} ${name}: already in that state`)
   const explain = async () => (await availability.explain(name)).map(withLocalTimes).map(escapeControls)
+  if (command === 'unlock' && isChanged) {
+    const { state, catalog } = await amfServiceOf(cluster).sync()
+    const units = groupsOf(catalog!, findName(catalog!, name, 'unlock')).flatMap(group => group.units)
+    const absent = units.filter(({ nodeDn }) => state!.nodes.get(nodeDn)!.owner === undefined)
+    for (const node of new Set(absent.map(({ unit }) => escapeControls(unit.node))))
+      terminal.err(`${PROGRAM}: warning: node ${node} has no agent, so a copy started there by hand is not stopped`)
+  }
   let isExplained = false
   if (command === 'maintenance off') {
     const { state, catalog } = await amfServiceOf(cluster).sync()

@@ -2,7 +2,7 @@
 // warnings.
 
 import { OCF_PARAMETER, unitStoppedBy } from './component-types.js'
-import { type AmfModel, allUnits, type Component, type ServiceUnit } from './model.js'
+import { type AmfModel, allUnits, type Component, type ComponentCommand, type ServiceUnit } from './model.js'
 import type { AmfProblem } from './object-reader.js'
 import { isTarget } from './systemd-targets.js'
 
@@ -44,14 +44,18 @@ function adviceOnComponent({ name, category, commands, monitor }: Component): re
   return [[message, 'keep it in the foreground, or write start, stop and monitor']]
 }
 
+/** The floating addresses of a unit that are among the arguments of a command. */
+export function addressesUsedBy(command: ComponentCommand | undefined, { components }: ServiceUnit): readonly string[] {
+  const text = command?.arguments.join(' ') ?? ''
+  return components
+    .flatMap(({ address, environment }) => address?.ip ?? environment[`${OCF_PARAMETER}ip`] ?? [])
+    .filter(ip => text.split(ip.includes(':') ? /[^\w.:]+/ : /[^\w.]+/).includes(ip))
+}
+
 /** Warns about monitor commands. Only a component with a stop or cleanup command is probed on the standby. */
-function adviceOnMonitors({ components }: ServiceUnit): readonly Advice[] {
-  const addresses = components.flatMap(
-    ({ address, environment }) => address?.ip ?? environment[`${OCF_PARAMETER}ip`] ?? [],
-  )
-  return components.flatMap(({ name, monitor, commands }) => {
-    const words = commands.terminate || commands.cleanup ? (monitor?.arguments.join(' ').split(/[^\w.]+/) ?? []) : []
-    const used = addresses.filter(address => words.includes(address))
+function adviceOnMonitors(unit: ServiceUnit): readonly Advice[] {
+  return unit.components.flatMap(({ name, monitor, commands }) => {
+    const used = commands.terminate || commands.cleanup ? addressesUsedBy(monitor, unit) : []
     const help = 'on a standby it then reaches the active node, so test a process or a local address'
     return used.map(
       (address): Advice => [`the monitor of component ${name} uses the floating address ${address}`, help],

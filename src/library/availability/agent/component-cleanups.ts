@@ -5,7 +5,8 @@ import { randomUUID } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { builtInMonitor, OCF_NOT_RUNNING, OCF_REFUSALS } from '../../../engine/config/amf/component-types.js'
-import type { Component } from '../../../engine/config/amf/model.js'
+import type { Component, ComponentCommand, ServiceUnit } from '../../../engine/config/amf/model.js'
+import { addressesUsedBy } from '../../../engine/config/amf/model-advice.js'
 import { cleanupCommandName, unitDnOf } from '../manager/catalog.js'
 import { commandOf, graceMsOf, guardKeyOf, KILL_MS, runMonitor, statusMonitorOf } from './component-commands.js'
 import { type Cleanup, type LaunchedCommand, type MonitorCommand, stopsBeforeKill } from './guard-messages.js'
@@ -122,17 +123,26 @@ export class ComponentCleanups {
    * Runs the monitor of a component that has no run record. Resolves with its verdict, or undefined if it was not run.
    * Unless that is `stopped`, the component needs a cleanup. `isAlone`: an earlier component of its unit has stopped.
    */
-  async probe(dn: string, component: Component, isAlone: boolean): Promise<MonitorVerdict | undefined> {
+  async probe(
+    dn: string,
+    component: Component,
+    isAlone: boolean,
+    unit?: ServiceUnit,
+  ): Promise<MonitorVerdict | undefined> {
     const monitor = statusMonitorOf(dn, component)
     const isKnown = (): boolean => this.namesOf(dn).some(name => this.#known.has(name))
     if (monitor === undefined || cleanupCommandName(component) === undefined || isKnown()) return undefined
+    const isRemote = (command: ComponentCommand | undefined): boolean =>
+      isAlone && unit !== undefined && component.address === undefined && addressesUsedBy(command, unit).length > 0
+    // These commands would find and stop the server of the active node.
+    if (isRemote(monitor) && isRemote(component.commands[cleanupCommandName(component)!])) return undefined
+    const isEvidence = !isPlaceholder(monitor) && !isRemote(monitor)
     createOcfFolder(component)
     const { verdict, outcome, text } = await runMonitor(monitor)
     const isBuiltIn = builtInMonitor(component) !== undefined
     const refusal = OCF_REFUSALS.find(code => isBuiltIn && code === outcome)
     this.#refusals.set(dn, refusal)
-    if (verdict === 'running' && !isBuiltIn && !isPlaceholder(monitor) && !component.address)
-      this.#copies()?.found.set(dn, monitor)
+    if (verdict === 'running' && !isBuiltIn && isEvidence && !component.address) this.#copies()?.found.set(dn, monitor)
     else this.#copies()?.found.delete(dn)
     if (verdict !== 'running' && this.#copies()?.names.includes(dn)) {
       const command = commandOf(dn, component, cleanupCommandName(component)!)
@@ -155,10 +165,7 @@ export class ComponentCleanups {
       isStopCommand: true,
       state: isRunning || hasFailed ? 'running' : 'unknown',
       ...(!isTrusted && { monitor: undefined }),
-      ...(!isTrusted &&
-        verdict === 'running' &&
-        !isPlaceholder(monitor) &&
-        this.#copies() && { untrustedMonitor: monitor }),
+      ...(!isTrusted && verdict === 'running' && isEvidence && this.#copies() && { untrustedMonitor: monitor }),
     })
     return verdict
   }

@@ -179,7 +179,7 @@ export class NodeComponents {
     for (const dn of this.#probed.keys())
       if (this.#access.manager.componentOf(dn) === undefined) this.#probed.delete(dn)
     for (const dn of this.#access.manager.state?.nodes.get(this.#nodeDn)?.unprobed ?? []) this.#probed.delete(dn)
-    const probes = units.map(async ({ components }) => {
+    const probes = units.map(async ({ components, unit }) => {
       const found: string[] = []
       let hasGap = false
       // Probe sequentially in model order, so that the cleanups run in the reverse of that order.
@@ -190,7 +190,7 @@ export class NodeComponents {
           continue
         }
         this.#probed.set(dn, component)
-        const verdict = await this.#cleanups.probe(dn, this.#withVariables(component), hasGap)
+        const verdict = await this.#cleanups.probe(dn, this.#withVariables(component), hasGap, unit)
         if (verdict === 'stopped') hasGap = true
         else if (verdict !== undefined) found.push(dn)
       }

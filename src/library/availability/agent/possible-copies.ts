@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { nodeDnOf, unitDnOf } from '../manager/catalog.js'
 import { backoffMs } from '../manager/fencing.js'
 import { AmfManager } from '../manager/manager.js'
-import { awaitedOf, awaitsProbeReport, probeIdOf } from '../manager/model-probes.js'
+import { awaitedOf, awaitsProbeReport, probeIdOf, runsNowhere } from '../manager/model-probes.js'
 import { COPY_REMEDY } from '../manager/possible-copies.js'
 import { runMonitor, runToEnd } from './component-commands.js'
 import type { Cleanup, MonitorCommand } from './guard-messages.js'
@@ -66,9 +66,14 @@ export class PossibleCopies {
     let failures = 0
     let retryAt = hostClock() + backoffMs(failures)
     let stoppedResults = 0
+    let mayBeRemote = this.#runsElsewhere(dn)
     await this.#stops.get(dn)
     while (isCurrent()) {
+      const ranElsewhere = this.#runsElsewhere(dn)
       const { verdict } = await runMonitor(untrustedMonitor!)
+      if (verdict === 'running') mayBeRemote = ranElsewhere || this.#runsElsewhere(dn)
+      // The successes have ended with the active component. A request to its address may now hang for ever.
+      else if (mayBeRemote && !this.#runsElsewhere(dn)) break
       stoppedResults = verdict === 'stopped' ? stoppedResults + 1 : 0
       if (stoppedResults === STOPPED_RESULTS) break
       const context = AmfManager.contextOf(this.#access.manager)
@@ -83,6 +88,11 @@ export class PossibleCopies {
       await pause(this.#monitorMs, undefined, { ref: false })
     }
     if (isCurrent()) await this.forget(dn)
+  }
+
+  #runsElsewhere(dn: string): boolean {
+    const context = AmfManager.contextOf(this.#access.manager)
+    return context !== undefined && !runsNowhere(context, dn)
   }
 
   /** Resolves when no retry of the stop command runs, so that the component can start. */

@@ -29,7 +29,7 @@ export function probeIdleComponents(context: ManagerContext, groups: readonly Ca
     .filter(({ dn, instances }) => !context.isMaintained(dn) && instances.some(each => !state.admin.has(each.dn)))
     .filter(({ units }) => units.some(({ around }) => around.every(dn => !state.admin.has(dn))))
     .flatMap(({ units }) => units.flatMap(({ components }) => components.map(({ dn }) => dn)))
-    .filter(dn => peersOf(catalog, dn).every(each => context.component(each).presence === 'uninstantiated'))
+    .filter(dn => runsNowhere(context, dn))
   requireProbes(state, catalog, dn => idle.includes(dn))
   if ([...state.nodes.values()].some(({ unprobed }) => unprobed?.length)) state.probeRound = (state.probeRound ?? 0) + 1
 }
@@ -93,6 +93,10 @@ export function dropLingering(context: ManagerContext): void {
 /** Also true for an agent that has joined below feature level 5, and has not reported since. */
 export function awaitsProbeReport(state: AmfState, { unprobed, lingering }: AmfNodeState): boolean {
   return lingering !== undefined || (unprobed?.some(dn => !isStuck(state, dn)) ?? true)
+}
+
+export function runsNowhere(context: ManagerContext, dn: string): boolean {
+  return peersOf(context.catalog, dn).every(each => context.component(each).presence === 'uninstantiated')
 }
 
 function isLingeringAnywhere(nodes: AmfState['nodes'], catalog: Catalog, dn: string): boolean {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
@@ -14,11 +14,11 @@ import { ManagerSide } from '../../../../support/availability/manager-side.js'
 import { eventually } from '../../../../support/processes/eventually.js'
 
 /** Probes and stops a component whose stop fails until the file `stop` exists. */
-async function probed(t: TestContext, monitorIn: (folder: string) => string) {
+async function probed(t: TestContext, monitorIn: (folder: string) => string, stopArguments = '') {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-copies-'))
   process.env.COROSYNC_AMF_RUN_DIR = folder
   guardUntil('lease', hostClock() + 600_000)
-  const lines = `start = /bin/true\nstop = /usr/bin/test -e ${folder}/stop\nmonitor = ${monitorIn(folder)}`
+  const lines = `start = /bin/true\nstop = /usr/bin/test -e ${folder}/stop ${stopArguments}\nmonitor = ${monitorIn(folder)}`
   const side = new ManagerSide(`service = s {\nnodes = n1\ncomponent = c {\n${lines}\n}\n}`, {}, V0_2_LEVEL).start()
   const access = { manager: side.manager, submit: async (each: AmfCommand) => side.submit(1, each), warn: () => {} }
   const copies = new PossibleCopies('n1', access, () => true, 20)
@@ -29,8 +29,9 @@ async function probed(t: TestContext, monitorIn: (folder: string) => string) {
   })
   const cleanups = new ComponentCleanups(access.warn, () => copies)
   const { dn, component } = [...side.manager.catalog!.components.values()][0]!
+  const unit = { components: [{ address: { ip: '192.0.2.1' } }] } as never
   const probe = async (): Promise<void> => {
-    if ((await cleanups.probe(dn, component, true)) === undefined) return
+    if ((await cleanups.probe(dn, component, true, unit)) === undefined) return
     assert.deepEqual(cleanups.components, [], 'it is no stray')
     await cleanups.run(dn, true, () => undefined)
   }
@@ -62,6 +63,20 @@ describe('a failed stop after an untrusted probe', { timeout: 240_000 }, () => {
 
   it('is ignored if the monitor is /bin/true', async t => {
     assert.deepEqual((await probed(t, () => '/bin/true')).copies.names, [])
+  })
+
+  it('is ignored if the monitor names the floating address, and not run if the stop command does too', async t => {
+    const monitor = (folder: string): string => `${script(folder, '')} 192.0.2.1:80`
+    assert.deepEqual((await probed(t, monitor)).copies.names, [])
+    assert.ok(!existsSync(join((await probed(t, monitor, '-a 192.0.2.1')).folder, 'runs')))
+  })
+
+  it('ends with the active component, if the monitor is unclear from then on', async t => {
+    const { side, node } = await probed(t, folder => script(folder, '[ $(wc -l <runs) = 1 ] || kill -9 $$'))
+    assert.ok(node.copies)
+    side.submit(1, { do: 'administer', operation: 'lock', name: 'safSi=s,safApp=s' })
+    side.obey()
+    await eventually(() => node.copies === undefined)
   })
 
   it('is still reported after an unclear probe', async t => {
