@@ -186,12 +186,15 @@ export class ComponentCleanups {
   }
 
   /** Registers the cleanup of a held component again, with the commands of this release. */
-  resume({ cleanup, groups }: Leftover, component: Component): void {
+  resume({ cleanup, groups }: Leftover, component: Component): Pick<Cleanup, 'isUntracked'> {
     const { component: dn, isStopCommand, state, held, hadProcesses, monitor } = cleanup
     const isReplaced = hadProcesses === true && groups.every(({ pid }) => pid !== held?.pid)
-    const isUntracked = (cleanup.isUntracked || isReplaced) && monitor !== undefined && !isPlaceholder(monitor)
+    // A resource agent and systemd find the processes themselves.
+    const isPlain = monitor !== undefined && builtInMonitor(component) === undefined && !isPlaceholder(monitor)
+    const isUntracked = isReplaced && isPlain
     this.#known.set(dn, { key: guardKeyOf(dn, component), cleanup })
     this.#keep(dn, component, { isStopCommand, state, isUntracked }, groups)
+    return { isUntracked }
   }
 
   /** Makes a held component an ordinary leftover. */

@@ -280,8 +280,8 @@ async function cleanUp(
   if (await mayStillRun(kept, result)) return result.text
   const { isUntracked, monitor } = cleanup
   if (result.outcome === 0 && isUntracked && monitor !== undefined) {
-    // A retry must run the command again.
-    kept.stop = undefined
+    // A retry must run the command again, which may then find nothing to stop.
+    Object.assign(kept, { stop: undefined, cleanup: { ...cleanup, state: 'unknown' } })
     if (!(await awaitStopped(monitor, result.leftMs, each => runWithin(groups, each)))) return STILL_RUNNING
   }
   if (result.outcome !== 0)
@@ -309,17 +309,19 @@ async function runWithin(
 }
 
 async function mayStillRun(
-  { cleanup: { monitor, untrustedMonitor, isStopCommand, state }, isBeforeStart, groups }: KeptCleanup,
+  { cleanup: { monitor, untrustedMonitor, isStopCommand, isUntracked, state }, isBeforeStart, groups }: KeptCleanup,
   { outcome, leftMs }: CommandResult,
 ): Promise<boolean> {
   if (outcome === 0 || outcome === undefined) return outcome === undefined
-  if (untrustedMonitor !== undefined) return true
+  // A server that is shutting down may fail its monitor, and still serve its open connections.
+  if (untrustedMonitor !== undefined || (isUntracked && state === 'running')) return true
   if (monitor !== undefined) {
     // Limit the monitor to the rest of the command's timeout, because other nodes wait no longer before they take over.
     const timeoutMs = Math.max(1, Math.min(monitor.timeoutMs, leftMs))
     const { verdict } = await askMonitor({ ...monitor, timeoutMs }, each => runWithin(groups, each))
     // rule: monitor-judges-failed-stop
     if (verdict !== 'unclear') return verdict === 'running'
+    if (isUntracked) return true
   }
   // Stop commands fail if there is nothing to stop: `ip addr del` exits with 2.
   // rule: stop-may-find-nothing

@@ -75,7 +75,7 @@ export interface Cleanup {
   readonly held?: LaunchedCommand | undefined
   /** Set beside `held` if processes of the start command were running. */
   readonly hadProcesses?: boolean
-  /** An administrator may have restarted the component, so only its monitor can confirm a stop. */
+  /** An administrator may have restarted the component, so the guard does not know its processes. */
   readonly isUntracked?: boolean
   /** The path of the component's run record (run-records.ts). */
   readonly file?: string | undefined

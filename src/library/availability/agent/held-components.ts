@@ -120,7 +120,7 @@ export class HeldComponents {
     const adoptions = records.map(async record => {
       const { component: dn, held, expires } = record.cleanup
       const { program, component } = host.open(dn)
-      cleanups.resume(record, component)
+      const { isUntracked } = cleanups.resume(record, component)
       if (!isExpected(dn)) return
       running.add(dn)
       try {
@@ -129,9 +129,12 @@ export class HeldComponents {
         if (!running.has(dn)) return
         const adoption = program.adopt!(held!, record.groups)
         if (expires) addresses.push(adoption)
-        if (await adoption) return
+        const works = await adoption
+        if (works && !isUntracked) return
+        if (works) cleanups.warn(`it restarts ${dn}, which was started by hand, so that its processes are tracked`)
         // A sick component fails its monitor too. Where there is one, only its "not running" excuses a failed stop.
-        if (running.has(dn) && statusMonitorOf(dn, component) === undefined) cleanups.move(dn, ['running'], 'unknown')
+        else if (running.has(dn) && (isUntracked || statusMonitorOf(dn, component) === undefined))
+          cleanups.move(dn, ['running'], 'unknown')
       } catch (error) {
         // An address may still be permanent, so the lease does not cover it.
         cleanups.warn(`it stops ${dn}, which it cannot adopt: ${(error as Error).message}`)

@@ -21,7 +21,7 @@ const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-held-'))
 const UNCLEAR = "monitor = /bin/sh -c 'kill -9 $$'"
 
 /** A held component whose adoption and stop command fail. */
-function leftBehind(monitor: string, isAddress = false) {
+function leftBehind(monitor: string, isAddress = false, works = false) {
   process.env.COROSYNC_AMF_RUN_DIR = mkdtempSync(join(FOLDER, 'run-'))
   const text = `service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\n${monitor}\n}\n}`
   const units = [...new Catalog(readModel(text)).units.values()]
@@ -34,7 +34,7 @@ function leftBehind(monitor: string, isAddress = false) {
   const held = new HeldComponents({
     cleanups,
     running: new Set(),
-    open: () => ({ component, program: { hold, adopt: async () => false } as never }),
+    open: () => ({ component, program: { hold, adopt: async () => works } as never }),
     forget: () => {},
     probe: async () => [],
     endAll: async () => [],
@@ -72,6 +72,19 @@ describe('a held component', { timeout: 240_000 }, () => {
       await (isSwept ? cleanups.sweep(dn) : cleanups.run(dn, false, () => undefined))
       cleanups.stopped(dn)
       assert.equal(readFileSync(runs).length, 2)
+    }
+  })
+
+  it('is not adopted after a restart by hand, and its monitor then excuses no failed stop', async () => {
+    for (const works of [false, true]) {
+      const { dn, units, cleanups, held } = leftBehind('monitor = /bin/false', false, works)
+      const { cleanup } = cleanups.heldRecords()[0]!
+      const monitor = { environment: {}, ...units[0]!.components[0]!.component.monitor! }
+      writeRunRecord(cleanup.file, { ...cleanup, hadProcesses: true, monitor }, [], NO_GUARD)
+      assert.deepEqual((await held.adopt(units, () => true)).running, [])
+      const stop = cleanups.run(dn, false, () => undefined)
+      await (works ? assert.rejects(stop, /exit code 1/) : stop)
+      cleanups.stopped(dn)
     }
   })
 
