@@ -72,7 +72,7 @@ export class PossibleCopies {
       const ranElsewhere = this.#runsElsewhere(dn)
       const { verdict } = await runMonitor(untrustedMonitor!)
       if (verdict === 'running') mayBeRemote = ranElsewhere || this.#runsElsewhere(dn)
-      // The successes have ended with the active component. A request to its address may now hang for ever.
+      // The monitor succeeded only while the active component ran. A request to its address may now hang for ever.
       else if (mayBeRemote && !this.#runsElsewhere(dn)) break
       stoppedResults = verdict === 'stopped' ? stoppedResults + 1 : 0
       if (stoppedResults === STOPPED_RESULTS) break
