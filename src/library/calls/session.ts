@@ -25,7 +25,28 @@ export interface SessionResource {
   close(): unknown
 }
 
+/** The identity and the rights of a client on the network. */
+export interface Credential {
+  /** Never reused, unlike the name. */
+  readonly id: string
+  readonly name: string
+  readonly role: 'read' | 'write' | 'admin'
+  /** The client may use only locks, maps, queues and channels whose names start with this. */
+  readonly prefix: string
+}
+
+/** The terms on which a listener opens sessions, which outlive their connections. */
+export interface SessionTerms {
+  readonly maxLeaseMs: number
+  /** Resolves when the listener will remember, after a restart, that a session may hold a lock. */
+  recordUse(): Promise<void>
+}
+
 export interface CallSessionOptions {
+  /** Undefined on a Unix socket. */
+  readonly credential?: Credential | undefined
+  /** Undefined if the listener opens no sessions. */
+  readonly sessions?: SessionTerms | undefined
   readonly cluster: ClusterHandle
   readonly peer: PeerCredentials
   /** The connection's number, which identifies it as an owner in a replicated state. */
@@ -39,6 +60,8 @@ export interface CallSessionOptions {
 }
 
 export class CallSession implements CallSessionOptions {
+  readonly credential: Credential | undefined
+  readonly sessions: SessionTerms | undefined
   readonly cluster: ClusterHandle
   readonly peer: PeerCredentials
   readonly connection: number
@@ -51,6 +74,8 @@ export class CallSession implements CallSessionOptions {
   #isClosed = false
 
   constructor(options: CallSessionOptions) {
+    this.credential = options.credential
+    this.sessions = options.sessions
     this.cluster = options.cluster
     this.peer = options.peer
     this.connection = options.connection
