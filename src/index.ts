@@ -31,7 +31,7 @@ export type {
   SubscribeOptions,
 } from './library/coordination/channels/api.js'
 export type { UpgradeStatus } from './library/coordination/client/server-requests.js'
-export type { ElectionOptions, Lead, Lock, LockOptions } from './library/coordination/locks/api.js'
+export type { ElectionOptions, Lead, Lock, LockOptions, WhileHeld } from './library/coordination/locks/api.js'
 export type { Leader, LeaderEvent, LockHolder, LockInfo } from './library/coordination/locks/store.js'
 export type { EntryInfo, MapPage, SharedMap, TransactionResult } from './library/coordination/maps/api.js'
 export type { VersionCondition } from './library/coordination/maps/commands.js'

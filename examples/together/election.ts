@@ -4,10 +4,11 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { cluster } from './node.js'
 
 for (;;) {
-  const { term, signal } = await cluster.elect('worker')
-  while (!signal.aborted) {
+  const lead = await cluster.elect('worker')
+  const { term, signal } = lead
+  while (lead.isHeld) {
     console.log(`node ${cluster.nodeId} works in term ${term}`)
     await pause(1000, undefined, { signal }).catch(() => {})
   }
-  console.log(signal.reason.message)
+  console.log(signal.reason?.message)
 }

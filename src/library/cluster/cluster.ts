@@ -12,6 +12,7 @@ import {
   type Lead,
   type Lock,
   type LockOptions,
+  type WhileHeld,
 } from '../coordination/locks/api.js'
 import { locksOf } from '../coordination/locks/replica.js'
 import type { Leader, LeaderEvent, LockInfo } from '../coordination/locks/store.js'
@@ -99,12 +100,16 @@ export class Cluster extends ClusterHandle {
     return setNodeAddress(this, nodeId, address)
   }
 
+  /** Holds the lock until the callback ends, and resolves with its result. Rejects if the lock was lost meanwhile. */
+  lock<Result>(name: string, callback: WhileHeld<Lock, Result>): Promise<Result>
+  lock<Result>(name: string, options: LockOptions | undefined, callback: WhileHeld<Lock, Result>): Promise<Result>
   /**
    * Acquires the distributed lock with this name. Rejects with WaitTimeoutError if other clients hold it for longer
    * than `waitMs`. Without a majority, it rejects with the same errors as `Replica.submit`.
    */
-  lock(name: string, options?: LockOptions): Promise<Lock> {
-    return acquireLock(locksOf(this).service, name, options)
+  lock(name: string, options?: LockOptions): Promise<Lock>
+  lock(name: string, ...rest: unknown[]): Promise<unknown> {
+    return acquireLock(locksOf(this).service, name, ...rest)
   }
 
   /** Lists all locks that are held, with their waiters. */
@@ -112,21 +117,25 @@ export class Cluster extends ClusterHandle {
     return locksOf(this).service.list()
   }
 
+  /** Runs the callback as the leader, resigns when it ends, and resolves with its result. */
+  elect<Result>(name: string, callback: WhileHeld<Lead, Result>): Promise<Result>
+  elect<Result>(name: string, options: ElectionOptions | undefined, callback: WhileHeld<Lead, Result>): Promise<Result>
   /**
    * Joins the leader election with this name, and resolves when this process is the leader. There is one leader at a
    * time.
    */
-  elect(name: string, options?: ElectionOptions): Promise<Lead> {
-    return acquireLead(locksOf(this).service, name, options)
+  elect(name: string, options?: ElectionOptions): Promise<Lead>
+  elect(name: string, ...rest: unknown[]): Promise<unknown> {
+    return acquireLead(locksOf(this).service, name, ...rest)
   }
 
   /** Returns the current leader of the election with this name, or undefined if there is none. */
-  leader(name: string): Promise<Leader | undefined> {
+  leader<Value = unknown>(name: string): Promise<Leader<Value> | undefined> {
     return locksOf(this).service.leader(name)
   }
 
-  /** Watches an election: yields the current leader, and then every change of leader. */
-  followLeader(name: string): Promise<Tracking<LeaderEvent>> {
+  /** Watches an election: yields the current leader, and then every change of the leader or its value. */
+  followLeader<Value = unknown>(name: string): Promise<Tracking<LeaderEvent<Value>>> {
     return locksOf(this).service.followLeader(name)
   }
 

@@ -23,6 +23,7 @@ import type { AttachReply } from '../common/call-protocol.js'
 import type { WriteArguments } from '../common/store-access.js'
 import type { LockKindCode } from '../locks/kind.js'
 import { LockKind } from '../locks/kind.js'
+import { checkedLeaderValue } from '../locks/leader-value.js'
 import { locksOf } from '../locks/replica.js'
 import { LOCK_WRITES } from '../locks/writes.js'
 import { mapsOf } from '../maps/replica.js'
@@ -65,6 +66,11 @@ function checkListOf(check: (name: string, item: unknown) => void): (name: strin
 
 function checkLockKind(name: string, value: unknown): void {
   checkWord(name, value, Object.values(LockKind))
+}
+
+function checkLeaderValue(name: string, value: unknown): void {
+  checkCallBytes(name, value)
+  checkedLeaderValue(value as Uint8Array)
 }
 
 function checkDeliveryEnd(name: string, value: unknown): void {
@@ -134,6 +140,8 @@ export const LIBRARY_CALLS: CallTable = {
   }),
   ...ticketCalls(locksOf, LOCK_WRITES, {
     'lock.request': { ...REQUEST_CHECKS, kind: checkLockKind, name: checkName, isShared: checkBoolean },
+    'lock.campaign': { ...REQUEST_CHECKS, name: checkName, value: checkLeaderValue },
+    'lock.publish': { number: checkRequestNumber, value: checkLeaderValue },
     'lock.renew': { number: checkRequestNumber },
     'lock.release': { numbers: checkListOf(checkRequestNumber) },
   }),

@@ -8,8 +8,18 @@ import { checkTime } from '../../core/wait-options.js'
 import type { LockOptions } from '../locks/api.js'
 import type { LockKindCode } from '../locks/kind.js'
 import { LockKind } from '../locks/kind.js'
+import { checkedLeaderValue } from '../locks/leader-value.js'
 import { locksOf } from '../locks/replica.js'
-import { defineCall } from './define.js'
+import type { LockClaim } from '../locks/service.js'
+import type { OwnLockTicket } from '../locks/store.js'
+import {
+  CALL_VALUES,
+  type CallValue,
+  checkCallValue,
+  defineCall,
+  HANDLE_CHECKS,
+  type HandleArguments,
+} from './define.js'
 import { longResult } from './long-results.js'
 import { ServedClaim } from './ownership.js'
 import { ConnectionShare } from './share.js'
@@ -19,21 +29,22 @@ interface Named {
   readonly name: string
 }
 
+type Acquiring = Named & LockOptions & { readonly value?: CallValue }
+
 const NAME = { name: checkName }
 const TIMES = { waitMs: checkAmount, ttlMs: checkTime }
 
-async function acquire(
-  kind: LockKindCode,
-  args: Named & LockOptions,
-  { session, signal }: RunningCall,
-): Promise<CallMessage> {
+class ServedLead extends ServedClaim<LockClaim['request'], OwnLockTicket> {}
+
+async function acquire(kind: LockKindCode, args: Acquiring, { session, signal }: RunningCall): Promise<CallMessage> {
   const { name, ttlMs = 0, shared = false } = args
+  const value = args.value === undefined ? undefined : checkedLeaderValue(CALL_VALUES.encode(args.value))
   const locks = locksOf(session.cluster)
   const claim = await locks.service.claim(
-    { kind, name, ttlMs, isShared: shared, clientPid: session.peer.pid },
+    { kind, name, ttlMs, isShared: shared, value, clientPid: session.peer.pid },
     { ...args, signal },
   )
-  const served = new ServedClaim(locks, claim)
+  const served = kind === LockKind.LOCK ? new ServedClaim(locks, claim) : new ServedLead(locks, claim)
   const validMs = served.promiseMs()
   return { handle: session.add(served), [kind === LockKind.LOCK ? 'fence' : 'term']: claim.ticket!.fence, validMs }
 }
@@ -51,16 +62,23 @@ export const LOCK_CALLS: CallTable = {
     run: (args, call) => acquire(LockKind.LOCK, args, call),
   }),
   ...defineCall('lock.list', { run: (_, call) => list(LockKind.LOCK, call) }),
-  ...defineCall<Named & LockOptions>('election.campaign', {
+  ...defineCall<Acquiring>('election.campaign', {
     required: NAME,
-    optional: TIMES,
+    optional: { ...TIMES, value: checkCallValue },
     kind: 'claim',
     run: (args, call) => acquire(LockKind.ELECTION, args, call),
+  }),
+  ...defineCall<HandleArguments & { readonly value: CallValue }>('election.publish', {
+    required: { ...HANDLE_CHECKS, value: checkCallValue },
+    run({ handle, value }, { session }) {
+      const { claim } = session.get(handle, ServedLead)
+      return locksOf(session.cluster).service.publish(claim, checkedLeaderValue(CALL_VALUES.encode(value)))
+    },
   }),
   ...defineCall('election.list', { run: (_, call) => list(LockKind.ELECTION, call) }),
   ...defineCall<Named>('election.leader', {
     required: NAME,
-    run: async ({ name }, { session }) => ({ leader: await locksOf(session.cluster).service.leader(name) }),
+    run: async ({ name }, { session }) => ({ leader: await locksOf(session.cluster).service.storedLeader(name) }),
   }),
   ...defineCall<Named>('election.observe', {
     required: NAME,

@@ -178,8 +178,9 @@ export class ClientFeed implements StateFollower {
   }
 
   #sendState(isFirst = false): void {
-    const { replica, self } = this.#options
-    const snapshot: Uint8Array = (this.#legacy ?? replica.machine).snapshot()
+    const { replica, self, level } = this.#options
+    const { machine } = replica
+    const snapshot: Uint8Array = this.#legacy?.snapshot() ?? machine.legacy?.snapshotAt?.(level) ?? machine.snapshot()
     this.#stateBytes = snapshot.length
     this.#sendIdentity()
     this.levelChanged(replica.level)

@@ -3,16 +3,17 @@
 
 // biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
 
-import { checkBoolean } from '../../core/arguments.js'
-import { checkOptions } from '../../core/options.js'
+import { ArgumentError, checkBoolean } from '../../core/arguments.js'
+import { checkOptions, unchecked } from '../../core/options.js'
 import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import { checkName } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
 import { LockKind } from './kind.js'
+import { encodeLeaderValue } from './leader-value.js'
 import type { LockClaim, LockService } from './service.js'
 
-const ELECTION_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime }
-const LOCK_CHECKS = { ...ELECTION_CHECKS, shared: checkBoolean }
+const ELECTION_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime, value: unchecked }
+const LOCK_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime, shared: checkBoolean }
 
 export interface LockOptions extends WaitOptions {
   /** Acquires the lock in shared mode, together with other shared holders. */
@@ -24,7 +25,12 @@ export interface LockOptions extends WaitOptions {
 export interface ElectionOptions extends WaitOptions {
   /** The leadership expires after this time, even if the leader hangs. `renew` restarts the time. */
   readonly ttlMs?: number
+  /** Published when this process becomes the leader, for example its URL. JSON of at most 4096 bytes. */
+  readonly value?: unknown
 }
+
+/** Runs while a lock or leadership is held. */
+export type WhileHeld<Held, Result> = (held: Held) => Result | PromiseLike<Result>
 
 /** A granted lock or leadership, valid until it is released or lost. */
 class Ownership {
@@ -43,6 +49,11 @@ class Ownership {
     return this.#claim.signal
   }
 
+  /** False after a release, and as soon as this process knows of a loss. Use it as the condition of a loop. */
+  get isHeld(): boolean {
+    return this.#service.isHeld(this.#claim)
+  }
+
   protected get number(): number {
     return this.#claim.ticket!.fence
   }
@@ -52,6 +63,10 @@ class Ownership {
     const advice = 'It restarts the ttlMs that was passed to lock or elect.'
     checkSurplusArguments('renew', arguments, [], this.#service.access.cluster.context, advice)
     await this.#service.renew(this.#claim)
+  }
+
+  protected setValue(value: unknown): Promise<void> {
+    return this.#service.publish(this.#claim, encodeLeaderValue(this.name, value, this.#service.access.cluster.context))
   }
 
   protected free(): Promise<void> {
@@ -85,22 +100,64 @@ export class Lead extends Ownership {
     return this.number
   }
 
+  /** Replaces the value that `leader` and `followLeader` show. Rejects with OwnershipLostError after the leadership. */
+  async publish(value: unknown): Promise<void> {
+    await this.setValue(value)
+  }
+
   /** Gives up the leadership. Resolves when another client can become the leader. */
   resign(): Promise<void> {
     return this.free()
   }
 }
 
-export async function acquireLock(service: LockService, name: string, options: LockOptions = {}): Promise<Lock> {
-  checkName('name', name)
+/** Implements `lock(name, options?, callback?)`. `rest` has the arguments after the name. */
+export async function acquireLock(service: LockService, name: string, ...rest: unknown[]): Promise<unknown> {
+  const { options, callback } = argumentsOf<LockOptions, Lock>('lock', service, name, rest)
   checkOptions(options, LOCK_CHECKS, 'lock', service.access.cluster.context)
   const request = { kind: LockKind.LOCK, name, ttlMs: options.ttlMs ?? 0, isShared: options.shared === true }
-  return new Lock(service, await service.claim(request, options))
+  const claim = await service.claim(request, options)
+  const lock = new Lock(service, claim)
+  if (callback === undefined) return lock
+  try {
+    service.checkNotLost(claim)
+    const result = await callback(lock)
+    service.checkNotLost(claim)
+    return result
+  } finally {
+    await lock.release()
+  }
 }
 
-export async function acquireLead(service: LockService, name: string, options: ElectionOptions = {}): Promise<Lead> {
+/** Implements `elect` in the same way. A loss is the normal end of a leader's loop, and so is no error. */
+export async function acquireLead(service: LockService, name: string, ...rest: unknown[]): Promise<unknown> {
+  const { context } = service.access.cluster
+  const { options, callback } = argumentsOf<ElectionOptions, Lead>('elect', service, name, rest)
+  checkOptions(options, ELECTION_CHECKS, 'elect', context)
+  const value = options.value === undefined ? undefined : encodeLeaderValue(name, options.value, context)
+  const request = { kind: LockKind.ELECTION, name, ttlMs: options.ttlMs ?? 0, isShared: false, value }
+  const lead = new Lead(service, await service.claim(request, options))
+  if (callback === undefined) return lead
+  try {
+    return await callback(lead)
+  } finally {
+    await lead.resign()
+  }
+}
+
+function argumentsOf<Options, Held>(
+  call: string,
+  service: LockService,
+  name: string,
+  rest: readonly unknown[],
+): { readonly options: Options; readonly callback: WhileHeld<Held, unknown> | undefined } {
   checkName('name', name)
-  checkOptions(options, ELECTION_CHECKS, 'elect', service.access.cluster.context)
-  const request = { kind: LockKind.ELECTION, name, ttlMs: options.ttlMs ?? 0, isShared: false }
-  return new Lead(service, await service.claim(request, options))
+  const [options = {}, callback, surplus] = typeof rest[0] === 'function' ? [undefined, ...rest] : rest
+  if (typeof callback === 'function') {
+    if (surplus !== undefined) throw new ArgumentError(`the callback must be last: ${call}(name, options, callback)`)
+    return { options: options as Options, callback: callback as WhileHeld<Held, unknown> }
+  }
+  const { context } = service.access.cluster
+  checkSurplusArguments(call, [name, ...rest], ['name', 'options'], context, 'A callback must be a function.')
+  return { options: options as Options, callback: undefined }
 }

@@ -10,7 +10,7 @@ import type { Owner } from '../state/tickets.js'
 import type { LockKindCode } from './kind.js'
 import { LockKind } from './kind.js'
 import type { LockAnswer, LockTable, LockTicket } from './state.js'
-import type { Leader, LeaderObserver, LockHolder, LockInfo, LockStore, OwnLockTicket } from './store.js'
+import type { LeaderObserver, LockHolder, LockInfo, LockStore, OwnLockTicket, StoredLeader } from './store.js'
 
 /** How long `followLeader` keeps the last known leader while the replica catches up or waits for other replicas. */
 const CATCH_UP_MS = 2000
@@ -72,7 +72,7 @@ export class LocalLockStore implements LockStore {
     return scanInTurn(turn, () => runInSteps(this.#replica.timers, lockInfosOf(table, kind)))
   }
 
-  async leader(name: string): Promise<Leader | undefined> {
+  async leader(name: string): Promise<StoredLeader | undefined> {
     return leaderOf((await this.#copy.sync()).holder(LockKind.ELECTION, name))
   }
 
@@ -83,14 +83,14 @@ export class LocalLockStore implements LockStore {
     return `process ${pid} on node ${owner.nodeId} has held it since ${dateOf(since).toISOString()}`
   }
 
-  observe(name: string, _known: Leader | undefined, changed: () => void): LeaderObserver {
+  observe(name: string, _known: StoredLeader | undefined, changed: () => void): LeaderObserver {
     const { machine } = this.#copy
     const changes = this.#changes
     return {
       get isCurrent(): boolean {
         return changes.hasMajority
       },
-      get leader(): Leader | undefined {
+      get leader(): StoredLeader | undefined {
         return leaderOf(machine.holder(LockKind.ELECTION, name))
       },
       start: async () => {
@@ -105,8 +105,10 @@ export class LocalLockStore implements LockStore {
   }
 }
 
-function leaderOf(holder: LockTicket | undefined): Leader | undefined {
-  return holder === undefined ? undefined : { ...holderOf(holder), term: holder.fence }
+function leaderOf(holder: LockTicket | undefined): StoredLeader | undefined {
+  return holder === undefined
+    ? undefined
+    : { ...holderOf(holder), term: holder.fence, ...(holder.value && { value: holder.value }) }
 }
 
 export function* lockInfosOf(table: LockTable, wanted: LockKindCode): Work<readonly LockInfo[]> {

@@ -6,7 +6,7 @@ import { withDates } from '../client/server-caller.js'
 import { ServerStreamReader } from '../client/stream-reader.js'
 import type { LockKindCode } from './kind.js'
 import { LockKind } from './kind.js'
-import type { Leader, LeaderEvent, LeaderObserver, LockInfo, LockStore, OwnLockTicket } from './store.js'
+import type { LeaderEvent, LeaderObserver, LockInfo, LockStore, OwnLockTicket, StoredLeader } from './store.js'
 
 /** After a timeout, a thin client waits this long for the server to name the holder. */
 const HOLDER_MS = 500
@@ -32,8 +32,8 @@ export class RemoteLockStore implements LockStore {
     return (await this.#connection.server.listWithDates<{ locks: readonly LockInfo[] }>(call)).locks
   }
 
-  async leader(name: string): Promise<Leader | undefined> {
-    return withDates(await this.#connection.server.call<LeaderEvent>('election.leader', { name })).leader
+  async leader(name: string): Promise<StoredLeader | undefined> {
+    return withDates(await this.#connection.server.call<LeaderEvent<Uint8Array>>('election.leader', { name })).leader
   }
 
   async describeHolder(kind: LockKindCode, name: string): Promise<string | undefined> {
@@ -45,7 +45,7 @@ export class RemoteLockStore implements LockStore {
     return text
   }
 
-  observe(name: string, known: Leader | undefined, changed: () => void): LeaderObserver {
+  observe(name: string, known: StoredLeader | undefined, changed: () => void): LeaderObserver {
     const observer = new LeaderStream(this.#connection, this.#timers, name, changed)
     observer.leader = known
     return observer
@@ -55,12 +55,12 @@ export class RemoteLockStore implements LockStore {
 /** Reads `election.observe`, and opens it again after an interruption. */
 class LeaderStream implements LeaderObserver {
   /** Undefined if there is none, or if this client cannot know. */
-  leader: Leader | undefined
+  leader: StoredLeader | undefined
   readonly #connection: ThinConnection
   readonly #timers: Timers
   readonly #name: string
   readonly #changed: () => void
-  #reader: ServerStreamReader<LeaderEvent> | undefined
+  #reader: ServerStreamReader<LeaderEvent<Uint8Array>> | undefined
   #isObserving = false
   #isStopped = false
 
@@ -108,7 +108,7 @@ class LeaderStream implements LeaderObserver {
     this.#timers.after(RETRY_MS, () => this.start()).unref()
   }
 
-  #set(leader: Leader | undefined): void {
+  #set(leader: StoredLeader | undefined): void {
     this.leader = leader
     this.#changed()
   }

@@ -45,6 +45,10 @@ export class LockReplica extends TicketReplica<LockTicket> {
     this.#leaders.activeChanged(isActive, keepsOwnership)
   }
 
+  published(ticket: LockTicket): void {
+    this.changed(ticket)
+  }
+
   protected override changed(ticket: LockTicket | undefined): void {
     this.#leaders.changed(ticket)
   }

@@ -2,22 +2,33 @@
 // the status of the service. Out: reads and writes on the store.
 
 import { escapeControls } from '../../../base/printable.js'
-import { WaitTimeoutError } from '../../core/errors.js'
+import { OwnershipLostError, WaitTimeoutError } from '../../core/errors.js'
 import type { Tracking } from '../../core/event-stream.js'
 import { EventStream } from '../../core/event-stream.js'
 import { checkName } from '../../core/values.js'
-import type { WaitOptions } from '../../core/wait-options.js'
+import { unlessAborted, type WaitOptions } from '../../core/wait-options.js'
 import type { CreateSink, EventSink } from '../common/event-sink.js'
 import type { Claim, ClaimRequest } from '../service/claim.js'
 import { ExpiringClaims } from '../service/expiring-claims.js'
 import type { LockKindCode } from './kind.js'
 import { LockKind } from './kind.js'
-import type { Leader, LeaderEvent, LeaderObserver, LockAccess, LockInfo, LockStore, OwnLockTicket } from './store.js'
+import { decodeLeader, isSameLeader } from './leader-value.js'
+import type {
+  Leader,
+  LeaderEvent,
+  LeaderObserver,
+  LockAccess,
+  LockInfo,
+  LockStore,
+  OwnLockTicket,
+  StoredLeader,
+} from './store.js'
 
 interface Request extends ClaimRequest {
   readonly kind: LockKindCode
   readonly name: string
   readonly isShared: boolean
+  readonly value?: Uint8Array | undefined
 }
 
 export type LockClaim = Claim<Request, OwnLockTicket>
@@ -27,7 +38,8 @@ interface Follower {
   readonly stream: EventSink<LeaderEvent>
   store: LockStore
   observer: LeaderObserver
-  term: number | undefined
+  readonly report: (leader: StoredLeader | undefined) => void
+  reported: StoredLeader | undefined
 }
 
 export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
@@ -57,18 +69,33 @@ export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
     return this.access.read(store => store.list(kind))
   }
 
-  async leader(name: string): Promise<Leader | undefined> {
+  async publish(claim: LockClaim, value: Uint8Array): Promise<void> {
+    this.checkHeld(claim)
+    const writing = this.access.write('lock.publish', { number: claim.number, value })
+    if ((await unlessAborted(claim.signal, writing)).state === 'gone')
+      throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost before the value was published`)
+  }
+
+  async leader<Value>(name: string): Promise<Leader<Value> | undefined> {
+    return decodeLeader(await this.storedLeader(name))
+  }
+
+  async storedLeader(name: string): Promise<StoredLeader | undefined> {
     checkName('name', name)
     return this.access.read(store => store.leader(name))
   }
 
-  followLeader(name: string): Promise<Tracking<LeaderEvent>> {
-    return this.follow(name, (what, onStop) => new EventStream<LeaderEvent>(what, onStop))
+  followLeader<Value>(name: string): Promise<Tracking<LeaderEvent<Value>>> {
+    return this.follow(name, (what, onStop) => new EventStream<LeaderEvent<Value>>(what, onStop), decodeLeader)
   }
 
-  async follow<Sink extends EventSink<LeaderEvent>>(name: string, createSink: CreateSink<Sink>): Promise<Sink> {
+  async follow<Sink extends EventSink<LeaderEvent>>(
+    name: string,
+    createSink: CreateSink<Sink>,
+    decode = (leader: StoredLeader | undefined): Leader | undefined => leader,
+  ): Promise<Sink> {
     const sentAt = this.access.timers.now()
-    const leader = await this.leader(name)
+    const leader = await this.storedLeader(name)
     this.lease.confirm(sentAt)
     const stream = createSink(`the leaders of '${name}'`, async () => {
       this.#followers.delete(follower)
@@ -76,9 +103,10 @@ export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
     })
     const { store } = this.access
     const observer = store.observe(name, leader, () => this.#notify(follower))
-    const follower: Follower = { name, stream, store, observer, term: leader?.term }
+    const report: Follower['report'] = next => stream.push({ leader: decode(next) }, next?.value?.length)
+    const follower: Follower = { name, stream, store, observer, report, reported: leader }
     this.#followers.add(follower)
-    stream.push({ leader })
+    report(leader)
     this.lease.keep()
     await observer.start()
     return stream
@@ -131,14 +159,17 @@ export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
     // rule: no-leader-without-majority
     const isKnown = observer.isCurrent && this.lease.isValid
     const leader = isKnown ? observer.leader : undefined
-    if (leader?.term === follower.term) return
-    follower.term = leader?.term
-    follower.stream.push({ leader })
+    if (isSameLeader(leader, follower.reported)) return
+    follower.reported = leader
+    follower.report(leader)
   }
 
   protected async ask({ request, number, mayWait }: LockClaim): Promise<boolean> {
-    const { kind, name, isShared, ttlMs, clientPid: pid = process.pid } = request
-    const { state } = await this.access.write('lock.request', { number, kind, name, isShared, mayWait, pid, ttlMs })
+    const { kind, name, isShared, ttlMs, value, clientPid: pid = process.pid } = request
+    const args = { number, kind, name, isShared, mayWait, pid, ttlMs }
+    const { state } = await (value === undefined
+      ? this.access.write('lock.request', args)
+      : this.access.write('lock.campaign', { number, name, mayWait, pid, ttlMs, value }))
     return state !== 'busy'
   }
 

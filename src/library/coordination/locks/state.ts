@@ -4,6 +4,7 @@
 // former holders. The state machine reads no local clock and does not know how commands are replicated.
 
 import {
+  BYTES,
   type Decoded,
   decodeWith,
   encodeWith,
@@ -19,7 +20,7 @@ import {
 import { FieldReader } from '../../codecs/fields.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
-import { BASE_LEVEL, isBaseLevel } from '../../replication/consensus/features.js'
+import { BASE_LEVEL, isBaseLevel, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { LegacyView } from '../state/connections.js'
 import type { GatedLocks } from '../state/grant-gate.js'
 import { HeapViews, ViewedMap, ViewedSet } from '../state/heap-views.js'
@@ -61,6 +62,8 @@ export interface LockTicket extends TimedTicket {
   readonly isShared: boolean
   /** The fencing token; 0 while waiting. */
   fence: number
+  /** What a candidate publishes while it is the leader. */
+  value?: Uint8Array
 }
 
 /** The result of a lock command. `busy` means that the lock is unavailable and the request does not wait. */
@@ -74,6 +77,8 @@ export interface LockOutput {
   updated?(ticket: LockTicket): void
   /** The ticket was released, cancelled or has expired. */
   ended(ticket: LockTicket): void
+  /** A leader has replaced its value. */
+  published?(ticket: LockTicket): void
 }
 
 export interface LockState<Entry = LockTicket> {
@@ -98,17 +103,26 @@ const LOCK_KIND = mapped(U32, {
   encode: (kind: LockKindCode) => kind,
   decode: code => (code === LockKind.ELECTION ? LockKind.ELECTION : LockKind.LOCK),
 })
-const ACQUIRE = recordOf({ number: U53, lockKind: LOCK_KIND, name: TEXT, flags: U32, pid: U32, ttlMs: U53, clock: U53 })
-const Tag = { ACQUIRE: 1, RELEASE: 2, RENEW: 3, EXPIRE: 4 } as const
+const REQUEST_FIELDS = { number: U53, lockKind: LOCK_KIND, name: TEXT, flags: U32, pid: U32, ttlMs: U53, clock: U53 }
+const ACQUIRE = recordOf(REQUEST_FIELDS)
+const Tag = { ACQUIRE: 1, RELEASE: 2, RENEW: 3, EXPIRE: 4, CAMPAIGN: 5, PUBLISH: 6 } as const
+const FIRST_COMMANDS = {
+  acquire: [Tag.ACQUIRE, ACQUIRE],
+  release: [Tag.RELEASE, RELEASED_TICKETS],
+  renew: [Tag.RENEW, ONE_TICKET],
+  expire: [Tag.EXPIRE, EXPIRED_TICKETS],
+} as const
+/** The commands below feature level 5. */
+const FIRST_COMMAND = variantOf(FIRST_COMMANDS, unknownCommand)
 const COMMAND = variantOf(
   {
-    acquire: [Tag.ACQUIRE, ACQUIRE],
-    release: [Tag.RELEASE, RELEASED_TICKETS],
-    renew: [Tag.RENEW, ONE_TICKET],
-    expire: [Tag.EXPIRE, EXPIRED_TICKETS],
+    ...FIRST_COMMANDS,
+    campaign: [Tag.CAMPAIGN, recordOf({ value: BYTES, ...REQUEST_FIELDS })],
+    publish: [Tag.PUBLISH, recordOf({ number: U53, value: BYTES })],
   },
   unknownCommand,
 )
+const isRequest = COMMAND.hasKind('acquire', 'campaign')
 
 /** A snapshot has its version, the head, and the list of tickets. */
 const HEAD = recordOf({ fence: U53, clock: U53 })
@@ -116,10 +130,21 @@ const TICKET = recordOf({ ...TIMED_TICKET_FIELDS, kind: LOCK_KIND, name: TEXT, i
 const FIRST_VERSION = 1
 /** The snapshot format from feature level 4 on. It adds a list with the `expiresAt` of each ticket. */
 const TIMED_VERSION = 3
+/** The format of a state in which a ticket has a value. It adds a list with the value of each, empty for none. */
+const VALUES_VERSION = 4
+const NO_VALUE = new Uint8Array()
 
-export function acquireCommand({ number, kind, name, isShared, mayWait, pid, ttlMs, clock }: LockRequest): Uint8Array {
+/** A `value` needs feature level 5. */
+export function acquireCommand(request: LockRequest, value?: Uint8Array): Uint8Array {
+  const { number, kind, name, isShared, mayWait, pid, ttlMs, clock } = request
   const flags = (isShared ? Flag.SHARED : 0) | (mayWait ? Flag.MAY_WAIT : 0)
-  return encodeWith(COMMAND, { kind: 'acquire', number, lockKind: kind, name, flags, pid, ttlMs, clock })
+  const command = { kind: 'acquire', number, lockKind: kind, name, flags, pid, ttlMs, clock } as const
+  return encodeWith(COMMAND, value === undefined ? command : { ...command, kind: 'campaign', value })
+}
+
+/** Sent by a leader. Replaces its value. Needs feature level 5. */
+export function publishCommand(number: number, value: Uint8Array): Uint8Array {
+  return encodeWith(COMMAND, { kind: 'publish', number, value })
 }
 
 /** Sent by the owner. Releases held locks and cancels waiting requests. */
@@ -144,8 +169,8 @@ export function expireCommand(tickets: readonly LockTicket[], clock: number): Ui
 function clampClock(bytes: Uint8Array, micros: number): Uint8Array {
   const fields = new FieldReader(bytes)
   const tag = fields.u32()
-  if (tag === Tag.RENEW) return bytes
-  const clock = (tag === Tag.ACQUIRE ? new FieldReader(bytes.subarray(-U53.minBytes)) : fields).u53()
+  if (tag === Tag.RENEW || tag === Tag.PUBLISH) return bytes
+  const clock = (isRequest(bytes) ? new FieldReader(bytes.subarray(-U53.minBytes)) : fields).u53()
   if (clock <= micros) return bytes
   const command = decodeWith(COMMAND, bytes)
   return 'clock' in command ? encodeWith(COMMAND, { ...command, clock: micros }) : bytes
@@ -153,11 +178,17 @@ function clampClock(bytes: Uint8Array, micros: number): Uint8Array {
 
 export class LockTable {
   readonly gated: GatedLocks = {
-    isRequest: command => new FieldReader(command).u32() === Tag.ACQUIRE,
+    isRequest,
     recover: floor => this.prepareRestore(floor),
     tokens: { highest: () => Math.max(this.#fence, this.#clock), pending: () => this.#tickets.size, clamp: clampClock },
   }
-  readonly legacy: LegacyView = { snapshot: () => bytesOf(this.#openSnapshot(false)), effect: () => 'same' }
+  /** The copies of older clients have no values. */
+  readonly legacy: LegacyView = {
+    snapshot: () => bytesOf(this.#openSnapshot(false)),
+    snapshotAt: level => bytesOf(this.#openSnapshot(!isBaseLevel(this.#level), level >= V0_2_LEVEL)),
+    effect: () => (this.#hadValue ? 'snapshot' : 'same'),
+    isUnknownAt: level => level < V0_2_LEVEL && this.#hadValue,
+  }
   readonly #output: LockOutput
   #views = new HeapViews()
   #locks = new ViewedMap<string, Lock>(this.#views)
@@ -165,6 +196,9 @@ export class LockTable {
   #counts = { [LockKind.LOCK]: { holders: 0, waiting: 0 }, [LockKind.ELECTION]: { holders: 0, waiting: 0 } }
   /** The total length of the names in all tickets. */
   #nameBytes = 0
+  #valueBytes = 0
+  /** True if the last change was a command with a value. */
+  #hadValue = false
   #fence = 0
   /** The wall-clock time of the last command that carried one. */
   #clock = 0
@@ -240,10 +274,16 @@ export class LockTable {
 
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): LockAnswer {
-    const command = decodeWith(COMMAND, bytes)
+    this.#hadValue = false
+    const command = this.#level < V0_2_LEVEL ? decodeWith(FIRST_COMMAND, bytes) : decodeWith(COMMAND, bytes)
+    this.#hadValue = 'value' in command
     switch (command.kind) {
       case 'acquire':
         return this.#acquire(command, owner)
+      case 'campaign':
+        return this.#acquire(command, owner, command.value)
+      case 'publish':
+        return this.#publish(this.find(owner, command.number), command.value)
       case 'release':
         this.#clock = command.clock
         this.#free(this.#tickets.findAll(owner, command.numbers))
@@ -259,6 +299,7 @@ export class LockTable {
 
   /** Releases all tickets of owners that have left. */
   left(owners: readonly Owner[]): void {
+    this.#hadValue = false
     // rule: release-locks-of-departed
     this.#free(this.#tickets.of(owners))
   }
@@ -271,7 +312,7 @@ export class LockTable {
     this.#fence = Math.max(this.#fence, floorMicros)
   }
 
-  #acquire(request: Decoded<typeof ACQUIRE>, owner: Owner): LockAnswer {
+  #acquire(request: Decoded<typeof ACQUIRE>, owner: Owner, value?: Uint8Array): LockAnswer {
     const { number, lockKind: kind, name, flags, pid, ttlMs, clock } = request
     const isShared = (flags & Flag.SHARED) !== 0
     const mayWait = (flags & Flag.MAY_WAIT) !== 0
@@ -299,15 +340,30 @@ export class LockTable {
     this.#locks.set(key, lock)
     this.#tickets.add(ticket)
     this.#count(ticket, 1)
+    if (value !== undefined) this.#setValue(ticket, value)
     this.#output.updated?.(ticket)
     if (isFree) this.#grant(lock, ticket)
     else lock.waiting.add(ticket)
     return answerOf(ticket)
   }
 
-  #count({ kind, name, fence }: LockTicket, change: 1 | -1): void {
+  #publish(ticket: LockTicket | undefined, value: Uint8Array): LockAnswer {
+    if (ticket?.kind !== LockKind.ELECTION || ticket.fence === 0) return { state: 'gone' }
+    this.#setValue(this.#views.change(ticket), value)
+    this.#output.published?.(ticket)
+    return answerOf(ticket)
+  }
+
+  #setValue(ticket: LockTicket, value: Uint8Array): void {
+    if (value.length === 0) return
+    this.#valueBytes += value.length - (ticket.value?.length ?? 0)
+    ticket.value = value
+  }
+
+  #count({ kind, name, fence, value }: LockTicket, change: 1 | -1): void {
     this.#counts[kind][fence === 0 ? 'waiting' : 'holders'] += change
     this.#nameBytes += change * utf8Length(name)
+    this.#valueBytes += change * (value?.length ?? 0)
   }
 
   #grant(lock: Lock, ticket: LockTicket): void {
@@ -368,7 +424,8 @@ export class LockTable {
     return this.#openSnapshot(!isBaseLevel(this.#level))
   }
 
-  #openSnapshot(isTimed: boolean): SnapshotView {
+  #openSnapshot(isTimed: boolean, keepsValues = isTimed): SnapshotView {
+    const hasValues = keepsValues && this.#valueBytes > 0
     const view = this.#views.open()
     const locks = this.#locks
     const head = { fence: this.#fence, clock: this.#clock }
@@ -381,30 +438,40 @@ export class LockTable {
     }
     const deadlineBytes = isTimed ? U32.minBytes + size * U53.minBytes : 0
     const bytes = 2 * U32.minBytes + HEAD.minBytes + size * TICKET.minBytes + this.#nameBytes + deadlineBytes
-    return encodedView(bytes, view, function* (fields) {
-      fields.u32(isTimed ? TIMED_VERSION : FIRST_VERSION)
+    const valueBytes = hasValues ? U32.minBytes + size * BYTES.minBytes + this.#valueBytes : 0
+    return encodedView(bytes + valueBytes, view, function* (fields) {
+      fields.u32(hasValues ? VALUES_VERSION : isTimed ? TIMED_VERSION : FIRST_VERSION)
       HEAD.write(fields, head)
       fields.u32(size)
       yield* eachOf(tickets(), ticket => TICKET.write(fields, ticket))
       if (!isTimed) return
       fields.u32(size)
       yield* eachOf(tickets(), ({ expiresAt }) => fields.u53(expiresAt ?? 0))
+      if (!hasValues) return
+      fields.u32(size)
+      yield* eachOf(tickets(), ({ value }) => BYTES.write(fields, value ?? NO_VALUE))
     })
   }
 
   /** Replaces the whole state without reporting grants: the caller must look up its own tickets afterwards. */
   *restoreInSteps(input: SnapshotInput): RestoreSteps {
     const version = yield* input.one(U32.read)
-    if (version !== FIRST_VERSION && version !== TIMED_VERSION)
+    if (version !== FIRST_VERSION && version !== TIMED_VERSION && version !== VALUES_VERSION)
       throw new RangeError(`the locks are of version ${version}, not ${FIRST_VERSION}`)
     const { fence, clock } = yield* input.one(HEAD.read)
     const next = new LockTable(this.#output)
     const tickets: LockTicket[] = []
     yield* input.list(TICKET.read, saved => tickets.push(next.#restoreTicket(Object.assign(saved, { expiresAt: 0 }))))
     let index = 0
-    if (version === TIMED_VERSION) {
+    if (version !== FIRST_VERSION) {
       yield* input.list(U53.read, expiresAt => {
         if (index < tickets.length) tickets[index++]!.expiresAt = expiresAt
+      })
+    }
+    if (version === VALUES_VERSION) {
+      index = 0
+      yield* input.list(BYTES.read, value => {
+        if (index < tickets.length) next.#setValue(tickets[index++]!, value)
       })
     }
     return () => {
@@ -435,6 +502,7 @@ export class LockTable {
     this.#tickets = other.#tickets
     this.#counts = other.#counts
     this.#nameBytes = other.#nameBytes
+    this.#valueBytes = other.#valueBytes
   }
 }
 

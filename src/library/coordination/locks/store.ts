@@ -19,14 +19,18 @@ export interface LockInfo {
   readonly waiting: readonly LockHolder[]
 }
 
-export interface Leader extends LockHolder {
+export interface Leader<Value = unknown> extends LockHolder {
   /** The leader's term, which increases with every new leader. */
   readonly term: number
+  /** What the leader has published, if anything. */
+  readonly value?: Value
 }
 
-export interface LeaderEvent {
+export type StoredLeader = Leader<Uint8Array>
+
+export interface LeaderEvent<Value = unknown> {
   /** The current leader. Undefined if there is none, or if this node has no majority and cannot know. */
-  readonly leader: Leader | undefined
+  readonly leader: Leader<Value> | undefined
 }
 
 /** The fields of a ticket that its owner knows. */
@@ -36,7 +40,7 @@ export type OwnLockTicket = Pick<LockTicket, 'fence' | 'expiresAt'>
 export interface LeaderObserver {
   /** False if the other nodes may have elected another leader. */
   readonly isCurrent: boolean
-  readonly leader: Leader | undefined
+  readonly leader: StoredLeader | undefined
   /** Call it at first, and whenever the service becomes active. */
   start(): Promise<void>
   stop(): Promise<void>
@@ -47,11 +51,11 @@ export interface LockStore {
   ticket(number: number): OwnLockTicket | undefined
   /** The locks or elections that are held, with their waiters. */
   list(kind: LockKindCode): Promise<readonly LockInfo[]>
-  leader(name: string): Promise<Leader | undefined>
+  leader(name: string): Promise<StoredLeader | undefined>
   /** For error messages: who holds the lock. It may be stale, needs no majority, and never rejects. */
   describeHolder(kind: LockKindCode, name: string): Promise<string | undefined>
   /** `known` is the result of `leader`, if there was such a read. `changed` may also be called without a change. */
-  observe(name: string, known: Leader | undefined, changed: () => void): LeaderObserver
+  observe(name: string, known: StoredLeader | undefined, changed: () => void): LeaderObserver
 }
 
 export type LockAccess = StoreAccess<LockStore, typeof LOCK_WRITES>

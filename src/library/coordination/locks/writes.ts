@@ -1,12 +1,20 @@
 // The writes of locks and elections. In: the checked arguments of a call, from this process or from a client of the
 // coordination server. Out: a command for the state machine, and its result. Each owner numbers its own requests.
 
+import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { clock } from '../common/clock.js'
 import type { CommandSink } from '../common/store-access.js'
+import { submitUpgraded } from '../service/upgraded-command.js'
+import { LockKind } from './kind.js'
 import type { LockAnswer, LockRequest } from './state.js'
-import { acquireCommand, releaseCommand, renewCommand } from './state.js'
+import { acquireCommand, publishCommand, releaseCommand, renewCommand } from './state.js'
 
 type Sink = CommandSink<LockAnswer>
+
+interface Published {
+  readonly number: number
+  readonly value: Uint8Array
+}
 
 export const LOCK_WRITES = {
   'lock.request'(sink: Sink, request: Omit<LockRequest, 'clock'>): Promise<LockAnswer> {
@@ -14,6 +22,15 @@ export const LOCK_WRITES = {
     return sink.submit(
       acquireCommand({ number, kind, name, isShared, mayWait, pid, ttlMs, clock: clock(sink.service.timers) }),
     )
+  },
+
+  'lock.campaign'(sink: Sink, args: Published & Omit<LockRequest, 'clock' | 'kind' | 'isShared'>): Promise<LockAnswer> {
+    const request = { ...args, kind: LockKind.ELECTION, isShared: false, clock: clock(sink.service.timers) }
+    return submitUpgraded(sink, 'elect with a value', acquireCommand(request, args.value), V0_2_LEVEL)
+  },
+
+  'lock.publish'(sink: Sink, { number, value }: Published): Promise<LockAnswer> {
+    return submitUpgraded(sink, 'lead.publish', publishCommand(number, value), V0_2_LEVEL)
   },
 
   'lock.renew'(sink: Sink, { number }: { readonly number: number }): Promise<LockAnswer> {

@@ -29,6 +29,19 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
     this.startTtl(claim)
   }
 
+  /** False as soon as the lease or the time to live is known to be over, even if their timers are late. */
+  isHeld(claim: Claim<Request, Held>): boolean {
+    return claim.state === 'held' && this.lease.isValid && this.access.timers.now() < claim.expiresAtMs
+  }
+
+  /** Throws if the claim was lost rather than released, even if its signal has not aborted yet. */
+  checkNotLost(claim: Claim<Request, Held>): void {
+    if (this.isHeld(claim)) return
+    claim.signal.throwIfAborted()
+    if (claim.state === 'held')
+      throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost: its ttlMs or its lease has ended`)
+  }
+
   checkHeld(claim: Claim<Request, Held>): void {
     if (claim.state === 'held') return
     throw claim.signal.reason ?? new OwnershipLostError(`${this.nameOf(claim.request)} ${this.endingOf(claim)}`)

@@ -116,6 +116,8 @@ export interface OwnedMachine<Result> {
 export interface LegacyView {
   /** True if a client of this level reads the current snapshots, but cannot apply the last command. */
   isUnknownAt?(level: number): boolean
+  /** The snapshot for a client of this level that the view does not serve, if later levels extend the format. */
+  snapshotAt?(level: number): Uint8Array
   /** The view serves clients that predate this feature level. Defaults to 4. */
   readonly level?: number
   snapshot(): Uint8Array

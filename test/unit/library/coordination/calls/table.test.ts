@@ -49,6 +49,15 @@ describe('the calls of locks', { timeout: 120_000 }, () => {
     assert.deepEqual(locks.map(({ name, holders }: Result) => `${name} ${holders[0].nodeId}`).sort(), ['kept 1', 'l 2'])
   })
 
+  it('publish the value of a leader, which must be JSON', async t => {
+    const { nodes, a, other } = await served(t)
+    const { handle } = await a.call('election.campaign', { name: 'e', value: '"a"' })
+    assert.equal((await nodes.run(other.leader('e')))?.value, 'a')
+    await assert.rejects(a.call('election.publish', { handle, value: 'b' }), /must be JSON text/)
+    await a.call('election.publish', { handle, value: '"b"' })
+    assert.equal(text((await a.call('election.leader', { name: 'e' })).leader.value), '"b"')
+  })
+
   it('list the process of the client', async t => {
     const { nodes, other } = await served(t)
     const request = { kind: LockKind.LOCK, name: 'l', ttlMs: 0, isShared: false, clientPid: 4711 }

@@ -128,4 +128,62 @@ export function lockBehaviour(stores: StoreCluster): void {
     assert.deepEqual(new Set(mock.calls.map(({ arguments: [, name] }) => name)), new Set(['x']))
     await others.stop()
   })
+
+  it('are held for as long as a callback runs', async () => {
+    const [a, b] = clients()
+    const lock = await a.lock('callback', async lock => {
+      await assert.rejects(
+        b.lock('callback', { waitMs: 0 }, () => assert.fail()),
+        { code: 'CS_ERR_TIMEOUT' },
+      )
+      assert.ok(lock.isHeld)
+      return lock
+    })
+    assert.deepEqual([lock.isHeld, lock.signal.aborted], [false, false])
+    await assert.rejects(
+      b.lock('callback', {}, () => assert.fail('jam')),
+      /jam/,
+    )
+    await a.lock('callback', { waitMs: 0 }, early => early.release())
+    await assert.rejects(
+      a.elect('callback', () => assert.fail('jam')),
+      /jam/,
+    )
+    assert.equal(await b.elect('callback', lead => lead.resign().then(() => lead.isHeld)), false)
+    await assert.rejects(a.lock('callback', idle as never, {} as never), /callback must be last/)
+    await assert.rejects(a.lock('callback', {}, idle() as never), /must be a function/)
+  })
+
+  it('report a loss during a callback, even before a timer has fired', async t => {
+    const [a] = clients()
+    const outlast = () => stores.cluster.advance(20)
+    await assert.rejects(a.lock('late', { ttlMs: 10 }, outlast), /longer than 10 ms/)
+    await a.elect('late', { ttlMs: 10 }, outlast)
+    await using lock = await a.lock('late', { ttlMs: 10 })
+    const later = a.context.timers.now() + 10
+    const { mock } = t.mock.method(a.context.timers, 'now', () => later)
+    const seen = [lock.isHeld, lock.signal.aborted]
+    mock.restore()
+    assert.deepEqual(seen, [false, false])
+  })
+
+  it('show the value of the current leader', async () => {
+    const [a, b, c] = clients()
+    const leaders = await c.followLeader('url')
+    const first = await a.elect('url', { value: { since: 'a' } })
+    const next = b.elect('url', { value: 0 })
+    await idle()
+    assert.deepEqual((await c.leader('url'))?.value, { since: 'a' })
+    const longest = 'x'.repeat(4094)
+    await first.publish(longest)
+    await first.publish(longest)
+    await assert.rejects(first.publish(`${longest}x`), /at most 4096 bytes as JSON, not 4097/)
+    await assert.rejects(first.publish(undefined), TypeError)
+    await idle()
+    await first.resign()
+    await using _ = await next
+    await assert.rejects(first.publish('stale'), OwnershipLostError)
+    const values = (await stores.drain(leaders)).map(({ leader }) => leader?.value)
+    assert.deepEqual(values, [undefined, { since: 'a' }, longest, 0])
+  })
 }

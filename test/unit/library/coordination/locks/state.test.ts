@@ -5,6 +5,7 @@ import {
   acquireCommand,
   expireCommand,
   LockTable,
+  publishCommand,
   releaseCommand,
   renewCommand,
 } from '../../../../../src/library/coordination/locks/state.js'
@@ -214,5 +215,40 @@ describe('commands', () => {
       assert.throws(() => locks.table.apply(bytes, owner(1)), RangeError)
     }
     assert.deepEqual(locks.table.snapshot(), before)
+  })
+})
+
+describe('the value of a leader', () => {
+  const request = { number: 1, kind: LockKind.ELECTION, name: 'e', isShared: false, mayWait: true, pid: 7, ttlMs: 0 }
+  const campaign = (value?: Uint8Array, clock = 0) => acquireCommand({ ...request, clock }, value)
+  const value = Uint8Array.of(49)
+  function tableAt(level: number): LockTable {
+    const { table } = new Table()
+    table.featureLevelChanged(level)
+    return table
+  }
+
+  it('is refused below level 5, and passes the grant gate like any request', () => {
+    const table = tableAt(4)
+    assert.throws(() => table.apply(campaign(value), owner(1)), RangeError)
+    assert.ok(table.gated.isRequest(campaign(value)))
+    assert.deepEqual(table.gated.tokens!.clamp(campaign(value, 9), 5), campaign(value, 5))
+  })
+
+  it('is in snapshots, except in those of older clients', () => {
+    const [table, copy, older] = [tableAt(5), tableAt(5), tableAt(4)]
+    for (const node of [1, 2, 3]) {
+      table.apply(campaign(node === 2 ? undefined : value), owner(node))
+      older.apply(campaign(), owner(node))
+    }
+    assert.equal(table.apply(publishCommand(1, value), owner(2)).state, 'gone')
+    table.apply(publishCommand(1, Uint8Array.of(50, 51)), owner(1))
+    copy.restore(table.snapshot())
+    assert.deepEqual(statesOf(copy), statesOf(table))
+    assert.deepEqual([table.legacy.effect(), table.legacy.isUnknownAt!(4)], ['snapshot', true])
+    assert.deepEqual(table.legacy.snapshotAt!(4), older.snapshot())
+    assert.deepEqual(table.legacy.snapshot(), older.legacy.snapshot())
+    for (const each of [copy, older]) each.left([owner(1), owner(3)])
+    assert.deepEqual(copy.snapshot(), older.snapshot())
   })
 })
