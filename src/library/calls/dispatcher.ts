@@ -4,7 +4,7 @@
 import type { Socket } from 'node:net'
 import { CsError } from '../../base/cs-errors.js'
 import { ShortLivedMap } from '../../base/short-lived-map.js'
-import { describeValue } from '../core/arguments.js'
+import { checkWhole, describeValue } from '../core/arguments.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
 import { STRICT } from '../core/ignored-input.js'
 import { nearestOption } from '../core/nearest-option.js'
@@ -33,7 +33,17 @@ const ITEM_BYTES = 2048
 const REQUESTS_PER_TURN = 256
 /** After a pause of this length, the server tells the client that it is alive. That write also reveals an exit. */
 const PROBE_MS = 1000
-const REQUEST_FIELDS = { id: unchecked, call: unchecked, args: unchecked }
+const REQUEST_FIELDS = {
+  id: unchecked,
+  call: unchecked,
+  args: unchecked,
+  sequence: checkCount,
+  acknowledged: checkCount,
+}
+
+function checkCount(name: string, value: unknown): void {
+  checkWhole(name, value, 0, Number.MAX_SAFE_INTEGER)
+}
 
 export interface DispatcherOptions extends Omit<CallSessionOptions, 'notify' | 'drained'> {
   readonly socket: Socket
@@ -48,9 +58,13 @@ export interface DispatcherOptions extends Omit<CallSessionOptions, 'notify' | '
 
 class Call implements RunningCall {
   readonly session: CallSession
+  readonly sequence: number | undefined
+  readonly acknowledged: number | undefined
   #controller: AbortController | undefined
 
-  constructor(session: CallSession) {
+  constructor(session: CallSession, { sequence, acknowledged }: CallMessage) {
+    this.sequence = (sequence ?? undefined) as number | undefined
+    this.acknowledged = (acknowledged ?? undefined) as number | undefined
     this.session = session
   }
 
@@ -98,7 +112,12 @@ export class CallDispatcher {
     })
     this.#socket.on('drain', () => this.#readLater())
     this.#socket.on('close', () => this.#close())
-    this.#send({ event: 'hello', version: CALLS_VERSION, nodeId: options.cluster.nodeId })
+    this.#send({
+      event: 'hello',
+      version: CALLS_VERSION,
+      nodeId: options.cluster.nodeId,
+      maxLeaseMs: options.sessions?.maxLeaseMs,
+    })
   }
 
   /** The memory that this connection occupies, without `frames`. */
@@ -172,14 +191,20 @@ export class CallDispatcher {
     this.#run(id, request, frame.length < SMALL_REQUEST_BYTES ? 0 : frame.length)
   }
 
+  /** Sends a message that is not a reply. */
+  notify(message: { readonly event: string }): void {
+    this.#send(message)
+  }
+
   /** Tells the client why its connection is about to be closed. */
-  refuse(reason: string): void {
-    this.#socket.write(encodeCallMessage({ event: 'error', error: callFailureOf(new RangeError(reason)) }))
+  refuse(reason: string | Error): void {
+    const error = typeof reason === 'string' ? new RangeError(reason) : reason
+    this.#socket.write(encodeCallMessage({ event: 'error', error: callFailureOf(error) }))
     this.#socket.uncork()
   }
 
   async #run(id: number, request: CallMessage, bytes: number): Promise<void> {
-    const call = new Call(this.#session)
+    const call = new Call(this.#session, request)
     this.#running.set(id, call)
     const recent = this.#recent
     recent.bytes += bytes

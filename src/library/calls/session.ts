@@ -14,6 +14,10 @@ export interface RunningCall {
   readonly session: CallSession
   /** Aborts when the client cancels the call or disconnects. Created at the first use. */
   readonly signal: AbortSignal
+  /** The number of a write that the client may repeat (spec: sessions). */
+  readonly sequence?: number | undefined
+  /** The client repeats no write up to this number. */
+  readonly acknowledged?: number | undefined
 }
 
 /** Validates its arguments, and returns the result or a promise of it. Byte strings are views of the request. */

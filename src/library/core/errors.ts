@@ -190,6 +190,23 @@ export class CommandOutdatedError extends ClusterError {
   }
 }
 
+/** A write of a session was not applied, and never will be. A new call may succeed. */
+export class WriteSkippedError extends CommandOutdatedError {
+  constructor(reason: string) {
+    super()
+    this.message = `${reason}${NOT_APPLIED}`
+  }
+}
+
+/** The cluster has ended a session, and released its locks, jobs and ephemeral entries. */
+export class SessionExpiredError extends ClusterError {
+  override readonly applied = 'unknown'
+
+  constructor() {
+    super(CsError.NOT_EXIST, 'the session has expired')
+  }
+}
+
 /** A wait, such as for a lock or a job, exceeded the caller's timeout. */
 export class WaitTimeoutError extends ClusterError {
   constructor(message: string) {

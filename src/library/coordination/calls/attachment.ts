@@ -5,7 +5,7 @@ import { CsError } from '../../../base/cs-errors.js'
 import type { CallSession } from '../../calls/session.js'
 import { ClosedError, ClusterError, CommandOutdatedError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
-import type { AttachmentEvent, ClientTicket } from '../common/call-protocol.js'
+import type { AttachmentEvent } from '../common/call-protocol.js'
 import { LeaseLength } from '../common/lease.js'
 import type { CommandSource } from '../common/service-backend.js'
 import type { CommandSink } from '../common/store-access.js'
@@ -14,6 +14,7 @@ import type { StateFollower } from '../replica/served-clients.js'
 import type { AnyServiceReplica } from '../service/service-replica.js'
 import { GrantsPausedError } from '../state/grant-gate.js'
 import type { Owner } from '../state/tickets.js'
+import { TicketFeed } from './ticket-feed.js'
 
 /** The status is compared at this interval. While calls are blocked it is repeated, to show that the server runs. */
 const STATUS_MS = 1000
@@ -41,9 +42,7 @@ export class ServiceAttachment implements StateFollower {
   readonly self: Owner
   state: 'opening' | 'attached' | 'closed' = 'opening'
   readonly #send: (event: AttachmentEvent) => void
-  /** The tickets that the client knows, each with the job that it was sent. */
-  readonly #known = new Map<number, object | undefined>()
-  readonly #unreported = new Set<number>()
+  readonly #tickets: TicketFeed
   #status: AttachmentEvent<'status'> | undefined
   #timer: Timer | undefined
 
@@ -54,6 +53,9 @@ export class ServiceAttachment implements StateFollower {
     this.replica = replica
     this.self = { nodeId: session.cluster.nodeId, pid: session.connection }
     this.#send = session.notify
+    this.#tickets = new TicketFeed(replica, this.self, changes =>
+      this.#send({ event: 'tickets', ...changes, nowMicros: replica.now() }),
+    )
   }
 
   /** Resolves when the server has a state, which may be stale. */
@@ -64,7 +66,7 @@ export class ServiceAttachment implements StateFollower {
     await replica.open()
     if (this.state === 'closed') throw new ClosedError('the connection')
     this.state = 'attached'
-    replica.clients.owners.set(this.self.pid, number => this.#ticketChanged(number))
+    replica.clients.owners.set(this.self.pid, this.#tickets.changed)
     replica.clients.add(this)
   }
 
@@ -114,7 +116,7 @@ export class ServiceAttachment implements StateFollower {
     const { replica } = this
     const { blockingReason: reason, keepsOwnership, level, identity } = replica
     const leaseMs = LeaseLength.of(replica.cluster).ms
-    this.#reportTickets()
+    this.#tickets.report()
     this.#status = { event: 'status', reason, keepsOwnership, level, leaseMs, identity, nowMicros: replica.now() }
     this.#send(this.#status)
   }
@@ -129,9 +131,7 @@ export class ServiceAttachment implements StateFollower {
   }
 
   replaced(): void {
-    const tickets: readonly ClientTicket[] = this.replica.machine.ticketsOf?.(this.self) ?? []
-    for (const number of this.#known.keys()) this.#unreported.add(number)
-    for (const { number } of tickets) this.#unreported.add(number)
+    this.#tickets.reportAll()
     this.activeChanged()
   }
 
@@ -142,31 +142,6 @@ export class ServiceAttachment implements StateFollower {
   ended(): void {
     this.#send({ event: 'detached' })
     this.close()
-  }
-
-  /** Reports the ticket when the command is fully applied, which is before the reply to any call. */
-  #ticketChanged(number: number): void {
-    if (this.#unreported.size === 0) queueMicrotask(() => this.#reportTickets())
-    this.#unreported.add(number)
-  }
-
-  #reportTickets(): void {
-    if (this.#unreported.size === 0) return
-    const removed: number[] = []
-    const changed: ClientTicket[] = []
-    for (const number of this.#unreported) {
-      const ticket: ClientTicket | undefined = this.replica.machine.find(this.self, number)
-      const sentJob = this.#known.get(number)
-      if (ticket === undefined || (sentJob !== undefined && ticket.job === undefined)) removed.push(number)
-      if (ticket === undefined) this.#known.delete(number)
-      else {
-        const { expiresAt, fence, job } = ticket
-        changed.push({ number, expiresAt, fence, job: job === sentJob ? undefined : job })
-        this.#known.set(number, job)
-      }
-    }
-    this.#unreported.clear()
-    this.#send({ event: 'tickets', removed, changed, nowMicros: this.replica.now() })
   }
 
   close(): void {

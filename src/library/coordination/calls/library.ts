@@ -12,7 +12,6 @@ import {
   U32_MAX,
   wrongArgument,
 } from '../../core/arguments.js'
-import type { ClusterHandle } from '../../core/handle.js'
 import { STRICT } from '../../core/ignored-input.js'
 import { checkOptions } from '../../core/options.js'
 import { checkName } from '../../core/values.js'
@@ -31,19 +30,12 @@ import { JOB_DELAY_MAX_MS, JOB_ERROR_LENGTH_MAX } from '../queues/options.js'
 import { DELIVERY_OUTCOMES } from '../queues/records.js'
 import { queuesOf } from '../queues/replica.js'
 import { QUEUE_WRITES } from '../queues/writes.js'
-import type { AnyServiceReplica } from '../service/service-replica.js'
 import { attachmentOf, ServiceAttachment } from './attachment.js'
 import { checkCallBytes, defineCall } from './define.js'
 import { entriesResult, turnForValue } from './maps.js'
+import { calledReplica, SERVICE_CHECKS } from './services.js'
 import { ConnectionShare } from './share.js'
 import { sinkOf, ticketCalls } from './writes.js'
-
-const SERVICES: Readonly<Record<string, (cluster: ClusterHandle) => { readonly replica: AnyServiceReplica }>> = {
-  locks: locksOf,
-  maps: mapsOf,
-  queues: queuesOf,
-  events: channelsOf,
-}
 
 function checkRequestNumber(name: string, value: unknown): void {
   checkWhole(name, value, 0, Number.MAX_SAFE_INTEGER)
@@ -87,9 +79,9 @@ function checkDeliveryEnd(name: string, value: unknown): void {
 
 export const LIBRARY_CALLS: CallTable = {
   ...defineCall<{ readonly service: string }>('service.attach', {
-    required: { service: (name, value) => checkWord(name, value, Object.keys(SERVICES)) },
+    required: SERVICE_CHECKS,
     async run({ service }, { session }) {
-      const attachment = new ServiceAttachment(session, SERVICES[service]!(session.cluster).replica)
+      const attachment = new ServiceAttachment(session, calledReplica(session.cluster, service))
       await attachment.open()
       return { ...attachment.self, namedWrites: true } satisfies AttachReply
     },
@@ -130,13 +122,12 @@ export const LIBRARY_CALLS: CallTable = {
   ...defineCall<WriteArguments<(typeof RETAINED_WRITES)['retained.add']>>('retained.add', {
     required: { channel: checkName, id: checkName, value: checkCallBytes },
     optional: { ttlMs: checkTime },
-    run: (args, { session }) =>
-      RETAINED_WRITES['retained.add'](sinkOf(session, channelsOf(session.cluster).replica), args),
+    run: (args, call) => RETAINED_WRITES['retained.add'](sinkOf(call, channelsOf(call.session.cluster).replica), args),
   }),
   ...defineCall<{ readonly channel: string }>('retained.clear', {
     required: { channel: checkName },
-    run: (args, { session }) =>
-      RETAINED_WRITES['retained.clear'](sinkOf(session, channelsOf(session.cluster).replica), args),
+    run: (args, call) =>
+      RETAINED_WRITES['retained.clear'](sinkOf(call, channelsOf(call.session.cluster).replica), args),
   }),
   ...ticketCalls(locksOf, LOCK_WRITES, {
     'lock.request': { ...REQUEST_CHECKS, kind: checkLockKind, name: checkName, isShared: checkBoolean },

@@ -58,8 +58,8 @@ function read<Value>({ cluster }: CallSession, action: (store: LocalMapStore) =>
   return mapsOf(cluster).replica.serve(action)
 }
 
-function sink(session: CallSession, isEphemeral?: boolean): CommandSink<MapAnswer> {
-  return sinkOf(session, mapsOf(session.cluster).replica, isEphemeral)
+function sink(call: RunningCall, isEphemeral?: boolean): CommandSink<MapAnswer> {
+  return sinkOf(call, mapsOf(call.session.cluster).replica, isEphemeral)
 }
 
 /** Paces the reads of large values, so that concurrent ones do not all copy them into replies at once. */
@@ -137,8 +137,8 @@ export const MAP_CALLS: CallTable = {
   ...defineCall<AtKey & EntryOptions & { readonly value: CallValue }>('map.set', {
     required: { ...KEY, value: checkCallValue },
     optional: ENTRY_CHECKS,
-    run: ({ map, key, value, ttlMs, ephemeral }, { session }) =>
-      MAP_WRITES['map.set'](sink(session, ephemeral), {
+    run: ({ map, key, value, ttlMs, ephemeral }, call) =>
+      MAP_WRITES['map.set'](sink(call, ephemeral), {
         map,
         key,
         value: CALL_VALUES.encode(value),
@@ -153,15 +153,15 @@ export const MAP_CALLS: CallTable = {
       ephemeral: checkBoolean,
       ttlMs: (name, time) => time === 0 || time === 'keep' || checkTime(name, time),
     },
-    run: (args, { session }) => MAP_WRITES['map.swap'](sink(session, args.ephemeral), args),
+    run: (args, call) => MAP_WRITES['map.swap'](sink(call, args.ephemeral), args),
   }),
   ...defineCall<AtKey>('map.delete', {
     required: KEY,
-    run: (args, { session }) => MAP_WRITES['map.delete'](sink(session), args),
+    run: (args, call) => MAP_WRITES['map.delete'](sink(call), args),
   }),
   ...defineCall<InMap>('map.clear', {
     required: MAP,
-    run: (args, { session }) => MAP_WRITES['map.clear'](sink(session), args),
+    run: (args, call) => MAP_WRITES['map.clear'](sink(call), args),
   }),
   ...defineCall<AtKey & IncrementOptions & { readonly by?: number }>('map.increment', {
     required: KEY,
@@ -169,15 +169,15 @@ export const MAP_CALLS: CallTable = {
       ...INCREMENT_CHECKS,
       by: (name, by) => checkWhole(name, by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
     },
-    run: (args, { session }) => MAP_WRITES['map.increment'](sink(session), { ...args, ttlMs: finiteTtlOf(args.ttlMs) }),
+    run: (args, call) => MAP_WRITES['map.increment'](sink(call), { ...args, ttlMs: finiteTtlOf(args.ttlMs) }),
   }),
   ...defineCall<InMap & MapTransaction<CallValue>>('map.transaction', {
     required: MAP,
     optional: { conditions: unchecked, writes: unchecked },
-    run({ map, ...transaction }, { session }) {
+    run({ map, ...transaction }, call) {
       const { conditions, writes } = checkedTransaction(transaction, CALL_VALUES)
       const isEphemeral = writes.some(({ ephemeral }) => ephemeral)
-      return MAP_WRITES['map.transaction'](sink(session, isEphemeral), { map, conditions, writes })
+      return MAP_WRITES['map.transaction'](sink(call, isEphemeral), { map, conditions, writes })
     },
   }),
   ...defineCall<WatchArguments>('map.watch', {

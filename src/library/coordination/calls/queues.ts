@@ -1,6 +1,6 @@
 // The calls of job queues (spec: coordination-calls 5), on the queue service of the coordination server.
 
-import type { CallSession, CallTable } from '../../calls/session.js'
+import type { CallSession, CallTable, RunningCall } from '../../calls/session.js'
 import { checkAmount, checkText } from '../../core/arguments.js'
 import { STRICT } from '../../core/ignored-input.js'
 import { unchecked } from '../../core/options.js'
@@ -70,14 +70,14 @@ function endJob(
   return served.finish(() => end(queuesOf(session.cluster).service, served.claim))
 }
 
-function sink(session: CallSession): CommandSink<QueueAnswer> {
-  return sinkOf(session, queuesOf(session.cluster).replica)
+function sink(call: RunningCall): CommandSink<QueueAnswer> {
+  return sinkOf(call, queuesOf(call.session.cluster).replica)
 }
 
 function deadLetterCall(name: 'queue.requeueDeadLetters' | 'queue.removeDeadLetters'): CallTable {
   return defineCall<InQueue & { readonly ids: DeadLetterSelection }>(name, {
     required: { ...QUEUE, ids: unchecked },
-    run: ({ queue, ids }, { session }) => QUEUE_WRITES[name](sink(session), { queue, ids: selectedIds(ids) }),
+    run: ({ queue, ids }, call) => QUEUE_WRITES[name](sink(call), { queue, ids: selectedIds(ids) }),
   })
 }
 
@@ -85,9 +85,9 @@ export const QUEUE_CALLS: CallTable = {
   ...defineCall<InQueue & PutOptions & { readonly value: CallValue }>('queue.put', {
     required: { ...QUEUE, value: checkCallValue },
     optional: PUT_CHECKS,
-    run({ queue, value, ...options }, { session }) {
+    run({ queue, value, ...options }, call) {
       const job = { queue, value: CALL_VALUES.encode(value), ...checkedPutOptions(options, STRICT) }
-      return QUEUE_WRITES['queue.put'](sink(session), job)
+      return QUEUE_WRITES['queue.put'](sink(call), job)
     },
   }),
   ...defineCall<InQueue & TakeOptions>('queue.take', {
@@ -137,11 +137,11 @@ export const QUEUE_CALLS: CallTable = {
   }),
   ...defineCall<InQueue>('queue.clear', {
     required: QUEUE,
-    run: (args, { session }) => QUEUE_WRITES['queue.clear'](sink(session), args),
+    run: (args, call) => QUEUE_WRITES['queue.clear'](sink(call), args),
   }),
   ...defineCall<InQueue>('queue.forgetDeduplicationIds', {
     required: QUEUE,
-    run: (args, { session }) => QUEUE_WRITES['queue.forgetDeduplicationIds'](sink(session), args),
+    run: (args, call) => QUEUE_WRITES['queue.forgetDeduplicationIds'](sink(call), args),
   }),
   ...defineCall<InQueue & DeadLetterOptions>('queue.deadLetters', {
     required: QUEUE,

@@ -9,6 +9,7 @@ import { MAP_CALLS } from './maps.js'
 import { OWNERSHIP_CALLS } from './ownership.js'
 import { QUEUE_CALLS } from './queues.js'
 import { RAW_COMMAND_CALLS } from './raw-commands.js'
+import { SESSION_CALLS } from './sessions.js'
 import { STREAM_CALLS } from './streams.js'
 
 export const COORDINATION_CALLS: CallTable = {
@@ -20,5 +21,6 @@ export const COORDINATION_CALLS: CallTable = {
   ...QUEUE_CALLS,
   ...CHANNEL_CALLS,
   ...LIBRARY_CALLS,
+  ...SESSION_CALLS,
   ...RAW_COMMAND_CALLS,
 }

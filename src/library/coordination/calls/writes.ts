@@ -1,7 +1,9 @@
 // Runs the writes of a connection (NAME/writes.ts) on the server's replica. In: checked arguments. Out: commands, in
 // the order of the calls, with the connection as the owner of its locks, jobs and ephemeral entries.
 
-import type { CallSession, CallTable } from '../../calls/session.js'
+import { CsError } from '../../../base/cs-errors.js'
+import type { CallTable, RunningCall } from '../../calls/session.js'
+import { ClusterError, withFate } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { OptionChecks } from '../../core/options.js'
 import type { CommandSink, WriteArguments, WriteTable } from '../common/store-access.js'
@@ -9,6 +11,7 @@ import type { ServedClients } from '../replica/served-clients.js'
 import type { AnyServiceReplica } from '../service/service-replica.js'
 import { attachmentOf, hasAttached } from './attachment.js'
 import { defineCall } from './define.js'
+import { sessionSinkOf } from './served-session.js'
 
 /** A connection that has not attached, as the owner of ephemeral entries. */
 class EntryOwner {
@@ -34,8 +37,24 @@ class EntryOwner {
   }
 }
 
-/** Where the write of any connection goes. With `isOwner`, what it creates is released when the connection closes. */
-export function sinkOf<Result>(session: CallSession, replica: AnyServiceReplica, isOwner = false): CommandSink<Result> {
+/** The sink of the connection's session. Without one, throws if the write needs it. */
+function sessionSink<Result>(
+  call: RunningCall,
+  replica: AnyServiceReplica,
+  isOwner: boolean,
+): CommandSink<Result> | undefined {
+  const sink = sessionSinkOf<Result>(call, replica)
+  // A client on the network may not notice that its connection has closed.
+  const isNeeded = call.sequence !== undefined || (isOwner && call.session.credential !== undefined)
+  if (sink !== undefined || !isNeeded) return sink
+  throw withFate(new ClusterError(CsError.BAD_HANDLE, 'this write needs a session: call session.open first'), 'no')
+}
+
+/** Where the write of any connection goes. With `isOwner`, what it creates ends with the session or the connection. */
+export function sinkOf<Result>(call: RunningCall, replica: AnyServiceReplica, isOwner = false): CommandSink<Result> {
+  const { session } = call
+  const sink = sessionSink<Result>(call, replica, isOwner)
+  if (sink !== undefined) return sink
   if (hasAttached(session, replica)) return attachmentOf(session).sink(isOwner)
   if (!isOwner) return { service: replica, submit: command => replica.submit(command) }
   const { connection } = session
@@ -43,7 +62,7 @@ export function sinkOf<Result>(session: CallSession, replica: AnyServiceReplica,
   return { service: replica, submit: command => owner.track(replica.submit(command, undefined, connection)) }
 }
 
-/** Defines the calls for the writes on a connection's own tickets. It must be attached, to receive their changes. */
+/** Defines the calls for the writes on a connection's own tickets. It must be attached, or have a session. */
 export function ticketCalls<Writes extends WriteTable>(
   serviceOf: (cluster: ClusterHandle) => { readonly replica: AnyServiceReplica },
   writes: Writes,
@@ -52,9 +71,10 @@ export function ticketCalls<Writes extends WriteTable>(
   const tables = Object.entries(checks).map(([name, required]) =>
     defineCall<object>(name, {
       required: required!,
-      run(args, { session }) {
-        const attachment = attachmentOf(session, serviceOf(session.cluster).replica)
-        return writes[name]!(attachment.sink(true), args as never)
+      run(args, call) {
+        const { replica } = serviceOf(call.session.cluster)
+        const sink = sessionSink<never>(call, replica, true) ?? attachmentOf(call.session, replica).sink<never>(true)
+        return writes[name]!(sink, args as never)
       },
     }),
   )

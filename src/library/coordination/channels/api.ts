@@ -90,7 +90,7 @@ export class ChannelService {
   readonly #groups = new Map<string, ChannelGroup>()
   #last = 0
 
-  constructor(retained: RetainedAccess) {
+  constructor(retained: RetainedAccess & { readonly cluster: ClusterHandle }) {
     this.#cluster = retained.cluster
     this.retained = retained
   }

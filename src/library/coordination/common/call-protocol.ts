@@ -31,6 +31,12 @@ export interface ClientTicket {
   readonly job?: object | undefined
 }
 
+export type TicketChanges = {
+  /** Applied before `changed`. */
+  readonly removed: readonly number[]
+  readonly changed: readonly ClientTicket[]
+}
+
 type AnyEvent =
   | {
       readonly event: 'status'
@@ -42,13 +48,7 @@ type AnyEvent =
       readonly identity: StateIdentity | undefined
       readonly nowMicros: number | undefined
     }
-  | {
-      readonly event: 'tickets'
-      /** Applied before `changed`. */
-      readonly removed: readonly number[]
-      readonly changed: readonly ClientTicket[]
-      readonly nowMicros: number | undefined
-    }
+  | ({ readonly event: 'tickets'; readonly nowMicros: number | undefined } & TicketChanges)
   | { readonly event: 'stateLost'; readonly message: string }
   | { readonly event: 'detached' }
 

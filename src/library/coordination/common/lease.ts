@@ -106,6 +106,9 @@ export interface LeaseHolder {
   changed(isValid: boolean): void
 }
 
+/** What a holder sees of its lease. A client with a session has its own implementation. */
+export type HeldLease = Readonly<Pick<Lease, keyof Lease>>
+
 export class Lease {
   isValid = true
   readonly #length: LeaseLength

@@ -4,6 +4,7 @@
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Restarter } from '../../core/restarter.js'
 import type { Timers } from '../../core/timers.js'
+import type { HeldLease, LeaseHolder } from './lease.js'
 import type { CommandSource } from './service-backend.js'
 
 export interface StateListener {
@@ -24,7 +25,7 @@ export interface StateListener {
 
 /** A service as this process sees it, across restarts and reconnections. */
 export interface ServiceView {
-  readonly cluster: ClusterHandle
+  readonly cluster: Pick<ClusterHandle, 'context'>
   readonly timers: Timers
   /** Set with the `reconnect` option of `connect`. */
   readonly restarter: Restarter | undefined
@@ -46,6 +47,7 @@ export interface ServiceView {
   sync(): Promise<unknown>
   /** Resolves when a majority has heard from this node after the call. */
   heartbeat(): Promise<void>
+  createLease(holder: LeaseHolder): HeldLease
   /** Undefined unless the error means that grants are paused. Resolves when the request may be repeated. */
   grantPauseOf(error: unknown): Promise<void> | undefined
 }

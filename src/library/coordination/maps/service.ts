@@ -3,7 +3,7 @@
 
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import type { Strictness } from '../../core/ignored-input.js'
-import { Lease } from '../common/lease.js'
+import type { HeldLease } from '../common/lease.js'
 import type { VersionedValue } from './history.js'
 import { KeyTurns } from './key-turns.js'
 import type { EntryOptions } from './options.js'
@@ -27,7 +27,7 @@ export class MapService {
   readonly watchers = new MapWatchers()
   #isResuming = false
   /** Renewed while a watch requires a quorum. It detects a frozen daemon, which reports no membership change. */
-  readonly #lease: Lease
+  readonly #lease: HeldLease
   readonly #turns = new KeyTurns()
 
   constructor(access: MapAccess) {
@@ -44,7 +44,7 @@ export class MapService {
       const now = cluster.context.timers.now()
       if (warnings.ready(now)) warnings.write(now, `A watch skips a value: ${message}.`)
     }
-    this.#lease = new Lease(cluster, {
+    this.#lease = access.createLease({
       heartbeat: () => this.access.sync(),
       isNeeded: () => this.watchers.requiresQuorum,
       changed: isValid => {

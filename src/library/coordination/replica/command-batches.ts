@@ -23,10 +23,13 @@ export type BatchSender = (
 
 export class CommandBatches {
   readonly #send: BatchSender
+  readonly #isOfSessions: boolean
   #calls: Call[] = []
   #hiddenCommands = 0
 
-  constructor(send: BatchSender) {
+  /** Commands of sessions arrive on many sockets, so their batch waits for the end of the event loop's turn. */
+  constructor(send: BatchSender, isOfSessions = false) {
+    this.#isOfSessions = isOfSessions
     this.#send = send
   }
 
@@ -40,7 +43,8 @@ export class CommandBatches {
     return new Promise((resolve, reject) => {
       this.#hiddenCommands++
       const count = this.#calls.push({ command, resolve, reject })
-      if (count === 1) queueMicrotask(() => this.flush())
+      if (count === 1 && this.#isOfSessions) setImmediate(() => this.flush())
+      else if (count === 1) queueMicrotask(() => this.flush())
       if (count === BATCH_COMMANDS_MAX) this.flush()
     })
   }
@@ -63,7 +67,10 @@ export class CommandBatches {
       }
     }
     this.#send(
-      batchCommand(calls.map(({ command }) => command)),
+      batchCommand(
+        calls.map(({ command }) => command),
+        this.#isOfSessions,
+      ),
       results => settle(index => (results as readonly unknown[])[index]),
       error => settle(() => new BatchFailure(error)),
     )

@@ -22,6 +22,8 @@ import {
   RESTORE_LEAD_MICROS,
   ROOM_MIN,
 } from '../state/grant-gate.js'
+import type { SessionTable } from '../state/sessions.js'
+import { announcedLeaseMs } from './session-terms.js'
 import { silentClocksError, type WallClocks } from './wall-clocks.js'
 
 /** How often an idle replica compares the ceiling with its clock. */
@@ -37,8 +39,9 @@ export function keepGrants(
   gate: GrantGate | undefined,
   driver: ReplicaDriver<unknown>,
   clocks?: WallClocks,
+  sessions?: SessionTable,
 ): void {
-  if (gate !== undefined) new GrantKeeper(cluster, gate, driver, clocks).run()
+  if (gate !== undefined) new GrantKeeper(cluster, gate, driver, clocks, sessions).run()
 }
 
 /** Resolves when a request that failed with this error may be repeated. */
@@ -81,6 +84,7 @@ class GrantKeeper {
   /** The latest pause, and when this replica first saw it while it was active. */
   #pause = { key: '', sinceMs: 0 }
   readonly #clocks: WallClocks | undefined
+  readonly #sessions: SessionTable | undefined
   /** The median of the wall clocks at the last poll, minus that of this node. */
   #skewMicros = 0
   /** A time after the tokens have last jumped, by a recovery or a `raise`. */
@@ -88,7 +92,14 @@ class GrantKeeper {
   /** The pause in which this replica has raised the tokens. */
   #raisedIn = ''
 
-  constructor(cluster: ClusterHandle, gate: GrantGate, driver: ReplicaDriver<unknown>, clocks: WallClocks | undefined) {
+  constructor(
+    cluster: ClusterHandle,
+    gate: GrantGate,
+    driver: ReplicaDriver<unknown>,
+    clocks: WallClocks | undefined,
+    sessions: SessionTable | undefined,
+  ) {
+    this.#sessions = sessions
     this.#clocks = clocks
     this.#cluster = cluster
     this.#timers = cluster.context.timers
@@ -210,6 +221,7 @@ class GrantKeeper {
     const isPresent = (id: number): boolean => isInRing(id) && !hasSilentReplica(id)
     const absent = (): readonly number[] => (configured.lists?.nodes ?? cluster.nodes).filter(id => !isPresent(id))
     const isOver = (): boolean => !gate.state.isPaused || this.#pause.key !== this.#pauseKey
+    await this.#awaitSessions(isOver)
     const changeMs = absent().length === 0 ? 0 : (await LeaseLength.of(cluster).read()) + LEASE_MARGIN_MS
     const ms = Math.ceil(this.#pause.sinceMs + changeMs - this.#timers.now())
     // rule: first-grant-waits
@@ -223,6 +235,17 @@ class GrantKeeper {
     }
     if (!isOver() && !this.#mustRaise && this.#nextCeiling() === undefined)
       await this.#submit({ kind: 'resume', epoch })
+  }
+
+  /** A client keeps its session's locks without a connection, so only the end of its lease is certain to reach it. */
+  async #awaitSessions(isOver: () => boolean): Promise<void> {
+    if (this.#sessions === undefined || this.#gate.level < V0_2_LEVEL) return
+    const leaseMs = Math.max(await announcedLeaseMs(this.#cluster), this.#sessions.maxLeaseMs)
+    const ms = Math.ceil(this.#pause.sinceMs + leaseMs + LEASE_MARGIN_MS - this.#timers.now())
+    if (leaseMs === 0 || ms <= 0) return
+    const reason = `their state is new or was lost, and an earlier session may hold one for ${leaseMs} ms (maxLeaseMs)`
+    this.#cluster.context.log('notice', `The replicas '${this.#driver.name}' grant no lock for ${ms} ms: ${reason}.`)
+    await untilGate(this.#timers, this.#gate, isOver, ms)
   }
 
   async #submit(command: GateCommand): Promise<void> {

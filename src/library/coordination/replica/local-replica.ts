@@ -2,6 +2,7 @@
 // machine, commands. Out: results, and the callbacks of the driver.
 
 import { LEASED_SERVICES, SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import { encodeWith } from '../../codecs/codecs.js'
 import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
 import { FeatureKey } from '../../core/context.js'
 import { NoQuorumError, QueueFullError } from '../../core/errors.js'
@@ -24,6 +25,9 @@ import type { ReplicaDirectory } from '../../replication/storage/directory.js'
 import { LeaseLength } from '../common/lease.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
 import { type ConnectedMachine, connectionCommand, directCommand } from '../state/connections.js'
+import type { GrantGate } from '../state/grant-gate.js'
+import { SESSION_COMMAND, type SessionCommand, type SessionWrite } from '../state/session-commands.js'
+import type { SessionTable } from '../state/sessions.js'
 import { withBackupPause } from './backup-pause.js'
 import { BATCHED_BYTES_MAX, CommandBatches } from './command-batches.js'
 import { Evictor } from './evictor.js'
@@ -38,6 +42,7 @@ import { RingPauses } from './ring-pauses.js'
 import { ServiceSpace } from './service-space.js'
 import { storageOf } from './service-storage.js'
 import { followQuorum, type ServiceVoters, serviceVoters } from './service-voters.js'
+import { SessionExpiry } from './session-expiry.js'
 import { TimeKeeper } from './time-keeper.js'
 
 const COMMAND_LIMIT = new FeatureKey<{ max: number }>()
@@ -82,6 +87,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly #limit: { readonly max: number }
   readonly #space: ServiceSpace
   readonly #batches: CommandBatches
+  readonly #sessionBatches: CommandBatches
   readonly #evictor: Evictor | undefined
   readonly #heartbeats: Heartbeats | undefined
   readonly #marker: LeaseMarker | undefined
@@ -185,7 +191,13 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       unfollow = await followQuorum(cluster, driver, voters)
       await driver.join()
       replica.#space.review()
-      keepGrants(cluster, machine.gate, driver, replica.#time?.wallClocks)
+      keepGrants(
+        cluster,
+        machine.gate,
+        driver,
+        replica.#time?.wallClocks,
+        service === 'locks' ? machine.sessions : undefined,
+      )
       logBlockedLevel(cluster, driver)
       return replica
     } catch (error) {
@@ -218,6 +230,15 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       const entry = this.#time!.stamp(this.#space.withQuota(batch), this.#time!.clock.lowerBound())
       submitWithCallbacks(driver, entry, resolve, reject)
     })
+    this.#sessionBatches = new CommandBatches((batch, resolve, reject) => {
+      // The clock may have been lost since the commands were batched.
+      if (this.#time?.clock.isKnown === false)
+        reject(new NoQuorumError(0, 0, 'this replica is reading the service time'))
+      else relayCommand(driver, this.#nextEntry(this.#space.withQuota(batch))).then(resolve, reject)
+    }, true)
+    const expiry = new SessionExpiry(machine.sessions, this, driver.timers)
+    machine.sessions.onAdded = () => expiry.start()
+    expiry.start()
     const self = { nodeId: cluster.nodeId, pid: process.pid }
     const configured = (): readonly number[] | undefined => voters.configured.lists?.voters
     const warn = (message: string): void => cluster.context.log('warning', message)
@@ -288,6 +309,37 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     return this.#admit(command, own =>
       relayCommand(this.driver, this.#nextEntry(this.#space.withQuota(connectionCommand(connection, number, own)))),
     )
+  }
+
+  get sessions(): SessionTable {
+    return this.#machine.sessions
+  }
+
+  get gate(): GrantGate | undefined {
+    return this.#machine.gate
+  }
+
+  /** Submits a command with a session as its owner. The server limits each client. */
+  writeInSession({ id, epoch, sequence, acknowledged }: SessionWrite, source: CommandSource): Promise<unknown> {
+    return this.#admit(source, command =>
+      this.#batchForSessions({ kind: 'write', id, epoch, sequence, acknowledged, command }),
+    )
+  }
+
+  /** Submits a command that stores no data. Unless it closes a session, it overtakes writes that wait for room. */
+  submitForSessions(command: SessionCommand): Promise<unknown> {
+    const send = (): Promise<unknown> => this.#batchForSessions(command)
+    return this.#whenReady(command.kind === 'close' ? () => this.#space.admission.submit(undefined, send) : send)
+  }
+
+  #batchForSessions(command: SessionCommand): Promise<unknown> {
+    const batches = this.#sessionBatches
+    const bytes = encodeWith(SESSION_COMMAND, command)
+    const isAlone = bytes.length > BATCHED_BYTES_MAX || this.driver.algorithm.pending === 0
+    if (bytes.length > BATCHED_BYTES_MAX) batches.flush()
+    const result = batches.add(bytes)
+    if (isAlone) batches.flush()
+    return result
   }
 
   #admit(source: CommandSource, send: (command: Uint8Array) => Promise<unknown>): Promise<unknown> {
@@ -361,6 +413,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     if (time !== undefined && this.#waiting > 0) await this.#settleWithin(time)
     await this.#space.admission.submit(undefined, () => {
       this.#batches.flush()
+      this.#sessionBatches.flush()
       // A client renews its lease by reading until it learns of level 4, so the other replicas must see such reads.
       return (this.#hasLeases ? syncReplica : readReplica)(this.driver)
     })

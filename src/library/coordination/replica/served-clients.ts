@@ -30,6 +30,8 @@ export class ServedClients implements MachineFollower {
   replica: LocalReplica<unknown> | undefined
   /** The connections that are owners, and have no copy of the state. Some follow their tickets. */
   readonly owners = new Map<number, ((ticketNumber: number) => void) | undefined>()
+  /** The sessions that are connected to this server, by their numbers. They follow their tickets. */
+  readonly sessions = new Map<number, (ticketNumber: number) => void>()
   readonly #service: string
   readonly #followers = new Set<StateFollower>()
   /** Closed connections that the other replicas do not know about yet. */
@@ -103,6 +105,7 @@ export class ServedClients implements MachineFollower {
   close(): void {
     for (const follower of this.#followers) follower.ended()
     this.#followers.clear()
+    this.sessions.clear()
   }
 
   #reportDisconnected(): void {

@@ -14,7 +14,7 @@ import {
 import type { Restarter } from '../../core/restarter.js'
 import type { WaitOptions } from '../../core/wait-options.js'
 import { clock } from '../common/clock.js'
-import { Lease } from '../common/lease.js'
+import type { HeldLease } from '../common/lease.js'
 import type { ServiceView, StateListener } from '../common/store-access.js'
 import { Claim, type ClaimRequest } from './claim.js'
 
@@ -37,7 +37,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   /** Tickets up to this number belong to an earlier process with the same id, and appear when a log is replayed. */
   #inherited = Number.POSITIVE_INFINITY
   #last = 0
-  #lease: Lease | undefined
+  #lease: HeldLease | undefined
   /** The number of the last claim before the latest interruption. */
   #lastBefore = 0
   /** True once the process is about to leave. The application gets no further grants. */
@@ -59,8 +59,8 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   protected abstract unavailable(request: Request): string
 
   /** The lease under which this process holds its claims. Created lazily, because it needs the subclass's `access`. */
-  get lease(): Lease {
-    this.#lease ??= new Lease(this.access.cluster, {
+  get lease(): HeldLease {
+    this.#lease ??= this.access.createLease({
       heartbeat: () => this.access.heartbeat(),
       isNeeded: () => this.needsLease(),
       changed: isValid => this.leaseChanged(isValid),

@@ -16,6 +16,7 @@ import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { isOtherClusterError } from '../../replication/majority/halt-errors.js'
 import { ThinConnection } from '../client/connection.js'
+import { Lease, type LeaseHolder } from '../common/lease.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from '../common/service-backend.js'
 import type { ServiceView, StateListener } from '../common/store-access.js'
 import { grantsResumed } from '../replica/grant-keeper.js'
@@ -25,6 +26,7 @@ import { clientStatus, replicaStatus, type ServiceStatus, unavailableStatus } fr
 import { storageOf } from '../replica/service-storage.js'
 import { ConnectedMachine, type MachineFollower, type OwnedMachine } from '../state/connections.js'
 import { GrantsPausedError } from '../state/grant-gate.js'
+import { SESSION_NODE_ID, type SessionTable } from '../state/sessions.js'
 import type { Owner, Ticket } from '../state/tickets.js'
 import { BackendLifecycle, isRefusal } from './backend-lifecycle.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
@@ -191,6 +193,15 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.clients.replica?.driver
   }
 
+  /** Undefined unless the replica runs in this process. */
+  get sessions(): SessionTable | undefined {
+    return this.#connected?.sessions
+  }
+
+  createLease(holder: LeaseHolder): Lease {
+    return new Lease(this.cluster, holder)
+  }
+
   get identity(): StateIdentity | undefined {
     return this.lifecycle.ready?.identity
   }
@@ -226,6 +237,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   /** True if this process acts first when the ticket is due: it is its own, or that of a client without the state. */
   isInCharge(ticket: Ticket): boolean {
+    if (ticket.owner.nodeId === SESSION_NODE_ID) return this.clients.sessions.has(ticket.owner.pid)
     return (
       this.isOwn(ticket) || (ticket.owner.nodeId === this.#self.nodeId && this.clients.owners.has(ticket.owner.pid))
     )

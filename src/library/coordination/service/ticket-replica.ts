@@ -6,6 +6,7 @@ import { BackgroundQueue } from '../common/background.js'
 import { ExpiryWatch } from '../common/expiry.js'
 import type { StateListener } from '../common/store-access.js'
 import type { OwnedMachine } from '../state/connections.js'
+import { SESSION_NODE_ID } from '../state/sessions.js'
 import { eachOf } from '../state/steps.js'
 import type { TimedTicket } from '../state/tickets.js'
 import type { ServiceReplica } from './service-replica.js'
@@ -40,6 +41,7 @@ export abstract class TicketReplica<Held extends TimedTicket> implements StateLi
   /** Notifies the client of this coordination server that owns the ticket, if it has no copy of the state. */
   updated({ owner, number }: Held): void {
     if (owner.nodeId === this.replica.self.nodeId) this.replica.clients.owners.get(owner.pid)?.(number)
+    else if (owner.nodeId === SESSION_NODE_ID) this.replica.clients.sessions.get(owner.pid)?.(number)
   }
 
   given(ticket: Held): void {

@@ -25,6 +25,8 @@ import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
 import { encodeGateCommand, GATE_STATE, type GateCommand, type GatedLocks, GrantGate, OPEN_GATE } from './grant-gate.js'
 import { RetentionStarts } from './retention-starts.js'
 import { NO_TIME, stampedTime, TIME_STAMP, TIME_STATE, type TimeStamp, type TimeState } from './service-time.js'
+import { SESSION_COMMAND } from './session-commands.js'
+import { NO_SESSIONS, SESSIONS_STATE, SessionTable } from './sessions.js'
 import { checkStateSize, QUOTA, type Quota, STATE_BYTES_MAX, type StateSize } from './size-limit.js'
 import { type Owner, ownerKey, type Stake } from './tickets.js'
 
@@ -43,6 +45,8 @@ const BATCH_CONNECTION = 4
 const EPOCH_STAMP_CONNECTION = 5
 /** A reserved connection number for a quota followed by a command or a batch, from feature level 5 on. */
 const QUOTA_CONNECTION = 6
+/** A reserved connection number for a batch of session commands, from feature level 5 on. */
+const SESSION_CONNECTION = 7
 const BATCH = listOf(VIEW)
 /** A snapshot that starts with this number has an extension. No list of replicas is that long. */
 const EXTENDED = 0xffff_fffe
@@ -55,6 +59,8 @@ const NO_EXTENSION = { time: NO_TIME, absences: NO_ABSENCES } as const
 /** The snapshot marker and extension of feature level 5, which follows the extension of level 4. */
 const CLOCKS_EXTENDED = 0xffff_fffd
 const CLOCKS_EXTENSION = recordOf({ epoch: U32, reports: CLOCK_REPORTS })
+/** Replaces `CLOCKS_EXTENDED` once the service has had a session. The sessions follow the clocks. */
+const SESSIONS_EXTENDED = 0xffff_fffc
 
 export interface OwnedMachine<Result> {
   apply(command: Uint8Array, owner: Owner): Result
@@ -165,10 +171,10 @@ export function directCommand(command: Uint8Array): Uint8Array {
   return withHeader(4, command)
 }
 
-/** Commands of the replica itself. The result is a list with the result or the `BatchFailure` of each. */
-export function batchCommand(commands: readonly Uint8Array[]): Uint8Array {
+/** Commands of the replica, or of sessions. The result is a list with the result or the `BatchFailure` of each. */
+export function batchCommand(commands: readonly Uint8Array[], isOfSessions = false): Uint8Array {
   const fields = FieldWriter.singleUse(commands.reduce((sum, { length }) => sum + 4 + length, 8))
-  fields.u32(BATCH_CONNECTION)
+  fields.u32(isOfSessions ? SESSION_CONNECTION : BATCH_CONNECTION)
   BATCH.write(fields, commands)
   return fields.finish()
 }
@@ -230,6 +236,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   readonly gate: GrantGate | undefined
   readonly absences = new AbsentReplicas()
   readonly offsets = new ClockOffsets()
+  readonly sessions = new SessionTable({
+    apply: (command, owner) => this.#applyCommand(command, owner, 0),
+    left: owners => this.#left(owners),
+  })
   readonly observers = new Set<MachineObserver>()
   readonly #machine: OwnedMachine<Result>
   readonly #follower: MachineFollower
@@ -327,6 +337,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       connection = fields.u32()
     }
     if (connection === GATE_CONNECTION || connection === CONTROL_CONNECTION) return true
+    if (connection === SESSION_CONNECTION) {
+      const commands = BATCH.read(fields).map(command => decodeWith(SESSION_COMMAND, command))
+      return commands.every(each => each.kind !== 'write' || this.#machine.isBookkeeping?.(each.command))
+    }
     if (connection !== 0 && connection !== BATCH_CONNECTION) fields.u53()
     const commands = connection === BATCH_CONNECTION ? BATCH.read(fields) : [fields.rest()]
     return commands.every(command => command.length === 0 || this.#machine.isBookkeeping?.(command))
@@ -351,10 +365,14 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       this.#quota = connection === QUOTA_CONNECTION && this.#level >= V0_2_LEVEL ? QUOTA.read(fields) : undefined
       if (this.#quota !== undefined) connection = fields.u32()
       // Only the sender of a batch looks at its result.
-      if (connection === BATCH_CONNECTION) return this.#applyBatch(fields, replica) as Result
+      if (connection === BATCH_CONNECTION) return this.#applyBatch(fields, replica, false) as Result
+      if (connection === SESSION_CONNECTION && this.#level >= V0_2_LEVEL)
+        return this.#applyBatch(fields, replica, true) as Result
     }
     if (connection === GATE_CONNECTION) {
+      const wasPaused = this.gate?.state.isPaused
       this.gate?.apply(fields.rest())
+      if (wasPaused && !this.gate?.state.isPaused && this.sessions.size === 0) this.sessions.maxLeaseMs = 0
       return undefined
     }
     const number = connection === 0 ? 0 : fields.u53()
@@ -374,12 +392,13 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     return this.#applyCommand(command, owner, number)
   }
 
-  #applyBatch(fields: FieldReader, { nodeId, pid }: Owner): readonly (Result | BatchFailure)[] {
+  #applyBatch(fields: FieldReader, { nodeId, pid }: Owner, isOfSessions: boolean): readonly unknown[] {
     const commands = BATCH.read(fields)
     checkRead(fields)
     const owner = { nodeId, pid }
     return commands.map(command => {
       try {
+        if (isOfSessions) return this.sessions.apply(decodeWith(SESSION_COMMAND, command), nodeId)
         return this.#applyCommand(command, owner, 0)
       } catch (error) {
         return new BatchFailure(error)
@@ -534,6 +553,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   recovered(): void {
     if (this.gate === undefined) return
+    this.sessions.clear()
     this.gate.recover()
     this.#onReplaced()
   }
@@ -544,6 +564,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   prepareRestore(floorMicros: number): void {
     this.#connections.clear()
     this.absences.state = NO_ABSENCES
+    this.sessions.clear()
     this.#stopTime()
     // rule: restore-recovers-gate
     this.gate?.prepareRestore()
@@ -559,13 +580,14 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const parts: (Uint8Array | SnapshotView)[] = []
     if (!isBaseLevel(this.#level)) {
       const head = new FieldWriter()
-      head.u32(this.#level >= V0_2_LEVEL ? CLOCKS_EXTENDED : EXTENDED)
+      head.u32(this.sessions.wasUsed ? SESSIONS_EXTENDED : this.#level >= V0_2_LEVEL ? CLOCKS_EXTENDED : EXTENDED)
       GATE_STATE.write(head, this.gate?.state ?? OPEN_GATE)
       parts.push(head.finish(), (this.#machine.starts ?? new RetentionStarts()).openSnapshot())
       EXTENSION.write(fields, { time: this.#time, absences: this.absences.state })
     }
     if (this.#level >= V0_2_LEVEL)
       CLOCKS_EXTENSION.write(fields, { epoch: this.#timeEpoch, reports: this.offsets.reports })
+    if (this.sessions.wasUsed) SESSIONS_STATE.write(fields, this.sessions.state)
     fields.list([...this.#connections], ([replica, connections]) => {
       fields.text(replica)
       fields.list([...connections], connection => fields.u32(connection))
@@ -579,13 +601,16 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   *restoreInSteps(input: SnapshotInput): RestoreSteps {
     const mark = yield* input.one(fields => fields.u32())
-    const isExtended = mark === EXTENDED || mark === CLOCKS_EXTENDED
+    const hasClocks = mark === CLOCKS_EXTENDED || mark === SESSIONS_EXTENDED
+    const isExtended = mark === EXTENDED || hasClocks
     const gate = isExtended ? yield* input.one(GATE_STATE.read) : OPEN_GATE
     const starts = new RetentionStarts()
     if (isExtended) yield* starts.decode(input)
     const { time, absences } = isExtended ? yield* input.one(fields => EXTENSION.read(fields)) : NO_EXTENSION
-    const { epoch, reports } =
-      mark === CLOCKS_EXTENDED ? yield* input.one(fields => CLOCKS_EXTENSION.read(fields)) : { epoch: 0, reports: [] }
+    const { epoch, reports } = hasClocks
+      ? yield* input.one(fields => CLOCKS_EXTENSION.read(fields))
+      : { epoch: 0, reports: [] }
+    const sessions = mark === SESSIONS_EXTENDED ? yield* input.one(SESSIONS_STATE.read) : NO_SESSIONS
     const connections: [string, number[]][] = []
     yield* input.each(
       isExtended ? yield* input.one(fields => fields.u32()) : mark,
@@ -599,6 +624,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       this.#timeEpoch = epoch
       this.offsets.reports = reports
       this.absences.state = absences
+      this.sessions.state = sessions
       this.#advance(time.micros)
       this.#connections.clear()
       for (const [replica, own] of connections) this.#connections.set(replica, new Set(own))

@@ -1,0 +1,37 @@
+// What servers and clients both know of sessions (spec: sessions): limits, events, and which errors end a connection.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { checkWhole } from '../../core/arguments.js'
+import { ClusterError, ReplicaFilesError, WriteSkippedError } from '../../core/errors.js'
+import { checkName } from '../../core/values.js'
+import type { TicketChanges } from './call-protocol.js'
+
+export const SESSION_LEASE_MIN_MS = 1000
+export const LABEL_LENGTH_MAX = 128
+export const GRANTS_PAUSED = 'no lock is granted until holders from before a restart have timed out'
+export const NO_SESSIONS_SERVED = 'this server opens no sessions; see the options of corosync-services serve'
+
+export type SessionEvent = { readonly service: string } & (
+  | ({ readonly event: 'tickets' } & TicketChanges)
+  | { readonly event: 'blocked'; readonly reason: string }
+  | { readonly event: 'stateLost'; readonly message: string }
+)
+
+const INTERRUPTIONS: readonly number[] = [
+  CsError.TRY_AGAIN,
+  CsError.INTERRUPT,
+  CsError.LIBRARY,
+  CsError.BAD_HANDLE,
+  CsError.BAD_OPERATION,
+]
+
+/** True if the error is caused by the state of one server, so that the call may succeed on another. */
+export function isInterruption(error: unknown): boolean {
+  if (!(error instanceof ClusterError) || error instanceof WriteSkippedError) return false
+  return INTERRUPTIONS.includes(error.number) || error instanceof ReplicaFilesError
+}
+
+export function checkLabel(name: string, value: unknown): void {
+  checkName(name, value)
+  checkWhole(`the length of ${name}`, (value as string).length, 0, LABEL_LENGTH_MAX)
+}

@@ -1,0 +1,65 @@
+// Ends the sessions whose clients no longer renew them. Every replica runs one; repeated commands have no effect.
+// In: the sessions, the clock. Out: `expire` commands. A lease counts from after this replica has applied the renewal,
+// which is later than the client sent it. Time in which no client could have renewed does not count.
+
+import type { Timers } from '../../core/timers.js'
+import type { ReplicaState } from '../../replication/machine/types.js'
+import { LEASE_MARGIN_MS } from '../common/lease.js'
+import type { SessionCommand } from '../state/session-commands.js'
+import type { SessionTable, StoredSession } from '../state/sessions.js'
+
+const TICK_MS = 500
+/** Bounds the work of one command. */
+const EXPIRIES_MAX = 1024
+
+interface ExpiringReplica {
+  readonly state: ReplicaState
+  submitForSessions(command: SessionCommand): Promise<unknown>
+}
+
+export class SessionExpiry {
+  readonly #table: SessionTable
+  readonly #replica: ExpiringReplica
+  readonly #timers: Timers
+  /** A restore replaces the sessions, which restarts their leases. */
+  readonly #seen = new WeakMap<StoredSession, { readonly renewals: number; readonly atMs: number }>()
+  /** How long this replica has been active and not frozen. */
+  #activeMs = 0
+  #isScheduled = false
+
+  constructor(table: SessionTable, replica: ExpiringReplica, timers: Timers) {
+    this.#table = table
+    this.#replica = replica
+    this.#timers = timers
+  }
+
+  /** Runs until no session is left. */
+  start(): void {
+    if (this.#isScheduled || this.#table.size === 0 || this.#replica.state === 'closed') return
+    this.#isScheduled = true
+    const since = this.#timers.now()
+    this.#timers.after(TICK_MS, () => this.#tick(this.#timers.now() - since)).unref()
+  }
+
+  async #tick(elapsedMs: number): Promise<void> {
+    if (this.#replica.state === 'active') {
+      this.#activeMs += Math.min(elapsedMs, 2 * TICK_MS)
+      const sessions = this.#expired()
+      // The next tick repeats a failed command.
+      if (sessions.length > 0) await this.#replica.submitForSessions({ kind: 'expire', sessions }).catch(() => {})
+    }
+    this.#isScheduled = false
+    this.start()
+  }
+
+  #expired(): SessionCommand<'expire'>['sessions'] {
+    const expired: { id: number; renewals: number }[] = []
+    for (const session of this.#table.values()) {
+      const { id, renewals, leaseMs } = session
+      const seen = this.#seen.get(session)
+      if (seen?.renewals !== renewals) this.#seen.set(session, { renewals, atMs: this.#activeMs })
+      else if (this.#activeMs - seen.atMs >= leaseMs + LEASE_MARGIN_MS) expired.push({ id, renewals })
+    }
+    return expired.slice(0, EXPIRIES_MAX)
+  }
+}

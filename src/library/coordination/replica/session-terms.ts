@@ -1,0 +1,64 @@
+// Lets a lock service that has lost its whole state know how long a session may still hold a lock. In: the settings of
+// a listener. Out: a membership in an idle process group, whose name has the longest lease.
+
+import { readFile, writeFile } from 'node:fs/promises'
+import { CsError } from '../../../base/cs-errors.js'
+import type { SessionTerms } from '../../calls/session.js'
+import { ClusterError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
+
+const GROUP_PREFIX = 'sessions of corosync-ts with leases up to '
+
+export interface SessionListener {
+  readonly maxLeaseMs: number
+  readonly socket?: string | undefined
+  readonly hasNetwork: boolean
+}
+
+/**
+ * Call it before the replicas of this process start. Clients of a socket share its folder, so a file there shows
+ * whether any can hold a lock. Without that file, a new cluster need not wait.
+ */
+export async function announceSessions(
+  cluster: ClusterHandle,
+  { maxLeaseMs, socket, hasNetwork }: SessionListener,
+): Promise<SessionTerms> {
+  const announce = async (ms: number): Promise<void> => {
+    await cluster.cpg.join(`${GROUP_PREFIX}${ms} ms`, { onEvent: () => {}, onEnd: () => {} })
+  }
+  if (hasNetwork || socket === undefined) {
+    await announce(maxLeaseMs)
+    return { maxLeaseMs, recordUse: async () => {} }
+  }
+  const marker = `${socket}.sessions`
+  const earlierMs = await readFile(marker, 'utf8').then(
+    text => Math.max(Number.parseInt(text, 10) || 0, maxLeaseMs),
+    ({ code }: NodeJS.ErrnoException) => (code === 'ENOENT' ? 0 : maxLeaseMs),
+  )
+  if (earlierMs > 0) await announce(earlierMs)
+  let recording: Promise<void> | undefined
+  const record = async (): Promise<void> => {
+    try {
+      await writeFile(marker, `${maxLeaseMs}\n`, { mode: 0o600, flag: 'wx' }).catch(error => {
+        if (error.code !== 'EEXIST') throw error
+      })
+      if (earlierMs === 0) await announce(maxLeaseMs)
+    } catch (cause) {
+      recording = undefined
+      throw new ClusterError(CsError.TRY_AGAIN, `cannot open a session: ${(cause as Error).message}`, { cause })
+    }
+  }
+  return {
+    maxLeaseMs,
+    recordUse() {
+      recording ??= record()
+      return recording
+    },
+  }
+}
+
+/** The longest lease that a listener on the current ring offers; 0 if none serves sessions. */
+export async function announcedLeaseMs(cluster: ClusterHandle): Promise<number> {
+  const names = (await cluster.cpg.groups()).filter(name => name.startsWith(GROUP_PREFIX))
+  return Math.max(0, ...names.map(name => Number.parseInt(name.slice(GROUP_PREFIX.length), 10) || 0))
+}

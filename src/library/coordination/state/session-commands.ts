@@ -1,0 +1,31 @@
+// The commands of client sessions (sessions.ts), from feature level 5 on.
+
+import { type Decoded, listOf, REST, recordOf, TEXT, U32, U53, variantOf } from '../../codecs/codecs.js'
+
+/** Names one connection of a session. The client raises `epoch` whenever it reconnects. */
+const CONNECTION = { id: U53, epoch: U32 }
+
+export const SESSION_SETTINGS = {
+  id: U53,
+  /** Empty for a client of a Unix socket. */
+  credentialId: TEXT,
+  credentialName: TEXT,
+  label: TEXT,
+  leaseMs: U32,
+}
+
+export const SESSION_COMMAND = variantOf({
+  open: [1, recordOf({ ...SESSION_SETTINGS, maxLeaseMs: U32 })],
+  resume: [2, recordOf({ ...CONNECTION, credentialId: TEXT })],
+  /** The client repeats no write up to `acknowledged`. The result lists the indexes that were not renewed. */
+  renew: [3, recordOf({ sessions: listOf(recordOf({ ...CONNECTION, acknowledged: U53 })) })],
+  close: [4, recordOf(CONNECTION)],
+  /** Sent by any replica. `renewals` detects a concurrent renewal. */
+  expire: [5, recordOf({ sessions: listOf(recordOf({ id: U53, renewals: U53 })) })],
+  /** A command of the service. A `sequence` of 0 means that the client never repeats it. */
+  write: [6, recordOf({ ...CONNECTION, sequence: U53, acknowledged: U53, command: REST })],
+})
+
+export type SessionCommand<Kind = string> = Extract<Decoded<typeof SESSION_COMMAND>, { readonly kind: Kind }>
+export type SessionConnection = Omit<SessionCommand<'close'>, 'kind'>
+export type SessionWrite = Omit<SessionCommand<'write'>, 'kind' | 'command'>

@@ -1,0 +1,247 @@
+// The sessions of one service: owners that belong to the cluster, and not to a replica. In: the commands of
+// session-commands.ts. Out: commands and departures for the service's state machine. It has no clock;
+// ../replica/session-expiry.ts decides when a lease has ended. docs/internals/replication.md has the rules.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { type Decoded, listOf, recordOf, TEXT, U32, U53 } from '../../codecs/codecs.js'
+import {
+  ClusterError,
+  ConnectionLostError,
+  SessionExpiredError,
+  WriteSkippedError,
+  withFate,
+} from '../../core/errors.js'
+import { SESSION_SETTINGS, type SessionCommand, type SessionConnection, type SessionWrite } from './session-commands.js'
+import type { Owner } from './tickets.js'
+
+/** The node id in the owner of a session. No node has it. */
+export const SESSION_NODE_ID = 0
+export const OPEN_SESSIONS_MAX = 32_768
+/** The stored results of one session. A full window of ordinary writes takes half of it. */
+export const SESSION_RESULT_BYTES_MAX = 256 << 10
+/** While all stored results exceed this, a session keeps only `RESERVED_RESULT_BYTES`. */
+export const RESULT_BYTES_MAX = 8 << 20
+const RESERVED_RESULT_BYTES = 512
+const RESULT_OVERHEAD_BYTES = 48
+const NUMBER_MAX = 2 ** 31 - 1
+
+const RESULT = recordOf({ sequence: U53, json: TEXT })
+const SESSION = recordOf({
+  ...SESSION_SETTINGS,
+  /** Takes the place of the process id in the owner. */
+  number: U32,
+  /** The node of the latest connection. */
+  nodeId: U32,
+  epoch: U32,
+  /** Counts the commands that have restarted the lease. */
+  renewals: U53,
+  lastSequence: U53,
+  /** The results up to this sequence number are no longer stored. */
+  forgotten: U53,
+  results: listOf(RESULT),
+})
+export const SESSIONS_STATE = recordOf({ lastNumber: U32, maxLeaseMs: U32, sessions: listOf(SESSION) })
+export type SessionsState = Decoded<typeof SESSIONS_STATE>
+export const NO_SESSIONS: SessionsState = { lastNumber: 0, maxLeaseMs: 0, sessions: [] }
+
+export type StoredSession = Decoded<typeof SESSION>
+type Session = { -readonly [Name in Exclude<keyof StoredSession, 'results'>]: StoredSession[Name] } & {
+  readonly owner: Owner
+  readonly results: Decoded<typeof RESULT>[]
+  resultBytes: number
+}
+
+export interface SessionOutput {
+  /** The result must be an object of JSON values and maps. A command that throws must change nothing. */
+  apply(command: Uint8Array, owner: Owner): unknown
+  left(owners: readonly Owner[]): void
+}
+
+export class SessionTable {
+  /** The longest lease that a server has offered. After a loss of the lock state, grants pause this long. */
+  maxLeaseMs = 0
+  /** Called after a session was added. */
+  onAdded: () => void = () => {}
+  readonly #output: SessionOutput
+  readonly #byId = new Map<number, Session>()
+  readonly #byNumber = new Map<number, Session>()
+  #lastNumber = 0
+  #resultBytes = 0
+
+  constructor(output: SessionOutput) {
+    this.#output = output
+  }
+
+  get size(): number {
+    return this.#byId.size
+  }
+
+  get wasUsed(): boolean {
+    return this.#lastNumber > 0
+  }
+
+  /** Valid until the next command. */
+  get state(): SessionsState {
+    return { lastNumber: this.#lastNumber, maxLeaseMs: this.maxLeaseMs, sessions: [...this.#byId.values()] }
+  }
+
+  set state({ lastNumber, maxLeaseMs, sessions }: SessionsState) {
+    this.clear()
+    this.#lastNumber = lastNumber
+    this.maxLeaseMs = maxLeaseMs
+    for (const session of sessions) this.#add(session)
+  }
+
+  values(): Iterable<StoredSession> {
+    return this.#byId.values()
+  }
+
+  of({ nodeId, pid }: Owner): StoredSession | undefined {
+    return nodeId === SESSION_NODE_ID ? this.#byNumber.get(pid) : undefined
+  }
+
+  /** Drops all sessions without notifying the service, which must drop their resources itself. */
+  clear(): void {
+    this.#byId.clear()
+    this.#byNumber.clear()
+    this.#resultBytes = 0
+  }
+
+  /** `nodeId` is that of the sender. `open` and `resume` return the session's owner. */
+  apply(command: SessionCommand, nodeId: number): unknown {
+    switch (command.kind) {
+      case 'write':
+        return this.#write(command)
+      case 'open':
+        return this.#open(command, nodeId)
+      case 'resume':
+        return this.#resume(command, nodeId)
+      case 'renew':
+        return command.sessions.flatMap(({ id, epoch, acknowledged }, index) => {
+          const session = this.#byId.get(id)
+          if (session?.epoch !== epoch) return index
+          this.#renew(session, acknowledged)
+          return []
+        })
+      case 'close':
+        return this.#output.left([this.#remove(this.#connected(command))])
+      case 'expire':
+        return this.#output.left(
+          command.sessions.flatMap(({ id, renewals }) => {
+            const session = this.#byId.get(id)
+            return session?.renewals === renewals ? this.#remove(session) : []
+          }),
+        )
+    }
+  }
+
+  /** The error for a connection that can no longer act for its session. */
+  refusalOf({ id }: SessionConnection): Error {
+    if (!this.#byId.has(id)) return new SessionExpiredError()
+    return new ConnectionLostError('the session has moved to another connection')
+  }
+
+  /** The result of a write that was already applied, or undefined if it may be applied now. Throws otherwise. */
+  storedResult(write: SessionWrite): unknown {
+    const { sequence } = write
+    const { lastSequence, forgotten, results } = this.#connected(write)
+    if (sequence === 0 || sequence > lastSequence) return undefined
+    const stored = results.find(result => result.sequence === sequence)
+    if (stored !== undefined) return decodeResult(stored.json)
+    if (sequence > forgotten) throw new WriteSkippedError('a later write of this client was applied first')
+    const message = 'the result of a repeated write is no longer stored; the command may have been applied'
+    throw withFate(new ClusterError(CsError.NO_RESOURCES, message), 'unknown')
+  }
+
+  #connected(connection: SessionConnection): Session {
+    const session = this.#byId.get(connection.id)
+    if (session?.epoch !== connection.epoch) throw this.refusalOf(connection)
+    return session
+  }
+
+  #open(command: SessionCommand<'open'>, nodeId: number): Owner {
+    if (this.#byId.has(command.id)) throw new ClusterError(CsError.TRY_AGAIN, 'the session id is in use')
+    if (this.size >= OPEN_SESSIONS_MAX) {
+      throw withFate(new ClusterError(CsError.NO_RESOURCES, `a service has at most ${OPEN_SESSIONS_MAX} sessions`), 'no')
+    }
+    do this.#lastNumber = (this.#lastNumber % NUMBER_MAX) + 1
+    while (this.#byNumber.has(this.#lastNumber))
+    this.maxLeaseMs = Math.max(this.maxLeaseMs, command.maxLeaseMs)
+    const counters = { epoch: 0, renewals: 0, lastSequence: 0, forgotten: 0 }
+    return this.#add({ ...command, ...counters, number: this.#lastNumber, nodeId, results: [] })
+  }
+
+  #resume(command: SessionCommand<'resume'>, nodeId: number): Owner {
+    const session = this.#byId.get(command.id)
+    if (session !== undefined && session.credentialId !== command.credentialId) {
+      throw new ClusterError(CsError.ACCESS, 'the session belongs to another credential')
+    }
+    // A server that was frozen may submit a request of an earlier connection.
+    if (session === undefined || command.epoch <= session.epoch) throw this.refusalOf(command)
+    session.epoch = command.epoch
+    session.nodeId = nodeId
+    session.renewals++
+    return session.owner
+  }
+
+  #write(write: SessionCommand<'write'>): unknown {
+    const stored = this.storedResult(write)
+    if (stored !== undefined) return stored
+    const { id, sequence, acknowledged, command } = write
+    const session = this.#byId.get(id)!
+    this.#renew(session, acknowledged)
+    const result = this.#output.apply(command, session.owner)
+    if (sequence === 0) return result
+    const json = encodeResult(result as object)
+    session.lastSequence = sequence
+    session.results.push({ sequence, json })
+    this.#count(session, json, 1)
+    const limit = this.#resultBytes > RESULT_BYTES_MAX ? RESERVED_RESULT_BYTES : SESSION_RESULT_BYTES_MAX
+    while (session.resultBytes > limit) this.#forgetOldest(session)
+    return result
+  }
+
+  #renew(session: Session, acknowledged: number): void {
+    session.renewals++
+    while (session.results.length > 0 && session.results[0]!.sequence <= acknowledged) this.#forgetOldest(session)
+  }
+
+  #forgetOldest(session: Session): void {
+    const { sequence, json } = session.results.shift()!
+    session.forgotten = sequence
+    this.#count(session, json, -1)
+  }
+
+  #count(session: Session, json: string, sign: 1 | -1): void {
+    const bytes = sign * (json.length + RESULT_OVERHEAD_BYTES)
+    session.resultBytes += bytes
+    this.#resultBytes += bytes
+  }
+
+  #add(stored: StoredSession): Owner {
+    const owner = { nodeId: SESSION_NODE_ID, pid: stored.number }
+    const session: Session = { ...stored, owner, results: [...stored.results], resultBytes: 0 }
+    for (const { json } of session.results) this.#count(session, json, 1)
+    this.#byId.set(session.id, session)
+    this.#byNumber.set(session.number, session)
+    this.onAdded()
+    return owner
+  }
+
+  #remove({ id, number, owner, resultBytes }: Session): Owner {
+    this.#byId.delete(id)
+    this.#byNumber.delete(number)
+    this.#resultBytes -= resultBytes
+    return owner
+  }
+}
+
+function encodeResult(result: object): string {
+  // A replacer makes every call several times slower.
+  if (!Object.values(result).some(value => value instanceof Map)) return JSON.stringify(result)
+  return JSON.stringify(result, (_, value) => (value instanceof Map ? { $map: [...value] } : value))
+}
+
+function decodeResult(json: string): unknown {
+  return JSON.parse(json, (_, value) => (value?.$map === undefined ? value : new Map(value.$map)))
+}
