@@ -187,15 +187,21 @@ function inlineKey(settings: Settings, inline: string, files: KeyFiles, { bytes:
   return bytes
 }
 
-/** Anyone who knows or guesses the key can read and send messages on the ring. */
 function warnAboutKey(settings: Settings, origin: string, key: Uint8Array, path: string, files: KeyFiles): void {
+  for (const warning of keyFileWarnings(key, path, files.modeOf?.(path) ?? 0)) settings.warn(warning, origin)
+}
+
+/** Anyone who knows or guesses the key can read and send messages on the ring. */
+export function keyFileWarnings(key: Uint8Array, path: string, mode: number): string[] {
+  const warnings: string[] = []
   const weakness = weaknessOfKey(key)
   if (weakness !== undefined) {
     const help = 'Create a new one with corosync-keygen and copy it to every node.'
-    settings.warn(`The encryption key in ${path} is weak: ${weakness}. ${help}`, origin)
+    warnings.push(`The encryption key in ${path} is weak: ${weakness}. ${help}`)
   }
-  const mode = files.modeOf?.(path) ?? 0
-  if ((mode & OTHERS_READ) === 0) return
-  const help = `Restrict it to its owner (chmod go= ${path}), and replace the key if other people use this host.`
-  settings.warn(`The encryption key in ${path} is readable by other users of this host. ${help}`, origin)
+  if ((mode & OTHERS_READ) !== 0) {
+    const help = `Restrict it to its owner (chmod go= ${path}), and replace the key if other people use this host.`
+    warnings.push(`The encryption key in ${path} is readable by other users of this host. ${help}`)
+  }
+  return warnings
 }

@@ -104,6 +104,8 @@ export interface CryptoConfiguration {
   readonly hash: string
   /** Key bytes, as read from `keyfile`, or `key` with its terminator. */
   readonly key: Uint8Array
+  /** A key that is accepted too, and is used for sending once a peer uses it. Only embedded nodes have one. */
+  readonly nextKey?: Uint8Array
 }
 
 /** Redundant rings, as `totem.rrp_mode` and the other rrp keys describe them. */

@@ -349,7 +349,10 @@ export class KnetEndpoint implements KnetEndpointApi {
     if (slots.behind) this.#noteRefusal(now, buf, start, from)
     // A peer already uses the new key. Switch now: it soon discards the old key and would miss this node's ready
     // message.
-    if (slots.ahead) this.activateSecurity(now)
+    if (slots.ahead) {
+      this.#options.log('info', 'KNET', `Switching to the next key, because node ${host.nodeId} uses it.`)
+      this.activateSecurity(now)
+    }
     const type = packetType(buf, start)
     if ((type & CONTROL) !== 0) this.#receiveControl(now, host, buf, start, length, from)
     else if (type === KnetType.data) {

@@ -11,7 +11,23 @@ import type { LogRecord } from '../../runtime/log/record.js'
 const ROUTINE =
   /^(Watchdog (not enabled|disabled) by configuration|resource (load_15min|memory_used) missing a recovery key\.|host: host: \d+ has no active links)$/
 
+/** The start of a line of the engine, and what to add to it for the operator of an embedded node. */
+const ADVICE: readonly (readonly [start: string, advice: string])[] = [
+  [
+    'Digest does not match. ',
+    'if the key is being changed, restart the node that has only the old key with the new one; ' +
+      'every node needs it as its next key before any node gets it as its key',
+  ],
+  [
+    'Switching to the next key',
+    'nodes without it drop out; restart this node with only that key to refuse the old one',
+  ],
+  ['Unable to reload config file', 'to change the key, restart each node with encryption.nextKey or nextKeyFile'],
+]
+
 export function applicationRecord(record: LogRecord): LogRecord {
-  const level = record.level === 'warning' && ROUTINE.test(record.message) ? 'info' : record.level
-  return { ...record, level, message: printable(record.message) }
+  const { message } = record
+  const level = record.level === 'warning' && ROUTINE.test(message) ? 'info' : record.level
+  const advice = ADVICE.find(([start]) => message.startsWith(start))?.[1]
+  return { ...record, level, message: printable(advice === undefined ? message : `${message} (${advice})`) }
 }

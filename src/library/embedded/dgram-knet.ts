@@ -54,6 +54,7 @@ export class DgramKnet implements DgramTransport {
   /** Throws TransportError if the runtime lacks the cipher or the hash. */
   constructor(config: KnetTransportConfig, environment: DgramEnvironment) {
     const { log, clock } = environment
+    const { crypto } = config
     this.#config = config
     this.#environment = environment
     this.ports = config.ports
@@ -74,11 +75,12 @@ export class DgramKnet implements DgramTransport {
         unknownSender: (now, from, nodeId) => environment.peers()?.unknownSender(now, from, nodeId),
       },
       log,
-      security: securityOf(config),
+      security: securityOf(crypto),
       compression: noCompression(environment),
       hostClockMs: hostClockMs() - clock(),
       nanoseconds: () => performance.now() * 1e6,
     })
+    if (crypto?.nextKey !== undefined) this.#endpoint.loadSecurity(securityOf({ ...crypto, key: crypto.nextKey }))
     this.setMembers(config.members)
   }
 
@@ -194,7 +196,7 @@ export class DgramKnet implements DgramTransport {
   }
 }
 
-function securityOf({ crypto }: KnetTransportConfig): PacketSecurity | undefined {
+function securityOf(crypto: KnetTransportConfig['crypto']): PacketSecurity | undefined {
   try {
     return crypto && createPacketSecurity({ ...crypto, direct: false })
   } catch (error) {

@@ -11,13 +11,24 @@ import type { Configuration } from '../../engine/config/types.js'
 import { ArgumentError, argumentBytes, type Bytes, checkText, isPromise } from '../core/arguments.js'
 import { ClusterError } from '../core/errors.js'
 import type { Strictness } from '../core/ignored-input.js'
-import { checkOptions, unchecked } from '../core/options.js'
+import { checkOptions } from '../core/options.js'
 import type { NodeDescription } from './node-description.js'
 
 /** `key`: 32 to 4096 random bytes or characters. `keyFile`: the path of a file that corosync-keygen has created. */
-export type EncryptionOptions =
+export type EncryptionOptions = (
   | { readonly key: Bytes; readonly keyFile?: undefined }
   | { readonly keyFile: string; readonly key?: undefined }
+  // Only with a corosync.conf, which names the current key.
+  | { readonly nextKeyFile: string; readonly key?: undefined; readonly keyFile?: undefined }
+) & {
+  /**
+   * A second key that this node accepts, and sends with once a peer does. To change the key, restart each node with the
+   * new one as `nextKey`. Then restart each node with the new one as `key`.
+   */
+  readonly nextKey?: Bytes | undefined
+  /** The same as `nextKey`, from a file. */
+  readonly nextKeyFile?: string | undefined
+}
 
 /** The size of an AES-256 key. A key that is shorter than knet needs is expanded. */
 const GIVEN_BYTES_MIN = 32
@@ -35,34 +46,54 @@ const USAGE = 'encryption must be { key }, { keyFile } or false'
 
 /**
  * Validates the option. Returns undefined if it does not enable encryption, and throws a TypeError if it is malformed.
+ * `hasFile`: the node has a corosync.conf.
  */
-export function checkEncryption(value: unknown, strictness: Strictness): EncryptionOptions | undefined {
+export function checkEncryption(
+  value: unknown,
+  strictness: Strictness,
+  hasFile = false,
+): EncryptionOptions | undefined {
   if (value === undefined || value === null) return undefined
   if (typeof value !== 'object' && !asksForEncryption(String(value))) return undefined
   if (isPromise(value)) throw new ArgumentError(`${USAGE}, not a promise`)
   if (typeof value !== 'object' || ArrayBuffer.isView(value)) throw new ArgumentError(USAGE)
   const options = value as EncryptionOptions
-  const { key, keyFile } = options
-  const hasKey = (key ?? keyFile ?? undefined) !== undefined
+  const [key, nextKey] = [options.key ?? undefined, options.nextKey ?? undefined]
+  const [keyFile, nextKeyFile] = [options.keyFile ?? undefined, options.nextKeyFile ?? undefined]
+  const hasKey = (key ?? keyFile) !== undefined
+  const checks = { key: checkKey, keyFile: checkPath, nextKey: checkKey, nextKeyFile: checkPath }
   // If no key is given, treat unknown fields as errors, because a misspelled field is the likely cause.
-  const checks = { key: unchecked, keyFile: (_: string, path: unknown) => checkText('encryption.keyFile', path) }
   checkOptions(options, checks, "startNode's encryption", hasKey ? strictness : { isStrict: true })
-  if (!hasKey) throw new ArgumentError(`${USAGE}, but both key and keyFile are missing`)
-  if (key === undefined || key === null) return { keyFile: keyFile! }
-  if (typeof keyFile === 'string') throw new ArgumentError(`${USAGE}, but it has both key and keyFile`)
-  const { length } = argumentBytes('encryption.key', key)
-  if (length >= GIVEN_BYTES_MIN && length <= KEY_BYTES_MAX) return { key }
+  if (key !== undefined && keyFile !== undefined) throw new ArgumentError(`${USAGE}, but it has both key and keyFile`)
+  if (nextKey !== undefined && nextKeyFile !== undefined) {
+    throw new ArgumentError('encryption has both nextKey and nextKeyFile: remove one of them')
+  }
+  if (key !== undefined) return { key, nextKey, nextKeyFile }
+  if (keyFile !== undefined) return { keyFile, nextKey, nextKeyFile }
+  if (!hasFile) throw new ArgumentError(`${USAGE}, but both key and keyFile are missing`)
+  if (nextKeyFile !== undefined) return { nextKeyFile }
+  throw new ArgumentError('with a corosync.conf, encryption must be { nextKeyFile } or false')
+}
+
+function checkPath(field: string, path: unknown): void {
+  checkText(`encryption.${field}`, path)
+}
+
+function checkKey(field: string, key: unknown): void {
+  const { length } = argumentBytes(`encryption.${field}`, key as Bytes)
+  if (length >= GIVEN_BYTES_MIN && length <= KEY_BYTES_MAX) return
   throw new ArgumentError(
-    `encryption.key must have ${GIVEN_BYTES_MIN} to ${KEY_BYTES_MAX} bytes, not ${length}. Create one with: openssl rand -hex 32`,
+    `encryption.${field} must have ${GIVEN_BYTES_MIN} to ${KEY_BYTES_MAX} bytes, not ${length}. Create one with: openssl rand -hex 32`,
   )
 }
 
 /** Adds the encryption settings to the description. Throws if it has conflicting settings. */
 export function encryptedDescription(
   config: string | NodeDescription,
-  { keyFile }: EncryptionOptions,
-): NodeDescription {
+  { key, keyFile }: EncryptionOptions,
+): string | NodeDescription {
   if (typeof config === 'string') {
+    if ((key ?? keyFile) === undefined) return config
     const advice = `set transport: knet, secauth: on and keyfile in the totem section of ${config}`
     throw new ClusterError(CsError.INVALID_PARAM, `encryption applies only to a description: ${advice}`)
   }
@@ -92,13 +123,14 @@ export function ringKeyOf(key: Bytes): Uint8Array {
 }
 
 /** Warns of a weak key that the configuration's own check misses, because expansion or the NUL after text hides it. */
-export function weakKeyWarning(key: Bytes): string | undefined {
+export function weakKeyWarning(key: Bytes, field: 'key' | 'nextKey' = 'key'): string | undefined {
+  const name = `encryption.${field}`
   if (typeof key === 'string' && PATH_LIKE.test(key)) {
-    return 'encryption.key looks like a path, but is used as the secret itself. To read a file, pass encryption.keyFile'
+    return `${name} looks like a path, but is used as the secret itself. To read a file, pass ${name}File`
   }
-  if (weaknessOfKey(ringKeyOf(key)) !== undefined) return undefined
-  const weakness = weaknessOfKey(argumentBytes('encryption.key', key))
-  return weakness && `encryption.key is weak: ${weakness}. Create a new one with: openssl rand -hex 32`
+  if (field === 'key' && weaknessOfKey(ringKeyOf(key)) !== undefined) return undefined
+  const weakness = weaknessOfKey(argumentBytes(name, key))
+  return weakness && `${name} is weak: ${weakness}. Create a new one with: openssl rand -hex 32`
 }
 
 /**

@@ -4,6 +4,8 @@
 //   | prefix 8 | format u8 | message number u32 | part u8 | parts u8 | nonce 12 | part of the message | tag 16 |
 //
 // Format 0 has no nonce and no tag. Format 1 is AES-256-GCM, with the header as associated data.
+//
+// A node with a next key sends each message once with each key: a host outside the ring may have only one of them.
 
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, randomInt } from 'node:crypto'
 import { isSideDatagram, SIDE_MAGIC } from '../../base/wire/side-datagram.js'
@@ -17,17 +19,22 @@ const TAG_BYTES = 16
 export const FRAGMENT_BYTES = 1150
 /** At most this many incomplete messages are kept. The oldest is dropped first. */
 export const INCOMPLETE_MAX = 16
+/** How many messages are remembered to drop their second copy, which follows at once. A duplicate is harmless. */
+const COMPLETED_MAX = 16
 const CIPHER = 'aes-256-gcm'
 /** It must not change: nodes with different labels derive different keys. */
 const KEY_LABEL = 'corosync-ts membership key'
 
 export class MembershipDatagrams {
-  readonly #key: Uint8Array | undefined
+  readonly #keys: readonly Uint8Array[]
   readonly #incomplete = new Map<string, Map<number, Uint8Array>>()
+  #completed: readonly string[] = []
 
   /** `ringKey` is undefined for a cluster without encryption. */
-  constructor(ringKey: Uint8Array | undefined) {
-    this.#key = ringKey && new Uint8Array(hkdfSync('sha256', ringKey, '', KEY_LABEL, 32))
+  constructor(ringKey: Uint8Array | undefined, nextKey?: Uint8Array) {
+    this.#keys = [ringKey, nextKey].flatMap(key =>
+      key ? [new Uint8Array(hkdfSync('sha256', key, '', KEY_LABEL, 32))] : [],
+    )
   }
 
   encode(message: MembershipMessage): readonly Uint8Array[] {
@@ -41,11 +48,9 @@ export class MembershipDatagrams {
       header.writeUInt32LE(number, 9)
       header.writeUInt8(index, 13)
       header.writeUInt8(count, 14)
-      return Buffer.concat([
-        header,
-        ...this.#seal(header, bytes.subarray(index * FRAGMENT_BYTES, (index + 1) * FRAGMENT_BYTES)),
-      ])
-    })
+      const part = bytes.subarray(index * FRAGMENT_BYTES, (index + 1) * FRAGMENT_BYTES)
+      return this.#format === 0 ? [Buffer.concat([header, part])] : this.#keys.map(key => seal(key, header, part))
+    }).flat()
   }
 
   /** Returns the message that this datagram completes. Anything that is malformed or has another key is dropped. */
@@ -56,6 +61,7 @@ export class MembershipDatagrams {
     const part = format === this.#format ? this.#open(header, datagram.subarray(HEADER_BYTES)) : undefined
     if (part === undefined || index >= count) return undefined
     const name = `${source} ${number} ${count}`
+    if (this.#completed.includes(name)) return undefined
     const parts = (this.#incomplete.get(name) ?? new Map<number, Uint8Array>()).set(index, part)
     if (parts.size < count) {
       this.#incomplete.set(name, parts)
@@ -63,29 +69,35 @@ export class MembershipDatagrams {
       return undefined
     }
     this.#incomplete.delete(name)
+    if (this.#keys.length > 1) this.#completed = [...this.#completed, name].slice(-COMPLETED_MAX)
     return tryDecodeWith(MEMBERSHIP_MESSAGE, Buffer.concat(Array.from({ length: count }, (_, i) => parts.get(i)!)))
   }
 
   get #format(): number {
-    return this.#key === undefined ? 0 : 1
-  }
-
-  #seal(header: Uint8Array, part: Uint8Array): readonly Uint8Array[] {
-    if (this.#key === undefined) return [part]
-    const nonce = randomBytes(NONCE_BYTES)
-    const cipher = createCipheriv(CIPHER, this.#key, nonce).setAAD(header)
-    return [nonce, cipher.update(part), cipher.final(), cipher.getAuthTag()]
+    return this.#keys.length === 0 ? 0 : 1
   }
 
   #open(header: Uint8Array, body: Uint8Array): Uint8Array | undefined {
-    if (this.#key === undefined) return body
-    if (body.length <= NONCE_BYTES + TAG_BYTES) return undefined
-    const decipher = createDecipheriv(CIPHER, this.#key, body.subarray(0, NONCE_BYTES)).setAAD(header)
-    decipher.setAuthTag(body.subarray(-TAG_BYTES))
-    try {
-      return Buffer.concat([decipher.update(body.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()])
-    } catch {
-      return undefined
-    }
+    if (this.#format === 0) return body
+    let part: Uint8Array | undefined
+    for (const key of this.#keys) part ??= open(key, header, body)
+    return part
+  }
+}
+
+function seal(key: Uint8Array, header: Uint8Array, part: Uint8Array): Uint8Array {
+  const nonce = randomBytes(NONCE_BYTES)
+  const cipher = createCipheriv(CIPHER, key, nonce).setAAD(header)
+  return Buffer.concat([header, nonce, cipher.update(part), cipher.final(), cipher.getAuthTag()])
+}
+
+function open(key: Uint8Array, header: Uint8Array, body: Uint8Array): Uint8Array | undefined {
+  if (body.length <= NONCE_BYTES + TAG_BYTES) return undefined
+  const decipher = createDecipheriv(CIPHER, key, body.subarray(0, NONCE_BYTES)).setAAD(header)
+  decipher.setAuthTag(body.subarray(-TAG_BYTES))
+  try {
+    return Buffer.concat([decipher.update(body.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()])
+  } catch {
+    return undefined
   }
 }

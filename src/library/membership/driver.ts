@@ -42,6 +42,7 @@ export interface MembershipSetup {
   readonly port: number
   readonly nodeIdMax: number
   readonly ringKey: Uint8Array | undefined
+  readonly nextKey: Uint8Array | undefined
   /** The node's folder; undefined if it keeps its state in memory only. */
   readonly folder: string | undefined
   /** Closes the cluster, with this error as the argument of `end`. */
@@ -69,7 +70,7 @@ export class MembershipDriver {
     this.#cluster = cluster
     this.#setup = setup
     this.#writer = setup.folder === undefined ? undefined : this.#writerIn(setup.folder)
-    this.#datagrams = new MembershipDatagrams(ringKey)
+    this.#datagrams = new MembershipDatagrams(ringKey, setup.nextKey)
     this.gossip = new ListGossip({
       nodeId,
       clusterName,

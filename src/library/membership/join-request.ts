@@ -30,6 +30,7 @@ export interface JoinAttempt
   /** Undefined for the local address that reaches the member. */
   readonly address: string | undefined
   readonly ringKey: Uint8Array | undefined
+  readonly nextKey: Uint8Array | undefined
   /** The time limit, which may grow after `mustWait`. */
   readonly waitMs: () => number
   /** A member has yet to add this node, or has another node with its id in the ring. */
@@ -119,7 +120,7 @@ class JoinRequest {
 
   constructor(attempt: JoinAttempt) {
     this.#attempt = attempt
-    this.#datagrams = new MembershipDatagrams(attempt.ringKey)
+    this.#datagrams = new MembershipDatagrams(attempt.ringKey, attempt.nextKey)
   }
 
   /** Resolves with the welcome, the reason to wait, or undefined without a reply. Rejects if the node is refused. */

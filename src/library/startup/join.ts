@@ -2,9 +2,7 @@
 // directory after a restart. In: the address of a member, and the key. Out: a cluster handle. It never founds a
 // cluster.
 
-import { readFileSync } from 'node:fs'
 import { CsError } from '../../base/cs-errors.js'
-import { KEY_BYTES_MAX } from '../../engine/config/crypto.js'
 import { parseIp } from '../../engine/config/ip.js'
 import type { Cluster } from '../cluster/cluster.js'
 import { awaitFolderAtStart } from '../coordination/replica/storage-wait.js'
@@ -13,7 +11,8 @@ import { ClusterError, EngineError, WaitTimeoutError } from '../core/errors.js'
 import { STRICT } from '../core/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../core/options.js'
 import { WAIT_CHECKS } from '../core/wait-options.js'
-import { checkEncryption, ringKeyOf } from '../embedded/encryption.js'
+import { checkEncryption } from '../embedded/encryption.js'
+import { readRingKey } from '../embedded/ring-keys.js'
 import { NotAMemberError } from '../membership/errors.js'
 import { localAddressTowards, requestJoin, type Welcome } from '../membership/join-request.js'
 import { type StoredNode, storedNodes } from '../membership/list-file.js'
@@ -97,6 +96,7 @@ async function admission(options: JoinClusterOptions, stored: StoredNode | undef
   const rejoin = options.rejoin === true
   const mayStartAlone = stored !== undefined && stored.removedAt === undefined
   const waitMs = options.waitMs ?? WAIT_MS
+  const encryption = checkEncryption(options.encryption, STRICT)
   let mustWait = false
   try {
     return await requestJoin({
@@ -108,7 +108,8 @@ async function admission(options: JoinClusterOptions, stored: StoredNode | undef
       name: options.name ?? undefined,
       sharedState: options.sharedState !== false,
       rejoin,
-      ringKey: ringKey(options),
+      ringKey: readRingKey(encryption, 'key'),
+      nextKey: readRingKey(encryption, 'nextKey'),
       waitMs: () => (mayStartAlone && !mustWait ? Math.min(waitMs, RESTART_WAIT_MS) : waitMs),
       mustWait: () => {
         mustWait = true
@@ -156,15 +157,4 @@ async function findStored({
   const ids = candidates.map(node => node.nodeId).join(' ')
   const advice = 'pass nodeId, or give each node its own directory'
   throw new ClusterError(CsError.INVALID_PARAM, `stateDir '${stateDir}' has the state of nodes ${ids}: ${advice}`)
-}
-
-function ringKey(options: JoinClusterOptions): Uint8Array | undefined {
-  const encryption = checkEncryption(options.encryption, STRICT)
-  if (encryption?.keyFile === undefined) return encryption && ringKeyOf(encryption.key)
-  try {
-    return readFileSync(encryption.keyFile).subarray(0, KEY_BYTES_MAX)
-  } catch (error) {
-    const message = `cannot read encryption.keyFile: ${(error as Error).message}`
-    throw new ClusterError(CsError.INVALID_PARAM, message, { cause: error })
-  }
 }

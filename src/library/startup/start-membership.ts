@@ -71,6 +71,7 @@ export async function withMembership(
     port: Number(description.port ?? configuration.mcastPort),
     nodeIdMax: transport === 'knet' ? KNET_NODE_ID_MAX : U32_MAX,
     ringKey: crypto?.key,
+    nextKey: crypto?.nextKey,
     folder,
     stop,
   })

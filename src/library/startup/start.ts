@@ -67,6 +67,7 @@ import {
 import { handOverAtSignal } from '../embedded/exit-signals.js'
 import { findMisplacedEncryption, type MisplacedEncryption } from '../embedded/misplaced-encryption.js'
 import { checkDescription, configurationText, type NodeDescription } from '../embedded/node-description.js'
+import { withNextKey } from '../embedded/ring-keys.js'
 import { reportUnknownFields } from '../embedded/unknown-fields.js'
 import { WorkerConnection } from '../embedded/worker-connection.js'
 import { healthSourceOf } from '../health/cluster-source.js'
@@ -79,7 +80,8 @@ export interface StartOptions {
   readonly config: string | NodeDescription
   /**
    * Encrypts and authenticates all traffic with a key, which must be the same on every node. Requires a description
-   * as `config`. Without encryption, a node on a non-loopback address warns; `false` suppresses the warning.
+   * as `config`, except for `nextKeyFile`. Without encryption, a node on a non-loopback address warns;
+   * `false` suppresses the warning.
    */
   readonly encryption?: EncryptionOptions | false
   /**
@@ -404,7 +406,7 @@ export async function startConfiguration(
   log: (record: LogRecord) => void,
 ): Promise<Configuration> {
   const strictness = { isStrict: options.strict === true }
-  const encryption = checkEncryption(options.encryption, strictness)
+  const encryption = checkEncryption(options.encryption, strictness, typeof options.config === 'string')
   const config = encryption === undefined ? options.config : encryptedDescription(options.config, encryption)
   const described = typeof config !== 'string'
   const path = described ? DESCRIPTION_FILE : config
@@ -443,7 +445,7 @@ export async function startConfiguration(
   for (const message of [...misplaced.warnings, ...unlogged, ...(weakKey === undefined ? [] : [weakKey])]) {
     alert(options, log, message)
   }
-  return result.configuration
+  return encryption === undefined ? result.configuration : withNextKey(result.configuration, encryption, warn)
 }
 
 /** Removes the warnings about unknown keys, which have already been emitted as process warnings. */

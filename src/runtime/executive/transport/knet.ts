@@ -155,6 +155,7 @@ export class KnetTransport implements RingTransport {
       holding: () => this.#holding,
     })
     this.#shareKey()
+    if (crypto?.nextKey !== undefined) this.loadSecurity({ ...crypto, key: crypto.nextKey })
     log('info', 'TOTEM', 'totemknet initialized')
   }
 

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { after, describe, it, type TestContext } from 'node:test'
 import { isSupportedPlatform } from '../../../../src/base/sys/layout.js'
 import { clearTextWarning } from '../../../../src/library/embedded/encryption.js'
+import { configurationText } from '../../../../src/library/embedded/node-description.js'
 import { startConfiguration, startNode } from '../../../../src/library/startup/start.js'
 import { freePort } from '../../../support/processes/free-port.js'
 
@@ -51,10 +52,35 @@ describe('the encryption option', () => {
     assert.match(warnings().join('\n'), /looks like a path.* pass encryption\.keyFile$/)
   })
 
+  it('warns of a next key that is weak, or equals the key', async t => {
+    const warnings = warningsOf(t)
+    const nextKeyFile = join(folder, 'weak')
+    writeFileSync(nextKeyFile, Buffer.alloc(128), { mode: 0o600 })
+    for (const nextKey of [undefined, 'a'.repeat(32), key]) await load({ encryption: { key, nextKey } })
+    await load({ encryption: { key, nextKeyFile } })
+    assert.match(warnings().join('\n'), /^encryption\.nextKey is weak.*\nThe next key equals.*\n.*weak is weak.*$/)
+  })
+
+  it('adds nextKeyFile to a corosync.conf, if that encrypts', async () => {
+    const [config, nextKeyFile, bytes] = [join(folder, 'next.conf'), join(folder, 'next'), randomBytes(128)]
+    writeFileSync(nextKeyFile, bytes, { mode: 0o600 })
+    const loadWith = (totem: Record<string, string>) => {
+      writeFileSync(config, configurationText({ nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], totem }))
+      return load({ config, encryption: { nextKeyFile } })
+    }
+    assert.deepEqual((await loadWith({ transport: 'knet', secauth: 'on', key: key + key })).crypto?.nextKey, bytes)
+    await assert.rejects(loadWith({}), /nextKeyFile needs transport: knet and a key/)
+  })
+
   it('is refused if it would not encrypt as asked, without showing the key', async () => {
     const mistakes = [
       [/both key and keyFile are missing/, { key: undefined }],
       [/Did you mean 'keyFile'/, { keyfile: '/srv/key' }],
+      [/both key and keyFile are missing/, { nextKeyFile: '/srv/key' }],
+      [/both nextKey and nextKeyFile/, { key, nextKey: key, nextKeyFile: '/srv/key' }],
+      [/encryption\.nextKey must have 32 to 4096 bytes, not 0/, { key, nextKey: '' }],
+      [/cannot read encryption\.nextKeyFile: ENOENT/, { key, nextKeyFile: join(folder, 'missing') }],
+      [/at least 128 bytes, not 0/, { key, nextKeyFile: '/dev/null' }],
       [/has both/, { key, keyFile: '/srv/key' }],
       [/32 to 4096 bytes, not 31/, { key: key.slice(0, 31) }],
       [/32 to 4096 bytes, not 4097/, { key: randomBytes(4097) }],

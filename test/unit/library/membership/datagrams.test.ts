@@ -40,6 +40,22 @@ describe('membership datagrams', () => {
     assert.deepEqual(decodeAll(receiver, changed), [])
   })
 
+  it('pass once between a node with a next key and a node with either key or both', () => {
+    const next = randomBytes(128)
+    const both = new MembershipDatagrams(KEY, next)
+    for (const peer of [
+      new MembershipDatagrams(KEY),
+      new MembershipDatagrams(next),
+      new MembershipDatagrams(KEY, next),
+    ]) {
+      for (const message of [welcome(1), welcome(8)]) {
+        assert.deepEqual(decodeAll(peer, both.encode(message)), [message])
+        assert.deepEqual(decodeAll(both, peer.encode(message)), [message])
+      }
+    }
+    assert.deepEqual(decodeAll(both, new MembershipDatagrams(undefined).encode(welcome(1))), [])
+  })
+
   it('never throw for malformed content', () => {
     const receiver = new MembershipDatagrams(undefined)
     fc.assert(
