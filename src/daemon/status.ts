@@ -4,7 +4,7 @@
 import type { HealthSource } from '../library/health/api.js'
 import { Health } from '../library/health/api.js'
 import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
-import { absentServerReadings, serverReadings } from '../library/health/replicas.js'
+import { absentServerReadings, serverReadings, serverUsage } from '../library/health/replicas.js'
 import { standingOf } from '../library/health/standing.js'
 import { StatusServer, type StatusServerOptions } from '../library/health/status-server.js'
 import { serverSocket } from '../library/remote/connect.js'
@@ -29,7 +29,7 @@ export function serveDaemonStatus(
   new StatusServer({
     ...options,
     monitor,
-    health: daemonHealth(daemon, monitor, ipcPrefix, options.availability),
+    health: daemonHealth(daemon, monitor, ipcPrefix, options.availability, options.listen.showsNames),
   }).listen()
   return monitor
 }
@@ -39,11 +39,13 @@ export function daemonHealth(
   monitor: NodeMonitor,
   ipcPrefix: string,
   report?: () => Promise<{ readonly metrics?: AvailabilityReading }>,
+  showsNames = false,
 ): Health {
   const reading =
     report && new Fresh<AvailabilityReading>(async () => (await report().catch(() => undefined))?.metrics ?? 'unknown')
   const socket = serverSocket(ipcPrefix)
   const replicas = new Fresh(async () => (await serverReadings(socket)) ?? absentServerReadings(socket))
+  const usage = new Fresh(() => serverUsage(socket))
   const source: HealthSource = {
     strictness: { isStrict: true },
     monitor,
@@ -54,6 +56,8 @@ export function daemonHealth(
     endReason: undefined,
     ring: async () => standingOf(await monitor.snapshot()),
     replicas: () => replicas.get(),
+    usage: () => usage.get(),
+    showsNames,
     availability: async () => reading?.get(),
     withClients: use => withDaemonClients({ prefix: ipcPrefix }, use),
   }

@@ -1,5 +1,5 @@
 // The status page of one of three daemons, in a real browser on its host: while healthy, and while one node is
-// partitioned. With STATUS_PICTURES=FOLDER, screenshots of both are written there; this produced those in docs/.
+// partitioned. With STATUS_PICTURES=FOLDER, a screenshot is written there; this produced the one in docs/.
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -33,7 +33,7 @@ describe('the status page', { skip: interopSkip() }, () => {
       await cluster.links(node, ...[1, 2].map(() => cluster.nodes.map(other => (other === node ? 'n' : '3')).join('')))
     }
     for (const node of cluster.nodes) cluster.host(node).spawn(process.execPath, [TESTCPG, 'orders'])
-    browser = await Chromium.start({ width: 820, height: 1050, host: cluster.host(1) })
+    browser = await Chromium.start({ width: 1100, height: 620, host: cluster.host(1) })
     await browser.open(`http://${LISTEN}/`)
   })
   after(async () => {
@@ -51,7 +51,6 @@ describe('the status page', { skip: interopSkip() }, () => {
     await browser.shows(/Node 3 n3\s+member/)
     await browser.shows(/orders\s+3/)
     assert.equal(await browser.evaluate(`document.getElementById('verdict').className`), 'yes')
-    await picture('status.png')
   })
 
   it('follows a partition, and says why the membership has changed', async () => {
@@ -95,8 +94,8 @@ describe('the status page', { skip: interopSkip() }, () => {
 
   it('says that it is old while the daemon stands still', async () => {
     cluster.daemon(1).signal('SIGSTOP')
-    await browser.shows(/The daemon does not answer\. The data below is old\./)
+    await browser.shows(/The node does not answer\. The data below is old\./)
     cluster.daemon(1).signal('SIGCONT')
-    await browser.shows(/^(?!.*The daemon does not answer)/s)
+    await browser.shows(/^(?!.*The node does not answer)/s)
   })
 })

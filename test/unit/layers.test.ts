@@ -44,7 +44,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library/calls':        'library/core',
   'library/coordination': `engine/config engine/services runtime/observe library/codecs library/core library/replication
                            library/calls`,
-  'library/health':       `engine/config runtime/observe runtime/executive library/core library/remote
+  'library/health':       `engine/config engine/services runtime/observe runtime/executive library/core library/remote
                            library/replication library/coordination`,
   'library/membership':   `engine/config runtime/executive library/codecs library/core library/embedded
                            library/replication library/coordination`,
@@ -56,8 +56,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/coordination library/evs library/supervision library/availability`,
   'library/backup':       `engine/services library/codecs library/core library/replication
                            library/coordination library/availability library/saforum`,
-  'library/services':     `engine/services library/core library/calls library/coordination library/availability
-                           library/saforum library/backup`,
+  'library/services':     `engine/services runtime/observe library/core library/calls library/coordination
+                           library/availability library/saforum library/backup`,
   'library/cluster':      `engine/config library/core library/embedded library/coordination library/health
                            library/membership library/evs library/availability library/services`,
   'library/startup':      `engine/config runtime/log runtime/recorder runtime/executive library/core library/embedded
@@ -73,7 +73,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            runtime/executive library/remote library/coordination library/health library/availability`,
   'cli':                  `engine/totem engine/config engine/services runtime/log runtime/recorder
                            runtime/observe runtime/executive library/core library/remote
-                           library/coordination library/health library/availability library/saforum library/calls
+                           library/coordination library/health library/availability library/calls
                            library/services library/cluster library/startup sim daemon`,
 }
 

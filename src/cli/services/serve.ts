@@ -18,6 +18,7 @@ import { serviceReadings } from '../../library/health/replicas.js'
 import { serviceStatus } from '../../library/services/readiness.js'
 import { SERVER_CALLS } from '../../library/services/server-calls.js'
 import { holdServices, keepReplica } from '../../library/services/services.js'
+import { usageOf } from '../../library/services/usage/reading.js'
 import { Failure, type Terminal } from '../tool.js'
 import type { ServeOptions } from './serve-options.js'
 import { deleteSharedCounts, publishSharedCounts } from './shared-counts.js'
@@ -77,6 +78,7 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
       replicas: await serviceReadings(cluster),
       upgrade: await cluster.upgradeStatus(),
     }),
+    usage: async () => usageOf(cluster),
     finalize: () => cluster.finalizeUpgrade(),
     log,
   })
@@ -90,7 +92,7 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
     while (!stopped.signal.aborted) {
       for (const { driver } of loadedReplicas(cluster).values()) storageOf(cluster).noteDurability(driver)
       // A failure to publish metrics must not stop the server.
-      await publishSharedCounts(cluster, loadedReplicas(cluster)).catch(() => {})
+      await publishSharedCounts(cluster).catch(() => {})
       await pause(PUBLISH_MS, undefined, { signal: stopped.signal }).catch(() => {})
     }
   } finally {

@@ -12,10 +12,12 @@ const TOKEN = 'system.status_token_file'
 const CERT = 'system.status_cert_file'
 const KEY = 'system.status_key_file'
 const CLIENT_CA = 'system.status_client_ca_file'
+const SHOW_NAMES = 'system.status_show_names'
 
 export interface StatusListen {
   readonly address: string
   readonly port: number
+  readonly showsNames?: boolean
   /** The file with the token that clients must present. */
   readonly tokenFile?: string
   /** PEM files for HTTPS. With `clientCaFile`, clients must present a certificate that it has signed. */
@@ -26,7 +28,7 @@ export interface StatusListen {
 export function readStatusListen(settings: Settings, options: Pick<LoadOptions, 'read'>): StatusListen | undefined {
   const text = settings.given(LISTEN)
   if (!text) {
-    for (const key of [TOKEN, CERT, KEY, CLIENT_CA]) {
+    for (const key of [TOKEN, CERT, KEY, CLIENT_CA, SHOW_NAMES]) {
       if (settings.given(key)) settings.warn(`${key} has no effect without ${LISTEN}`, key)
     }
     return undefined
@@ -56,6 +58,7 @@ export function readStatusListen(settings: Settings, options: Pick<LoadOptions, 
   return {
     address: address.text,
     port,
+    ...(settings.given(SHOW_NAMES) === 'yes' ? { showsNames: true } : {}),
     ...(tokenFile === undefined ? {} : { tokenFile }),
     ...(tls === undefined ? {} : { tls }),
   }

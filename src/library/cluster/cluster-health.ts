@@ -8,7 +8,9 @@ import type { ClusterHandle } from '../core/handle.js'
 import { handOverAtSignal } from '../embedded/exit-signals.js'
 import { Health } from '../health/api.js'
 import { healthSourceOf } from '../health/cluster-source.js'
+import type { StatusOptions } from '../health/status-options.js'
 import { servicesLoaded } from '../services/services.js'
+import { usageOf } from '../services/usage/reading.js'
 
 const HEALTH = new FeatureKey<Health>()
 
@@ -16,12 +18,18 @@ export function healthOf(cluster: ClusterHandle): Health {
   return cluster.context.feature(HEALTH, () => {
     const source = healthSourceOf(cluster)
     source.servicesLoaded = () => servicesLoaded(cluster)
+    source.usage = async () => usageOf(cluster)
     return new Health(source)
   })
 }
 
-export async function startHealth(cluster: ClusterHandle, { statusListen }: Configuration): Promise<void> {
+export async function startHealth(
+  cluster: ClusterHandle,
+  { statusListen }: Configuration,
+  status: StatusOptions | undefined,
+): Promise<void> {
   const source = healthSourceOf(cluster)
+  source.showsNames = status?.showNames ?? statusListen?.showsNames ?? false
   const signalled = (): void => {
     source.isSignalled = true
   }

@@ -11,6 +11,7 @@ import {
   type RingStanding,
 } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
+import { type Usage, withoutNames } from '../../runtime/observe/usage.js'
 import { checkWord } from '../core/arguments.js'
 import { ClusterError } from '../core/errors.js'
 import type { Strictness } from '../core/ignored-input.js'
@@ -53,6 +54,9 @@ export interface HealthSource {
   replicas(): Promise<readonly ReplicaReading[]>
   /** Undefined if this node manages no services. Never rejects. */
   availability?(): Promise<AvailabilityReading | undefined>
+  /** With names. Undefined if this node runs no coordination services. */
+  usage?(): Promise<Usage | undefined>
+  readonly showsNames?: boolean
   withClients(use: (clients: NodeClients) => Promise<Explained>): Promise<Explained>
 }
 
@@ -96,11 +100,24 @@ export class Health {
     this.#checkRunning()
     const { monitor } = source
     const reading = source.availability?.()
-    const [ring, replicas, node] = await nodeReply(Promise.all([source.ring(), source.replicas(), monitor?.snapshot()]))
+    const [ring, replicas, node, usage] = await nodeReply(
+      Promise.all([source.ring(), source.replicas(), monitor?.snapshot(), this.usage()]),
+    )
     const isReady = this.#localProblem() === undefined && whyUnready(ring, replicas).length === 0
     const engine = monitor && node && { node, main: monitor.facts() }
-    const facts = { ring, replicas, isReady, hasMajority: hasMajority(ring), availability: await reading }
+    const facts = { ring, replicas, usage, isReady, hasMajority: hasMajority(ring), availability: await reading }
     return metricsText(facts, engine, options.format ?? 'text')
+  }
+
+  /** @internal */
+  get showsNames(): boolean {
+    return this.#source.showsNames === true
+  }
+
+  /** @internal */
+  async usage(): Promise<Usage | undefined> {
+    const usage = await this.#source.usage?.()
+    return usage === undefined || this.showsNames ? usage : withoutNames(usage)
   }
 
   /** The output of `corosync-explain` for this topic. Without a topic: the last membership change, and quorum. */

@@ -5,6 +5,7 @@ import type { AvailabilityReading } from '../../runtime/observe/availability-rea
 import { EXPLAIN_FORMING } from '../../runtime/observe/keys.js'
 import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
+import type { Usage } from '../../runtime/observe/usage.js'
 import { loadedReplicas } from '../coordination/service/service-replica.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import { FeatureKey } from '../core/context.js'
@@ -34,6 +35,8 @@ export class ClusterHealthSource implements HealthSource {
   endReason: string | undefined
   /** Resolves when every built-in service that this node is about to start has a status. */
   servicesLoaded: () => Promise<void> = async () => {}
+  usage: () => Promise<Usage | undefined> = async () => undefined
+  showsNames = false
   readonly #cluster: ClusterHandle
 
   constructor(cluster: ClusterHandle) {

@@ -4,7 +4,9 @@
 import { existsSync } from 'node:fs'
 import type { IntervalHistogram } from '../../runtime/observe/interval-histogram.js'
 import { type Durations, type ReplicaReading, SERVER_READING } from '../../runtime/observe/metrics.js'
-import { askServerStatus } from '../coordination/client/server-requests.js'
+import type { Usage } from '../../runtime/observe/usage.js'
+import { askServer, askServerStatus } from '../coordination/client/server-requests.js'
+import { SERVER_VERSION, USAGE_QUERY } from '../coordination/common/server-frames.js'
 import { spaceOf } from '../coordination/replica/service-space.js'
 import type { ServiceStatus } from '../coordination/replica/service-status.js'
 import { storageOf } from '../coordination/replica/service-storage.js'
@@ -87,6 +89,22 @@ export async function serverReadings(socket: string | undefined): Promise<readon
     return typeof status === 'object' ? (status.replicas ?? status.services.map(readingOfStatus)) : undefined
   } catch (error) {
     return [{ name: SERVER_READING, notReadyReason: (error as Error).message, isDurable: false }]
+  }
+}
+
+/** The usage that the coordination server reports. Undefined if this host has none. Never rejects. */
+export async function serverUsage(socket: string | undefined): Promise<Usage | undefined> {
+  if (socket === undefined) return undefined
+  try {
+    const request = { kind: 'open', version: SERVER_VERSION, service: USAGE_QUERY } as const
+    const reply = await askServer(socket, request, AbortSignal.timeout(REPLY_MS))
+    if (reply === undefined)
+      return existsSync(socket) ? { problem: 'the coordination server is not running' } : undefined
+    return reply.kind === 'status'
+      ? (JSON.parse(reply.json) as Usage)
+      : { problem: 'the coordination server is of an older release' }
+  } catch (error) {
+    return { problem: (error as Error).message }
   }
 }
 

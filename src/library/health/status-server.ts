@@ -11,6 +11,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { LogSink } from '../../base/log-types.js'
 import { connectionBound } from '../../base/sys/unix-socket.js'
 import type { StatusListen } from '../../engine/config/status.js'
+import { CHANNEL_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { membershipEvidence, membershipSentence } from '../../runtime/observe/explain-membership.js'
 import { Fresh } from '../../runtime/observe/fresh.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
@@ -24,6 +25,7 @@ import {
 import { EVENTS_HEADERS, EventFollowers } from './event-followers.js'
 import { admitRequest, nodeReply, singleFlight } from './request-limits.js'
 import { checkReply, HEALTH_PATHS, type HttpReply, sendReply, splitTarget } from './routes.js'
+import { hasMajority, standingOf } from './standing.js'
 
 /** Maximum number of connections, /events included; fewer where the process may open few files. */
 export const STATUS_CONNECTIONS_MAX = 256
@@ -39,6 +41,7 @@ const REFUSALS_APART_MS = 60_000
 /** How often the files with credentials are read again, so that renewing them needs no restart of the node. */
 const RELOAD_MS = 30_000
 const STATUS_SCHEMA = 'corosync-status/1'
+const USAGE_SCHEMA = 'corosync-usage/1'
 const AVAILABILITY_SCHEMA = 'corosync-availability/1'
 
 export interface StatusServerOptions {
@@ -53,6 +56,9 @@ export interface StatusServerOptions {
 export class StatusServer {
   readonly #options: StatusServerOptions
   readonly #status = singleFlight(() => nodeReply(this.#readStatus()))
+  /** Apart from the status, so that a frozen coordination server does not delay the facts about the ring. */
+  readonly #freshUsage = new Fresh(() => this.#readUsage())
+  readonly #usage = singleFlight(() => this.#freshUsage.get())
   readonly #availability = singleFlight(() => this.#readAvailability())
   readonly #readiness = singleFlight(() => this.#options.health.readiness())
   readonly #followers = new EventFollowers(() => this.#status())
@@ -202,6 +208,9 @@ export class StatusServer {
       case '/status.json':
         answerJson(response, await this.#status())
         break
+      case '/usage.json':
+        answerJson(response, await this.#usage())
+        break
       case '/availability.json':
         answerJson(response, await this.#availability())
         break
@@ -234,7 +243,7 @@ export class StatusServer {
   }
 
   get #notFound(): string {
-    const pages = ['/', ...HEALTH_PATHS, '/status.json', '/events']
+    const pages = ['/', ...HEALTH_PATHS, '/usage.json', '/status.json', '/events']
     if (this.#options.availability !== undefined) pages.splice(1, 0, '/availability', '/availability.json')
     return `Not found. Available pages: ${pages.slice(0, -1).join(', ')} and ${pages.at(-1)}.\n`
   }
@@ -246,7 +255,19 @@ export class StatusServer {
       evidence: membershipEvidence(record),
     }))
     const availability = this.#options.availability !== undefined
-    return { schema: STATUS_SCHEMA, ...(await this.#options.monitor.snapshot()), changes, availability }
+    const node = await this.#options.monitor.snapshot()
+    const isHidden = (name: string): boolean =>
+      !this.#options.health.showsNames && name.startsWith(CHANNEL_GROUP_PREFIX)
+    const groups = node.groups.map(group =>
+      isHidden(group.name) ? { ...group, name: `${CHANNEL_GROUP_PREFIX}(hidden)` } : group,
+    )
+    return { schema: STATUS_SCHEMA, ...node, groups, hasMajority: hasMajority(standingOf(node)), changes, availability }
+  }
+
+  async #readUsage(): Promise<object> {
+    const { health } = this.#options
+    const { queueSeries: _, ...usage } = (await health.usage()) ?? {}
+    return { schema: USAGE_SCHEMA, time: Date.now(), showsNames: health.showsNames, ...usage }
   }
 
   /**

@@ -71,6 +71,7 @@ import { withNextKey } from '../embedded/ring-keys.js'
 import { reportUnknownFields } from '../embedded/unknown-fields.js'
 import { WorkerConnection } from '../embedded/worker-connection.js'
 import { healthSourceOf } from '../health/cluster-source.js'
+import { checkStatusOptions, type StatusOptions, statusSection } from '../health/status-options.js'
 import type { KnownList } from '../membership/gossip.js'
 import { holdServicesOnVoter, preloadServices } from '../services/services.js'
 import { withMembership } from './start-membership.js'
@@ -105,6 +106,8 @@ export interface StartOptions {
   readonly quotaBytes?: number
   /** How long `close` and SIGTERM may take to hand replicated state over to other nodes (default: 8000 ms). */
   readonly handOverMs?: number
+  /** The status page and the metrics. */
+  readonly status?: StatusOptions
   /** Receives the engine's log lines. Without it nothing is logged. */
   readonly log?: (record: LogRecord) => void
   /** The least severe level that is passed to `log` (default: info). */
@@ -166,7 +169,7 @@ export async function launchNode(options: StartOptions, joined: KnownList | unde
   const startServices = async (): Promise<void> => {
     await holdServicesOnVoter(cluster)
     if (storage.openError !== undefined) throw storage.openError
-    await startHealth(cluster, configuration)
+    await startHealth(cluster, configuration, options.status)
   }
   const { config } = options
   try {
@@ -326,6 +329,7 @@ export const NODE_CHECKS: OptionChecks<Omit<StartOptions, 'config'>> = {
   memoryOnly: checkBoolean,
   quotaBytes: (name, value) => checkWhole(name, value, QUOTA_BYTES_MIN, Number.MAX_SAFE_INTEGER),
   handOverMs: checkHandOver,
+  status: checkStatusOptions,
   log: checkFunction,
   logLevel: (name, value) => checkWord(name, value, LOG_LEVELS),
   record: checkText,
@@ -411,7 +415,8 @@ export async function startConfiguration(
   const described = typeof config !== 'string'
   const path = described ? DESCRIPTION_FILE : config
   const given = new Map<string, Uint8Array>()
-  if (described) given.set(path, new TextEncoder().encode(describedText(config)))
+  const status = statusSection(options.status, described)
+  if (described) given.set(path, new TextEncoder().encode(describedText(config) + status))
   if (encryption?.key !== undefined) given.set(GIVEN_KEY_PATH, ringKeyOf(encryption.key))
   const warn = (message: string): void => alert(options, log, message)
   const load = async (): Promise<LoadResult> =>

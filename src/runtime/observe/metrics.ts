@@ -2,12 +2,14 @@
 // health, a snapshot, and what the main thread counts. Out: text. Names begin with corosync_. The names of the
 // SUSE exporter for clusters (ha_cluster_corosync_*) are available as well, because dashboards use them.
 
+import { SHARED_COUNTS, type SharedCounts } from '../../base/wire/shared-counts.js'
 import { type AvailabilityReading, availabilityFamilies } from './availability-reading.js'
 import { departureOf, tokenLost } from './departure.js'
 import { INTERVAL_EDGES_MS } from './interval-histogram.js'
 import type { MembershipRecord } from './membership-record.js'
 import { SICK_REASONS, type Sickness, type SickReason } from './sickness.js'
 import type { NodeSnapshot } from './snapshot.js'
+import type { QueueUsage, Usage } from './usage.js'
 
 export type MetricsFormat = 'openmetrics' | 'text'
 
@@ -69,6 +71,7 @@ export interface HealthFacts {
   readonly hasMajority: boolean
   readonly isReady: boolean
   readonly replicas: readonly ReplicaReading[]
+  readonly usage?: Usage | undefined
   readonly availability?: AvailabilityReading | undefined
 }
 
@@ -159,6 +162,9 @@ export function metricsText(health: HealthFacts, engine: EngineFacts | undefined
   const out = new Writer(format)
   healthMetrics(out, health)
   storageMetrics(out, health.replicas)
+  // An older coordination server reports only its totals, through the engine.
+  sharedMetrics(out, health.usage?.counts ?? engine?.node.shared ?? {})
+  usageMetrics(out, health.usage ?? {})
   if (health.availability !== undefined)
     for (const family of availabilityFamilies(health.availability, health.ring.clusterName)) out.family(...family)
   if (engine !== undefined) engineMetrics(out, engine)
@@ -253,7 +259,6 @@ function engineMetrics(out: Writer, { node, main }: EngineFacts): void {
     node.groups.reduce((sum, group) => sum + group.members, 0),
   )
   out.gauge('corosync_ipc_programs', 'Client programs connected to this daemon.', node.programs)
-  sharedMetrics(out, node)
   departureMetrics(out, node, main)
   sicknessMetrics(out, node)
   out.family(
@@ -369,18 +374,38 @@ function ringMetrics(
   out.counter('corosync_send_failures', 'Datagrams that the kernel refused to send.', transport.sendFailures)
 }
 
-function sharedMetrics(out: Writer, { shared }: NodeSnapshot): void {
-  if (shared === undefined) return
-  out.gauge('corosync_shared_locks', 'Locks that clients hold.', shared.locks)
-  out.gauge('corosync_shared_lock_waiters', 'Lock requests that are waiting.', shared.lock_waiters)
-  out.gauge('corosync_shared_orphaned_locks', 'Orphaned locks, whose holders have exited.', shared.orphaned_locks)
-  out.gauge('corosync_shared_leaders', 'Elections that have a leader.', shared.leaders)
-  out.gauge('corosync_shared_jobs', 'Jobs in queues, including those in progress.', shared.jobs)
-  out.gauge('corosync_shared_dead_letters', 'Jobs that are no longer retried.', shared.dead_letters)
-  out.gauge('corosync_shared_map_entries', 'Entries of shared maps.', shared.map_entries)
-  out.gauge('corosync_shared_retained_events', 'Events that channels retain.', shared.retained_events)
-  out.gauge('corosync_shared_checkpoints', 'Checkpoints of the SA Forum.', shared.checkpoints)
-  out.gauge('corosync_shared_messages', 'Messages in queues of the SA Forum.', shared.messages)
+const SHARED_HELP: Readonly<Record<keyof SharedCounts, string>> = {
+  locks: 'Locks that clients hold.',
+  lock_waiters: 'Lock requests that are waiting.',
+  orphaned_locks: 'Orphaned locks, whose holders have exited.',
+  leaders: 'Elections that have a leader.',
+  jobs: 'Jobs in queues, including those in progress.',
+  dead_letters: 'Jobs that are no longer retried.',
+  map_entries: 'Entries of shared maps.',
+  retained_events: 'Events that channels retain.',
+  checkpoints: 'Checkpoints of the SA Forum.',
+  messages: 'Messages in queues of the SA Forum.',
+}
+
+function sharedMetrics(out: Writer, counts: Partial<SharedCounts>): void {
+  for (const name of SHARED_COUNTS) {
+    if (counts[name] !== undefined) out.gauge(`corosync_shared_${name}`, SHARED_HELP[name], counts[name])
+  }
+}
+
+function usageMetrics(out: Writer, { locks, queues, maps, queueSeries }: Usage): void {
+  const stale = Object.entries({ locks, queues, maps }).flatMap(([name, list]): Sample[] =>
+    list === undefined ? [] : [[{ name }, list.staleReason === undefined ? 0 : 1]],
+  )
+  out.family('corosync_replica_stale', 'gauge', '1 when the counts of this service may be out of date.', stale)
+  if (queueSeries === undefined) return
+  const each = (count: Exclude<keyof QueueUsage, 'name'>, labels: Labels = {}): Sample[] =>
+    queueSeries.rows.map(row => [{ queue: row.name ?? '', ...labels }, row[count]])
+  const jobs = (['pending', 'delayed', 'taken'] as const).flatMap(state => each(state, { state }))
+  out.family('corosync_queue_jobs', 'gauge', 'Jobs in the queue, by state.', jobs)
+  out.family('corosync_queue_dead_letters', 'gauge', 'Jobs of the queue that are no longer retried.', each('dead'))
+  out.family('corosync_queue_waiting_workers', 'gauge', 'Workers that wait for a job of the queue.', each('waiting'))
+  out.gauge('corosync_queues_unlabelled', 'Queues that appear only in the totals.', queueSeries.unlabelled)
 }
 
 function linkMetrics(out: Writer, { links }: NodeSnapshot): void {

@@ -79,15 +79,14 @@ export class Chromium {
     await chromium.#command('Page.enable')
     await chromium.#command('Runtime.enable')
     const { width = 1400, height = 900, dark = false } = options
-    await chromium.#command('Emulation.setDeviceMetricsOverride', {
-      width,
-      height,
-      deviceScaleFactor: 1,
-      mobile: false,
-    })
+    await chromium.resize(width, height)
     const features = [{ name: 'prefers-color-scheme', value: dark ? 'dark' : 'light' }]
     await chromium.#command('Emulation.setEmulatedMedia', { features })
     return chromium
+  }
+
+  async resize(width: number, height: number): Promise<void> {
+    await this.#command('Emulation.setDeviceMetricsOverride', { width, height, deviceScaleFactor: 1, mobile: false })
   }
 
   /** Opens a file or a URL. */

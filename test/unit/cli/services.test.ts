@@ -45,7 +45,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
   let statusPort = 0
   before(async () => {
     statusPort = await freePort()
-    daemon = await SingleDaemon.start(PREFIX, { more: `system {\nstatus_listen: 127.0.0.1:${statusPort}\n}` })
+    daemon = await SingleDaemon.start(PREFIX, { more: `system {\nstatus_listen: 127.0.0.1:${statusPort}\nstatus_show_names: yes\n}` })
     await daemon.child.until(READY)
     cluster = await connect({ prefix: PREFIX })
   })
@@ -174,6 +174,9 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
       'corosync_shared_messages 0',
     ]
     await until('the metrics', WAIT_MS, async () => isDeepStrictEqual(await metrics(), wanted) || undefined)
+    const get = async (path: string) => (await fetch(`http://127.0.0.1:${statusPort}/${path}`)).text()
+    assert.match(await get('usage.json'), /"name": "printer"/)
+    assert.match(await get('metrics'), /^corosync_queue_jobs\{queue="\w+",state="pending"\} [12]$/m)
     await lock.release()
     assert.ok(server)
     server.kill('SIGTERM')

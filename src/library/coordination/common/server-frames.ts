@@ -33,6 +33,8 @@ import { OWNER } from '../state/tickets.js'
 export const SERVER_VERSION = 1
 /** Opened in place of a service to ask for the status. An older server replies that it has no such service. */
 export const STATUS_QUERY = '?status'
+/** Opened in the same way to ask for the data of the status page. The reply is `status` or `failed`. */
+export const USAGE_QUERY = '?usage'
 /** Opened in the same way to finalize an upgrade. The reply is `finalized` or `failed`. */
 export const FINALIZE_QUERY = '?finalize'
 /**

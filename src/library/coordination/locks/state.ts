@@ -192,6 +192,11 @@ export class LockTable {
   readonly #output: LockOutput
   #views = new HeapViews()
   #locks = new ViewedMap<string, Lock>(this.#views)
+  /** The locks with waiters, and all elections, so that `survey` finds them among a million locks. */
+  #notable = {
+    [LockKind.LOCK]: new ViewedSet<Lock>(this.#views),
+    [LockKind.ELECTION]: new ViewedSet<Lock>(this.#views),
+  }
   #tickets = new TicketBook<LockTicket>()
   #counts = { [LockKind.LOCK]: { holders: 0, waiting: 0 }, [LockKind.ELECTION]: { holders: 0, waiting: 0 } }
   /** The total length of the names in all tickets. */
@@ -229,6 +234,18 @@ export class LockTable {
     } finally {
       view.close()
     }
+  }
+
+  /** All elections, or all locks with the contended ones first. Yields undefined for each one that it skips. */
+  *survey(kind: LockKindCode): Generator<Readonly<Lock> | undefined, void> {
+    yield* this.#notable[kind]
+    if (kind === LockKind.ELECTION || this.#counts[kind].holders === 0) return
+    for (const lock of this.#locks.values()) yield isNotable(lock) ? undefined : lock
+  }
+
+  #index(lock: Lock): void {
+    if (isNotable(lock)) this.#notable[lock.kind].add(lock)
+    else this.#notable[lock.kind].delete(lock)
   }
 
   /** The total number of holders and waiters of all locks, or of all elections. */
@@ -344,6 +361,7 @@ export class LockTable {
     this.#output.updated?.(ticket)
     if (isFree) this.#grant(lock, ticket)
     else lock.waiting.add(ticket)
+    this.#index(lock)
     return answerOf(ticket)
   }
 
@@ -408,6 +426,7 @@ export class LockTable {
         lock.waiting.delete(ticket)
         this.#grant(lock, ticket)
       }
+      this.#index(lock)
       if (lock.holders.size === 0) this.#locks.delete(keyOf(lock.kind, lock.name))
     }
   }
@@ -493,12 +512,14 @@ export class LockTable {
       lock.holders.add(ticket)
       lock.isShared = ticket.isShared
     }
+    this.#index(lock)
     return ticket
   }
 
   #adoptLocks(other: LockTable): void {
     this.#views = other.#views
     this.#locks = other.#locks
+    this.#notable = other.#notable
     this.#tickets = other.#tickets
     this.#counts = other.#counts
     this.#nameBytes = other.#nameBytes
@@ -512,6 +533,10 @@ function keyOf(kind: LockKindCode, name: string): string {
 
 function createLock(kind: LockKindCode, name: string, views: HeapViews): Lock {
   return { kind, name, holders: new ViewedSet(views), isShared: false, waiting: new ViewedSet(views) }
+}
+
+function isNotable({ kind, holders, waiting }: Lock): boolean {
+  return (kind === LockKind.ELECTION ? holders : waiting).size > 0
 }
 
 /** True if compatible with the holders. */

@@ -118,6 +118,10 @@ export class QueueTable {
     return this.#set
   }
 
+  get byName(): Pick<QueueSet['queues'], 'get' | 'size'> {
+    return this.#set.queues
+  }
+
   queues(): Iterable<QueueContent> {
     return this.#set.queues.values()
   }

@@ -26,6 +26,7 @@ import {
   SERVER_VERSION,
   type ServerFrame,
   STATUS_QUERY,
+  USAGE_QUERY,
 } from '../common/server-frames.js'
 import { ClientFeed } from '../compat/client-feed.js'
 import type { AnyServiceReplica } from '../service/service-replica.js'
@@ -60,6 +61,8 @@ export interface CoordinationServerOptions {
   /** The calls of the call protocol, and the cluster on which they run. Without it, clients can only replicate. */
   readonly calls?: { readonly cluster: ClusterHandle; readonly table: CallTable }
   readonly status?: () => Promise<ServerStatus>
+  /** The data of the daemon's status page. */
+  readonly usage?: () => Promise<object>
   /** Finalizes an upgrade, and resolves with the services that have switched. */
   readonly finalize?: () => Promise<readonly string[]>
   /** The server sends no updates to a client with more unread bytes than this, until the client has read them. */
@@ -220,7 +223,8 @@ class ServedClient {
   }
 
   #handle(frame: ClientFrame | undefined): void {
-    if (frame?.kind === 'open' && frame.service === STATUS_QUERY) this.#reportStatus()
+    if (frame?.kind === 'open' && frame.service === STATUS_QUERY) this.#report('status')
+    else if (frame?.kind === 'open' && frame.service === USAGE_QUERY) this.#report('usage')
     else if (frame?.kind === 'open' && frame.service === FINALIZE_QUERY) this.#finalize()
     else if (frame?.kind === 'open') this.#open(frame)
     else if (frame?.kind === 'begin') this.#forceRecovery(frame)
@@ -238,10 +242,12 @@ class ServedClient {
     }
   }
 
-  async #reportStatus(): Promise<void> {
+  async #report(what: 'status' | 'usage'): Promise<void> {
+    if (this.#isOpening) return this.drop('it sent a second request on one connection')
+    this.#isOpening = true
     try {
-      const status = await this.#options.status?.()
-      if (status === undefined) throw new Error('this server reports no status')
+      const status = await this.#options[what]?.()
+      if (status === undefined) throw new Error(`this server reports no ${what}`)
       this.#send({ kind: 'status', json: JSON.stringify(status) })
     } catch (error) {
       this.#fail(0, error as Error)

@@ -1,0 +1,100 @@
+// Reads what applications keep in the coordination services. In: the replicas of this process. Out: a Usage with names.
+// It submits nothing and never waits, so it also works without a majority, and then marks its lists as stale.
+
+import type { LockUsage, MapUsage, OwnerUsage, QueueUsage, Usage, UsageList } from '../../../runtime/observe/usage.js'
+import { LockKind, type LockKindCode } from '../../coordination/locks/kind.js'
+import type { LockTable, LockTicket } from '../../coordination/locks/state.js'
+import type { MapTable } from '../../coordination/maps/state.js'
+import type { QueueContent } from '../../coordination/queues/content.js'
+import type { QueueTable } from '../../coordination/queues/state.js'
+import type { AnyServiceReplica } from '../../coordination/service/service-replica.js'
+import { FeatureKey } from '../../core/context.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { countsOf, INTERNAL_MAPS, replicaWithState } from './counts.js'
+import { QueueLabels } from './queue-labels.js'
+import { examine, topRows } from './rows.js'
+
+/** The holders, and the waiters, that one row names. */
+export const OWNERS_MAX = 3
+const QUEUE_LABELS = new FeatureKey<QueueLabels>()
+
+export function usageOf(cluster: ClusterHandle): Usage {
+  const [locks, queues, maps] = ['locks', 'queues', 'maps'].map(service => replicaWithState(cluster, service))
+  return {
+    counts: countsOf(cluster),
+    locks: locks && lockList(locks, LockKind.LOCK),
+    elections: locks && lockList(locks, LockKind.ELECTION),
+    ...(queues && queueLists(queues)),
+    maps: maps && mapList(maps),
+  }
+}
+
+function lockList(replica: AnyServiceReplica, kind: LockKindCode): UsageList<LockUsage> {
+  const table: LockTable = replica.machine
+  const examined = examine(table.survey(kind))
+  const list = topRows(
+    examined,
+    (a, b) => b.waiting.size - a.waiting.size,
+    ({ isShared, holders, waiting }) => ({
+      isShared,
+      holderCount: holders.size,
+      waiterCount: waiting.size,
+      holders: firstOwners(holders),
+      waiters: firstOwners(waiting),
+    }),
+  )
+  return { ...list, staleReason: replica.blockingReason }
+}
+
+function firstOwners(tickets: Iterable<LockTicket>): OwnerUsage[] {
+  const owners: OwnerUsage[] = []
+  for (const { owner, pid, since } of tickets) {
+    if (owners.length === OWNERS_MAX) break
+    owners.push({ nodeId: owner.nodeId, pid, since: Math.floor(since / 1000) })
+  }
+  return owners
+}
+
+function queueLists(replica: AnyServiceReplica): Pick<Usage, 'queues' | 'queueSeries'> {
+  const table: QueueTable = replica.machine
+  const { byName } = table
+  const time = replica.now() ?? replica.stateTime
+  const describe = (name: string): QueueUsage => {
+    const queue = byName.get(name)?.copy()
+    if (queue === undefined) return { name, pending: 0, delayed: 0, taken: 0, dead: 0, waiting: 0 }
+    queue.promote(time)
+    const { pendingCount: pending, delayedCount: delayed, taken, dead, waiting } = queue
+    return { name, pending, delayed, taken: taken.size, dead: dead.size, waiting: waiting.size }
+  }
+  const examined = examine(table.queues())
+  const exists = (name: string): boolean => byName.get(name) !== undefined
+  const candidates = [...examined.items].sort(largestFirst).map(({ name }) => name)
+  const labels = replica.cluster.context.feature(QUEUE_LABELS, () => new QueueLabels())
+  const labelled = labels.update(replica.timers.now(), exists, candidates)
+  return {
+    queues: { ...topRows(examined, largestFirst, ({ name }) => describe(name)), staleReason: replica.blockingReason },
+    queueSeries: { rows: labelled.map(describe), unlabelled: byName.size - labelled.filter(exists).length },
+  }
+}
+
+function largestFirst(a: QueueContent, b: QueueContent): number {
+  const jobsOf = (queue: QueueContent): number =>
+    queue.pendingCount + queue.delayedCount + queue.taken.size + queue.dead.size
+  return jobsOf(b) - jobsOf(a)
+}
+
+function mapList(replica: AnyServiceReplica): UsageList<MapUsage> {
+  const list = topRows(
+    examine(mapsOf(replica.machine)),
+    (a, b) => b.bytes - a.bytes,
+    map => map,
+  )
+  return { ...list, staleReason: replica.blockingReason }
+}
+
+function* mapsOf({ store }: MapTable): Generator<Required<MapUsage> | undefined, void> {
+  for (const name of store.names()) {
+    const totals = INTERNAL_MAPS.includes(name) ? undefined : store.mapNamed(name)?.totals
+    yield totals && { name, entries: totals.count, bytes: totals.bytes }
+  }
+}

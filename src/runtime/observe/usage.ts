@@ -1,0 +1,69 @@
+// What applications keep in the coordination services, as plain data of bounded size: for the status page, for
+// /usage.json and for metrics. It has no keys, values or error texts, and `withoutNames` removes all other user text.
+
+import type { SharedCounts } from '../../base/wire/shared-counts.js'
+
+export interface Named {
+  /** Absent if names are hidden. */
+  readonly name?: string
+}
+
+/** A holder or waiter. The name is the label of a client with a session, whose `nodeId` is 0. */
+export interface OwnerUsage extends Named {
+  readonly nodeId: number
+  readonly pid: number
+  /** In ms since 1970, by the clock of the host that sent the command. */
+  readonly since: number
+}
+
+export interface LockUsage extends Named {
+  readonly isShared: boolean
+  readonly holderCount: number
+  readonly waiterCount: number
+  /** The first few of each. */
+  readonly holders: readonly OwnerUsage[]
+  readonly waiters: readonly OwnerUsage[]
+}
+
+export interface QueueUsage extends Named {
+  readonly pending: number
+  readonly delayed: number
+  readonly taken: number
+  readonly dead: number
+  /** Workers that wait for a job. */
+  readonly waiting: number
+}
+
+export interface MapUsage extends Named {
+  readonly entries: number
+  readonly bytes: number
+}
+
+export interface UsageList<Row> {
+  readonly rows: readonly Row[]
+  /** How many objects the rows were chosen from. */
+  readonly examined: number
+  /** True if there may be more objects than were examined. */
+  readonly isPartial: boolean
+  /** Why the list may be out of date. */
+  readonly staleReason?: string | undefined
+}
+
+/** A count or list is absent if this node does not have the state of its service. */
+export interface Usage {
+  /** Why nothing is known. */
+  readonly problem?: string
+  readonly counts?: Partial<SharedCounts>
+  readonly locks?: UsageList<LockUsage> | undefined
+  readonly elections?: UsageList<LockUsage> | undefined
+  readonly queues?: UsageList<QueueUsage> | undefined
+  readonly maps?: UsageList<MapUsage> | undefined
+  /** The queues that have a label in the metrics, and the number of the others. */
+  readonly queueSeries?: { readonly rows: readonly QueueUsage[]; readonly unlabelled: number } | undefined
+}
+
+const NAME_FIELDS: readonly string[] = ['name', 'credential', 'queueSeries']
+
+export function withoutNames(usage: Usage): Usage {
+  return JSON.parse(JSON.stringify(usage, (field, value) => (NAME_FIELDS.includes(field) ? undefined : value)))
+}

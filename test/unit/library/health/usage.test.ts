@@ -1,0 +1,119 @@
+// The data of the status page, and the metrics of queues, on a test cluster with a virtual clock.
+
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { startNode } from '../../../../src/index.js'
+import { LockKind, type LockKindCode } from '../../../../src/library/coordination/locks/kind.js'
+import { acquireCommand, LockTable } from '../../../../src/library/coordination/locks/state.js'
+import { healthSourceOf } from '../../../../src/library/health/cluster-source.js'
+import { LABEL_KEPT_MS, QUEUE_LABELS_MAX, QueueLabels } from '../../../../src/library/services/usage/queue-labels.js'
+import { OWNERS_MAX, usageOf } from '../../../../src/library/services/usage/reading.js'
+import { EXAMINED_MAX, examine, NAME_LENGTH_MAX, ROWS_MAX } from '../../../../src/library/services/usage/rows.js'
+import { withoutNames } from '../../../../src/runtime/observe/usage.js'
+import { createTestCluster } from '../../../../src/testing/test-cluster.js'
+
+async function start(t: TestContext, nodes = 1) {
+  const cluster = await createTestCluster({ nodes })
+  t.after(() => cluster.close())
+  return { cluster, node: cluster.node(1) }
+}
+
+describe('the usage of a node', () => {
+  it('has no keys, values or error texts, and names only on request', async t => {
+    const { node } = await start(t)
+    await node.lock('private lock')
+    await node.elect('private election', { value: 'secret URL' })
+    await node.map('private map').set('secret key', 'secret value')
+    await node.queue('private queue').put('secret job', { maxAttempts: 1 })
+    await (await node.queue('private queue').take()).fail(new Error('secret error'))
+    assert.doesNotMatch(JSON.stringify(usageOf(node)), /secret/)
+    assert.match(JSON.stringify(usageOf(node)), /private lock.*private election.*private queue.*private map/)
+    const metrics = await node.health.metrics()
+    assert.doesNotMatch(metrics + JSON.stringify(withoutNames(usageOf(node))), /private/)
+    assert.match(metrics, /^corosync_shared_dead_letters 1$.*^corosync_shared_map_entries 1$/ms)
+  })
+
+  it('counts a due job as pending, and reports 0 for a drained queue', async t => {
+    const { cluster, node } = await start(t)
+    healthSourceOf(node).showsNames = true
+    const queue = node.queue('a"\n')
+    const jobs = async () =>
+      (await node.health.metrics()).match(/(?<=^corosync_queue_jobs\{queue="a\\"\\n",\S+ )\d+/gm)?.join()
+    await queue.put(1, { delayMs: 500 })
+    assert.equal(await jobs(), '0,1,0')
+    await cluster.advance(600)
+    assert.equal(await jobs(), '1,0,0')
+    const job = await queue.take()
+    assert.equal(await jobs(), '0,0,1')
+    await job.done()
+    assert.equal(await jobs(), '0,0,0')
+  })
+
+  it('is marked as stale without a majority', async t => {
+    const { cluster, node } = await start(t, 3)
+    await node.map('m').set('k', 1)
+    await cluster.partition([1])
+    assert.equal(usageOf(node).maps?.rows[0]?.entries, 1)
+    assert.match(await node.health.metrics(), /^corosync_replica_stale\{name="maps"\} 1$/m)
+    await cluster.heal()
+    assert.match(await node.health.metrics(), /^corosync_replica_stale\{name="maps"\} 0$/m)
+  })
+
+  it('bounds rows, holders, names and labels', async t => {
+    const { node } = await start(t)
+    const long = `${'x'.repeat(NAME_LENGTH_MAX - 1)}😀`
+    for (let i = 0; i <= OWNERS_MAX; i++) await node.lock(long, { shared: true })
+    const names = [long, ...Array.from({ length: QUEUE_LABELS_MAX + 1 }, (_, i) => `q${i}`), 'q100']
+    await Promise.all(names.map(name => node.queue(name).put(1)))
+    const { locks, queues, queueSeries } = usageOf(node)
+    const { name, holders, holderCount } = locks!.rows[0]!
+    assert.deepEqual([name, holders.length, holderCount], [long.replace('😀', '…'), OWNERS_MAX, OWNERS_MAX + 1])
+    assert.deepEqual([queues?.rows.length, queues?.rows[0]?.name], [ROWS_MAX, 'q100'])
+    assert.deepEqual([queueSeries?.rows.length, queueSeries?.unlabelled], [QUEUE_LABELS_MAX, 2])
+  })
+
+  it('finds contended locks and elections behind more locks than it examines, and after a restore', () => {
+    const [table, restored] = [0, 1].map(() => new LockTable({ given() {}, ended() {} })) as [LockTable, LockTable]
+    let number = 0
+    const acquire = (name: string, pid: number, kind: LockKindCode = LockKind.LOCK) =>
+      table.apply(
+        acquireCommand({ number: ++number, kind, name, isShared: false, mayWait: true, pid, ttlMs: 0, clock: 1 }),
+        { nodeId: 1, pid },
+      )
+    for (let i = 0; i < EXAMINED_MAX; i++) acquire(`l${i}`, 1)
+    assert.equal(examine(table.survey(LockKind.LOCK)).isPartial, false)
+    for (const pid of [1, 2]) acquire('busy', pid)
+    acquire('leader', 2, LockKind.ELECTION)
+    restored.restore(table.snapshot())
+    for (const each of [table, restored]) {
+      const first = () => [LockKind.LOCK, LockKind.ELECTION].map(kind => examine(each.survey(kind)).items[0]?.name)
+      assert.equal(examine(each.survey(LockKind.LOCK)).items.length, EXAMINED_MAX)
+      assert.deepEqual(first(), ['busy', 'leader'])
+      each.left([{ nodeId: 1, pid: 2 }])
+      assert.deepEqual(first(), ['l0', undefined])
+    }
+  })
+
+  it('reuses the label of a queue only after an hour', () => {
+    const labels = new QueueLabels()
+    const names = Array.from({ length: QUEUE_LABELS_MAX }, (_, i) => `q${i}`)
+    const exists = (name: string) => name === 'q7'
+    labels.update(0, exists, names)
+    assert.deepEqual(labels.update(LABEL_KEPT_MS - 1, exists, ['new']), names)
+    assert.deepEqual(labels.update(LABEL_KEPT_MS, exists, ['new']), ['q7', 'new'])
+  })
+})
+
+it('the option status names the cause of an error', async () => {
+  const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }] }
+  const cases: [unknown, RegExp][] = [
+    [true, /status must be/],
+    [{ tokenfile: 't' }, /Did you mean 'tokenFile'/],
+    [{ tokenFile: 't' }, /status.tokenFile needs status.address/],
+    [{ showNames: 'no' }, /status.showNames must be/],
+    [{ address: '' }, /status.address must be/],
+    [{ address: '9644' }, /use an IP address and a port/],
+  ]
+  for (const [status, error] of cases) await assert.rejects(startNode({ config, status: status as never }), error)
+  await assert.rejects(startNode({ config: 'file', status: { address: '127.0.0.1:9644' } }), /set system.status_listen/)
+})
