@@ -31,7 +31,7 @@ const unfinished = join(dist, '.unfinished')
 const unlinked = join(dist, '.unlinked')
 const modules = join(dist, 'src')
 /** The modules behind `exports` in package.json. */
-const entryPoints = ['index', 'sa', 'testing']
+const entryPoints = ['index', 'client', 'sa', 'testing']
 /** The type declarations of the package's main entry point. */
 const declarations = join(modules, 'index.d.ts')
 /** The scripts that bundle the programs and the entry points, each into the folder of its name. */

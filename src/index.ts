@@ -24,12 +24,12 @@ export {
   managedComponent,
   type QuiescedWork,
 } from './library/component/managed-component.js'
+export type { EventChannel } from './library/coordination/channels/api.js'
 export type {
-  EventChannel,
   PublishOptions,
   ReceivedEvent,
   SubscribeOptions,
-} from './library/coordination/channels/api.js'
+} from './library/coordination/channels/options.js'
 export type { UpgradeStatus } from './library/coordination/client/server-requests.js'
 export type { ElectionOptions, Lead, Lock, LockOptions, WhileHeld } from './library/coordination/locks/api.js'
 export type { Leader, LeaderEvent, LockHolder, LockInfo } from './library/coordination/locks/store.js'

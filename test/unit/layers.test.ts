@@ -44,6 +44,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library/calls':        'library/core',
   'library/coordination': `engine/config engine/services runtime/observe library/codecs library/core library/replication
                            library/calls`,
+  'library/client':       'library/core library/calls library/coordination',
   'library/health':       `engine/config engine/services runtime/observe runtime/executive library/core library/remote
                            library/replication library/coordination`,
   'library/membership':   `engine/config runtime/executive library/codecs library/core library/embedded

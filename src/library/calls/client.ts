@@ -27,7 +27,18 @@ interface PendingCall {
   readonly reject: (error: Error) => void
 }
 
+interface CallRequest {
+  readonly call: string
+  readonly args: object
+  readonly sequence?: number
+  readonly acknowledged?: number
+}
+
 export class CallClient {
+  /** Names the server in errors. */
+  readonly name: string
+  /** Grows while long frames travel in either direction, which delays other replies. */
+  transfers = 0
   readonly socket: Socket
   /**
    * Resolves with the server's `hello`. Rejects with CS_ERR_NOT_SUPPORTED if the server is of an older release, and
@@ -46,29 +57,39 @@ export class CallClient {
   #lastId = 0
   #end: Error | undefined
 
-  constructor(path: string) {
+  /** Takes the path of a Unix socket, or a socket on which the caller sends the greeting. */
+  constructor(server: string | { readonly socket: Socket; readonly name: string }) {
     this.ready = new Promise((resolve, reject) => this.#pending.set(0, { resolve, reject }))
     this.ready.catch(() => {})
+    const isPath = typeof server === 'string'
+    this.name = isPath ? SERVER : server.name
+    this.socket = isPath ? this.#connect(server) : server.socket.on('data', chunk => this.#take(chunk))
+    this.socket.on('error', (cause: NodeJS.ErrnoException) => {
+      const { syscall, code, message } = cause
+      if (!isPath)
+        this.close(new ConnectionLostError(`${this.name}: ${(syscall ? code : message.trim()) || code}`, { cause }))
+      else if (syscall === 'connect')
+        this.close(new ConnectionLostError(`cannot connect to ${SERVER} at ${server}: ${code}`, { cause }))
+    })
+    this.closed = new Promise(resolve => {
+      this.socket.on('close', () => {
+        this.close(new ConnectionLostError(`${this.name} closed the connection`))
+        resolve(this.#end!)
+      })
+    })
+  }
+
+  #connect(path: string): Socket {
     // Reading into a fixed buffer bypasses the stream layer, and an allocation of 64 KiB for each reply.
     const callback = (count: number): boolean => {
       const chunk = Buffer.allocUnsafe(count)
       READ_BUFFER.copy(chunk, 0, 0, count)
-      this.onData()
       this.#take(chunk)
       return true
     }
-    this.socket = connect({ path, onread: { buffer: READ_BUFFER, callback } })
-    this.socket.write(CALLS_GREETING)
-    this.socket.on('error', (cause: NodeJS.ErrnoException) => {
-      if (cause.syscall !== 'connect') return
-      this.close(new ConnectionLostError(`cannot connect to ${SERVER} at ${path}: ${cause.code}`, { cause }))
-    })
-    this.closed = new Promise(resolve => {
-      this.socket.on('close', () => {
-        this.close(new ConnectionLostError(`${SERVER} closed the connection`))
-        resolve(this.#end!)
-      })
-    })
+    const socket = connect({ path, onread: { buffer: READ_BUFFER, callback } })
+    socket.write(CALLS_GREETING)
+    return socket
   }
 
   /** Why the connection is closed. Undefined while it is open. */
@@ -80,9 +101,27 @@ export class CallClient {
   call<Result = CallMessage>(call: string, args: object = {}, signal?: AbortSignal): Promise<Result> {
     if (this.#end !== undefined) return Promise.reject(this.#end)
     if (signal?.aborted) return Promise.reject(signal.reason)
+    const result = this.send<Result>({ call, args })
+    if (signal === undefined) return result
+    const id = this.#lastId
+    const cancel = (): unknown => this.call('cancel', { id }).catch(() => {})
+    signal.addEventListener('abort', cancel)
+    return result.finally(() => signal.removeEventListener('abort', cancel))
+  }
+
+  /** The requests until the end of this tick share a system call. */
+  batch(): void {
+    const { socket } = this
+    if (socket.writableCorked > 0) return
+    socket.cork()
+    process.nextTick(() => socket.uncork())
+  }
+
+  send<Result>({ call, args, sequence, acknowledged }: CallRequest): Promise<Result> {
+    if (this.#end !== undefined) return Promise.reject(this.#end)
     const id = ++this.#lastId
-    const result = new Promise<Result>((resolve, reject) => {
-      const frame = encodeCallMessage({ id, call, args })
+    return new Promise<Result>((resolve, reject) => {
+      const frame = encodeCallMessage({ id, call, args, sequence, acknowledged })
       // The server would close the connection, and release all that it owns.
       if (frame.readUInt32LE(8) > REQUEST_TEXT_BYTES_MAX) {
         throw callError(
@@ -94,36 +133,36 @@ export class CallClient {
       this.socket.write(frame)
       this.#pending.set(id, { resolve, reject })
     })
-    if (signal === undefined) return result
-    const cancel = (): unknown => this.call('cancel', { id }).catch(() => {})
-    signal.addEventListener('abort', cancel)
-    return result.finally(() => signal.removeEventListener('abort', cancel))
   }
 
   /** Closes the connection. The server then releases everything that it owned. */
-  close(error: Error = new ClosedError(`the connection to ${SERVER}`)): void {
+  close(error: Error = new ClosedError(`the connection to ${this.name}`)): void {
     this.#end ??= error
     this.socket.destroy()
     for (const { reject } of this.#pending.takeAll()) reject(this.#end)
   }
 
   #take(chunk: Uint8Array): void {
+    this.onData()
     try {
       for (const frame of this.#frames.take(chunk)) {
         if (this.#pending.has(0) && !isCallMessage(frame)) {
-          this.close(new ClusterError(CsError.NOT_SUPPORTED, `${SERVER} runs an older release; restart it`))
+          this.close(new ClusterError(CsError.NOT_SUPPORTED, `${this.name} runs an older release; restart it`))
         } else if (this.#end === undefined) this.#handle(decodeCallMessage(frame))
       }
+      if (this.#frames.bufferedBytes > 0) this.transfers++
     } catch (cause) {
-      this.close(new ConnectionLostError(`${SERVER} sent an invalid reply: ${(cause as Error).message}`, { cause }))
+      this.close(new ConnectionLostError(`${this.name} sent an invalid reply: ${(cause as Error).message}`, { cause }))
     }
   }
 
   #handle(message: CallMessage): void {
     const { event, id, error, result } = message
+    if (event === 'busy') this.transfers++
     if (event === 'hello') this.#settle(0)?.resolve(message as never)
     else if (event === 'error') {
-      this.close(new ConnectionLostError(`${SERVER} closed the connection: ${errorOfCallFailure(error).message}`))
+      const cause = errorOfCallFailure(error)
+      this.close(new ConnectionLostError(`${this.name} closed the connection: ${cause.message}`, { cause }))
     } else if (event !== undefined) this.onEvent(message)
     else if (error !== undefined) this.#settle(id)?.reject(errorOfCallFailure(error))
     else this.#settle(id)?.resolve(result as never)

@@ -5,7 +5,8 @@ import type { CallTable } from '../calls/session.js'
 import { defineCall } from '../coordination/calls/define.js'
 import { longResult } from '../coordination/calls/long-results.js'
 import { ConnectionShare } from '../coordination/calls/share.js'
-import { ServerCaller } from '../coordination/client/server-caller.js'
+import { localServerCaller } from '../coordination/client/connection.js'
+import type { ServerCaller } from '../coordination/client/server-caller.js'
 import { runInSteps, scanInTurn } from '../coordination/common/background.js'
 import type { ScanTurn } from '../coordination/common/event-sink.js'
 import { LockKind } from '../coordination/locks/kind.js'
@@ -116,7 +117,7 @@ export async function listService(cluster: ClusterHandle, service: string): Prom
 async function listIfServed(cluster: ClusterHandle, service: string): Promise<ServiceListing | undefined> {
   const path = cluster.context.serverSocket
   if (path === undefined) return undefined
-  const server = new ServerCaller(cluster, path)
+  const server = localServerCaller(cluster, path)
   try {
     await server.greet()
     return await listOnServer(server, service)

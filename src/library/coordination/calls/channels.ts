@@ -2,6 +2,8 @@
 
 import type { CallTable } from '../../calls/session.js'
 import { checkBoolean } from '../../core/arguments.js'
+import { FeatureKey } from '../../core/context.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { checkName } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
 import { EventChannel } from '../channels/api.js'
@@ -16,6 +18,19 @@ import {
 } from './define.js'
 import { ConnectionShare } from './share.js'
 import { CallStream } from './streams.js'
+
+const GAP_STREAMS = new FeatureKey<Set<CallStream>>()
+
+/** The subscriptions that are notified of each new ring, because events may have been published beyond the old one. */
+function gapStreamsOf(cluster: ClusterHandle): Set<CallStream> {
+  return cluster.context.feature(GAP_STREAMS, () => {
+    const streams = new Set<CallStream>()
+    cluster.on('ring', () => {
+      for (const stream of streams) stream.push({ isGap: true })
+    })
+    return streams
+  })
+}
 
 /** Ends its subscriptions when it closes, whether or not other clients have the channel open. */
 class ServedChannel extends EventChannel<CallValue> {
@@ -46,17 +61,19 @@ export const CHANNEL_CALLS: CallTable = {
       },
     },
   ),
-  ...defineCall<HandleArguments & { readonly retained?: boolean }>('channel.subscribe', {
+  ...defineCall<HandleArguments & { readonly retained?: boolean; readonly gaps?: boolean }>('channel.subscribe', {
     required: HANDLE_CHECKS,
-    optional: { retained: checkBoolean },
-    async run({ handle, retained = false }, { session }) {
+    optional: { retained: checkBoolean, gaps: checkBoolean },
+    async run({ handle, retained = false, gaps }, { session }) {
       const channel = session.get(handle, ServedChannel)
       const createSink = (what: string, onStop: () => Promise<void>): CallStream => {
         const stream: CallStream = CallStream.creator(session)(what, () => {
           channel.streams.delete(stream)
+          if (gaps) gapStreamsOf(session.cluster).delete(stream)
           return onStop()
         })
         channel.streams.add(stream)
+        if (gaps) gapStreamsOf(session.cluster).add(stream)
         return stream
       }
       return {

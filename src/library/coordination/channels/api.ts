@@ -5,48 +5,29 @@
 
 import { randomInt } from 'node:crypto'
 import { CHANNEL_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
-import { checkBoolean, checkFunction, U32_MAX } from '../../core/arguments.js'
+import { U32_MAX } from '../../core/arguments.js'
 import type { ClusterContext } from '../../core/context.js'
 import { ClosedError, ConnectionError, withFate } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { Member, MessageEvent } from '../../core/events.js'
 import type { Group, JoinOptions } from '../../core/group.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { checkOptions, type OptionChecks } from '../../core/options.js'
+import { checkOptions } from '../../core/options.js'
 import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import type { ValueFormat } from '../../core/values.js'
-import { checkTime } from '../../core/wait-options.js'
 import { clock, dateOf } from '../common/clock.js'
 import type { CreateSink, EventSink, ScanTurn } from '../common/event-sink.js'
 import { finiteTtlOf } from '../maps/options.js'
 import type { KeyedValue } from '../maps/watchers.js'
 import { decodePublished, encodePublished, type PublishedEvent } from './message.js'
+import {
+  PUBLISH_CHECKS,
+  type PublishOptions,
+  type ReceivedEvent,
+  SUBSCRIBE_CHECKS,
+  type SubscribeOptions,
+} from './options.js'
 import type { RetainedAccess } from './store.js'
-
-export interface PublishOptions {
-  /** Retains the event for this long, for clients that subscribe later. `Infinity` retains it until `clear`. */
-  readonly retainMs?: number
-}
-
-export interface SubscribeOptions<Value> {
-  /** Delivers only the events for which this function returns true. */
-  readonly filter?: (value: Value, event: ReceivedEvent<Value>) => boolean
-  /** Delivers the retained events first, in the order in which they were published. */
-  readonly retained?: boolean
-}
-
-export interface ReceivedEvent<Value> extends Member {
-  readonly value: Value
-  /** The time of publication, by the clock of the publisher's node. */
-  readonly publishedAt: Date
-  /** True if the event was published before this subscription started. */
-  readonly isRetained: boolean
-}
-
-const PUBLISH_CHECKS: OptionChecks<PublishOptions> = {
-  retainMs: (name, time) => time === Number.POSITIVE_INFINITY || checkTime(name, time),
-}
-const SUBSCRIBE_CHECKS = { filter: checkFunction, retained: checkBoolean }
 
 type Subscriber = (id: string, from: Member, event: PublishedEvent) => void
 

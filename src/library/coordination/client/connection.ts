@@ -2,6 +2,7 @@
 // coordination-calls 8). In: writes. Out: their results, the replica's status, and the tickets of this client.
 
 import { ShortLivedMap } from '../../../base/short-lived-map.js'
+import { CallClient } from '../../calls/client.js'
 import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
 import { ClosedError, ConnectionLostError, QueueFullError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -12,6 +13,7 @@ import type { StateIdentity } from '../common/service-backend.js'
 import { ServiceClock } from '../common/service-clock.js'
 import type { Owner } from '../state/tickets.js'
 import { ServerCaller } from './server-caller.js'
+import { ServerWatchdog } from './server-watchdog.js'
 
 export interface ServiceConnectionOptions {
   /** The connection closes when this cluster handle closes. */
@@ -33,6 +35,23 @@ export interface ServiceConnectionOptions {
   readonly lost?: (message: string) => void
   /** Called when the connection closes. Before `open` has returned, `open` rejects instead. */
   readonly ended: (error: Error) => void
+}
+
+/** What a remote store needs of its connection. */
+export type StoreConnection = Pick<ThinConnection, 'server' | 'tickets' | 'state' | 'onTicketChange'>
+
+/** Connects to the coordination server of this host. Calls fail if it is frozen. */
+export function localServerCaller(
+  cluster: ClusterHandle,
+  path: string,
+  onClose?: (error: Error) => void,
+): ServerCaller {
+  return new ServerCaller(
+    new CallClient(path),
+    cluster.context.timers,
+    calls => new ServerWatchdog(cluster, calls),
+    onClose,
+  )
 }
 
 export class ThinConnection {
@@ -57,7 +76,7 @@ export class ThinConnection {
     const { cluster, path } = options
     this.#options = options
     this.#clock = new ServiceClock(cluster.context.timers)
-    this.server = new ServerCaller(cluster, path, error => this.#closed(error))
+    this.server = localServerCaller(cluster, path, error => this.#closed(error))
     this.server.client.onEvent = event => this.#handle(event as AttachmentEvent)
     cluster.once('end', this.#clusterEnded)
     cluster.once('disconnect', this.#clusterEnded)

@@ -4,14 +4,14 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { Fifo } from '../../../base/fifo.js'
 import { ShortLivedMap } from '../../../base/short-lived-map.js'
-import { CallClient } from '../../calls/client.js'
+import type { CallClient } from '../../calls/client.js'
 import type { CallMessage } from '../../calls/messages.js'
 import { ClusterError, ConnectionLostError } from '../../core/errors.js'
-import type { ClusterHandle } from '../../core/handle.js'
+import type { Timers } from '../../core/timers.js'
 import { runInSteps } from '../common/background.js'
 import { completeResult, EXECUTING_CALLS_MAX, NO_ROOM_FOR_LIST } from '../common/call-protocol.js'
 import { eachOf } from '../state/steps.js'
-import { ServerWatchdog } from './server-watchdog.js'
+import type { ServerWatchdog, WatchedCalls } from './server-watchdog.js'
 
 const LIST_RETRY_MS = 50
 /** The fields of results that are times of day. */
@@ -26,8 +26,10 @@ interface PendingCall {
 
 export class ServerCaller {
   readonly client: CallClient
-  readonly #cluster: ClusterHandle
-  readonly #watchdog: ServerWatchdog
+  /** Called for each batch of a stream. */
+  onEvents: () => void = () => {}
+  readonly #timers: Timers
+  readonly #watchdog: ServerWatchdog | undefined
   readonly #pending = new ShortLivedMap<PendingCall, PendingCall>()
   readonly #unsent = new Fifo<PendingCall>()
   #inFlight = 0
@@ -35,10 +37,16 @@ export class ServerCaller {
   #end: Error | undefined
 
   /** `onClose` is called before pending calls see their errors. */
-  constructor(cluster: ClusterHandle, path: string, onClose: (error: Error) => void = () => {}) {
-    this.#cluster = cluster
-    this.client = new CallClient(path)
-    this.#watchdog = new ServerWatchdog(cluster, {
+  constructor(
+    client: CallClient,
+    timers: Timers,
+    watch?: (calls: WatchedCalls) => ServerWatchdog,
+    onClose: (error: Error) => void = () => {},
+  ) {
+    this.#timers = timers
+    this.client = client
+    this.#end = client.end
+    this.#watchdog = watch?.({
       hasCalls: () => this.#pending.size > 0,
       reject: (ofCommands, ofReads) => this.#rejectAll(ofCommands, ofReads),
     })
@@ -46,11 +54,11 @@ export class ServerCaller {
     socket.on('connect', () => {
       this.#hasConnected = true
     })
-    this.client.onData = () => this.#watchdog.heard()
+    this.client.onData = () => this.#watchdog?.heard()
     socket.on('close', () => {
       const error = this.client.end!
       this.#end = error
-      this.#watchdog.stop()
+      this.#watchdog?.stop()
       this.#unsent.clear()
       this.#rejectAll(error, error)
       onClose(error)
@@ -85,7 +93,7 @@ export class ServerCaller {
         this.closeHandles(first)
         if ((error as Error).message !== NO_ROOM_FOR_LIST) throw error
       }
-      await new Promise<void>(resolve => this.#cluster.context.timers.after(LIST_RETRY_MS, resolve))
+      await new Promise<void>(resolve => this.#timers.after(LIST_RETRY_MS, resolve))
     }
   }
 
@@ -93,7 +101,7 @@ export class ServerCaller {
   async listWithDates<Result extends object>(name: string, args: object = {}): Promise<Result> {
     const result = await this.list<Result>(name, args)
     for (const items of Object.values(result)) {
-      if (Array.isArray(items)) await runInSteps(this.#cluster.context.timers, eachOf(items, withDates))
+      if (Array.isArray(items)) await runInSteps(this.#timers, eachOf(items, withDates))
     }
     return result
   }
@@ -110,19 +118,14 @@ export class ServerCaller {
     return new Promise((resolve, reject) => {
       const call = { send, isCommand, resolve, reject }
       this.#pending.set(call, call)
-      this.#watchdog.start()
+      this.#watchdog?.start()
       if (this.#inFlight < EXECUTING_CALLS_MAX) this.#send(call)
       else this.#unsent.push(call)
     })
   }
 
   async #send(call: PendingCall): Promise<void> {
-    const { socket } = this.client
-    // Concurrent calls share a system call.
-    if (this.#inFlight++ > 0 && socket.writableCorked === 0) {
-      socket.cork()
-      process.nextTick(() => socket.uncork())
-    }
+    if (this.#inFlight++ > 0) this.client.batch()
     try {
       const result = await call.send()
       if (this.#pending.delete(call)) call.resolve(result as never)

@@ -20,6 +20,7 @@ export class ServerStreamReader<Event> {
     for (;;) {
       const batch = await this.#server.client.call<EventBatch<Event>>('next', args).catch(() => undefined)
       if (batch === undefined || batch.done) break
+      this.#server.onEvents()
       deliver(batch)
     }
     this.#server.closeHandles(args)

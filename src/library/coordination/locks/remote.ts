@@ -1,7 +1,7 @@
 // Locks on the coordination server (spec: coordination-calls 3). In: reads. Out: calls, and the changes of leaders.
 
 import type { Timers } from '../../core/timers.js'
-import type { ThinConnection } from '../client/connection.js'
+import type { StoreConnection } from '../client/connection.js'
 import { withDates } from '../client/server-caller.js'
 import { ServerStreamReader } from '../client/stream-reader.js'
 import type { LockKindCode } from './kind.js'
@@ -14,10 +14,10 @@ const HOLDER_MS = 500
 const RETRY_MS = 100
 
 export class RemoteLockStore implements LockStore {
-  readonly #connection: ThinConnection
+  readonly #connection: StoreConnection
   readonly #timers: Timers
 
-  constructor(connection: ThinConnection, timers: Timers, onTicketChange: (number: number) => void) {
+  constructor(connection: StoreConnection, timers: Timers, onTicketChange: (number: number) => void) {
     this.#connection = connection
     this.#timers = timers
     connection.onTicketChange = onTicketChange
@@ -56,7 +56,7 @@ export class RemoteLockStore implements LockStore {
 class LeaderStream implements LeaderObserver {
   /** Undefined if there is none, or if this client cannot know. */
   leader: StoredLeader | undefined
-  readonly #connection: ThinConnection
+  readonly #connection: StoreConnection
   readonly #timers: Timers
   readonly #name: string
   readonly #changed: () => void
@@ -64,7 +64,7 @@ class LeaderStream implements LeaderObserver {
   #isObserving = false
   #isStopped = false
 
-  constructor(connection: ThinConnection, timers: Timers, name: string, changed: () => void) {
+  constructor(connection: StoreConnection, timers: Timers, name: string, changed: () => void) {
     this.#connection = connection
     this.#timers = timers
     this.#name = name
@@ -78,7 +78,7 @@ class LeaderStream implements LeaderObserver {
 
   async start(): Promise<void> {
     const { server, state } = this.#connection
-    if (this.#isObserving || this.#isStopped) return
+    if (this.#isObserving || this.#isStopped || state === 'closed') return
     if (state !== 'active') return this.#set(undefined)
     this.#isObserving = true
     try {

@@ -52,7 +52,7 @@ export class RemoteMapStore implements MapStore {
     const server = this.#server
     /** Saves the first attempt a call. */
     let fetched: Partial<VersionedValue> | undefined
-    if (isQueued) await server.call('service.sync')
+    if (isQueued) await server.call('map.has', { map, key })
     else fetched = await server.call('map.get', { map, key })
     return async () => {
       const { value, version = 0 } =

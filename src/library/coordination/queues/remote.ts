@@ -1,12 +1,12 @@
 // Job queues on the coordination server (spec: coordination-calls 5). In: reads. Out: calls.
 
-import type { ThinConnection } from '../client/connection.js'
+import type { StoreConnection } from '../client/connection.js'
 import type { OwnJobTicket, QueueInfo, QueueStore, StoredDeadLetter } from './store.js'
 
 export class RemoteQueueStore implements QueueStore {
-  readonly #connection: ThinConnection
+  readonly #connection: StoreConnection
 
-  constructor(connection: ThinConnection, onTicketChange: (number: number) => void) {
+  constructor(connection: StoreConnection, onTicketChange: (number: number) => void) {
     this.#connection = connection
     connection.onTicketChange = onTicketChange
   }

@@ -221,7 +221,8 @@ class GrantKeeper {
     const isPresent = (id: number): boolean => isInRing(id) && !hasSilentReplica(id)
     const absent = (): readonly number[] => (configured.lists?.nodes ?? cluster.nodes).filter(id => !isPresent(id))
     const isOver = (): boolean => !gate.state.isPaused || this.#pause.key !== this.#pauseKey
-    await this.#awaitSessions(isOver)
+    // A listener may announce a longer lease meanwhile.
+    while (!isOver() && (await this.#awaitSessions(isOver)));
     const changeMs = absent().length === 0 ? 0 : (await LeaseLength.of(cluster).read()) + LEASE_MARGIN_MS
     const ms = Math.ceil(this.#pause.sinceMs + changeMs - this.#timers.now())
     // rule: first-grant-waits
@@ -237,15 +238,16 @@ class GrantKeeper {
       await this.#submit({ kind: 'resume', epoch })
   }
 
-  /** A client keeps its session's locks without a connection, so only the end of its lease is certain to reach it. */
-  async #awaitSessions(isOver: () => boolean): Promise<void> {
-    if (this.#sessions === undefined || this.#gate.level < V0_2_LEVEL) return
+  /** A client keeps its session's locks without a connection, until its lease ends. Returns true after a wait. */
+  async #awaitSessions(isOver: () => boolean): Promise<boolean> {
+    if (this.#sessions === undefined || this.#gate.level < V0_2_LEVEL) return false
     const leaseMs = Math.max(await announcedLeaseMs(this.#cluster), this.#sessions.maxLeaseMs)
     const ms = Math.ceil(this.#pause.sinceMs + leaseMs + LEASE_MARGIN_MS - this.#timers.now())
-    if (leaseMs === 0 || ms <= 0) return
+    if (leaseMs === 0 || ms <= 0) return false
     const reason = `their state is new or was lost, and an earlier session may hold one for ${leaseMs} ms (maxLeaseMs)`
     this.#cluster.context.log('notice', `The replicas '${this.#driver.name}' grant no lock for ${ms} ms: ${reason}.`)
     await untilGate(this.#timers, this.#gate, isOver, ms)
+    return true
   }
 
   async #submit(command: GateCommand): Promise<void> {

@@ -1,0 +1,48 @@
+// The entry point `corosync-ts/client`: locks, elections, maps, queues and channels for a process that is not on the
+// ring. It loads neither the engine nor native code (docs/reference/client.md).
+
+export type { ClientChannel, ClientEvent, ClientSubscribeOptions } from './library/client/channel.js'
+export { type Client, connectClient as connect } from './library/client/client.js'
+export type { ClientEvents } from './library/client/client-connection.js'
+export type { ClientOptions } from './library/client/settings.js'
+export type {
+  PublishOptions,
+  ReceivedEvent,
+  SubscribeOptions,
+} from './library/coordination/channels/options.js'
+export type { ElectionOptions, Lead, Lock, LockOptions, WhileHeld } from './library/coordination/locks/api.js'
+export type { Leader, LeaderEvent, LockHolder, LockInfo } from './library/coordination/locks/store.js'
+export type { EntryInfo, MapPage, SharedMap, TransactionResult } from './library/coordination/maps/api.js'
+export type { VersionCondition } from './library/coordination/maps/commands.js'
+export type {
+  EntryOptions,
+  IncrementOptions,
+  MapTransaction,
+  MapWatchOptions,
+  PageOptions,
+  ReadOptions,
+  TransactionWrite,
+} from './library/coordination/maps/options.js'
+export { type EntryChange, type MapTracking, RevisionUnavailableError } from './library/coordination/maps/watchers.js'
+export type { DeadLetter, Job, JobQueue } from './library/coordination/queues/api.js'
+export type {
+  DeadLetterOptions,
+  DeadLetterSelection,
+  FailOptions,
+  PutOptions,
+  TakeOptions,
+} from './library/coordination/queues/options.js'
+export type { DeadLetterInfo, JobInfo, QueueInfo } from './library/coordination/queues/store.js'
+export {
+  ClosedError,
+  ClusterError,
+  CommandOutdatedError,
+  NoQuorumError,
+  OwnershipLostError,
+  QueueFullError,
+  ResultUnknownError,
+  WaitTimeoutError,
+} from './library/core/errors.js'
+export type { Tracking } from './library/core/event-stream.js'
+export type { ByteOptions, JsonOptions } from './library/core/values.js'
+export type { WaitOptions } from './library/core/wait-options.js'

@@ -1,0 +1,82 @@
+// The clocks of a client for one service: its lease, and the service time. Both count from the sending of a request,
+// so that no delay in the network or a server makes a holder stop late. In: confirmations. Out: the lease's expiry.
+
+import type { HeldLease, LeaseHolder } from '../coordination/common/lease.js'
+import type { Timers } from '../core/timers.js'
+
+/** By how much a server's clock may run faster than this one. */
+const DRIFT = 0.001
+
+export class SessionLease implements HeldLease {
+  lengthMs: number
+  /** With a session, a read confirms nothing, because the cluster does not count it as a renewal. */
+  hasSession = false
+  holder: LeaseHolder | undefined
+  confirmedAt = Number.NEGATIVE_INFINITY
+  readonly renew: () => Promise<void>
+  readonly #timers: Timers
+  #wasValid = false
+  #reading: { readonly micros: number; readonly atMs: number } | undefined
+
+  constructor(timers: Timers, lengthMs: number, renew: () => Promise<void>) {
+    this.#timers = timers
+    this.lengthMs = lengthMs
+    this.renew = renew
+  }
+
+  get end(): number {
+    return this.confirmedAt + this.lengthMs
+  }
+
+  get hasTimeLeft(): boolean {
+    return this.#timers.now() < this.end
+  }
+
+  get isValid(): boolean {
+    return this.hasTimeLeft
+  }
+
+  get isFresh(): boolean {
+    return this.#timers.now() < this.confirmedAt + this.lengthMs / 2
+  }
+
+  confirm(sentAt: number): void {
+    if (!this.hasSession) this.renewed(sentAt)
+  }
+
+  /** A client renews its lease whether or not it holds anything. */
+  keep(): void {}
+
+  opened(sentAt: number, lengthMs: number): void {
+    this.hasSession = true
+    this.confirmedAt = sentAt
+    this.lengthMs = lengthMs
+  }
+
+  renewed(sentAt: number): void {
+    this.review()
+    this.confirmedAt = Math.max(this.confirmedAt, sentAt)
+    if (!this.#wasValid) this.review()
+  }
+
+  /** Notifies the holder if the lease has ended, or is valid again. */
+  review(): void {
+    const { isValid } = this
+    if (isValid === this.#wasValid) return
+    this.#wasValid = isValid
+    this.holder?.changed(isValid)
+  }
+
+  /** An upper bound of the service time, in microseconds. */
+  serviceTime(atMs = this.#timers.now()): number | undefined {
+    const reading = this.#reading
+    return reading && Math.ceil(reading.micros + (atMs - reading.atMs) * 1000 * (1 + DRIFT))
+  }
+
+  /** Takes a reading from between `sentAt` and now, if it gives a closer bound or shows that the time has jumped. */
+  observe(micros: number | undefined, sentAt: number): void {
+    if (micros === undefined) return
+    const isKnown = this.#reading !== undefined && this.serviceTime(sentAt)! <= micros && micros <= this.serviceTime()!
+    if (!isKnown) this.#reading = { micros, atMs: sentAt }
+  }
+}

@@ -1,0 +1,31 @@
+// The options and events of channels, and their checks.
+
+import { checkBoolean, checkFunction } from '../../core/arguments.js'
+import type { Member } from '../../core/events.js'
+import type { OptionChecks } from '../../core/options.js'
+import { checkTime } from '../../core/wait-options.js'
+
+export interface PublishOptions {
+  /** Retains the event for this long, for clients that subscribe later. `Infinity` retains it until `clear`. */
+  readonly retainMs?: number
+}
+
+export interface SubscribeOptions<Value> {
+  /** Delivers only the events for which this function returns true. */
+  readonly filter?: (value: Value, event: ReceivedEvent<Value>) => boolean
+  /** Delivers the retained events first, in the order in which they were published. */
+  readonly retained?: boolean
+}
+
+export interface ReceivedEvent<Value> extends Member {
+  readonly value: Value
+  /** The time of publication, by the clock of the publisher's node. */
+  readonly publishedAt: Date
+  /** True if the event was published before this subscription started. */
+  readonly isRetained: boolean
+}
+
+export const PUBLISH_CHECKS: OptionChecks<PublishOptions> = {
+  retainMs: (name, time) => time === Number.POSITIVE_INFINITY || checkTime(name, time),
+}
+export const SUBSCRIBE_CHECKS = { filter: checkFunction, retained: checkBoolean }
