@@ -33,7 +33,7 @@ describe('the status page', { skip: interopSkip() }, () => {
       await cluster.links(node, ...[1, 2].map(() => cluster.nodes.map(other => (other === node ? 'n' : '3')).join('')))
     }
     for (const node of cluster.nodes) cluster.host(node).spawn(process.execPath, [TESTCPG, 'orders'])
-    browser = await Chromium.start({ width: 1100, height: 620, host: cluster.host(1) })
+    browser = await Chromium.start({ width: 1100, height: 760, host: cluster.host(1) })
     await browser.open(`http://${LISTEN}/`)
   })
   after(async () => {

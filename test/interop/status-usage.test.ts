@@ -6,6 +6,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { type Cluster, startNode } from '../../src/index.js'
+import { lockInSession } from '../support/health/sessions.js'
 import { STEADY_RING } from '../support/library/loopback.js'
 import { freePort } from '../support/processes/free-port.js'
 import { Chromium, chromiumMissing } from '../support/tools/chromium.js'
@@ -60,7 +61,8 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
 
   it('comes before the ring', async () => {
     await node(2).lock('invoice/2041')
-    for (const id of [1, 3]) pending(node(id).lock('invoice/2041'))
+    for (const id of [1, 3]) await lockInSession(node(id), `worker-${id}`, 'billing', 'invoice/2041')
+    await lockInSession(node(2), 'cron', '', 'backup')
     for (const id of [1, 2]) await node(id).lock('catalog', { shared: true })
     await node(3).elect('scheduler')
     for (const id of [1, 2]) pending(node(id).elect('scheduler'))
@@ -76,7 +78,8 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
     await browser.shows(
       /invoice\/2041\s+node\s2.*scheduler\s+node\s3.*mail\s+124\s+0\s+4\s+2\s+0.*flags\s+7.*\nRing\n/s,
     )
-    await fits('status')
+    await browser.shows(/worker-1.*Clients.*worker-3\s+billing\s+3\s+30\ss\s+locks/s)
+    await fits('status', WIDE, 1320)
     await fits('narrow', PHONE, 1700)
   })
 
@@ -89,7 +92,7 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
     await browser.open(urls[1]!)
     await browser.shows(/Names are hidden.*hidden\s+124.*channel \(hidden\)/s)
     assert.doesNotMatch(await all(urls[0]!), /secret/)
-    assert.doesNotMatch(await all(urls[1]!), /secret|invoice|scheduler|mail|carts/)
+    assert.doesNotMatch(await all(urls[1]!), /secret|invoice|scheduler|mail|carts|worker-|billing/)
     await fits('hidden')
   })
 
@@ -101,13 +104,14 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
         node(1).queue(name).put(1),
         node(1).map(name).set('k', 1),
       ])
+      await lockInSession(node(1), name, name.slice(0, 64), name)
     }
     await times(60, i => node(1).lock(`order/${i}`))
     await browser.open(urls[0]!)
     await browser.shows(/<img src=x.*W{200}….*Showing 50 of 6\d/s)
     assert.equal(await browser.evaluate('document.images.length'), 0)
     await fits('long')
-    await fits('long-narrow', PHONE, 1700)
+    await fits('long-narrow', PHONE, 2100)
   })
 
   it('is marked as stale without a majority', async () => {

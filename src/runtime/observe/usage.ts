@@ -39,6 +39,16 @@ export interface MapUsage extends Named {
   readonly bytes: number
 }
 
+/** A client with a session. The name is its label. */
+export interface ClientUsage extends Named {
+  readonly credential?: string | undefined
+  /** True for a client of a Unix socket, which has no credential. */
+  readonly isLocal: boolean
+  readonly nodeId: number
+  readonly leaseMs: number
+  readonly services: readonly string[]
+}
+
 export interface UsageList<Row> {
   readonly rows: readonly Row[]
   /** How many objects the rows were chosen from. */
@@ -58,6 +68,9 @@ export interface Usage {
   readonly elections?: UsageList<LockUsage> | undefined
   readonly queues?: UsageList<QueueUsage> | undefined
   readonly maps?: UsageList<MapUsage> | undefined
+  readonly clients?: UsageList<ClientUsage>
+  /** The open sessions, by service. */
+  readonly sessions?: Readonly<Record<string, number>>
   /** The queues that have a label in the metrics, and the number of the others. */
   readonly queueSeries?: { readonly rows: readonly QueueUsage[]; readonly unlabelled: number } | undefined
 }

@@ -14,11 +14,14 @@ export interface SessionInfo {
   readonly services: readonly string[]
 }
 
-export function sessionsOf(cluster: ClusterHandle): readonly SessionInfo[] {
+/** Reads at most `limit` sessions of each service. */
+export function sessionsOf(cluster: ClusterHandle, limit = Number.POSITIVE_INFINITY): readonly SessionInfo[] {
   const clients = new Map<string, SessionInfo & { readonly services: string[] }>()
   for (const [service, replica] of loadedReplicas(cluster)) {
+    let read = 0
     const counts = new Map<string, number>()
     for (const { label, credentialName, nodeId, leaseMs } of replica.sessions?.values() ?? []) {
+      if (read++ === limit) break
       const name = `${nodeId} ${credentialName} ${label}`
       const count = counts.get(name) ?? 0
       counts.set(name, count + 1)

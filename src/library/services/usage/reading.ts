@@ -10,9 +10,10 @@ import type { QueueTable } from '../../coordination/queues/state.js'
 import type { AnyServiceReplica } from '../../coordination/service/service-replica.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { clientLists } from './clients.js'
 import { countsOf, INTERNAL_MAPS, replicaWithState } from './counts.js'
 import { QueueLabels } from './queue-labels.js'
-import { examine, topRows } from './rows.js'
+import { examine, shortName, topRows } from './rows.js'
 
 /** The holders, and the waiters, that one row names. */
 export const OWNERS_MAX = 3
@@ -26,6 +27,7 @@ export function usageOf(cluster: ClusterHandle): Usage {
     elections: locks && lockList(locks, LockKind.ELECTION),
     ...(queues && queueLists(queues)),
     maps: maps && mapList(maps),
+    ...clientLists(cluster),
   }
 }
 
@@ -39,18 +41,24 @@ function lockList(replica: AnyServiceReplica, kind: LockKindCode): UsageList<Loc
       isShared,
       holderCount: holders.size,
       waiterCount: waiting.size,
-      holders: firstOwners(holders),
-      waiters: firstOwners(waiting),
+      holders: firstOwners(replica, holders),
+      waiters: firstOwners(replica, waiting),
     }),
   )
   return { ...list, staleReason: replica.blockingReason }
 }
 
-function firstOwners(tickets: Iterable<LockTicket>): OwnerUsage[] {
+function firstOwners({ sessions }: AnyServiceReplica, tickets: Iterable<LockTicket>): OwnerUsage[] {
   const owners: OwnerUsage[] = []
   for (const { owner, pid, since } of tickets) {
     if (owners.length === OWNERS_MAX) break
-    owners.push({ nodeId: owner.nodeId, pid, since: Math.floor(since / 1000) })
+    const session = sessions?.of(owner)
+    owners.push({
+      ...(session && { name: shortName(session.label) }),
+      nodeId: owner.nodeId,
+      pid,
+      since: Math.floor(since / 1000),
+    })
   }
   return owners
 }

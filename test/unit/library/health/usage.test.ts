@@ -11,6 +11,7 @@ import { OWNERS_MAX, usageOf } from '../../../../src/library/services/usage/read
 import { EXAMINED_MAX, examine, NAME_LENGTH_MAX, ROWS_MAX } from '../../../../src/library/services/usage/rows.js'
 import { withoutNames } from '../../../../src/runtime/observe/usage.js'
 import { createTestCluster } from '../../../../src/testing/test-cluster.js'
+import { lockInSession } from '../../../support/health/sessions.js'
 
 async function start(t: TestContext, nodes = 1) {
   const cluster = await createTestCluster({ nodes })
@@ -22,13 +23,18 @@ describe('the usage of a node', () => {
   it('has no keys, values or error texts, and names only on request', async t => {
     const { node } = await start(t)
     await node.lock('private lock')
+    await lockInSession(node, 'private label', 'private credential', 'private lock')
     await node.elect('private election', { value: 'secret URL' })
     await node.map('private map').set('secret key', 'secret value')
     await node.queue('private queue').put('secret job', { maxAttempts: 1 })
     await (await node.queue('private queue').take()).fail(new Error('secret error'))
     assert.doesNotMatch(JSON.stringify(usageOf(node)), /secret/)
-    assert.match(JSON.stringify(usageOf(node)), /private lock.*private election.*private queue.*private map/)
+    assert.match(
+      JSON.stringify(usageOf(node)),
+      /private label.*private lock.*private queue.*private map.*private credential/,
+    )
     const metrics = await node.health.metrics()
+    assert.match(metrics, /^corosync_client_sessions\{name="locks"\} 1$/m)
     assert.doesNotMatch(metrics + JSON.stringify(withoutNames(usageOf(node))), /private/)
     assert.match(metrics, /^corosync_shared_dead_letters 1$.*^corosync_shared_map_entries 1$/ms)
   })
