@@ -49,6 +49,8 @@ export function fakeCluster(cpg: FakeCpg, nodeId: number, options: FakeClusterOp
       link.open = rung => InlineConnection.prototype.open.call(link, () => whenRunning(rung))
     return link
   })
+  // The lock service looks for the groups of listeners, and the fake ring has none.
+  Object.assign(cluster.cpg, { groups: async () => [] })
   return { cluster, node, listener: engine! }
 }
 
