@@ -6,6 +6,7 @@ export type { NodeLinkStatus, NodeStatus, RingStatusText } from './base/wire/cfg
 export type { AmfModel } from './engine/config/amf/model.js'
 export type { ConfigProblem } from './engine/config/index.js'
 export type { MapType, MapValue } from './engine/config/map.js'
+export type { ListenOptions } from './library/access/options.js'
 export type { Availability, AvailabilityOptions } from './library/availability/api.js'
 export type { ModelDescription } from './library/availability/manager/describe-model.js'
 export type { ServicesDescription } from './library/availability/manager/describe-services.js'

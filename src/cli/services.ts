@@ -35,6 +35,8 @@ const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and 
        ${PROGRAM} backup FILE       write the state of all services to one file, while they run
        ${PROGRAM} restore FILE      write that file to the empty state directory of a stopped node
        ${PROGRAM} serve [options]   run the coordination server of this host until SIGTERM
+       ${PROGRAM} init DIR --host HOST[:PORT]...
+                                           create the certificate, ring key and credentials of a new cluster
 
        ${PROGRAM} lock NAME -- COMMAND...     run a command while holding a lock
        ${PROGRAM} elect NAME -- COMMAND...    run a command while being the leader
@@ -76,6 +78,18 @@ options of serve:
   --memory-only         keep the state in memory only
   --quota SIZE          the most data that all services may store, such as 256MiB (no quota)
   --hand-over SECONDS   time limit for handing over the state on SIGTERM (${HAND_OVER_MS / MS_PER_S})
+  --listen HOST[:PORT]  also serve clients over TLS (port 5410)
+  --secrets-dir DIR     the folder 'node' of init, with the defaults of the next three
+  --cert-file FILE, --key-file FILE
+                        the server's certificate chain and its key
+  --credentials-file FILE
+                        the hashes of the first credentials
+  --sessions            let clients of the socket open sessions, as those of --listen do
+  --max-lease SECONDS   the longest lease of a session (30)
+
+options of init:
+  --host HOST[:PORT]    a name or address at which clients reach a node; repeat it for each node
+  --renew               issue a new server certificate, for the previous hosts and any --host
 
 options of backup:
   --stopped-node DIR    read the state directory of a stopped node instead; it may lack the latest writes
@@ -98,6 +112,12 @@ export function servicesTool(args: readonly string[], terminal: Terminal): Promi
 async function run(args: readonly string[], terminal: Terminal): Promise<number> {
   if (args[0] === 'backup' || args[0] === 'restore') {
     await backupCommand(args[0], args.slice(1), USAGE, terminal)
+    return 0
+  }
+  // Alone or with --json, it is a name to list.
+  if (args[0] === 'init' && args.slice(1).some(arg => arg !== '--json')) {
+    const { initCommand } = await import('./services/init.js')
+    initCommand(args.slice(1), USAGE, terminal)
     return 0
   }
   if (args[0] === SERVE) {
@@ -167,11 +187,12 @@ function hintAtCommand(word: string, terminal: Terminal): void {
   const meant = meantCommand(word)
   const taken = `${PROGRAM}: '${escapeControls(word)}' was taken as a name to list`
   if (meant !== undefined) terminal.err(`${taken}; did you mean the command '${meant}'?`)
-  else if (isShellCommand(word)) terminal.err(`${taken}; the command '${word}' needs arguments, see --help`)
+  else if (isShellCommand(word) || word === 'init')
+    terminal.err(`${taken}; the command '${word}' needs arguments, see --help`)
 }
 
 function meantCommand(word: string): string | undefined {
-  const names = [SERVE, 'backup', 'restore', ...SHELL_COMMAND_NAMES]
+  const names = [SERVE, 'init', 'backup', 'restore', ...SHELL_COMMAND_NAMES]
   return names.includes(word) ? undefined : names.find(name => isMisspelling(word, name))
 }
 

@@ -61,9 +61,10 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/availability library/saforum library/backup`,
   'library/cluster':      `engine/config library/core library/embedded library/coordination library/health
                            library/membership library/evs library/availability library/services`,
+  'library/access':       'library/core library/calls library/coordination library/health library/services library/cluster',
   'library/startup':      `engine/config runtime/log runtime/recorder runtime/executive library/core library/embedded
                            library/remote library/coordination library/health library/membership library/backup
-                           library/services library/cluster`,
+                           library/services library/cluster library/access`,
   'library/component':    'engine/config library/core library/availability library/cluster library/startup',
   'testing':              `engine/config engine/node runtime/log runtime/net runtime/executive library/core
                            library/embedded library/replication library/coordination library/services library/cluster`,
@@ -75,7 +76,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'cli':                  `engine/totem engine/config engine/services runtime/log runtime/recorder
                            runtime/observe runtime/executive library/core library/remote
                            library/coordination library/health library/availability library/calls
-                           library/services library/cluster library/startup sim daemon`,
+                           library/services library/cluster library/access library/startup sim daemon`,
 }
 
 /**

@@ -2,11 +2,12 @@
 // Out: checked values, or a Failure that names the option.
 
 import { escapeControls } from '../../base/printable.js'
+import { LEASE_CAP_MS, type ListenOptions, networkSettingsOf } from '../../library/access/options.js'
 import { QUOTA_BYTES_MIN } from '../../library/coordination/state/size-limit.js'
 import { userOrGroup } from '../../runtime/executive/host.js'
 import { getopt, wholeNumber } from '../getopt.js'
 import { Failure } from '../tool.js'
-import { durationOption, SERVICES_PROGRAM, servicesFailure } from './options.js'
+import { durationOption, integerOption, type OptionValues, SERVICES_PROGRAM, servicesFailure } from './options.js'
 
 /** The default socket permissions: read and write for the owner and the group. */
 export const SOCKET_MODE = '660'
@@ -14,8 +15,20 @@ export const SOCKET_MODE = '660'
 const GID_MAX = 0xffff_fffe
 /** The default of `--quota`. Older releases ignore a variable, but would refuse the option after a rollback. */
 const QUOTA_VARIABLE = 'COROSYNC_SERVICES_QUOTA'
+const LISTEN_FLAGS: Readonly<Record<keyof ListenOptions, string>> = {
+  socket: 'socket',
+  address: 'listen',
+  secretsDir: 'secrets-dir',
+  certFile: 'cert-file',
+  keyFile: 'key-file',
+  credentialsFile: 'credentials-file',
+  maxLeaseMs: 'max-lease',
+}
 
 export interface ServeOptions {
+  readonly listen: ListenOptions
+  /** Whether clients of the socket may open sessions. Those of `listen.address` always may. */
+  readonly hasSessions: boolean
   readonly socket: string | undefined
   /** The permissions of the socket. */
   readonly mode: number
@@ -31,8 +44,8 @@ export interface ServeOptions {
 export function parseServeOptions(args: readonly string[], usage: string): ServeOptions | 'help' {
   const commandLine = getopt(SERVICES_PROGRAM, args, {
     short: 'h',
-    long: { help: 'h', 'memory-only': 'memory-only' },
-    longWithArgument: ['socket', 'mode', 'group', 'state-dir', 'hand-over', 'quota'],
+    long: { help: 'h', 'memory-only': 'memory-only', sessions: 'sessions' },
+    longWithArgument: [...Object.values(LISTEN_FLAGS), 'mode', 'group', 'state-dir', 'hand-over', 'quota'],
   })
   const options = new Map<string, string>()
   for (const { name, value } of commandLine.options) {
@@ -49,7 +62,11 @@ export function parseServeOptions(args: readonly string[], usage: string): Serve
   if (stateDir === '') throw servicesFailure('--state-dir must not be empty')
   if (stateDir !== undefined && options.has('memory-only'))
     throw servicesFailure(`--state-dir contradicts --memory-only\n${usage}`)
+  if (options.has('max-lease') && !options.has('listen') && !options.has('sessions'))
+    throw servicesFailure('--max-lease needs --listen or --sessions')
   return {
+    listen: listenOptionsOf(options),
+    hasSessions: options.has('sessions'),
     socket: options.get('socket'),
     mode: Number.parseInt(mode, 8),
     gid: groupIdOf(options.get('group')),
@@ -58,6 +75,22 @@ export function parseServeOptions(args: readonly string[], usage: string): Serve
     quotaBytes:
       quotaOf('--quota', options.get('quota')) ?? quotaOf(QUOTA_VARIABLE, process.env[QUOTA_VARIABLE] || undefined),
   }
+}
+
+function listenOptionsOf(options: OptionValues): ListenOptions {
+  const given = Object.entries(LISTEN_FLAGS).filter(([, flag]) => options.has(flag))
+  for (const [, flag] of given) if (options.get(flag) === '') throw servicesFailure(`--${flag} must not be empty`)
+  const seconds = integerOption(options, 'max-lease', LEASE_CAP_MS.least / 1000, LEASE_CAP_MS.most / 1000)
+  const listen = {
+    ...Object.fromEntries(given.map(([option, flag]) => [option, options.get(flag)])),
+    maxLeaseMs: seconds && seconds * 1000,
+  }
+  try {
+    networkSettingsOf(listen, option => `--${LISTEN_FLAGS[option]}`)
+  } catch (error) {
+    throw servicesFailure((error as Error).message)
+  }
+  return listen
 }
 
 /** As in GNU tools, M and MiB are powers of 1024, and MB is a power of 1000. 1.500 is refused as ambiguous. */

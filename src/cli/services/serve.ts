@@ -10,15 +10,10 @@ import { LevelHold } from '../../library/coordination/replica/level-hold.js'
 import { spaceOf } from '../../library/coordination/replica/service-space.js'
 import { storageOf } from '../../library/coordination/replica/service-storage.js'
 import { awaitFolder } from '../../library/coordination/replica/storage-wait.js'
-import { CoordinationServer } from '../../library/coordination/server/server.js'
 import { AdministratorCheck } from '../../library/coordination/server/server-access.js'
 import { loadedReplicas } from '../../library/coordination/service/service-replica.js'
 import { unlessAborted } from '../../library/core/wait-options.js'
-import { serviceReadings } from '../../library/health/replicas.js'
-import { serviceStatus } from '../../library/services/readiness.js'
-import { SERVER_CALLS } from '../../library/services/server-calls.js'
-import { holdServices, keepReplica } from '../../library/services/services.js'
-import { usageOf } from '../../library/services/usage/reading.js'
+import { holdServices } from '../../library/services/services.js'
 import { Failure, type Terminal } from '../tool.js'
 import type { ServeOptions } from './serve-options.js'
 import { deleteSharedCounts, publishSharedCounts } from './shared-counts.js'
@@ -65,26 +60,14 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
   if (problem) throw new Failure(`${PROGRAM}: ${problem.message}`)
   const log = (line: string): void => terminal.err(`${PROGRAM}: ${escapeControls(line)}`)
   const access = new AdministratorCheck({ cmap: cluster.cmap, log })
-  const server = new CoordinationServer({
-    path,
-    mode: options.mode,
-    gid: options.gid,
-    authorize: (socket, service) => access.authorize(socket, service),
-    replicaOf: service => keepReplica(cluster, service),
-    calls: { cluster, table: SERVER_CALLS },
-    status: async () => ({
-      folder,
-      services: await serviceStatus(cluster),
-      replicas: await serviceReadings(cluster),
-      upgrade: await cluster.upgradeStatus(),
-    }),
-    usage: async () => usageOf(cluster),
-    finalize: () => cluster.finalizeUpgrade(),
-    log,
-  })
-  await server.listen().catch(error => {
-    throw new Failure(`${PROGRAM}: cannot listen at ${path}: ${(error as Error).message}`)
-  })
+  const { mode, gid, hasSessions } = options
+  const sharedSocket = { mode, gid, hasSessions, authorize: access.authorize.bind(access), log }
+  const { ClientListener } = await import('../../library/access/listener.js')
+  const server = await ClientListener.start(cluster, { ...options.listen, socket: path }, { sharedSocket }).catch(
+    error => {
+      throw new Failure(`${PROGRAM}: ${(error as Error).message}`)
+    },
+  )
   try {
     await unlessAborted(late.signal, holdServices(cluster))
     terminal.out(`serves programs at ${path}`)

@@ -21,6 +21,7 @@ import { openMap } from '../coordination/maps/replica.js'
 import type { JobQueue } from '../coordination/queues/api.js'
 import { openQueue } from '../coordination/queues/replica.js'
 import type { ServiceStatus } from '../coordination/replica/service-status.js'
+import { listenerSourceOf } from '../coordination/server/listener-reading.js'
 import type { Tracking } from '../core/event-stream.js'
 import { ClusterHandle } from '../core/handle.js'
 import type { ByteOptions, JsonOptions, ValueOptions } from '../core/values.js'
@@ -49,6 +50,11 @@ export class Cluster extends ClusterHandle {
   /** Liveness, readiness, metrics and explanations of this node, as calls and as a request handler. */
   get health(): Health {
     return healthOf(this)
+  }
+
+  /** The `host:port` of the `listen` option, with the port that was bound. Undefined without an address. */
+  get listenAddress(): string | undefined {
+    return listenerSourceOf(this).read?.().address
   }
 
   /** Whether each built-in service of this node is ready, and whether its state is on disk. */

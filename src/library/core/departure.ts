@@ -56,6 +56,8 @@ export class ReplicaDeparture {
   absentMs = ABSENT_MS
   /** The application has closed the cluster, or its node has stopped. */
   isClosed = false
+  /** Set while this process listens for clients. They leave first, so that no closing replica fails their calls. */
+  dismissClients: (() => Promise<void>) | undefined
   readonly requesters = new Set<Requester>()
   readonly #leavers = new Set<Leaver>()
   /** The withdrawal of pending requests. Resolves with its duration in milliseconds. */
@@ -100,6 +102,7 @@ export class ReplicaDeparture {
 
   /** Hands over while the application is still running. Locks are handed over last, so they stay valid until exit. */
   async handOverAtSignal(timers: Timers): Promise<void> {
+    if (this.dismissClients !== undefined) await this.dismissClients()
     const leavers = [...this.#leavers]
     this.withdraw(timers)
     if (this.handOverMs > 0) {

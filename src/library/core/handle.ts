@@ -155,7 +155,8 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
 
   /** False after the node has stopped or `close` was called, and between `disconnect` and `reconnect`. */
   get isConnected(): boolean {
-    return !this.#context.departure.isClosed && this.#context.reconnector?.cause === undefined
+    const isClosed = this.#closing !== undefined || this.#context.departure.isClosed
+    return !isClosed && this.#context.reconnector?.cause === undefined
   }
 
   /** The node ids of the current ring's members, in ascending order. Empty while the daemon is restarting. */
@@ -170,7 +171,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   /**
    * Hands replicated state over to the nodes that lack it, for at most `handOverMs`, and leaves every group. An
    * embedded node leaves the ring and stops; a daemon keeps running. Queued messages are not sent. Later calls fail at
-   * once.
+   * once; with `listen`, only after the clients have left, which takes at most 1 s.
    */
   close(): Promise<void> {
     if (this.#closing === undefined) {
@@ -190,6 +191,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
 
   async #close(): Promise<void> {
     const { departure } = this.#context
+    if (departure.dismissClients !== undefined) await departure.dismissClients()
     this.#markClosed()
     const isWithdrawing = this.#end === undefined && departure.withdraw(this.#context.timers)
     const release = departure.refuse()

@@ -9,6 +9,7 @@ import { localServerCaller } from '../coordination/client/connection.js'
 import type { ServerCaller } from '../coordination/client/server-caller.js'
 import { runInSteps, scanInTurn } from '../coordination/common/background.js'
 import type { ScanTurn } from '../coordination/common/event-sink.js'
+import { visibleItems } from '../coordination/common/name-access.js'
 import { LockKind } from '../coordination/locks/kind.js'
 import { lockInfosOf } from '../coordination/locks/local.js'
 import type { LockTable } from '../coordination/locks/state.js'
@@ -182,7 +183,10 @@ export const LISTING_CALLS: CallTable = defineCall<{ readonly service: string }>
     const keepalive = setInterval(() => session.notify({ event: 'busy' }), KEEPALIVE_MS)
     try {
       const listing = await listCopy(session.cluster, service, ConnectionShare.of(session).turn)
-      return longResult(session, await runInSteps(session.cluster.context.timers, withQueueItems(listing!)))
+      const visible = Object.fromEntries(
+        Object.entries(listing!).map(([kind, items]) => [kind, visibleItems(session.credential, items)]),
+      )
+      return longResult(session, await runInSteps(session.cluster.context.timers, withQueueItems(visible)))
     } finally {
       clearInterval(keepalive)
     }

@@ -18,7 +18,7 @@ import { localAddressTowards, requestJoin, type Welcome } from '../membership/jo
 import { type StoredNode, storedNodes } from '../membership/list-file.js'
 import { checkAddress, MEMBER_CHECKS, normalAddress } from '../membership/member-checks.js'
 import { compareLists, findNode, memberOf } from '../membership/node-list.js'
-import { launchNode, NODE_CHECKS, type StartOptions } from './start.js'
+import { launchNode, NODE_CHECKS, prepareListener, type StartOptions } from './start.js'
 
 const DEFAULT_PORT = 5405
 const WAIT_MS = 30_000
@@ -65,6 +65,8 @@ export async function joinCluster(options: JoinClusterOptions): Promise<Cluster>
   checkOptions(options, JOIN_CHECKS, 'joinCluster', STRICT)
   checkMembers('member', options.member)
   const { member, port, nodeId, address, name, sharedState, rejoin, waitMs, signal, ...start } = options
+  // A node with a bad certificate must not be added to the list.
+  await prepareListener(options)
   const stored = await findStored(options)
   const welcome = await admission(options, stored)
   const isStoredNewer = stored !== undefined && compareLists(stored.list.id, welcome.list.id) > 0

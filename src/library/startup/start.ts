@@ -24,6 +24,7 @@ import { printable } from '../../runtime/log/format.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import { levelRank } from '../../runtime/log/settings.js'
 import { EngineRecording } from '../../runtime/recorder/engine-recording.js'
+import { checkListen, type ListenOptions } from '../access/options.js'
 import { Cluster } from '../cluster/cluster.js'
 import { startHealth } from '../cluster/cluster-health.js'
 import { engineControlOf } from '../cluster/cluster-membership.js'
@@ -108,6 +109,8 @@ export interface StartOptions {
   readonly handOverMs?: number
   /** The status page and the metrics. */
   readonly status?: StatusOptions
+  /** Serves clients and tools on a Unix socket, over TLS, or both. Default: neither. */
+  readonly listen?: ListenOptions
   /** Receives the engine's log lines. Without it nothing is logged. */
   readonly log?: (record: LogRecord) => void
   /** The least severe level that is passed to `log` (default: info). */
@@ -136,6 +139,7 @@ export function startNode(options: StartOptions): Promise<Cluster> {
 /** `joined` is the node list from which `joinCluster` has built the description. */
 export async function launchNode(options: StartOptions, joined: KnownList | undefined): Promise<Cluster> {
   checkStart(options)
+  const listen = await prepareListener(options)
   const rank = levelRank(options.logLevel ?? 'info')
   const log = (record: LogRecord): void => {
     const adapted = applicationRecord(record)
@@ -167,6 +171,7 @@ export async function launchNode(options: StartOptions, joined: KnownList | unde
   spaceOf(cluster).quotaBytes = options.quotaBytes ?? undefined
   const storage = storageOf(cluster)
   const startServices = async (): Promise<void> => {
+    if (listen !== undefined) await listen(cluster)
     await holdServicesOnVoter(cluster)
     if (storage.openError !== undefined) throw storage.openError
     await startHealth(cluster, configuration, options.status)
@@ -184,6 +189,16 @@ export async function launchNode(options: StartOptions, joined: KnownList | unde
     throw error
   }
   return cluster
+}
+
+/** Checks the files of `listen`, and returns the function that starts the listener. Its code is loaded only if used. */
+export async function prepareListener({
+  listen,
+}: Pick<StartOptions, 'listen'>): Promise<((cluster: Cluster) => Promise<unknown>) | undefined> {
+  if (!listen) return undefined
+  const { checkSecretFiles, ClientListener } = await import('../access/listener.js')
+  await checkSecretFiles(listen)
+  return cluster => ClientListener.start(cluster, listen)
 }
 
 /** Rejects if the folder cannot be used, unless it is a default in which this node has stored nothing. */
@@ -330,6 +345,7 @@ export const NODE_CHECKS: OptionChecks<Omit<StartOptions, 'config'>> = {
   quotaBytes: (name, value) => checkWhole(name, value, QUOTA_BYTES_MIN, Number.MAX_SAFE_INTEGER),
   handOverMs: checkHandOver,
   status: checkStatusOptions,
+  listen: checkListen,
   log: checkFunction,
   logLevel: (name, value) => checkWord(name, value, LOG_LEVELS),
   record: checkText,

@@ -5,6 +5,7 @@ import type { CallTable, RunningCall } from '../../calls/session.js'
 import { checkAmount, checkBoolean } from '../../core/arguments.js'
 import { checkName } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
+import { visibleItems } from '../common/name-access.js'
 import type { LockOptions } from '../locks/api.js'
 import type { LockKindCode } from '../locks/kind.js'
 import { LockKind } from '../locks/kind.js'
@@ -51,7 +52,8 @@ async function acquire(kind: LockKindCode, args: Acquiring, { session, signal }:
 
 async function list(kind: LockKindCode, { session }: RunningCall): Promise<CallMessage> {
   const { turn } = ConnectionShare.of(session)
-  return longResult(session, { locks: await locksOf(session.cluster).replica.serve(store => store.list(kind, turn)) })
+  const locks = await locksOf(session.cluster).replica.serve(store => store.list(kind, turn))
+  return longResult(session, { locks: visibleItems(session.credential, locks) })
 }
 
 export const LOCK_CALLS: CallTable = {

@@ -88,11 +88,13 @@ export function decodeMapCommand(bytes: Uint8Array, isTimed: boolean): MapComman
 
 /** The map with the node list of embedded nodes. */
 export const NODE_LIST_MAP = 'corosync-ts/nodes'
+/** The map with the credentials of clients. A full cluster must still be able to revoke one. */
+export const CREDENTIALS_MAP = 'corosync-ts/credentials'
 
 export function writeKindOf(bytes: Uint8Array): WriteKind | undefined {
   const command = tryDecodeWith(COMMAND, bytes)
   if (command === undefined || command.kind === 'clear' || command.kind === 'expire') return undefined
-  if (command.map === NODE_LIST_MAP) return 'essential'
+  if (command.map === NODE_LIST_MAP || command.map === CREDENTIALS_MAP) return 'essential'
   if (command.kind === 'increment') return 'value'
   const writes = command.kind === 'change' ? [command] : command.writes
   return writes.some(({ flags }) => (flags & MapFlag.DELETE) === 0) ? 'value' : 'removal'

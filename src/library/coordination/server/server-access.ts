@@ -1,7 +1,7 @@
 // Decides which clients of the coordination server may use the availability manager, which starts programs as root on
 // every node. The rule is the daemon's: user 0, group 0, and the users and groups in `uidgid`. The server's own user is
 // admitted too. In: a client's socket, the daemon's configuration map. Out: an error for any other client, and a log
-// line. For all other services, the permissions of the socket decide.
+// line. The calls on credentials have the same rule. For all other services, the permissions of the socket decide.
 
 import type { Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
@@ -11,7 +11,10 @@ import { uidgidKeysOf } from '../../../base/uidgid-keys.js'
 import type { ConfigurationMap } from '../../core/cmap.js'
 import { ClusterError } from '../../core/errors.js'
 
-const MANAGER = 'amf'
+const RESTRICTED = new Map([
+  ['amf', 'the availability manager'],
+  ['credentials', 'the credentials'],
+])
 /** While refusals continue, the interval between log lines grows to this length. */
 const LOG_INTERVAL_MAX_MS = 60_000
 
@@ -35,7 +38,8 @@ export class AdministratorCheck {
 
   /** Rejects with CS_ERR_ACCESS if the client may not use the service, or if that cannot be determined. */
   async authorize(socket: Socket, service: string): Promise<void> {
-    if (service !== MANAGER) return
+    const what = RESTRICTED.get(service)
+    if (what === undefined) return
     if (!this.#reasons.has(socket)) {
       const unknown = ({ message }: Error): string => `the client's permissions cannot be checked: ${message}`
       this.#reasons.set(socket, this.#reasonToRefuse(socket).catch(unknown))
@@ -43,11 +47,8 @@ export class AdministratorCheck {
     const reason = await this.#reasons.get(socket)
     if (reason === undefined) return
     const now = performance.now()
-    if (this.#refusals.ready(now)) this.#refusals.write(now, `Denied access to the availability manager: ${reason}.`)
-    throw new ClusterError(
-      CsError.ACCESS,
-      `the coordination server denied access to the availability manager: ${reason}`,
-    )
+    if (this.#refusals.ready(now)) this.#refusals.write(now, `Denied access to ${what}: ${reason}.`)
+    throw new ClusterError(CsError.ACCESS, `the coordination server denied access to ${what}: ${reason}`)
   }
 
   async #reasonToRefuse(socket: Socket): Promise<string | undefined> {

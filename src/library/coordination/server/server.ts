@@ -1,20 +1,21 @@
 // The coordination server: one replica of each service for all clients on this host. In: connections on a Unix socket.
 // Most clients send calls, which ../../calls/ executes. A replicating client instead gets a snapshot of one service,
 // then every command in order. The state outlives the clients; what a client holds is released when it disconnects.
-// ../../services/services.ts lists the services.
+// ../../services/services.ts lists the services. ../../access/ adds authenticated TCP connections, which only call.
 
 import { randomInt } from 'node:crypto'
-import { chmodSync, chownSync, existsSync, rmSync, statSync } from 'node:fs'
-import { connect, createServer, type Server, type Socket } from 'node:net'
-import { dirname } from 'node:path'
+import { createServer, type Server, type Socket } from 'node:net'
+import { CsError } from '../../../base/cs-errors.js'
 import { SenderLog } from '../../../base/log-rate-limit.js'
 import type { PeerCredentials } from '../../../base/sys/unix-socket.js'
 import { CallDispatcher } from '../../calls/dispatcher.js'
 import { CHUNK_OVERHEAD_BYTES, FrameReader } from '../../calls/frame-reader.js'
 import { MemoryBudget } from '../../calls/memory-budget.js'
 import { CALLS_QUERY } from '../../calls/messages.js'
-import type { CallTable } from '../../calls/session.js'
+import type { CallSessionOptions, CallTable } from '../../calls/session.js'
+import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { settledWithin } from '../../core/wait-options.js'
 import type { ServerStatus } from '../client/server-requests.js'
 import {
   CLIENT_FRAME_BYTES_MAX,
@@ -33,6 +34,7 @@ import type { AnyServiceReplica } from '../service/service-replica.js'
 import { FIRST_CONNECTION } from '../state/connections.js'
 import { credentialsOfSocket } from './server-access.js'
 import { serveSnapshots } from './server-backup.js'
+import { listenOnSocket, type SocketPermissions } from './socket-file.js'
 
 /** The first connection number is chosen from the lower half of the range, so that the counter has room to grow. */
 const CONNECTION_STARTS = 2 ** 30
@@ -45,21 +47,27 @@ const BYTES_AHEAD = 16 << 20
 const HELD_BYTES_MAX = 2 ** 30
 /** A process that leaks connections must not use up the server's file descriptors. */
 const PROCESS_CONNECTIONS_MAX = 1024
+/** While a long request arrives, the client's probes wait behind it, so the server reports progress at this interval. */
+const BUSY_MS = 500
+/** The peer of a TCP connection: no process, and no valid user. */
+const NETWORK_PEER: PeerCredentials = { pid: 0, uid: -1, gid: -1 }
+
+/** What a connection may call, and as whom. */
+interface CallTerms extends Pick<CallSessionOptions, 'credential' | 'sessions'> {
+  readonly table: CallTable
+}
 
 /** Starts a service and returns its replica. Undefined for an unknown name. */
 export type OpenService = (service: string) => Promise<AnyServiceReplica | undefined>
 
-export interface CoordinationServerOptions {
-  readonly path: string
-  /** The permissions of the socket. */
-  readonly mode: number
-  /** The group of the socket. The default is that of this process. */
-  readonly gid?: number | undefined
+export interface CoordinationServerOptions extends SocketPermissions {
+  /** Undefined if all clients come from `adopt`. */
+  readonly path: string | undefined
   /** Rejects if the client may not use the service. Without it, the permissions of the socket alone decide. */
   readonly authorize?: (socket: Socket, service: string) => Promise<void>
   readonly replicaOf: OpenService
   /** The calls of the call protocol, and the cluster on which they run. Without it, clients can only replicate. */
-  readonly calls?: { readonly cluster: ClusterHandle; readonly table: CallTable }
+  readonly calls?: CallTerms & { readonly cluster: ClusterHandle }
   readonly status?: () => Promise<ServerStatus>
   /** The data of the daemon's status page. */
   readonly usage?: () => Promise<object>
@@ -86,6 +94,7 @@ export class CoordinationServer {
   readonly #clients = new Set<ServedClient>()
   readonly #limits: SharedLimits
   readonly #connectionsByPid = new Map<number, number>()
+  #removeSocket: (() => void) | undefined
   /** Starts at a random number, so that the clients of two servers on one host get different owner ids. */
   #lastConnection = randomInt(FIRST_CONNECTION, FIRST_CONNECTION + CONNECTION_STARTS)
 
@@ -105,35 +114,48 @@ export class CoordinationServer {
 
   /** Resolves when clients can connect. Rejects if another server listens on the socket. */
   async listen(): Promise<void> {
-    const { path, mode, gid } = this.#options
-    // For a missing directory, `listen` would report a misleading EACCES.
-    if (!existsSync(dirname(path))) throw new Error(`there is no folder ${dirname(path)}`)
-    // A server that was killed leaves its socket behind.
-    if (existsSync(path) && !(await isServed(path))) rmSync(path)
-    await new Promise<void>((resolve, reject) => {
-      // The listener stays, because a failed `accept` must not terminate the server.
-      this.#server.on('error', reject)
-      this.#server.listen(path, resolve)
-    })
+    const { path } = this.#options
     try {
-      if (gid !== undefined) chownSync(path, -1, gid)
-      chmodSync(path, mode)
+      if (path !== undefined) this.#removeSocket = await listenOnSocket(this.#server, path, this.#options)
     } catch (error) {
       await this.close()
-      throw new Error(`cannot set the socket's group and mode: ${(error as Error).message}`, { cause: error })
+      throw error
     }
   }
 
-  async close(): Promise<void> {
+  get clientCount(): number {
+    return this.#clients.size
+  }
+
+  /** Clients that may have sessions are notified, and get `leaveMs` to move to another server. */
+  async close(leaveMs = 0): Promise<void> {
+    this.#removeSocket?.()
+    this.#removeSocket = undefined
+    const closed = new Promise(resolve => this.#server.close(resolve))
+    const leaving = [...this.#clients].flatMap(client => client.askToLeave() ?? [])
+    if (leaving.length > 0) await settledWithin(leaveMs, Promise.all(leaving))
     for (const client of this.#clients) client.end()
-    await new Promise(resolve => this.#server.close(resolve))
+    await closed
+  }
+
+  /** Serves calls on a paused, authenticated connection. `received` has the bytes that followed its handshake. */
+  adopt(socket: Socket, terms: CallTerms, received: Uint8Array): void {
+    const client = this.#add(socket)
+    client.serveCalls(terms)
+    socket.resume()
+    if (received.length > 0) client.take(received)
   }
 
   #accept(socket: Socket): void {
+    const client = this.#add(socket)
+    if (this.#options.calls !== undefined) this.#limitConnections(socket, client)
+  }
+
+  #add(socket: Socket): ServedClient {
     const client = new ServedClient(socket, ++this.#lastConnection, this.#options, this.#limits)
     this.#clients.add(client)
     socket.on('close', () => this.#clients.delete(client))
-    if (this.#options.calls !== undefined) this.#limitConnections(socket, client)
+    return client
   }
 
   #limitConnections(socket: Socket, client: ServedClient): void {
@@ -152,22 +174,6 @@ export class CoordinationServer {
   }
 }
 
-/**
- * True if a server listens on `path`. Also true for a busy server and for a file that is not a socket, so that neither
- * is removed.
- */
-export function isServed(path: string): Promise<boolean> {
-  return new Promise(resolve => {
-    const socket = connect(path, () => {
-      socket.destroy()
-      resolve(true)
-    })
-    socket.on('error', ({ code }: NodeJS.ErrnoException) =>
-      resolve(code !== 'ECONNREFUSED' || !statSync(path, { throwIfNoEntry: false })?.isSocket()),
-    )
-  })
-}
-
 /** The connection of one client. It serves calls, or replicates one service. */
 class ServedClient {
   readonly #socket: Socket
@@ -179,6 +185,9 @@ class ServedClient {
   #feed: ClientFeed | undefined
   #calls: CallDispatcher | undefined
   #isOpening = false
+  #mayHaveSessions = false
+  /** When to report that a request is still arriving. Undefined between requests. */
+  #busyAt: number | undefined
   /** The client's commands that are not committed yet. */
   #commands = 0
   #commandBytes = 0
@@ -188,7 +197,7 @@ class ServedClient {
     this.#socket = socket
     this.#connection = connection
     this.#options = options
-    socket.on('data', chunk => this.#take(chunk))
+    socket.on('data', chunk => this.take(chunk))
     socket.on('error', () => {})
     socket.on('close', () => this.#feed && this.#replica?.clients.remove(this.#feed, connection))
   }
@@ -201,7 +210,49 @@ class ServedClient {
     return this.#socket.destroyed ? 0 : this.#frames.bufferedBytes + (this.#calls?.heldBytes ?? 0)
   }
 
-  #take(chunk: Uint8Array): void {
+  serveCalls({ table, credential, sessions }: CallTerms): void {
+    const { calls, authorize, credentialsOf = credentialsOfSocket } = this.#options
+    const socket = this.#socket
+    this.#calls = new CallDispatcher({
+      cluster: calls!.cluster,
+      table,
+      credential,
+      sessions,
+      socket,
+      frames: this.#frames,
+      peer: credential === undefined ? credentialsOf(socket) : NETWORK_PEER,
+      connection: this.#connection,
+      authorize: async name => {
+        if (credential !== undefined) throw new ClusterError(CsError.ACCESS, `'${name}' needs a Unix socket`)
+        await authorize?.(socket, name)
+      },
+      grew: bytes => this.#limits.budget.grew(bytes),
+      drop: reason => this.drop(reason),
+    })
+    this.#mayHaveSessions = sessions !== undefined
+  }
+
+  /** Resolves when the client has disconnected. Undefined if it cannot move to another server. */
+  askToLeave(): Promise<unknown> | undefined {
+    if (!this.#mayHaveSessions) return undefined
+    this.#calls?.notify({ event: 'closing' })
+    return new Promise(resolve => this.#socket.once('close', resolve))
+  }
+
+  #reportProgress(): void {
+    if (this.#frames.bufferedBytes === 0) {
+      this.#busyAt = undefined
+      return
+    }
+    const now = performance.now()
+    this.#busyAt ??= now + BUSY_MS
+    if (now < this.#busyAt) return
+    this.#busyAt = now + BUSY_MS
+    if (this.#socket.writableLength === 0) this.#calls?.notify({ event: 'busy' })
+  }
+
+  take(chunk: Uint8Array): void {
+    if (this.#calls !== undefined && this.#socket.writableEnded) return
     this.#frames.add(chunk)
     this.#limits.budget.grew(chunk.length + CHUNK_OVERHEAD_BYTES)
     try {
@@ -214,6 +265,7 @@ class ServedClient {
       this.drop((error as Error).message)
     }
     this.#calls?.read()
+    if (this.#mayHaveSessions) this.#reportProgress()
   }
 
   drop(reason: string): void {
@@ -332,16 +384,7 @@ class ServedClient {
     try {
       const { calls } = this.#options
       if (service === CALLS_QUERY && calls !== undefined) {
-        this.#calls = new CallDispatcher({
-          ...calls,
-          socket: this.#socket,
-          frames: this.#frames,
-          peer: (this.#options.credentialsOf ?? credentialsOfSocket)(this.#socket),
-          connection: this.#connection,
-          authorize: async name => this.#options.authorize?.(this.#socket, name),
-          grew: bytes => this.#limits.budget.grew(bytes),
-          drop: reason => this.drop(reason),
-        })
+        this.serveCalls(calls)
         return
       }
       const suffix = CLIENT_LEVELS.find(each => service.endsWith(`?${each}`))

@@ -1,0 +1,118 @@
+// `corosync-services init`: creates the secrets of a first cluster, and renews its certificate. In: a folder and the
+// names of the servers. Out: files that only their owner can read. It is loaded on demand, with its ASN.1 library.
+
+import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto'
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { escapeControls } from '../../base/printable.js'
+import { createCredential } from '../../library/access/credentials.js'
+import { endpointText, parseEndpoint, SECRET_FILES, type TcpEndpoint } from '../../library/access/options.js'
+import { getopt } from '../getopt.js'
+import { Failure, type Terminal } from '../tool.js'
+import { certifiedHosts, certifyServer, createAuthority, createCertificateKey } from './certificates.js'
+import { SERVICES_PROGRAM, servicesFailure } from './options.js'
+
+const RING_KEY_BYTES = 256
+/** Always certified, for tools on a node and for forwarded ports. */
+const LOOPBACK = ['localhost', '127.0.0.1', '::1']
+const CERTIFICATE = join('node', SECRET_FILES.certFile)
+const KEY = join('node', SECRET_FILES.keyFile)
+const NEW_FILE = { mode: 0o600, flag: 'wx', flush: true }
+
+export function initCommand(args: readonly string[], usage: string, terminal: Terminal): void {
+  const { options, operands } = getopt(SERVICES_PROGRAM, args, {
+    short: 'h',
+    long: { help: 'h', renew: 'renew' },
+    longWithArgument: ['host'],
+  })
+  const valuesOf = (option: string): string[] => options.filter(({ name }) => name === option).map(({ value }) => value)
+  const [mistake] = valuesOf('?')
+  if (mistake !== undefined) throw new Failure(`${mistake}\n${usage}`)
+  if (valuesOf('h').length > 0) {
+    terminal.out(usage)
+    return
+  }
+  const [folder, extra] = operands
+  if (!folder || extra !== undefined) throw servicesFailure('init takes one directory, and --host before each host')
+  const servers = valuesOf('host').flatMap(list => list.split(',').map(serverOf))
+  const isRenewal = valuesOf('renew').length > 0
+  if (!isRenewal && servers.length === 0)
+    throw servicesFailure('init needs --host with the name or address of each node')
+  try {
+    const certificate = isRenewal ? renewCertificate(folder, servers) : createSecrets(folder, servers)
+    const until = new Date(new X509Certificate(certificate).validTo).toISOString().slice(0, 10)
+    terminal.out(isRenewal ? `Copy ${join(folder, CERTIFICATE)} to every node; no restart is needed.` : summary(folder))
+    terminal.out(`The certificate is valid until ${until} for ${certifiedHosts(certificate).join(', ')}.`)
+  } catch (error) {
+    const task = isRenewal ? 'renew the certificate' : 'create the secrets'
+    throw servicesFailure(escapeControls(`cannot ${task} in ${folder}: ${(error as Error).message}`))
+  }
+}
+
+function serverOf(text: string): TcpEndpoint {
+  const server = parseEndpoint(text.toLowerCase())
+  if (server !== undefined && server.port !== 0 && !/^(0\.0\.0\.0|::)$|%|\.\.|\.$/.test(server.host)) return server
+  throw servicesFailure(`--host must be the HOST or HOST:PORT to which clients connect, not '${escapeControls(text)}'`)
+}
+
+function summary(folder: string): string {
+  return `Created in ${folder}:
+  node/        copy it to every node, for --secrets-dir or listen.secretsDir; ring.key is for encryption.keyFile
+  app.json     the credential of applications: it may read and write
+  admin.json   the credential of administrators
+  ca.crt       the certificate authority, which both credential files include
+  ca.key       its key; only init --renew needs it, so keep it off the nodes`
+}
+
+function hostsOf(servers: readonly TcpEndpoint[], others: readonly string[]): readonly string[] {
+  return [...new Set([...servers.map(({ host }) => host), ...others])]
+}
+
+/** Returns the server certificate. */
+export function createSecrets(folder: string, servers: readonly TcpEndpoint[]): string {
+  const authority = createAuthority()
+  const key = createCertificateKey()
+  const certificate = certifyServer(authority, key, hostsOf(servers, LOOPBACK))
+  const admin = createCredential({ name: 'admin', role: 'admin', prefix: '' })
+  const app = createCredential({ name: 'app', role: 'write', prefix: '' })
+  const json = (value: object): string => `${JSON.stringify(value, undefined, 2)}\n`
+  const client = { servers: [...new Set(servers.map(endpointText))], ca: authority.certificate }
+  const files = {
+    '.gitignore': '*\n',
+    'ca.key': authority.key,
+    'ca.crt': authority.certificate,
+    'admin.json': json({ token: admin.token, ...client }),
+    'app.json': json({ token: app.token, ...client }),
+    [KEY]: key,
+    [CERTIFICATE]: certificate,
+    [join('node', 'ring.key')]: randomBytes(RING_KEY_BYTES),
+    [join('node', SECRET_FILES.credentialsFile)]: json({ credentials: [admin.credential, app.credential] }),
+  }
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  if (readdirSync(folder).some(name => name !== 'lost+found')) {
+    throw new Error('it is not empty. To renew the certificate or add a host, use --renew')
+  }
+  for (const [name, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true, mode: 0o700 })
+    writeFileSync(join(folder, name), content, NEW_FILE)
+  }
+  return certificate
+}
+
+/** Keeps the key, so that one file changes, in one step. */
+function renewCertificate(folder: string, servers: readonly TcpEndpoint[]): string {
+  const read = (name: string): string => readFileSync(join(folder, name), 'utf8')
+  const authority = { key: read('ca.key'), certificate: read('ca.crt') }
+  const issuer = new X509Certificate(authority.certificate)
+  if (!issuer.checkPrivateKey(createPrivateKey(authority.key))) throw new Error('ca.key does not belong to ca.crt')
+  const previous = read(CERTIFICATE)
+  const certificate = certifyServer(authority, read(KEY), hostsOf(servers, certifiedHosts(previous)))
+  if (![previous, certificate].every(each => new X509Certificate(each).checkIssued(issuer))) {
+    throw new Error(`init did not create ca.crt and ${CERTIFICATE} together`)
+  }
+  const path = join(folder, CERTIFICATE)
+  rmSync(`${path}.new`, { force: true })
+  writeFileSync(`${path}.new`, certificate, NEW_FILE)
+  renameSync(`${path}.new`, path)
+  return certificate
+}

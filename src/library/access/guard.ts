@@ -1,0 +1,153 @@
+// Authenticates the clients on the network, and checks each of their calls. In: tokens, the call table. Out:
+// connections for the coordination server, with a table that applies rules.ts; their end after a revocation.
+
+import type { Socket } from 'node:net'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { CsError } from '../../base/cs-errors.js'
+import type { CallHandler, CallTable, Credential, SessionTerms } from '../calls/session.js'
+import { LeaseLength } from '../coordination/common/lease.js'
+import type { CoordinationServer } from '../coordination/server/server.js'
+import { ClosedError, ClusterError, withFate } from '../core/errors.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { CredentialStore } from './credential-store.js'
+import { type HashedCredential, hashOfToken, withoutHash } from './credentials.js'
+import type { TokenRequest } from './handshakes.js'
+import { type ConnectionRefusal, type RefusalLog, refusalFrame } from './refusals.js'
+import { type AccessRule, type AccessRules, reasonToDeny } from './rules.js'
+
+/** How long an authentication waits for a majority. */
+const CONFIRM_MS = 3000
+/** The same for an administrator, who is then admitted for the calls that need no majority. */
+const ADMIN_CONFIRM_MS = 500
+/** Beyond the limit of connections, so that an administrator can revoke the credential that has exhausted it. */
+const ADMIN_CONNECTIONS = 16
+/** How long a refused client has to read the reason. */
+const LINGER_MS = 1000
+const DELAYED_CALLS_PER_TURN = 256
+
+export interface AccessGuardOptions {
+  readonly cluster: ClusterHandle
+  readonly server: CoordinationServer
+  readonly table: CallTable
+  readonly rules: AccessRules
+  readonly sessions: SessionTerms | undefined
+  readonly refusals: RefusalLog
+  readonly connectionsMax: number
+}
+
+interface Client {
+  readonly socket: Socket
+  readonly address: string
+  readonly credential: HashedCredential
+  /** The calls that wait for a recent view of the revocations, in their order. */
+  readonly delayed: (() => void)[]
+}
+
+function unconfirmed(problem: string): ConnectionRefusal {
+  return { kind: 'unconfirmed', reason: `this server cannot check credentials: ${problem}` }
+}
+
+export class AccessGuard {
+  readonly #options: AccessGuardOptions
+  readonly #store: CredentialStore
+  readonly #table: CallTable
+  /** Each connection has its own copy of its credential, which is the key. */
+  readonly #clients = new Map<Credential | undefined, Client>()
+
+  constructor(options: AccessGuardOptions) {
+    const { cluster, table, rules } = options
+    this.#options = options
+    this.#store = CredentialStore.of(cluster)
+    this.#store.onChange = () => this.#dismissRevoked()
+    this.#store.isNeeded = () => this.count > 0
+    this.#table = Object.fromEntries(
+      Object.entries(table).map(([name, handler]) => [name, this.#guarded(name, rules[name], handler)]),
+    )
+  }
+
+  get count(): number {
+    return this.#clients.size
+  }
+
+  async authenticate({ socket, address, token, rest }: TokenRequest): Promise<ConnectionRefusal | undefined> {
+    const { server, sessions, connectionsMax } = this.#options
+    const hash = hashOfToken(token)
+    const problem = await this.#store.confirm(this.#store.find(hash)?.role === 'admin' ? ADMIN_CONFIRM_MS : CONFIRM_MS)
+    if (socket.destroyed) return undefined
+    const found = this.#store.find(hash)
+    if (problem !== undefined && found?.role !== 'admin') return unconfirmed(problem)
+    if (found === undefined) return { kind: 'credential', reason: 'the credential is unknown or revoked' }
+    if (this.count >= connectionsMax + (found.role === 'admin' && found.prefix === '' ? ADMIN_CONNECTIONS : 0)) {
+      const reason = `this server has its maximum of ${connectionsMax} connections, which depends on its open-file limit`
+      return { kind: 'limit', reason }
+    }
+    const credential = withoutHash(found)
+    this.#clients.set(credential, { socket, address, credential: found, delayed: [] })
+    socket.on('close', () => this.#clients.delete(credential))
+    server.adopt(socket, { credential, sessions, table: this.#table }, rest)
+    return undefined
+  }
+
+  #guarded(name: string, rule: AccessRule | undefined, handler: CallHandler): CallHandler {
+    return (args, call) => {
+      const client = this.#clients.get(call.session.credential)
+      if (!client?.socket.writable) throw new ClosedError('the connection')
+      const { credential, delayed } = client
+      const denial = reasonToDeny(rule, credential, args)
+      if (denial !== undefined) {
+        const reason = `the credential '${credential.name}' may not call ${name}: ${denial}`
+        this.#options.refusals.add(client.address, { kind: 'call', reason })
+        throw withFate(new ClusterError(CsError.ACCESS, reason), 'no')
+      }
+      if (delayed.length === 0 && this.#store.isFresh) return handler(args, call)
+      if (rule?.worksWithoutMajority && credential.role === 'admin') return handler(args, call)
+      const start = async (): Promise<unknown> => {
+        call.signal.throwIfAborted()
+        return handler(args, call)
+      }
+      return new Promise(resolve => {
+        if (delayed.push(() => resolve(start())) === 1) this.#startDelayed(client)
+      })
+    }
+  }
+
+  /**
+   * Without a confirmation, the connection is closed. Failing single calls would break their order, and would deny
+   * the result of a write that the client repeats from another server.
+   */
+  async #startDelayed(client: Client): Promise<void> {
+    const { socket, delayed } = client
+    /** These calls arrived before the last read was sent, so it covers them however long it took. */
+    let confirmed = 0
+    while (socket.writable) {
+      if (this.#store.isFresh) confirmed = delayed.length
+      if (confirmed === 0) {
+        confirmed = delayed.length
+        const problem = await this.#store.confirm(LeaseLength.of(this.#options.cluster).callSeconds * 1000)
+        if (problem !== undefined) this.#dismiss(client, unconfirmed(problem))
+        continue
+      }
+      const batch = delayed.splice(0, Math.min(confirmed, DELAYED_CALLS_PER_TURN))
+      confirmed -= batch.length
+      for (const start of batch) start()
+      if (delayed.length === 0) return
+      await nextTurn()
+    }
+  }
+
+  #dismissRevoked(): void {
+    for (const client of this.#clients.values()) {
+      const { sha256, id, name, role, prefix } = client.credential
+      const now = this.#store.find(sha256)
+      if (now?.id === id && now.role === role && now.prefix === prefix) continue
+      this.#dismiss(client, { kind: 'credential', reason: `the credential '${name}' was revoked` })
+    }
+  }
+
+  #dismiss({ socket, address }: Client, refusal: ConnectionRefusal): void {
+    if (!socket.writable) return
+    this.#options.refusals.add(address, refusal)
+    socket.end(refusalFrame(refusal))
+    setTimeout(() => socket.destroy(), LINGER_MS).unref()
+  }
+}

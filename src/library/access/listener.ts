@@ -1,0 +1,195 @@
+// Serves the call protocol on a Unix socket and on TCP, for embedded nodes and for the coordination server. In: the
+// `listen` option. Out: a listener that closes with its cluster. Start it before the replicas.
+
+import { readFileSync } from 'node:fs'
+import { type AddressInfo, createServer, type Server } from 'node:net'
+import { resolve } from 'node:path'
+import { CsError } from '../../base/cs-errors.js'
+import type { PeerCredentials } from '../../base/sys/unix-socket.js'
+import type { CallTable, SessionTerms } from '../calls/session.js'
+import type { Cluster } from '../cluster/cluster.js'
+import { storageOf } from '../coordination/replica/service-storage.js'
+import { announceSessions } from '../coordination/replica/session-terms.js'
+import { type ListenerReading, listenerSourceOf } from '../coordination/server/listener-reading.js'
+import { CoordinationServer, type CoordinationServerOptions } from '../coordination/server/server.js'
+import { ClosedError, ClusterError } from '../core/errors.js'
+import { serviceReadings } from '../health/replicas.js'
+import { SERVER_CALLS } from '../services/server-calls.js'
+import { keepReplica } from '../services/services.js'
+import { usageOf } from '../services/usage/reading.js'
+import { CREDENTIAL_CALLS } from './credential-calls.js'
+import { CredentialStore } from './credential-store.js'
+import { AccessGuard } from './guard.js'
+import { TcpHandshakes } from './handshakes.js'
+import { endpointText, LEASE_CAP_MS, type ListenOptions, type NetworkSettings, networkSettingsOf } from './options.js'
+import { RefusalLog } from './refusals.js'
+import { ACCESS_RULES, type AccessRules } from './rules.js'
+import { SecretFiles } from './secret-files.js'
+
+export const LISTENER_CALLS: CallTable = { ...SERVER_CALLS, ...CREDENTIAL_CALLS }
+
+/** How long clients have to move to another server before a planned stop. */
+const LEAVE_MS = 1000
+const KEEP_ALIVE_MS = 30_000
+/** Connections that the kernel queues, as when the clients of a failed server arrive together. */
+const BACKLOG = 8192
+/** Assumed where the limit cannot be read. It is that of macOS. */
+const USUAL_DESCRIPTORS = 10_240
+
+interface NetworkLimits {
+  readonly connectionsMax: number
+  readonly unauthenticatedMax: number
+  readonly handshakeMs: number
+}
+
+export interface ListenerSetup {
+  /** For a socket that other users may open. By default, it is private. */
+  readonly sharedSocket?: Pick<CoordinationServerOptions, 'mode' | 'gid' | 'authorize' | 'log'> & {
+    readonly hasSessions: boolean
+  }
+  readonly table?: CallTable
+  readonly rules?: AccessRules
+  readonly limits?: Partial<NetworkLimits>
+}
+
+/** A quarter of the file descriptors remains for the replicas and the application. */
+function networkLimits(): NetworkLimits {
+  let descriptors = USUAL_DESCRIPTORS
+  try {
+    descriptors = Number(
+      /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? descriptors,
+    )
+  } catch {}
+  const eighth = Math.ceil(descriptors / 8)
+  return { connectionsMax: Math.min(32_768, 5 * eighth), unauthenticatedMax: Math.min(4096, eighth), handshakeMs: 5000 }
+}
+
+/** Without native code, the kernel cannot be asked. Only this user and root can open a private socket. */
+function ownUser(): PeerCredentials {
+  return { pid: 0, uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 }
+}
+
+function cannotListen(place: string, cause: Error): Error {
+  return new ClusterError(CsError.LIBRARY, `cannot listen at ${place}: ${cause.message}`, { cause })
+}
+
+/** Rejects for an unusable file, so that a node can fail before it has disturbed the ring. */
+export async function checkSecretFiles(options: ListenOptions): Promise<void> {
+  const network = networkSettingsOf(options)
+  if (network !== undefined) await SecretFiles.read(network)
+}
+
+export class ClientListener {
+  readonly #cluster: Cluster
+  readonly #path: string | undefined
+  readonly #server: CoordinationServer
+  readonly #refusals: RefusalLog
+  #network: { tcp: Server; files: SecretFiles; guard: AccessGuard; handshakes: TcpHandshakes } | undefined
+  #address: string | undefined
+  #closing: Promise<void> | undefined
+
+  static async start(cluster: Cluster, options: ListenOptions, setup: ListenerSetup = {}): Promise<ClientListener> {
+    const { departure } = cluster.context
+    const network = networkSettingsOf(options)
+    const path = options.socket ? (setup.sharedSocket ? options.socket : resolve(options.socket)) : undefined
+    const socket = setup.sharedSocket?.hasSessions === false ? undefined : path
+    const maxLeaseMs = options.maxLeaseMs ?? LEASE_CAP_MS.usual
+    const hasNetwork = network !== undefined
+    const sessions =
+      socket || hasNetwork ? await announceSessions(cluster, { maxLeaseMs, socket, hasNetwork }) : undefined
+    const listener = new ClientListener(cluster, path, socket ? sessions : undefined, setup)
+    try {
+      if (network !== undefined) await listener.#listenOnNetwork(network, sessions, setup)
+      await listener.#server.listen().catch(cause => Promise.reject(cannotListen(path!, cause)))
+      if (departure.isClosed) throw new ClosedError('the cluster')
+    } catch (error) {
+      await listener.close(0)
+      throw error
+    }
+    listenerSourceOf(cluster).read = () => listener.reading
+    departure.dismissClients = () => listener.close()
+    cluster.once('end', () => listener.close(0))
+    return listener
+  }
+
+  private constructor(
+    cluster: Cluster,
+    path: string | undefined,
+    sessions: SessionTerms | undefined,
+    setup: ListenerSetup,
+  ) {
+    this.#cluster = cluster
+    this.#path = path
+    this.#refusals = new RefusalLog(cluster.context)
+    this.#server = new CoordinationServer({
+      path,
+      ...(setup.sharedSocket ?? {
+        mode: 'private',
+        log: line => cluster.context.log('warning', line),
+        ...(cluster.engine === 'dgram' && { credentialsOf: ownUser }),
+      }),
+      replicaOf: service => keepReplica(cluster, service),
+      calls: { cluster, table: setup.table ?? LISTENER_CALLS, sessions },
+      status: async () => ({
+        folder: storageOf(cluster).path,
+        services: await cluster.serviceStatus(),
+        replicas: await serviceReadings(cluster),
+        upgrade: await cluster.upgradeStatus(),
+      }),
+      usage: async () => usageOf(cluster),
+      finalize: () => cluster.finalizeUpgrade(),
+    })
+  }
+
+  get reading(): ListenerReading {
+    const { guard, handshakes, files } = this.#network ?? {}
+    const network = guard?.count ?? 0
+    return {
+      socket: this.#path,
+      address: this.#address,
+      connections: { socket: this.#server.clientCount - network, network, unauthenticated: handshakes?.count ?? 0 },
+      refusals: { ...this.#refusals.counts },
+      certificateExpiresAt: files?.certificate?.expiresAt,
+    }
+  }
+
+  async #listenOnNetwork(
+    settings: NetworkSettings,
+    sessions: SessionTerms | undefined,
+    setup: ListenerSetup,
+  ): Promise<void> {
+    const cluster = this.#cluster
+    const { table = LISTENER_CALLS, rules = ACCESS_RULES } = setup
+    const shared = { ...networkLimits(), ...setup.limits, refusals: this.#refusals }
+    const files = await SecretFiles.read(settings)
+    const guard = new AccessGuard({ ...shared, cluster, server: this.#server, table, rules, sessions })
+    const handshakes = new TcpHandshakes({
+      ...shared,
+      secureContext: () => files.certificate?.context,
+      authenticate: request => guard.authenticate(request),
+    })
+    const tcp = createServer(socket => handshakes.add(socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS)))
+    this.#network = { tcp, files, guard, handshakes }
+    files.follow(cluster.context, credentials => CredentialStore.of(cluster).useFile(credentials))
+    await new Promise<void>((resolve, reject) => {
+      tcp.once('error', cause => reject(cannotListen(endpointText(settings), cause)))
+      // Without `exclusive`, the workers of node:cluster would share the port.
+      tcp.listen({ host: settings.host, port: settings.port, backlog: BACKLOG, exclusive: true }, resolve)
+    })
+    tcp.on('error', ({ message }) => this.#refusals.add('an unknown address', { kind: 'limit', reason: message }))
+    this.#address = endpointText({ host: settings.host, port: (tcp.address() as AddressInfo).port })
+    const terms = `tls=${settings.tls ? 'on' : 'off'} max_connections=${shared.connectionsMax}`
+    cluster.context.log('notice', `Listening for clients at ${this.#address}. ${terms}`)
+  }
+
+  /** Stops accepting, asks the clients to move, and disconnects those that remain after `leaveMs`. */
+  close(leaveMs = Math.min(LEAVE_MS, this.#cluster.context.departure.handOverMs)): Promise<void> {
+    if (this.#closing === undefined) {
+      this.#network?.tcp.close()
+      this.#network?.handshakes.close()
+      this.#network?.files.close()
+      this.#closing = this.#server.close(leaveMs)
+    }
+    return this.#closing
+  }
+}

@@ -1,0 +1,152 @@
+// The certificate and the credentials file of a listener. In: paths. Out: their last valid content, and log lines.
+// The files are polled and compared by content: change notifications miss swapped symbolic links and network mounts.
+
+import { constants, createPrivateKey, X509Certificate } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import { createSecureContext, type SecureContext } from 'node:tls'
+import { CsError } from '../../base/cs-errors.js'
+import type { ClusterContext } from '../core/context.js'
+import { ClusterError } from '../core/errors.js'
+import type { Timer } from '../core/timers.js'
+import { type HashedCredential, parseCredentialsFile } from './credentials.js'
+import type { NetworkSettings } from './options.js'
+
+const POLL_MS = 2000
+const DAY_MS = 86_400_000
+/** Warnings start this long before the expiry, or in the last sixth of a short validity. */
+const WARNING_MS = 30 * DAY_MS
+
+interface ServerCertificate {
+  readonly context: SecureContext
+  readonly expiresAt: number
+  readonly warnsFrom: number
+}
+
+function explained<Value>(problem: string, work: () => Value): Value {
+  try {
+    return work()
+  } catch (cause) {
+    throw new Error(`${problem} (${(cause as Error).message})`, { cause })
+  }
+}
+
+function parseCertificate(cert: string, key: string): ServerCertificate {
+  const certificate = explained('the first file has no PEM certificate', () => new X509Certificate(cert))
+  const privateKey = explained('the second file has no unencrypted PEM key', () => createPrivateKey(key))
+  if (!certificate.checkPrivateKey(privateKey)) throw new Error('the key does not belong to the certificate')
+  const expiresAt = Date.parse(certificate.validTo)
+  if (expiresAt <= Date.now()) throw new Error(`it expired at ${new Date(expiresAt).toISOString()}`)
+  return {
+    context: createSecureContext({
+      cert,
+      key,
+      minVersion: 'TLSv1.2',
+      secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+    }),
+    expiresAt,
+    warnsFrom: expiresAt - Math.min(WARNING_MS, (expiresAt - Date.parse(certificate.validFrom)) / 6),
+  }
+}
+
+/** Files that are valid only together. */
+class FileSet<Value> {
+  value: Value | undefined
+  readonly #title: string
+  readonly #paths: readonly string[]
+  readonly #parse: (...texts: string[]) => Value
+  #texts: readonly string[] = []
+  #problem = ''
+
+  constructor(what: string, paths: readonly string[], parse: (...texts: string[]) => Value) {
+    this.#title = `${what} in ${paths.join(' and ')}`
+    this.#paths = paths
+    this.#parse = parse
+  }
+
+  /** True if the content has changed. */
+  async load(): Promise<boolean> {
+    try {
+      const texts: string[] = []
+      // One at a time, so that a hung mount occupies one thread of the pool.
+      for (const path of this.#paths) texts.push(await readFile(path, 'utf8'))
+      if (texts.every((text, index) => text === this.#texts[index])) return false
+      this.value = this.#parse(...texts)
+      this.#texts = texts
+      return true
+    } catch (cause) {
+      throw new ClusterError(CsError.INVALID_PARAM, `cannot use ${this.#title}: ${(cause as Error).message}`, { cause })
+    }
+  }
+
+  async reload(context: ClusterContext): Promise<boolean> {
+    try {
+      const hasChanged = await this.load()
+      this.#problem = ''
+      if (hasChanged) context.log('notice', `Reloaded ${this.#title}.`)
+      return hasChanged
+    } catch (error) {
+      const { message } = error as Error
+      if (message !== this.#problem) context.alert('warning', `The previous content stays in use: ${message}.`)
+      this.#problem = message
+      return false
+    }
+  }
+}
+
+export class SecretFiles {
+  readonly #credentials: FileSet<readonly HashedCredential[]>
+  readonly #certificate: FileSet<ServerCertificate> | undefined
+  #timer: Timer | undefined
+  #isClosed = false
+  #nextWarningAt = 0
+
+  /** Rejects with an error that names the file. */
+  static async read(settings: NetworkSettings): Promise<SecretFiles> {
+    const files = new SecretFiles(settings)
+    await files.#credentials.load()
+    await files.#certificate?.load()
+    return files
+  }
+
+  private constructor({ credentialsFile, tls }: NetworkSettings) {
+    this.#credentials = new FileSet('the credentials', [credentialsFile], parseCredentialsFile)
+    this.#certificate = tls && new FileSet('the certificate', [tls.certFile, tls.keyFile], parseCertificate)
+  }
+
+  get certificate(): ServerCertificate | undefined {
+    return this.#certificate?.value
+  }
+
+  /** Calls `use` now, and after each change of the credentials. */
+  follow(context: ClusterContext, use: (credentials: readonly HashedCredential[]) => void): void {
+    const schedule = (): void => {
+      if (this.#isClosed) return
+      this.#warnOfExpiry(context)
+      this.#timer = context.timers.after(POLL_MS, poll).unref()
+    }
+    const poll = async (): Promise<void> => {
+      if (await this.#credentials.reload(context)) use(this.#credentials.value!)
+      if (await this.#certificate?.reload(context)) this.#nextWarningAt = 0
+      schedule()
+    }
+    use(this.#credentials.value!)
+    schedule()
+  }
+
+  #warnOfExpiry(context: ClusterContext): void {
+    const { certificate } = this
+    const now = Date.now()
+    if (certificate === undefined || now < Math.max(certificate.warnsFrom, this.#nextWarningAt)) return
+    const { expiresAt } = certificate
+    const isValid = now < expiresAt
+    this.#nextWarningAt = isValid ? Math.min(now + DAY_MS, expiresAt) : now + DAY_MS
+    const fact = `The server certificate ${isValid ? 'expires' : 'expired'} at ${new Date(expiresAt).toISOString()}`
+    const advice = 'Replace its file, for example with corosync-services init --renew'
+    context.alert(isValid ? 'warning' : 'error', `${fact}; after that, no client can connect. ${advice}.`)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+}
