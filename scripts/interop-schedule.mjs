@@ -63,7 +63,7 @@ const COSTS = {
   cmapctl: [15, 0.3],
   shutdown: [15, 0.3],
   'status-page': [15, 0.6],
-  'status-usage': [12, 0.8],
+  'status-usage': [16, 0.5],
   programs: [15, 0.7],
   'hostile-programs': [15, 1],
   interruptions: [10, 0.5],

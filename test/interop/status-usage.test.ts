@@ -1,16 +1,20 @@
-// The user's data on the status page of embedded nodes, in a real browser. With STATUS_PICTURES=FOLDER, screenshots are
-// written there; this produced docs/images/status.png.
+// The user's data on the status page of embedded nodes and a daemon, in a real browser. With STATUS_PICTURES=FOLDER,
+// screenshots are written there; this produced docs/images/status.png.
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { type Cluster, startNode } from '../../src/index.js'
+import { READY, SingleDaemon } from '../support/daemon/single-daemon.js'
 import { lockInSession } from '../support/health/sessions.js'
 import { STEADY_RING } from '../support/library/loopback.js'
+import { Child } from '../support/processes/child.js'
 import { freePort } from '../support/processes/free-port.js'
 import { Chromium, chromiumMissing } from '../support/tools/chromium.js'
 
+const SERVICES = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
 const WIDE = 1200
 const PHONE = 375
 const MARKUP = '<img src=x onerror=console.error(1)></script>'
@@ -118,5 +122,23 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
     for (const id of [3, 2]) await node(id).close()
     await browser.shows(/No majority.*This data may be stale: (?!a new ring).*carts\s+412/s)
     await fits('stale')
+  })
+
+  it("is that of a daemon's coordination server, and stale while that is frozen or dead", async t => {
+    const address = `127.0.0.1:${await freePort()}`
+    const daemon = await SingleDaemon.start(`status-usage-${process.pid}-`, {
+      more: `system {\nstatus_listen: ${address}\n}`,
+    })
+    t.after(() => daemon.end())
+    await daemon.child.until(READY)
+    const server = new Child(process.execPath, [SERVICES, 'serve', '--memory-only'], { env: daemon.environment })
+    t.after(() => void server.kill('SIGKILL'))
+    await browser.open(`http://${address}/`)
+    await browser.shows(/Names are hidden.*No lock is held.*Connections to this node: \d/s)
+    server.kill('SIGSTOP')
+    await browser.shows(/^(?!.*does not answer).*may be stale: the coordination server did not reply/s)
+    server.kill('SIGKILL')
+    await browser.shows(/may be stale: the coordination server is not running/)
+    await fits('daemon')
   })
 })

@@ -87,7 +87,7 @@ function* fieldsOf(object: object, path: string, scope: Scope, ancestors: Set<ob
   if (ancestors.has(object) || ancestors.size === DEPTH_MAX) return
   ancestors.add(object)
   for (const name of namesOf(object)) {
-    if (path === '' && (name === 'encryption' || name === 'listen')) continue
+    if (path === '' && (name === 'encryption' || name === 'listen' || name === 'status')) continue
     if (path === 'config.totem' && Object.hasOwn(object, name) && findKey(`totem.${name}`) !== undefined) continue
     const value = readField(object, name)
     if (value === undefined || value === null || typeof value === 'function') continue

@@ -165,6 +165,7 @@ export function metricsText(health: HealthFacts, engine: EngineFacts | undefined
   // An older coordination server reports only its totals, through the engine.
   sharedMetrics(out, health.usage?.counts ?? engine?.node.shared ?? {})
   usageMetrics(out, health.usage ?? {})
+  clientMetrics(out, health.usage ?? {})
   if (health.availability !== undefined)
     for (const family of availabilityFamilies(health.availability, health.ring.clusterName)) out.family(...family)
   if (engine !== undefined) engineMetrics(out, engine)
@@ -393,13 +394,11 @@ function sharedMetrics(out: Writer, counts: Partial<SharedCounts>): void {
   }
 }
 
-function usageMetrics(out: Writer, { locks, queues, maps, queueSeries, sessions = {} }: Usage): void {
+function usageMetrics(out: Writer, { locks, queues, maps, queueSeries }: Usage): void {
   const stale = Object.entries({ locks, queues, maps }).flatMap(([name, list]): Sample[] =>
     list === undefined ? [] : [[{ name }, list.staleReason === undefined ? 0 : 1]],
   )
   out.family('corosync_replica_stale', 'gauge', '1 when the counts of this service may be out of date.', stale)
-  const open = Object.entries(sessions).map(([name, count]): Sample => [{ name }, count])
-  out.family('corosync_client_sessions', 'gauge', 'Open sessions of this service, in the whole cluster.', open)
   if (queueSeries === undefined) return
   const each = (count: Exclude<keyof QueueUsage, 'name'>, labels: Labels = {}): Sample[] =>
     queueSeries.rows.map(row => [{ queue: row.name ?? '', ...labels }, row[count]])
@@ -408,6 +407,18 @@ function usageMetrics(out: Writer, { locks, queues, maps, queueSeries, sessions 
   out.family('corosync_queue_dead_letters', 'gauge', 'Jobs of the queue that are no longer retried.', each('dead'))
   out.family('corosync_queue_waiting_workers', 'gauge', 'Workers that wait for a job of the queue.', each('waiting'))
   out.gauge('corosync_queues_unlabelled', 'Queues that appear only in the totals.', queueSeries.unlabelled)
+}
+
+function clientMetrics(out: Writer, { sessions, listener }: Usage): void {
+  const by = (label: string, counts: Readonly<Record<string, number>> = {}): Sample[] =>
+    Object.entries(counts).map(([key, count]) => [{ [label]: key }, count])
+  out.family('corosync_client_sessions', 'gauge', 'Open sessions of the service, on all nodes.', by('name', sessions))
+  if (listener === undefined) return
+  const { connections, refusals, certificateExpiresAt } = listener
+  out.family('corosync_listener_connections', 'gauge', 'Connections of clients to this node.', by('kind', connections))
+  out.family('corosync_listener_refusals', 'counter', 'Refused connections and calls.', by('reason', refusals))
+  if (certificateExpiresAt === undefined) return
+  out.gauge('corosync_listener_certificate_expiry_seconds', 'Expiry, since the epoch.', certificateExpiresAt / 1000)
 }
 
 function linkMetrics(out: Writer, { links }: NodeSnapshot): void {

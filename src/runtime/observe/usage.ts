@@ -41,12 +41,21 @@ export interface MapUsage extends Named {
 
 /** A client with a session. The name is its label. */
 export interface ClientUsage extends Named {
-  readonly credential?: string | undefined
+  readonly credentialName?: string | undefined
   /** True for a client of a Unix socket, which has no credential. */
   readonly isLocal: boolean
   readonly nodeId: number
   readonly leaseMs: number
   readonly services: readonly string[]
+}
+
+/** This node's listener for clients. */
+export interface ListenerUsage {
+  readonly address: string | undefined
+  readonly connections: Readonly<Record<string, number>>
+  readonly refusals: Readonly<Record<string, number>>
+  /** In ms since 1970. */
+  readonly certificateExpiresAt: number | undefined
 }
 
 export interface UsageList<Row> {
@@ -69,13 +78,14 @@ export interface Usage {
   readonly queues?: UsageList<QueueUsage> | undefined
   readonly maps?: UsageList<MapUsage> | undefined
   readonly clients?: UsageList<ClientUsage>
+  readonly listener?: ListenerUsage | undefined
   /** The open sessions, by service. */
   readonly sessions?: Readonly<Record<string, number>>
   /** The queues that have a label in the metrics, and the number of the others. */
   readonly queueSeries?: { readonly rows: readonly QueueUsage[]; readonly unlabelled: number } | undefined
 }
 
-const NAME_FIELDS: readonly string[] = ['name', 'credential', 'queueSeries']
+const NAME_FIELDS: readonly string[] = ['name', 'credentialName', 'queueSeries']
 
 export function withoutNames(usage: Usage): Usage {
   return JSON.parse(JSON.stringify(usage, (field, value) => (NAME_FIELDS.includes(field) ? undefined : value)))

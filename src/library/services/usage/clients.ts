@@ -23,7 +23,7 @@ export function clientLists(cluster: ClusterHandle): Pick<Usage, 'clients' | 'se
     examine(sessionsOf(cluster, EXAMINED_MAX + 1).map(client => ({ name: client.label, client }))),
     (a, b) => Number(a.name > b.name) - Number(a.name < b.name),
     ({ client: { credential, nodeId, leaseMs, services } }) => ({
-      credential,
+      credentialName: credential,
       isLocal: credential === undefined,
       nodeId,
       leaseMs,

@@ -4,6 +4,7 @@
 import type { SharedCounts } from '../../../base/wire/shared-counts.js'
 import { LockKind } from '../../coordination/locks/kind.js'
 import type { LockTable } from '../../coordination/locks/state.js'
+import { CREDENTIALS_MAP, NODE_LIST_MAP } from '../../coordination/maps/commands.js'
 import type { MapTable } from '../../coordination/maps/state.js'
 import type { QueueTable } from '../../coordination/queues/state.js'
 import { type AnyServiceReplica, loadedReplicas } from '../../coordination/service/service-replica.js'
@@ -15,7 +16,7 @@ import type { MsgTable } from '../../saforum/msg/state.js'
 import { messageQueueInfosOf } from '../sa-overview.js'
 
 /** These maps are no data of the user. */
-export const INTERNAL_MAPS: readonly string[] = ['corosync-ts/nodes', 'corosync-ts/credentials']
+export const INTERNAL_MAPS: readonly string[] = [NODE_LIST_MAP, CREDENTIALS_MAP]
 
 const COUNTERS: Readonly<Record<string, (table: never) => Partial<SharedCounts>>> = {
   locks(table: LockTable) {

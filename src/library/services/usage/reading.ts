@@ -7,6 +7,7 @@ import type { LockTable, LockTicket } from '../../coordination/locks/state.js'
 import type { MapTable } from '../../coordination/maps/state.js'
 import type { QueueContent } from '../../coordination/queues/content.js'
 import type { QueueTable } from '../../coordination/queues/state.js'
+import { listenerSourceOf } from '../../coordination/server/listener-reading.js'
 import type { AnyServiceReplica } from '../../coordination/service/service-replica.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -28,6 +29,7 @@ export function usageOf(cluster: ClusterHandle): Usage {
     ...(queues && queueLists(queues)),
     maps: maps && mapList(maps),
     ...clientLists(cluster),
+    listener: listenerSourceOf(cluster).read?.(),
   }
 }
 

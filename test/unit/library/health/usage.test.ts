@@ -5,10 +5,12 @@ import { describe, it, type TestContext } from 'node:test'
 import { startNode } from '../../../../src/index.js'
 import { LockKind, type LockKindCode } from '../../../../src/library/coordination/locks/kind.js'
 import { acquireCommand, LockTable } from '../../../../src/library/coordination/locks/state.js'
+import { listenerSourceOf } from '../../../../src/library/coordination/server/listener-reading.js'
 import { healthSourceOf } from '../../../../src/library/health/cluster-source.js'
 import { LABEL_KEPT_MS, QUEUE_LABELS_MAX, QueueLabels } from '../../../../src/library/services/usage/queue-labels.js'
 import { OWNERS_MAX, usageOf } from '../../../../src/library/services/usage/reading.js'
 import { EXAMINED_MAX, examine, NAME_LENGTH_MAX, ROWS_MAX } from '../../../../src/library/services/usage/rows.js'
+import { startConfiguration } from '../../../../src/library/startup/start.js'
 import { withoutNames } from '../../../../src/runtime/observe/usage.js'
 import { createTestCluster } from '../../../../src/testing/test-cluster.js'
 import { lockInSession } from '../../../support/health/sessions.js'
@@ -53,6 +55,18 @@ describe('the usage of a node', () => {
     assert.equal(await jobs(), '0,0,1')
     await job.done()
     assert.equal(await jobs(), '0,0,0')
+  })
+
+  it('has the metrics of the listener, even while names are hidden', async t => {
+    const { node } = await start(t)
+    listenerSourceOf(node).read = () => ({
+      socket: undefined,
+      address: '127.0.0.1:5410',
+      connections: { socket: 0, network: 2, unauthenticated: 0 },
+      refusals: { handshake: 0, credential: 3, unconfirmed: 0, limit: 0, call: 0 },
+      certificateExpiresAt: 4000,
+    })
+    assert.match(await node.health.metrics(), /kind="network"\} 2$.*reason="credential"\} 3$.*expiry_seconds 4$/ms)
   })
 
   it('is marked as stale without a majority', async t => {
@@ -122,4 +136,12 @@ it('the option status names the cause of an error', async () => {
   ]
   for (const [status, error] of cases) await assert.rejects(startNode({ config, status: status as never }), error)
   await assert.rejects(startNode({ config: 'file', status: { address: '127.0.0.1:9644' } }), /set system.status_listen/)
+})
+
+it('status.keyFile is not mistaken for the key of the ring', async () => {
+  const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }] }
+  const tls = { certFile: '/status.crt', keyFile: '/status.key' }
+  const log = ({ message }: { message: string }) => assert.doesNotMatch(message, /keyFile/)
+  const { statusListen } = await startConfiguration({ config, log, status: { address: '127.0.0.1:9644', ...tls } }, log)
+  assert.deepEqual(statusListen?.tls, tls)
 })
