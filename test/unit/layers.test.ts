@@ -76,6 +76,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'cli':                  `engine/totem engine/config engine/services runtime/log runtime/recorder
                            runtime/observe runtime/executive library/core library/remote
                            library/coordination library/health library/availability library/calls
+                           library/replication library/client library/membership
                            library/services library/cluster library/access library/startup sim daemon`,
 }
 

@@ -15,7 +15,7 @@ export const SOCKET_MODE = '660'
 const GID_MAX = 0xffff_fffe
 /** The default of `--quota`. Older releases ignore a variable, but would refuse the option after a rollback. */
 const QUOTA_VARIABLE = 'COROSYNC_SERVICES_QUOTA'
-const LISTEN_FLAGS: Readonly<Record<keyof ListenOptions, string>> = {
+export const LISTEN_FLAGS: Readonly<Record<keyof ListenOptions, string>> = {
   socket: 'socket',
   address: 'listen',
   secretsDir: 'secrets-dir',
@@ -72,12 +72,15 @@ export function parseServeOptions(args: readonly string[], usage: string): Serve
     gid: groupIdOf(options.get('group')),
     stateDir: options.has('memory-only') ? '' : stateDir,
     handOverMs: durationOption(options, 'hand-over'),
-    quotaBytes:
-      quotaOf('--quota', options.get('quota')) ?? quotaOf(QUOTA_VARIABLE, process.env[QUOTA_VARIABLE] || undefined),
+    quotaBytes: quotaOption(options),
   }
 }
 
-function listenOptionsOf(options: OptionValues): ListenOptions {
+export function quotaOption(options: OptionValues): number | undefined {
+  return quotaOf('--quota', options.get('quota')) ?? quotaOf(QUOTA_VARIABLE, process.env[QUOTA_VARIABLE] || undefined)
+}
+
+export function listenOptionsOf(options: OptionValues): ListenOptions {
   const given = Object.entries(LISTEN_FLAGS).filter(([, flag]) => options.has(flag))
   for (const [, flag] of given) if (options.get(flag) === '') throw servicesFailure(`--${flag} must not be empty`)
   const seconds = integerOption(options, 'max-lease', LEASE_CAP_MS.least / 1000, LEASE_CAP_MS.most / 1000)

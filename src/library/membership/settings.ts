@@ -4,6 +4,9 @@ import { checkDescription, type NodeDescription } from '../embedded/node-descrip
 
 export type ClusterSettings = Omit<NodeDescription, 'nodeId' | 'nodes'>
 
+/** The cluster of a `corosync-node` without peers. No other node has its key. */
+export const PRIVATE_CLUSTER_NAME = 'standalone-private'
+
 /** The `encryption` option of each node sets these. */
 const KEY_SETTINGS = ['key', 'keyfile', 'secauth']
 

@@ -1,0 +1,92 @@
+// corosync-node: an embedded node as a program of its own, without root, a daemon or a configuration file. In: options
+// and signals. Out: the log on standard error, one line on standard output when it is ready, and an exit status.
+
+import { once } from 'node:events'
+import { setTimeout as pause } from 'node:timers/promises'
+import { optimiseSooner } from '../base/sys/jit.js'
+import { ServiceManager } from '../daemon/service-manager.js'
+import type { Cluster } from '../library/cluster/cluster.js'
+import type { LogRecord } from '../runtime/log/record.js'
+import { launchStandalone, lockStateDirectory, restoreStandalone } from './standalone/launch.js'
+import { NODE_PROGRAM, NODE_USAGE, parseStandaloneOptions, type StandaloneOptions } from './standalone/options.js'
+import type { Terminal } from './tool.js'
+
+const POLL_MS = 50
+/** When a node that is not ready says why: first, and then again. */
+const REPORT_MS = { first: 2000, later: 30_000 }
+/** How long a start may continue after a signal. It may be waiting for a hung disk. */
+const LATE_START_MS = 4000
+
+type NodeLog = (record: Pick<LogRecord, 'level' | 'message'>) => void
+
+export async function standaloneNode(args: readonly string[], terminal: Terminal): Promise<number> {
+  try {
+    const options = parseStandaloneOptions(args)
+    if (options === 'help') {
+      terminal.out(NODE_USAGE)
+      return 0
+    }
+    const lock = await lockStateDirectory(options)
+    try {
+      if (options.backupFile === undefined) await runUntilStopped(options, terminal)
+      else terminal.out(await restoreStandalone(options.backupFile, options))
+    } finally {
+      await lock.release()
+    }
+    return 0
+  } catch (error) {
+    // The checks that are shared with `corosync-services serve` name that program.
+    terminal.err(`${NODE_PROGRAM}: ${(error as Error).message.replace(/^corosync-\w+: /, '')}`)
+    return 1
+  }
+}
+
+async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): Promise<void> {
+  const log: NodeLog = ({ level, message }) => terminal.err(`${new Date().toISOString()} ${level}: ${message}`)
+  const stop = new AbortController()
+  const stopped = once(stop.signal, 'abort')
+  let cluster: Cluster | undefined
+  const exitIfStarting = (): void => {
+    if (cluster !== undefined) return
+    terminal.err(`${NODE_PROGRAM}: stopped before the node had started`)
+    process.exit(1)
+  }
+  for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP']) process.on(signal, () => stop.abort())
+  stopped.then(() => setTimeout(exitIfStarting, LATE_START_MS).unref())
+  optimiseSooner()
+  cluster = await launchStandalone(options, log, stop.signal).catch(error => {
+    if (error === stop.signal.reason) return undefined
+    throw error
+  })
+  if (cluster === undefined) return
+  let failure: Error | undefined
+  cluster.once('end', error => {
+    failure = error
+    stop.abort()
+  })
+  try {
+    // Before the node is ready, because the other nodes may be started after this one.
+    if (cluster.engine === 'native') new ServiceManager(process.env, process.pid).ready()
+    if (await becomesReady(cluster, stop.signal, log)) terminal.out(readyLine(cluster, options))
+    await stopped
+  } finally {
+    await cluster.close()
+  }
+  if (failure !== undefined) throw failure
+}
+
+async function becomesReady(cluster: Cluster, signal: AbortSignal, log: NodeLog): Promise<boolean> {
+  for (let reportAt = performance.now() + REPORT_MS.first; !signal.aborted; await pause(POLL_MS)) {
+    const { isOk, reasons } = await cluster.health.readiness()
+    if (isOk) return true
+    if (performance.now() < reportAt) continue
+    reportAt = performance.now() + REPORT_MS.later
+    log({ level: 'notice', message: `Node ${cluster.nodeId} is waiting: ${reasons.join('; ')}.` })
+  }
+  return false
+}
+
+function readyLine({ nodeId, listenAddress }: Cluster, { node }: StandaloneOptions): string {
+  const places = `${listenAddress ? `${listenAddress} and ` : ''}${node.listen.socket}`
+  return `ready: node ${nodeId} serves clients at ${places}, and stores its state in ${node.stateDir}`
+}

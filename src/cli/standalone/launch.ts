@@ -1,0 +1,90 @@
+// Starts the embedded node of corosync-node, or restores its state. In: checked options. Out: the lock of a state
+// directory that belongs to this node alone, and the running node.
+
+import { randomBytes } from 'node:crypto'
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { basename, dirname } from 'node:path'
+import { disk } from '../../base/sys/disk.js'
+import { syncDirectory } from '../../base/sys/durable-files.js'
+import type { Cluster } from '../../library/cluster/cluster.js'
+import { nodeDirectoryPath } from '../../library/coordination/replica/service-directories.js'
+import { PRIVATE_CLUSTER_NAME } from '../../library/membership/settings.js'
+import { DirectoryLock } from '../../library/replication/storage/lock.js'
+import { joinCluster } from '../../library/startup/join.js'
+import { restoreBackup } from '../../library/startup/restore.js'
+import { type StartOptions, startNode } from '../../library/startup/start.js'
+import { Failure } from '../tool.js'
+import type { StandaloneOptions, StandaloneRing } from './options.js'
+
+/** With a name, the path of the state does not depend on the port. Clusters differ in their keys. */
+const CLUSTER_NAME = 'standalone'
+const LOOPBACK = '127.0.0.1'
+const PRIVATE_FOLDER = { recursive: true, mode: 0o700 } as const
+
+/** Creates the directory if necessary. */
+export async function lockStateDirectory({ ring, node: { stateDir } }: StandaloneOptions): Promise<DirectoryLock> {
+  try {
+    const created = await disk.mkdir(stateDir, PRIVATE_FOLDER)
+    for (let at = stateDir; created && at.length >= created.length; at = dirname(at)) await syncDirectory(dirname(at))
+    const lock = await DirectoryLock.acquire(await disk.realpath(stateDir), disk)
+    if (lock === undefined)
+      throw new Error('another node is running on it. Stop that node, or pass another --state-dir')
+    const other = (await disk.readdir(stateDir)).find(name => /^services-[^.]*-\d+$/.test(name) && !isOwn(name, ring))
+    if (other === undefined) return lock
+    await lock.release()
+    const advice = "Pass that node's options, or another --state-dir. To move data, use a backup and --restore"
+    throw new Error(`it has the state of another node or cluster (${other}). ${advice}`)
+  } catch (error) {
+    throw new Failure(`cannot use the state directory ${stateDir}: ${(error as Error).message}`)
+  }
+}
+
+/** A forgotten option must not start an empty cluster beside the stored one. */
+function isOwn(folder: string, ring: StandaloneRing): boolean {
+  const isOf = (cluster: string, nodeId: number): boolean => folder === basename(nodeDirectoryPath('', cluster, nodeId))
+  if (ring.kind === 'listed') return isOf(CLUSTER_NAME, ring.nodeId)
+  if (ring.kind === 'private') return isOf(PRIVATE_CLUSTER_NAME, 1)
+  return !isOf(PRIVATE_CLUSTER_NAME, 1) && (ring.nodeId === undefined || folder.endsWith(`-${ring.nodeId}`))
+}
+
+async function unusedPort(): Promise<number> {
+  const socket = createSocket('udp4').bind({ address: LOOPBACK, port: 0, exclusive: true })
+  await once(socket, 'listening')
+  const { port } = socket.address()
+  await once(socket.close(), 'close')
+  return port
+}
+
+async function startOptionsOf({ ring, node }: StandaloneOptions): Promise<StartOptions> {
+  if (ring.kind === 'listed') {
+    const { nodeId, nodes, port } = ring
+    return { ...node, config: { clusterName: CLUSTER_NAME, nodeId, nodes, port } }
+  }
+  const nodes = [{ nodeId: 1, address: LOOPBACK }]
+  const config = { clusterName: PRIVATE_CLUSTER_NAME, nodeId: 1, nodes, port: await unusedPort() }
+  // Any local user can send to the port, but only this process has the key.
+  return { ...node, config, encryption: { key: randomBytes(32) } }
+}
+
+/** `signal` cancels the wait for a cluster to join. */
+export async function launchStandalone(
+  options: StandaloneOptions,
+  log: NonNullable<StartOptions['log']>,
+  signal: AbortSignal,
+): Promise<Cluster> {
+  const { ring, node } = options
+  const { socket } = node.listen
+  // If this fails, the listener names the missing folder.
+  await disk.mkdir(dirname(socket), PRIVATE_FOLDER).catch(() => {})
+  if (ring.kind !== 'joined') return startNode({ ...(await startOptionsOf(options)), log })
+  const { kind: _, ...joining } = ring
+  return joinCluster({ ...node, ...joining, log, signal })
+}
+
+/** Resolves with a line for the user. */
+export async function restoreStandalone(file: string, options: StandaloneOptions): Promise<string> {
+  const { takenAt, directory } = await restoreBackup(file, await startOptionsOf(options))
+  const others = options.ring.kind === 'private' ? '' : ', and the others with empty state directories'
+  return `restored the backup of ${takenAt.toISOString()} into ${directory}; now start this node without --restore${others}`
+}

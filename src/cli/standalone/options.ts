@@ -1,0 +1,166 @@
+// The command line of corosync-node. In: arguments and the environment. Out: the options of an embedded node, or a
+// Failure that names the option. Reads no file.
+
+import { dirname, join, resolve } from 'node:path'
+import { localSocketPath } from '../../library/client/addresses.js'
+import { checkWord } from '../../library/core/arguments.js'
+import { checkAddress, KNET_NODE_ID_MAX } from '../../library/membership/member-checks.js'
+import type { ClusterMember } from '../../library/membership/node-list.js'
+import type { JoinClusterOptions } from '../../library/startup/join.js'
+import type { StartOptions } from '../../library/startup/start.js'
+import { getopt, wholeNumber } from '../getopt.js'
+import { integerOption, type OptionValues } from '../services/options.js'
+import { LISTEN_FLAGS, listenOptionsOf, quotaOption } from '../services/serve-options.js'
+import { Failure } from '../tool.js'
+
+export const NODE_PROGRAM = 'corosync-node'
+const RING_PORT = 5405
+
+export const NODE_USAGE = `usage: ${NODE_PROGRAM} [options]   run a node with locks, maps, queues and channels until SIGTERM
+
+Without options, it is a durable cluster of one, for this user only. For three nodes, create their secrets with
+'corosync-services init', and run this on each host, with its own id:
+
+  ${NODE_PROGRAM} --node-id 1 --nodes a,b,c --secrets-dir secrets/node --listen 0.0.0.0
+
+the cluster:
+  --nodes [ID=]HOST,...    the first nodes, the same on each; ids count from 1 by default
+  --node-id ID             which of them this is
+  --join HOST,...          join a running cluster instead, through any of these nodes
+  --address HOST           with --join: this node's address (the one that reaches those nodes)
+  --ring-port PORT         the UDP port between the nodes (${RING_PORT})
+  --secrets-dir DIR        the folder 'node' of init: the ring's key, the certificate and the first credentials
+  --next-key-file FILE     a second key of the ring, while it is being changed
+
+clients:
+  --listen HOST[:PORT]     serve clients over TLS (port 5410)
+  --cert-file FILE, --key-file FILE, --credentials-file FILE
+                           use these instead of the files in --secrets-dir
+  --socket PATH            the socket for this user (~/.local/state/corosync-ts.sock;
+                           with --listen and --state-dir: DIR/corosync-ts.sock)
+  --max-lease SECONDS      the longest lease of a session (30)
+
+this node:
+  --state-dir DIR          where to store the state (~/.local/state/corosync-ts)
+  --restore FILE           write this backup to the empty state directory, and exit
+  --quota SIZE             the most data that all services may store, such as 256MiB (no quota)
+  --status [IP:]PORT       serve the status page, health checks and metrics (on 127.0.0.1)
+  --status-names           show the names of locks, queues, maps and clients there
+  --status-token-file FILE the token for that port, which is required beyond loopback
+  --engine ENGINE          native, dgram (portable), or auto
+  -v, --verbose            also log routine events
+
+exit status: 0 after a signal; 1 after an error, or if the node was removed from its cluster`
+
+/** Each option needs one of the listed ones. */
+const NEEDS: Readonly<Record<string, readonly string[]>> = {
+  nodes: ['secrets-dir'],
+  join: ['secrets-dir'],
+  address: ['join'],
+  'node-id': ['nodes', 'join'],
+  'ring-port': ['nodes', 'join'],
+  'next-key-file': ['nodes', 'join'],
+  'status-names': ['status'],
+  'status-token-file': ['status'],
+}
+const VALUE_OPTIONS = [
+  ...['nodes', 'node-id', 'join', 'address', 'ring-port', 'next-key-file', ...Object.values(LISTEN_FLAGS)],
+  ...['state-dir', 'restore', 'quota', 'status', 'status-token-file', 'engine'],
+]
+
+export type StandaloneRing =
+  | { readonly kind: 'private' }
+  | {
+      readonly kind: 'listed'
+      readonly nodeId: number
+      readonly nodes: readonly ClusterMember[]
+      readonly port: number
+    }
+  | ({ readonly kind: 'joined' } & Pick<JoinClusterOptions, 'member' | 'nodeId' | 'address' | 'port'>)
+
+export interface StandaloneOptions {
+  readonly ring: StandaloneRing
+  readonly node: Omit<StartOptions, 'config'> & {
+    readonly stateDir: string
+    readonly listen: { readonly socket: string }
+  }
+  readonly backupFile: string | undefined
+}
+
+export function parseStandaloneOptions(args: readonly string[]): StandaloneOptions | 'help' {
+  const long = { help: 'h', verbose: 'v', 'status-names': 'status-names' }
+  const commandLine = getopt(NODE_PROGRAM, args, { short: 'hv', long, longWithArgument: VALUE_OPTIONS })
+  const options = new Map<string, string>()
+  for (const { name, value } of commandLine.options) {
+    if (name === '?') throw new Failure(`${value}; see --help`)
+    if (name === 'h') return 'help'
+    if (VALUE_OPTIONS.includes(name) && value === '') throw new Failure(`--${name} must not be empty`)
+    if (options.get(name)) throw new Failure(`--${name} is given twice`)
+    options.set(name, value)
+  }
+  const [extra] = commandLine.operands
+  if (extra !== undefined) throw new Failure(`unexpected argument: '${extra}'; see --help`)
+  for (const name of ['nodes', 'restore'])
+    if (options.has(name) && options.has('join')) throw new Failure(`--${name} contradicts --join`)
+  for (const [name, others] of Object.entries(NEEDS)) {
+    if (options.has(name) && !others.some(other => options.has(other)))
+      throw new Failure(`--${name} needs --${others.join(' or --')}`)
+  }
+  return { ring: ringOf(options), node: nodeOf(options), backupFile: options.get('restore') }
+}
+
+function ringOf(options: OptionValues): StandaloneRing {
+  const nodeId = integerOption(options, 'node-id', 1, KNET_NODE_ID_MAX)
+  const port = integerOption(options, 'ring-port', 1, 0xffff)
+  const [listed, member] = ['nodes', 'join'].map(name =>
+    options
+      .get(name)
+      ?.trim()
+      .split(/\s*,\s*/),
+  )
+  if (member !== undefined) {
+    const address = options.get('address')
+    for (const host of member) checkAddress('each host of --join', host)
+    if (address !== undefined) checkAddress('--address', address)
+    return { kind: 'joined', member, ...(nodeId && { nodeId }), ...(port && { port }), ...(address && { address }) }
+  }
+  if (listed === undefined) return { kind: 'private' }
+  const nodes = listed.map(listedNode)
+  const ids = nodes.map(node => node.nodeId)
+  if (new Set(ids).size < nodes.length || new Set(nodes.map(node => node.address)).size < nodes.length)
+    throw new Failure('each of --nodes needs its own id and address; on one host, use 127.0.0.1,127.0.0.2,127.0.0.3')
+  if (nodeId === undefined || !ids.includes(nodeId)) throw new Failure(`--node-id must be one of ${ids.join(', ')}`)
+  return { kind: 'listed', nodeId, nodes, port: port ?? RING_PORT }
+}
+
+function listedNode(text: string, index: number): ClusterMember {
+  const equals = text.indexOf('=')
+  const nodeId = equals < 0 ? index + 1 : wholeNumber(text.slice(0, equals), 1, KNET_NODE_ID_MAX)
+  if (nodeId === undefined) throw new Failure(`--nodes: the id in '${text}' must be from 1 to ${KNET_NODE_ID_MAX}`)
+  const address = text.slice(equals + 1)
+  checkAddress('each host of --nodes', address)
+  return { nodeId, address }
+}
+
+function nodeOf(options: OptionValues): StandaloneOptions['node'] {
+  const listen = listenOptionsOf(options)
+  const stateDir = resolve(options.get('state-dir') ?? join(dirname(localSocketPath()), 'corosync-ts'))
+  // A service's user may have no home directory, and several nodes may share a user.
+  const isService = options.has('state-dir') && options.has('listen')
+  const socket = resolve(listen.socket ?? (isService ? join(stateDir, 'corosync-ts.sock') : localSocketPath()))
+  const engine = (options.get('engine') ?? 'auto') as NonNullable<StartOptions['engine']>
+  checkWord('--engine', engine, ['auto', 'native', 'dgram'])
+  const quotaBytes = quotaOption(options)
+  const keyFile = listen.secretsDir && resolve(listen.secretsDir, 'ring.key')
+  const address = options.get('status')?.replace(/^\d+$/, '127.0.0.1:$&')
+  const tokenFile = options.get('status-token-file')
+  return {
+    stateDir,
+    engine,
+    listen: { ...listen, socket },
+    logLevel: options.has('v') ? 'info' : listen.address ? 'notice' : 'warning',
+    ...(quotaBytes && { quotaBytes }),
+    ...(keyFile && { encryption: { keyFile, nextKeyFile: options.get('next-key-file') } }),
+    ...(address && { status: { address, showNames: options.has('status-names'), ...(tokenFile && { tokenFile }) } }),
+  }
+}

@@ -1,0 +1,49 @@
+// corosync-node as a cluster of one. test/interop/standalone.test.ts has clusters of three, and the tools.
+
+import assert from 'node:assert/strict'
+import { statSync } from 'node:fs'
+import { describe, it } from 'node:test'
+import { parseStandaloneOptions } from '../../../src/cli/standalone/options.js'
+import { connectClient } from '../../../src/library/client/client.js'
+import { StandaloneSite } from '../../support/tools/standalone-site.js'
+
+const SECRETS = '--secrets-dir s --listen 127.0.0.1:0'
+
+describe('corosync-node', () => {
+  it('names the option that is wrong', () => {
+    for (const [line, message] of [
+      ['start', /unexpected argument: 'start'/],
+      ['--state-dir=', /must not be empty/],
+      ['--node-id 1', /--node-id needs --nodes or --join/],
+      ['--nodes a,b', /--nodes needs --secrets-dir/],
+      ['--nodes a --nodes b', /given twice/],
+      ['--listen 127.0.0.1', /--listen needs credentials/],
+      ['--engine fast', /--engine must be/],
+      ['--status-names', /needs --status/],
+      [`--nodes 4=a,7=b --node-id 1 ${SECRETS}`, /must be one of 4, 7/],
+      [`--nodes a,a ${SECRETS}`, /its own id and address/],
+      [`--nodes a:1 ${SECRETS}`, /without a port/],
+      [`--join a --restore f ${SECRETS}`, /--restore contradicts --join/],
+    ] as const)
+      assert.throws(() => parseStandaloneOptions(line.split(' ')), message, line)
+  })
+
+  it('is private and durable on both engines, and keeps other nodes out of its directory', async t => {
+    const site = new StandaloneSite()
+    t.after(() => site.end())
+    const count = async (): Promise<number> => {
+      const client = await connectClient({ servers: site.socket })
+      return client.lock('a', () => client.map('m').increment('k')).finally(() => client.close())
+    }
+    const first = await site.startNode()
+    assert.deepEqual([statSync(site.stateDir).mode & 0o777, statSync(site.socket).mode & 0o777], [0o700, 0o600])
+    assert.match(await site.run('node', 1), /another node is running on it/)
+    assert.equal(await count(), 1)
+    await first.stop()
+    assert.match(await site.run(`node --nodes 127.0.0.1 --node-id 1 ${SECRETS}`, 1), /state of another node/)
+    const second = await site.startNode('--engine dgram')
+    assert.equal(await count(), 2)
+    second.kill('SIGTERM')
+    assert.equal((await second.ended).code, 0)
+  })
+})
