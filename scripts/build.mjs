@@ -35,7 +35,7 @@ const entryPoints = ['index', 'client', 'sa', 'testing']
 /** The type declarations of the package's main entry point. */
 const declarations = join(modules, 'index.d.ts')
 /** The scripts that bundle the programs and the entry points, each into the folder of its name. */
-const bundlers = Object.entries({ programs: [], exports: entryPoints })
+const bundlers = Object.entries({ programs: [], exports: entryPoints, commonjs: entryPoints })
   .map(([name, args]) => ({ script: join(root, 'scripts', `${name}.mjs`), args, output: join(dist, name) }))
   .filter(({ script }) => existsSync(script))
 const folders = ['src', 'test', 'bench', 'examples']

@@ -206,6 +206,18 @@ describe('a program with a test cluster', () => {
     assert.doesNotMatch(child.stderr, /still open/)
   })
 
+  it('runs where require cannot load ES modules, as in Jest', async () => {
+    const program = `require('corosync-ts/testing').createTestCluster({ nodes: 1 }).then(async cluster => {
+      const error = await cluster.node(1).queue('q').take({ waitMs: 0 }).catch(error => error)
+      console.log(error.name, error instanceof require('corosync-ts').WaitTimeoutError ? 'shared' : 'copied')
+      await cluster.close()
+    })
+    for (const path in require('./package.json').exports) require('corosync-ts' + path.slice(1))`
+    const child = new Child(process.execPath, ['--no-experimental-require-module', '--eval', program], { cwd: ROOT })
+    assert.equal((await child.ended).code, 0, child.stderr)
+    assert.equal(child.stdout, 'WaitTimeoutError shared\n')
+  })
+
   it('exits with a hint if it waits without advancing the clock', async () => {
     const program = `require('corosync-ts/testing').createTestCluster({ nodes: 1 })
       .then(cluster => cluster.node(1).queue('q').take({ waitMs: 100 }))`
