@@ -24,7 +24,8 @@ export type {
   TransactionWrite,
 } from './library/coordination/maps/options.js'
 export { type EntryChange, type MapTracking, RevisionUnavailableError } from './library/coordination/maps/watchers.js'
-export type { DeadLetter, Job, JobQueue } from './library/coordination/queues/api.js'
+export type { DeadLetter, JobQueue } from './library/coordination/queues/api.js'
+export type { Job } from './library/coordination/queues/job.js'
 export type {
   DeadLetterOptions,
   DeadLetterSelection,
@@ -32,7 +33,9 @@ export type {
   PutOptions,
   TakeOptions,
 } from './library/coordination/queues/options.js'
-export type { DeadLetterInfo, JobInfo, QueueInfo } from './library/coordination/queues/store.js'
+export type { JobCounts, JobState } from './library/coordination/queues/records.js'
+export type { DeadLetterInfo, JobDetails, JobInfo, QueueInfo } from './library/coordination/queues/store.js'
+export type { JobHandler, QueueWorker, WorkerStopOptions, WorkOptions } from './library/coordination/queues/worker.js'
 export {
   ClosedError,
   ClusterError,

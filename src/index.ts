@@ -46,7 +46,8 @@ export type {
   TransactionWrite,
 } from './library/coordination/maps/options.js'
 export { type EntryChange, type MapTracking, RevisionUnavailableError } from './library/coordination/maps/watchers.js'
-export type { DeadLetter, Job, JobQueue } from './library/coordination/queues/api.js'
+export type { DeadLetter, JobQueue } from './library/coordination/queues/api.js'
+export type { Job } from './library/coordination/queues/job.js'
 export type {
   DeadLetterOptions,
   DeadLetterSelection,
@@ -54,7 +55,9 @@ export type {
   PutOptions,
   TakeOptions,
 } from './library/coordination/queues/options.js'
-export type { DeadLetterInfo, JobInfo, QueueInfo } from './library/coordination/queues/store.js'
+export type { JobCounts, JobState } from './library/coordination/queues/records.js'
+export type { DeadLetterInfo, JobDetails, JobInfo, QueueInfo } from './library/coordination/queues/store.js'
+export type { JobHandler, QueueWorker, WorkerStopOptions, WorkOptions } from './library/coordination/queues/worker.js'
 export type { ServiceStatus } from './library/coordination/replica/service-status.js'
 export type { Bytes } from './library/core/arguments.js'
 export type { ClusterConfiguration, ShutdownKind, ShutdownQuestion } from './library/core/cfg.js'

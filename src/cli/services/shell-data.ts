@@ -11,8 +11,7 @@ import { shellRecord, tabSeparated, unquotedValue } from './shell-values.js'
 
 /** The exit status if there is no such entry, or no job. */
 export const NOT_FOUND_STATUS = 2
-/** The longest expiry of an entry is 24 days, and the longest delay of a job is ten years. */
-const EXPIRY_SECONDS_MAX = 24 * 86_400
+/** The longest expiry of an entry, and the longest delay of a job, is ten years. */
 const DELAY_SECONDS_MAX = 3650 * 86_400
 const ATTEMPTS_MAX = 2 ** 31 - 1
 
@@ -47,7 +46,7 @@ export async function shellGet({ operands: [map, key], options, format }: ShellA
 }
 
 export async function shellSet({ operands: [map, key, text], options, format }: ShellArguments): Promise<number> {
-  const ttlMs = durationOption(options, 'ttl', EXPIRY_SECONDS_MAX)
+  const ttlMs = durationOption(options, 'ttl', DELAY_SECONDS_MAX)
   if (ttlMs === 0) throw servicesFailure('--ttl must be at least 0.001; omit it for an entry that does not expire')
   await write('map.set', { map, key, ttlMs, value: await inputValue(text, format) })
   return 0

@@ -89,3 +89,31 @@ export class EventStream<Event> implements Tracking<Event> {
     }
   }
 }
+
+const UNREACHABLE = new FinalizationRegistry<Tracking<unknown>>(stream => stream.stop().catch(() => {}))
+/** A loop refers only to its iterator, which must keep the handle reachable. */
+const HANDLES = new WeakMap<object, Tracking<unknown>>()
+
+class TrackingHandle<Event> implements Tracking<Event> {
+  readonly #stream: Tracking<Event>
+
+  constructor(stream: Tracking<Event>) {
+    this.#stream = stream
+    UNREACHABLE.register(this, stream)
+  }
+
+  stop(): Promise<void> {
+    return this.#stream.stop()
+  }
+
+  [Symbol.asyncIterator](): AsyncIterator<Event> {
+    const iterator = this.#stream[Symbol.asyncIterator]()
+    HANDLES.set(iterator, this)
+    return iterator
+  }
+}
+
+/** Returns a handle for the application. The stream is stopped when the handle and its iterators are garbage. */
+export function stoppedIfUnreachable<Event>(stream: Tracking<Event>): Tracking<Event> {
+  return new TrackingHandle(stream)
+}

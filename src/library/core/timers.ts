@@ -1,6 +1,9 @@
 // The clocks and timers of one cluster handle. The library reads the time only through `cluster.context.timers`, so
 // that a test cluster can run it on a virtual clock without replacing any global.
 
+/** The longest delay that a Node.js timer supports, about 24 days. */
+export const MAX_TIMER_MS = 2 ** 31 - 1
+
 export interface Timer {
   cancel(): void
   /** The timer no longer keeps the process running. */
@@ -43,4 +46,14 @@ export const SYSTEM_TIMERS: Timers = {
   timeOfDay: () => Date.now(),
   after: (ms, act) => new SystemTimer(ms, act),
   pause: ms => new Promise(resolve => setTimeout(resolve, ms)),
+}
+
+/** Like `timers.after`, for a delay of any length. */
+export function afterLongDelay(timers: Timers, ms: number, act: () => void): Pick<Timer, 'cancel'> {
+  if (ms <= MAX_TIMER_MS) return timers.after(ms, act)
+  const dueAt = timers.now() + ms
+  let timer: Pick<Timer, 'cancel'> = timers.after(MAX_TIMER_MS, () => {
+    timer = afterLongDelay(timers, Math.max(0, dueAt - timers.now()), act)
+  })
+  return { cancel: () => timer.cancel() }
 }

@@ -1,6 +1,7 @@
 // Options, checks and timers for the timeouts and leases of library calls.
 
-import { checkAmount, checkWhole, wrongArgument } from './arguments.js'
+import { checkAmount, wrongArgument } from './arguments.js'
+import { MAX_TIMER_MS } from './timers.js'
 
 export interface WaitOptions {
   /** How long to wait, in milliseconds. 0 means not to wait. The default is to wait indefinitely. */
@@ -9,13 +10,15 @@ export interface WaitOptions {
   readonly signal?: AbortSignal
 }
 
-/** The longest delay that a Node.js timer supports, about 24 days. */
-const MAX_TIMER_MS = 2 ** 31 - 1
+/** The longest delay or time to live, ten years. It keeps service times in microseconds within the safe integers. */
+export const DURATION_MAX_MS = 3650 * 86_400_000
 
 export const WAIT_CHECKS = { waitMs: checkAmount, signal: checkSignal }
 
+/** Checks a time to live. Fractions are allowed, as from random jitter: commands round them up. */
 export function checkTime(name: string, value: unknown): void {
-  checkWhole(name, value, 1, MAX_TIMER_MS)
+  if (typeof value === 'number' && value > 0 && value <= DURATION_MAX_MS) return
+  throw wrongArgument(name, `a number above 0 and at most ${DURATION_MAX_MS} (ten years)`, value)
 }
 
 function checkSignal(name: string, value: unknown): void {

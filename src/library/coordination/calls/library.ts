@@ -15,7 +15,7 @@ import {
 import { STRICT } from '../../core/ignored-input.js'
 import { checkOptions } from '../../core/options.js'
 import { checkName } from '../../core/values.js'
-import { checkTime } from '../../core/wait-options.js'
+import { checkTime, DURATION_MAX_MS } from '../../core/wait-options.js'
 import { channelsOf } from '../channels/replica.js'
 import { RETAINED_WRITES } from '../channels/writes.js'
 import type { AttachReply } from '../common/call-protocol.js'
@@ -26,7 +26,7 @@ import { checkedLeaderValue } from '../locks/leader-value.js'
 import { locksOf } from '../locks/replica.js'
 import { LOCK_WRITES } from '../locks/writes.js'
 import { mapsOf } from '../maps/replica.js'
-import { JOB_DELAY_MAX_MS, JOB_ERROR_LENGTH_MAX } from '../queues/options.js'
+import { JOB_ERROR_LENGTH_MAX } from '../queues/options.js'
 import { DELIVERY_OUTCOMES } from '../queues/records.js'
 import { queuesOf } from '../queues/replica.js'
 import { QUEUE_WRITES } from '../queues/writes.js'
@@ -71,7 +71,7 @@ function checkDeliveryEnd(name: string, value: unknown): void {
   checkOptions(unknown, {}, name, STRICT)
   checkRequestNumber(`${name}.number`, number)
   checkWord(`${name}.outcome`, outcome, DELIVERY_OUTCOMES)
-  if (delayMs !== undefined) checkWhole(`${name}.delayMs`, delayMs, 0, JOB_DELAY_MAX_MS)
+  if (delayMs !== undefined) checkWhole(`${name}.delayMs`, delayMs, 0, DURATION_MAX_MS)
   if (error === undefined) return
   checkText(`${name}.error`, error)
   checkWhole(`the length of ${name}.error`, error.length, 0, JOB_ERROR_LENGTH_MAX)

@@ -9,6 +9,7 @@ import { checkTime } from '../../core/wait-options.js'
 import type { CommandSink } from '../common/store-access.js'
 import {
   checkedPutOptions,
+  checkJobId,
   DEAD_LETTER_CHECKS,
   type DeadLetterOptions,
   type DeadLetterSelection,
@@ -44,7 +45,12 @@ interface InQueue {
   readonly queue: string
 }
 
+interface OfJob extends InQueue {
+  readonly id: number
+}
+
 const QUEUE = { queue: checkName }
+const JOB = { ...QUEUE, id: checkJobId }
 
 class ServedJob extends ServedClaim<JobClaim['request'], OwnJobTicket> {
   readonly #jobs: Jobs
@@ -134,6 +140,21 @@ export const QUEUE_CALLS: CallTable = {
       const info = await queuesOf(session.cluster).replica.serve(store => store.info(queue, turn))
       return longResult<object>(session, { ...info })
     },
+  }),
+  ...defineCall<InQueue>('queue.counts', {
+    required: QUEUE,
+    run: ({ queue }, { session }) => queuesOf(session.cluster).replica.serve(store => store.counts(queue)),
+  }),
+  ...defineCall<OfJob>('queue.get', {
+    required: JOB,
+    async run({ queue, id }, { session }) {
+      const { turn } = ConnectionShare.of(session)
+      return { job: await queuesOf(session.cluster).replica.serve(store => store.get(queue, id, turn)) }
+    },
+  }),
+  ...defineCall<OfJob>('queue.cancel', {
+    required: JOB,
+    run: (args, call) => QUEUE_WRITES['queue.cancel'](sink(call), args),
   }),
   ...defineCall<InQueue>('queue.clear', {
     required: QUEUE,

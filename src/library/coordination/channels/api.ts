@@ -8,7 +8,7 @@ import { CHANNEL_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups
 import { U32_MAX } from '../../core/arguments.js'
 import type { ClusterContext } from '../../core/context.js'
 import { ClosedError, ConnectionError, withFate } from '../../core/errors.js'
-import { EventStream, type Tracking } from '../../core/event-stream.js'
+import { EventStream, stoppedIfUnreachable, type Tracking } from '../../core/event-stream.js'
 import type { Member, MessageEvent } from '../../core/events.js'
 import type { Group, JoinOptions } from '../../core/group.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -173,7 +173,12 @@ export class EventChannel<Value> {
   async subscribe(options: SubscribeOptions<Value> = {}): Promise<Tracking<ReceivedEvent<Value>>> {
     checkSurplusArguments('channel.subscribe', arguments, ['options'], this.#channels.context)
     checkOptions(options, SUBSCRIBE_CHECKS, 'channel.subscribe', this.#channels.context)
-    return this.subscribeWith((what, onStop) => new EventStream<ReceivedEvent<Value>>(what, onStop), options)
+    const stream = await this.subscribeWith(
+      (what, onStop) => new EventStream<ReceivedEvent<Value>>(what, onStop),
+      options,
+    )
+    // The application still sees the events in its filter.
+    return options.filter ? stream : stoppedIfUnreachable(stream)
   }
 
   /** @internal */

@@ -4,7 +4,7 @@
 import { escapeControls } from '../../../base/printable.js'
 import { OwnershipLostError, WaitTimeoutError } from '../../core/errors.js'
 import type { Tracking } from '../../core/event-stream.js'
-import { EventStream } from '../../core/event-stream.js'
+import { EventStream, stoppedIfUnreachable } from '../../core/event-stream.js'
 import { checkName } from '../../core/values.js'
 import { unlessAborted, type WaitOptions } from '../../core/wait-options.js'
 import type { CreateSink, EventSink } from '../common/event-sink.js'
@@ -85,8 +85,10 @@ export class LockService extends ExpiringClaims<Request, OwnLockTicket> {
     return this.access.read(store => store.leader(name))
   }
 
-  followLeader<Value>(name: string): Promise<Tracking<LeaderEvent<Value>>> {
-    return this.follow(name, (what, onStop) => new EventStream<LeaderEvent<Value>>(what, onStop), decodeLeader)
+  async followLeader<Value>(name: string): Promise<Tracking<LeaderEvent<Value>>> {
+    return stoppedIfUnreachable(
+      await this.follow(name, (what, onStop) => new EventStream<LeaderEvent<Value>>(what, onStop), decodeLeader),
+    )
   }
 
   async follow<Sink extends EventSink<LeaderEvent>>(

@@ -62,7 +62,7 @@ export interface LockTicket extends TimedTicket {
   readonly isShared: boolean
   /** The fencing token; 0 while waiting. */
   fence: number
-  /** What a candidate publishes while it is the leader. */
+  /** The value that a candidate publishes while it is the leader. */
   value?: Uint8Array
 }
 
@@ -136,7 +136,8 @@ const NO_VALUE = new Uint8Array()
 
 /** A `value` needs feature level 5. */
 export function acquireCommand(request: LockRequest, value?: Uint8Array): Uint8Array {
-  const { number, kind, name, isShared, mayWait, pid, ttlMs, clock } = request
+  const { number, kind, name, isShared, mayWait, pid, clock } = request
+  const ttlMs = Math.ceil(request.ttlMs)
   const flags = (isShared ? Flag.SHARED : 0) | (mayWait ? Flag.MAY_WAIT : 0)
   const command = { kind: 'acquire', number, lockKind: kind, name, flags, pid, ttlMs, clock } as const
   return encodeWith(COMMAND, value === undefined ? command : { ...command, kind: 'campaign', value })

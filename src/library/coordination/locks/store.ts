@@ -22,7 +22,7 @@ export interface LockInfo {
 export interface Leader<Value = unknown> extends LockHolder {
   /** The leader's term, which increases with every new leader. */
   readonly term: number
-  /** What the leader has published, if anything. */
+  /** The value that the leader has published, if any. */
   readonly value?: Value
 }
 

@@ -115,7 +115,7 @@ export function changeCommand({ map, key, value, expected, isEphemeral, ttlMs, c
     map,
     key,
     expected: isExpected ? expected : 0,
-    ttlMs,
+    ttlMs: Math.ceil(ttlMs),
     clock,
     value: value ?? NO_VALUE,
   })
@@ -141,7 +141,7 @@ export function transactCommand(
   const writes = requests.map(({ key, value, isEphemeral, ttlMs }) => ({
     flags: flagsOf(value, isEphemeral) | (ttlMs === 'keep' ? MapFlag.KEEP_TTL : 0),
     key,
-    ttlMs: ttlMs === 'keep' ? 0 : ttlMs,
+    ttlMs: ttlMs === 'keep' ? 0 : Math.ceil(ttlMs),
     value: value ?? NO_VALUE,
   }))
   return encodeWith(COMMAND, { kind: 'transact', map, conditions, writes })
@@ -149,7 +149,14 @@ export function transactCommand(
 
 /** Encodes an increment of a counter. `ttlMs` applies only if the entry has no expiry yet. */
 export function incrementCommand(map: string, key: string, by: number, ttlMs: number): Uint8Array {
-  return encodeWith(COMMAND, { kind: 'increment', map, key, isNegative: by < 0, amount: Math.abs(by), ttlMs })
+  return encodeWith(COMMAND, {
+    kind: 'increment',
+    map,
+    key,
+    isNegative: by < 0,
+    amount: Math.abs(by),
+    ttlMs: Math.ceil(ttlMs),
+  })
 }
 
 function flagsOf(value: Uint8Array | undefined, isEphemeral: boolean | 'keep'): number {

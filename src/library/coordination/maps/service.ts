@@ -2,6 +2,7 @@
 // of the service. Out: reads and writes on the store.
 
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
+import { stoppedIfUnreachable } from '../../core/event-stream.js'
 import type { Strictness } from '../../core/ignored-input.js'
 import type { HeldLease } from '../common/lease.js'
 import type { VersionedValue } from './history.js'
@@ -60,7 +61,8 @@ export class MapService {
   async watch<Value>(request: WatchRequest<Value>): Promise<MapTracking<Value>> {
     const watch = await this.access.read(store => store.watch(request))
     if (request.requireQuorum === true) this.monitorQuorum()
-    return watch
+    const { entries, revision, unreadable } = watch
+    return Object.assign(stoppedIfUnreachable(watch), { entries, revision, unreadable })
   }
 
   /** Call this after a read, when a watch that requires a quorum has been added. */

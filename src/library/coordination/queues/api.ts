@@ -6,97 +6,26 @@
 import { checkOptions } from '../../core/options.js'
 import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import type { ValueFormat } from '../../core/values.js'
+import { Job } from './job.js'
 import {
   checkedPutOptions,
+  checkJobId,
   DEAD_LETTER_CHECKS,
   type DeadLetterOptions,
   type DeadLetterSelection,
-  type FailOptions,
-  failureOf,
   type PutOptions,
   selectedIds,
   TAKE_CHECKS,
   type TakeOptions,
 } from './options.js'
-import { attemptsOf, deliveryEnd, PUT_BACK } from './records.js'
-import type { JobClaim, Jobs } from './service.js'
-import type { DeadLetterInfo, QueueInfo } from './store.js'
-
-const LEFT_UNFINISHED = deliveryEnd('crashed', 'the worker left its loop or block without finishing the job')
+import type { JobCounts } from './records.js'
+import type { Jobs } from './service.js'
+import type { DeadLetterInfo, JobDetails, QueueInfo } from './store.js'
+import { type JobHandler, QueueWorker, type WorkOptions } from './worker.js'
 
 export interface DeadLetter<Value> extends DeadLetterInfo {
   /** Undefined if the job is not JSON. A queue that is opened with `{ bytes: true }` lists its bytes. */
   readonly value: Value | undefined
-}
-
-export class Job<Value> {
-  /** The job's id. Ids increase with every job. */
-  readonly id: number
-  readonly value: Value
-  /** The number of deliveries so far, including this one. */
-  readonly attempts: number
-  /** Why the previous attempt failed. */
-  readonly lastError: string | undefined
-  readonly #jobs: Jobs
-  readonly #claim: JobClaim
-
-  /** Use `queue.take()` to get a job. */
-  constructor(jobs: Jobs, claim: JobClaim, value: Value) {
-    const job = claim.ticket!.job!
-    this.id = job.id
-    this.value = value
-    this.attempts = attemptsOf(job)
-    this.lastError = job.lastError
-    this.#jobs = jobs
-    this.#claim = claim
-  }
-
-  /** Aborts when the job may be redelivered; `signal.reason` says why. */
-  get signal(): AbortSignal {
-    return this.#claim.signal
-  }
-
-  /** Acknowledges the job, which is then never redelivered. If the call rejects, it may be. */
-  done(): Promise<void> {
-    return this.#jobs.acknowledge(this.#claim)
-  }
-
-  /**
-   * Ends this attempt. The job is retried after its backoff, or becomes a dead letter if this was its last attempt.
-   * Does nothing if the job is already done or lost.
-   */
-  async fail(error?: unknown, options?: FailOptions): Promise<void> {
-    await this.#jobs.end(this.#claim, failureOf(error, options, this.#jobs.context))
-  }
-
-  /** Returns the job to the queue without a backoff, ahead of all newer jobs. The attempt counts. */
-  async putBack(): Promise<void> {
-    checkSurplusArguments(
-      'job.putBack',
-      arguments,
-      [],
-      this.#jobs.context,
-      'For a delay, use fail(error, { delayMs }).',
-    )
-    await this.#jobs.end(this.#claim, PUT_BACK)
-  }
-
-  /** Restarts the time to live (`ttlMs`). Rejects with OwnershipLostError if the job may have been redelivered. */
-  async renew(): Promise<void> {
-    checkSurplusArguments(
-      'job.renew',
-      arguments,
-      [],
-      this.#jobs.context,
-      'It restarts the ttlMs that was passed to take.',
-    )
-    await this.#jobs.renew(this.#claim)
-  }
-
-  /** Ends the attempt as a crash would, unless the job is done. */
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#jobs.end(this.#claim, LEFT_UNFINISHED)
-  }
 }
 
 export class JobQueue<Value> {
@@ -140,6 +69,33 @@ export class JobQueue<Value> {
         if (isLeft) await job[Symbol.asyncDispose]()
       }
     }
+  }
+
+  /** Starts a worker. A job is done when `handler` returns, and fails when it throws. */
+  work(handler: JobHandler<Value>, options: WorkOptions<Value> = {}): QueueWorker {
+    checkSurplusArguments('queue.work', arguments, ['handler', 'options'], this.#jobs.context)
+    return new QueueWorker(this.#jobs, this.name, this.#format, handler, options)
+  }
+
+  /** The number of jobs in each state. Unlike `info`, it is fast for a queue of any length. */
+  async counts(): Promise<JobCounts> {
+    checkSurplusArguments('queue.counts', arguments, [], this.#jobs.context, 'It counts all states.')
+    return this.#jobs.access.read(store => store.counts(this.name))
+  }
+
+  /** Reads a job without taking it. Undefined if it is done or deleted. Its value is undefined if it is not JSON. */
+  async get(id: number): Promise<JobDetails<Value | undefined> | undefined> {
+    checkSurplusArguments('queue.get', arguments, ['id'], this.#jobs.context)
+    checkJobId('id', id)
+    const job = await this.#jobs.access.read(store => store.get(this.name, id))
+    return job && { ...job, value: this.#tryDecode(job.value) }
+  }
+
+  /** Deletes a pending or delayed job. Resolves with false if it is taken, a dead letter, or does not exist. */
+  async cancel(id: number): Promise<boolean> {
+    checkSurplusArguments('queue.cancel', arguments, ['id'], this.#jobs.context)
+    checkJobId('id', id)
+    return (await this.#jobs.access.write('queue.cancel', { queue: this.name, id })).cancelled
   }
 
   async info(): Promise<QueueInfo> {

@@ -76,7 +76,10 @@ const TIMED_COMMANDS = {
 } as const
 /** The commands of feature level 4. */
 export const TIMED_QUEUE_COMMAND = variantOf(TIMED_COMMANDS, unknownCommand)
-export const QUEUE_COMMAND = variantOf({ ...TIMED_COMMANDS, forget: [13, recordOf({ queue: TEXT })] }, unknownCommand)
+export const QUEUE_COMMAND = variantOf(
+  { ...TIMED_COMMANDS, forget: [13, recordOf({ queue: TEXT })], cancel: [14, recordOf({ queue: TEXT, id: U53 })] },
+  unknownCommand,
+)
 export type JobCommand = Decoded<typeof QUEUE_COMMAND>
 
 export function putCommand(queue: string, value: Uint8Array, clock: number): Uint8Array {
@@ -84,7 +87,7 @@ export function putCommand(queue: string, value: Uint8Array, clock: number): Uin
 }
 
 export function takeCommand({ number, queue, mayWait, pid, ttlMs, clock }: TakeRequest): Uint8Array {
-  return encodeWith(QUEUE_COMMAND, { kind: 'take', number, queue, mayWait, pid, ttlMs, clock })
+  return encodeWith(QUEUE_COMMAND, { kind: 'take', number, queue, mayWait, pid, ttlMs: Math.ceil(ttlMs), clock })
 }
 
 /** Sent by the owner. Acknowledges the job. */
@@ -149,4 +152,9 @@ export function deadLettersCommand(
 /** Forgets the deduplication ids of jobs that are gone. Needs feature level 5. */
 export function forgetIdsCommand(queue: string): Uint8Array {
   return encodeWith(QUEUE_COMMAND, { kind: 'forget', queue })
+}
+
+/** Deletes a pending or delayed job. Needs feature level 5. */
+export function cancelJobCommand(queue: string, id: number): Uint8Array {
+  return encodeWith(QUEUE_COMMAND, { kind: 'cancel', queue, id })
 }

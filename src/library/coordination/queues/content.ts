@@ -6,7 +6,15 @@ import { DeduplicationIds } from './deduplication.js'
 import type { JobRecords } from './job-records.js'
 import { QueueSizes } from './layout.js'
 import { JobOrder, type JobRow, mergeRows } from './order.js'
-import { asFresh, type JobTicket, type QueuedJob, type RememberedId, timeAfter } from './records.js'
+import {
+  asFresh,
+  type JobCounts,
+  type JobState,
+  type JobTicket,
+  type QueuedJob,
+  type RememberedId,
+  timeAfter,
+} from './records.js'
 
 /** Expired deduplication ids of an idle queue are forgotten together, at multiples of this time. */
 const FORGET_MICROS = 10_000_000
@@ -85,6 +93,37 @@ export class QueueContent {
     return mergeRows([this.#backingOff.rows(), this.#scheduled.rows()])
   }
 
+  /** Delayed jobs that are due at `time` count as pending. */
+  countsAt(time: number): JobCounts {
+    const due = this.#backingOff.countUntil(time) + this.#scheduled.countUntil(time)
+    const { pendingCount, delayedCount, taken, dead } = this
+    return { pending: pendingCount + due, delayed: delayedCount - due, taken: taken.size, dead: dead.size }
+  }
+
+  /** A job of this queue, and its state at `time`. It is valid until the state changes. */
+  find(id: number, time: number): { readonly job: QueuedJob; readonly state: JobState } | undefined {
+    const job = this.#records.peek(id, this.name)
+    if (job === undefined) {
+      for (const ticket of this.taken) if (ticket.job!.id === id) return { job: ticket.job!, state: 'taken' }
+      return undefined
+    }
+    if (this.dead.has(0, id)) return { job, state: 'dead' }
+    if (this.#scheduled.has(job.at, id) || this.#backingOff.has(job.at, id))
+      return { job, state: job.at > time ? 'delayed' : 'pending' }
+    if (this.returned.has(0, id)) return { job, state: 'pending' }
+    return this.fresh.hasId(id) ? { job: asFresh(job), state: 'pending' } : undefined
+  }
+
+  /** Removes a pending or delayed job. Returns false if this queue has none with that id. */
+  cancel(id: number, time: number): boolean {
+    const at = this.#records.peek(id, this.name)?.at
+    if (at === undefined) return false
+    if (this.returned.delete(0, id)) this.#backingOff.delete(at, id)
+    else if (!this.#scheduled.delete(at, id) && !this.fresh.deleteId(id)) return false
+    this.remove(this.#takeQueued(id), time)
+    return true
+  }
+
   /** Counts a new job. The caller holds it until it passes it to `enqueue`, `addDead` or `remove`. */
   register(job: QueuedJob): void {
     this.#records.sizes.addJob(job, 1)
@@ -145,10 +184,15 @@ export class QueueContent {
     const isReturned = this.returned.size > this.#backingOff.size
     const id = isReturned ? this.returned.shift(this.dueUntil) : this.fresh.shift()
     if (id === undefined) return undefined
+    const job = this.#takeQueued(id)
+    return isReturned ? job : asFresh(job)
+  }
+
+  #takeQueued(id: number): QueuedJob {
     const job = this.#records.take(id, this.name)
     this.#queuedSizes.addJob(job, -1)
     this.ids?.move(job, 'queued', 'held')
-    return isReturned ? job : asFresh(job)
+    return job
   }
 
   /** Removes the pending and the delayed jobs. */

@@ -51,6 +51,12 @@ export class JobRecords {
     this.#jobs.set(keyOf(id), VALUE.finish(), value)
   }
 
+  /** The job may be deleted, or belong to another queue. Its value is valid until the state changes. */
+  peek(id: number, queue: string): QueuedJob | undefined {
+    const record = this.#jobs.get(keyOf(id))
+    return record && unpackJob(id, queue, record)
+  }
+
   take(id: number, queue: string): QueuedJob {
     const job = ownJob(unpackJob(id, queue, this.#jobs.get(keyOf(id))))
     this.#jobs.delete(keyOf(id))

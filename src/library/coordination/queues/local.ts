@@ -8,10 +8,18 @@ import type { ServiceReplica } from '../service/service-replica.js'
 import type { StateCopy } from '../service/state-copy.js'
 import { collect, type Work } from '../state/steps.js'
 import type { QueueHeading } from './queue-set.js'
-import type { JobTicket, QueuedJob } from './records.js'
+import type { JobCounts, JobTicket, QueuedJob } from './records.js'
 import { attemptsOf } from './records.js'
 import type { QueueAnswer, QueueTable } from './state.js'
-import type { DeadLetterInfo, JobInfo, OwnJobTicket, QueueInfo, QueueStore, StoredDeadLetter } from './store.js'
+import type {
+  DeadLetterInfo,
+  JobDetails,
+  JobInfo,
+  OwnJobTicket,
+  QueueInfo,
+  QueueStore,
+  StoredDeadLetter,
+} from './store.js'
 
 /** A reading of the service clock, in microseconds. */
 interface ServiceClockReading {
@@ -39,6 +47,24 @@ export class LocalQueueStore implements QueueStore {
     return scanInTurn(turn, () => {
       const time = readClock(this.#replica)
       return runInSteps(this.#replica.timers, table.listings.list(queue, time.now, describerAt(time)))
+    })
+  }
+
+  async counts(queue: string): Promise<JobCounts> {
+    const content = (await this.#copy.sync()).byName.get(queue)
+    return content?.countsAt(readClock(this.#replica).now) ?? { pending: 0, delayed: 0, taken: 0, dead: 0 }
+  }
+
+  async get(queue: string, id: number, turn?: ScanTurn): Promise<JobDetails<Uint8Array> | undefined> {
+    const table = await this.#copy.sync()
+    return scanInTurn(turn, async () => {
+      const time = readClock(this.#replica)
+      const found = table.byName.get(queue)?.find(id, time.now)
+      if (found === undefined) return undefined
+      const { job, state } = found
+      const info = state === 'delayed' || state === 'dead' ? describerAt(time)[state](job) : infoOf(job)
+      const { lastError, value } = job
+      return { ...info, state, value: new Uint8Array(value), ...(lastError !== undefined && { lastError }) }
     })
   }
 

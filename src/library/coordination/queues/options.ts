@@ -6,12 +6,10 @@ import { checkBoolean, checkWhole, U32_MAX, wrongArgument } from '../../core/arg
 import { reportIgnored, type Strictness } from '../../core/ignored-input.js'
 import { checkOptions } from '../../core/options.js'
 import { checkName } from '../../core/values.js'
-import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
+import { checkTime, DURATION_MAX_MS, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
 import type { AddJobRequest } from './commands.js'
 import { type DeliveryEnd, deliveryEnd } from './records.js'
 
-/** The longest delay, ten years. It keeps service times in microseconds within the safe integers. */
-export const JOB_DELAY_MAX_MS = 3650 * 86_400_000
 /** A longer error is truncated, because every replica stores it with the job. */
 export const JOB_ERROR_LENGTH_MAX = 1000
 const DEFAULT_DEDUPLICATION_MS = 600_000
@@ -71,7 +69,7 @@ export const PUT_CHECKS = {
 }
 export const FAIL_CHECKS = { retry: checkBoolean, delayMs: checkDelay }
 export const TAKE_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime }
-export const DEAD_LETTER_CHECKS = { after: checkId, limit: checkCount }
+export const DEAD_LETTER_CHECKS = { after: checkJobId, limit: checkCount }
 
 export function checkedPutOptions(options: PutOptions, strictness: Strictness): CheckedPutOptions {
   checkOptions(options, PUT_CHECKS, 'queue.put', strictness)
@@ -135,7 +133,7 @@ export function selectedIds(selection: DeadLetterSelection): readonly number[] |
     throw wrongArgument('ids', "a job id, an array of job ids or 'all'", selection)
   }
   const ids: readonly number[] = typeof selection === 'number' ? [selection] : [...selection]
-  for (const id of ids) checkId('a job id', id)
+  for (const id of ids) checkJobId('a job id', id)
   return ids
 }
 
@@ -145,15 +143,15 @@ function wholeMs(ms: number | null | undefined): number | undefined {
 
 /** Fractions are allowed, because applications compute delays with random jitter. */
 function checkDelay(name: string, value: unknown): void {
-  if (typeof value === 'number' && value >= 0 && value <= JOB_DELAY_MAX_MS) return
-  throw wrongArgument(name, `a number from 0 to ${JOB_DELAY_MAX_MS} (ten years)`, value)
+  if (typeof value === 'number' && value >= 0 && value <= DURATION_MAX_MS) return
+  throw wrongArgument(name, `a number from 0 to ${DURATION_MAX_MS} (ten years)`, value)
 }
 
 function checkCount(name: string, value: unknown): void {
   checkWhole(name, value, 1, U32_MAX)
 }
 
-function checkId(name: string, value: unknown): void {
+export function checkJobId(name: string, value: unknown): void {
   checkWhole(name, value, 0, Number.MAX_SAFE_INTEGER)
 }
 

@@ -15,6 +15,9 @@ interface Chunk {
   /** The sum of the values, and a lower bound of them. */
   sum: number
   min: number
+  /** Bounds of the ids, so that a search skips most chunks. */
+  minId: number
+  maxId: number
   /** True if a copy of the order may read the chunk, so it must not change. */
   isShared: boolean
 }
@@ -46,13 +49,31 @@ export class JobOrder {
     return this.#seek(rank, id).isFound
   }
 
+  /** Like `has`, for an order that is not sorted. */
+  hasId(id: number): boolean {
+    return this.#search(id) !== undefined
+  }
+
+  /** Like `delete`, for an order that is not sorted. */
+  deleteId(id: number): boolean {
+    const found = this.#search(id)
+    if (found !== undefined) this.#remove(found.index, found.at)
+    return found !== undefined
+  }
+
+  /** The number of rows up to and including this rank. */
+  countUntil(rank: number): number {
+    const { index, at } = this.#seek(rank, Number.POSITIVE_INFINITY)
+    return this.#chunks.slice(0, index).reduce((total, { cells }) => total + cells.length, at) / WIDTH
+  }
+
   add(rank: number, id: number, value = 0): void {
     const { index, at } = this.#seek(rank, id)
     if (index === this.#chunks.length) {
       this.push(rank, id, value)
       return
     }
-    const { cells } = this.#count(index, 1, value)
+    const { cells } = this.#count(index, 1, id, value)
     cells.splice(at, 0, rank, id, value)
     const half = (WIDTH * CHUNK_ROWS_MAX) / 2
     if (cells.length > 2 * half)
@@ -64,7 +85,7 @@ export class JobOrder {
     if (last === undefined || last.cells.length === WIDTH * CHUNK_ROWS_MAX) {
       this.#chunks.push(chunkOf([rank, id, value]))
       this.size++
-    } else this.#count(this.#chunks.length - 1, 1, value).cells.push(rank, id, value)
+    } else this.#count(this.#chunks.length - 1, 1, id, value).cells.push(rank, id, value)
   }
 
   /** `other` must not be used afterwards. */
@@ -137,21 +158,32 @@ export class JobOrder {
     return { index, at, isFound: cells[at] === rank && cells[at + 1] === id }
   }
 
+  #search(id: number): { index: number; at: number } | undefined {
+    for (let index = 0; index < this.#chunks.length; index++) {
+      const { cells, minId, maxId } = this.#chunks[index]!
+      if (id < minId || id > maxId) continue
+      for (let at = 0; at < cells.length; at += WIDTH) if (cells[at + 1] === id) return { index, at }
+    }
+    return undefined
+  }
+
   #remove(index: number, at: number): number {
     const { id, value } = rowAt(this.#chunks[index]!.cells, at)
-    const { cells } = this.#count(index, -1, value)
+    const { cells } = this.#count(index, -1, id, value)
     if (cells.length === WIDTH) this.#chunks.splice(index, 1)
     else cells.splice(at, WIDTH)
     return id
   }
 
   /** Counts a row that is about to be added or removed, and returns its chunk for writing. */
-  #count(index: number, sign: 1 | -1, value: number): Chunk {
+  #count(index: number, sign: 1 | -1, id: number, value: number): Chunk {
     // rule: shared-job-order-is-copied
     if (this.#chunks[index]!.isShared) this.#chunks[index] = chunkOf([...this.#chunks[index]!.cells])
     const chunk = this.#chunks[index]!
     chunk.sum += sign * value
     chunk.min = Math.min(chunk.min, value)
+    chunk.minId = Math.min(chunk.minId, id)
+    chunk.maxId = Math.max(chunk.maxId, id)
     this.size += sign
     return chunk
   }
@@ -162,10 +194,12 @@ function rowAt(cells: readonly number[], at: number, offset = 0): JobRow {
 }
 
 function chunkOf(cells: number[]): Chunk {
-  const chunk = { cells, sum: 0, min: Number.POSITIVE_INFINITY, isShared: false }
+  const chunk = { cells, sum: 0, min: Number.POSITIVE_INFINITY, minId: cells[1]!, maxId: 0, isShared: false }
   for (let at = 2; at < cells.length; at += WIDTH) {
     chunk.sum += cells[at]!
     chunk.min = Math.min(chunk.min, cells[at]!)
+    chunk.minId = Math.min(chunk.minId, cells[at - 1]!)
+    chunk.maxId = Math.max(chunk.maxId, cells[at - 1]!)
   }
   return chunk
 }

@@ -44,6 +44,12 @@ export interface QueuedJob {
   at: number
 }
 
+/** A `pending` job waits for a worker, and a `delayed` one for the end of its delay or backoff. */
+export type JobState = 'pending' | 'delayed' | 'taken' | 'dead'
+
+/** The number of jobs in each state. */
+export type JobCounts = Readonly<Record<JobState, number>>
+
 /** A worker's request for a job. `job` is undefined while it waits. */
 export interface JobTicket extends TimedTicket {
   readonly queue: string
@@ -78,6 +84,7 @@ export function deliveryEnd(outcome: DeliveryEnd['outcome'], error?: string, del
   return { outcome, error, delayMs }
 }
 
+export const UNSEEN = deliveryEnd('unseen')
 export const PUT_BACK = deliveryEnd('returned', 'the worker put the job back')
 
 export function newJob(

@@ -1,7 +1,9 @@
 // Job queues on the coordination server (spec: coordination-calls 5). In: reads. Out: calls.
 
 import type { StoreConnection } from '../client/connection.js'
-import type { OwnJobTicket, QueueInfo, QueueStore, StoredDeadLetter } from './store.js'
+import { withDates } from '../client/server-caller.js'
+import type { JobCounts } from './records.js'
+import type { JobDetails, OwnJobTicket, QueueInfo, QueueStore, StoredDeadLetter } from './store.js'
 
 export class RemoteQueueStore implements QueueStore {
   readonly #connection: StoreConnection
@@ -17,6 +19,15 @@ export class RemoteQueueStore implements QueueStore {
 
   async info(queue: string): Promise<QueueInfo> {
     return this.#connection.server.listWithDates<QueueInfo>('queue.info', { queue })
+  }
+
+  counts(queue: string): Promise<JobCounts> {
+    return this.#connection.server.call('queue.counts', { queue })
+  }
+
+  async get(queue: string, id: number): Promise<JobDetails<Uint8Array> | undefined> {
+    const { server } = this.#connection
+    return withDates((await server.call<{ job?: JobDetails<Uint8Array> }>('queue.get', { queue, id })).job)
   }
 
   async deadLetters(

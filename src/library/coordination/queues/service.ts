@@ -9,7 +9,7 @@ import type { Timer } from '../../core/timers.js'
 import type { Claim, ClaimRequest } from '../service/claim.js'
 import { ExpiringClaims } from '../service/expiring-claims.js'
 import { jobErrorText, type TakeOptions } from './options.js'
-import { type DeliveryEnd, deliveryEnd } from './records.js'
+import { type DeliveryEnd, deliveryEnd, UNSEEN } from './records.js'
 import type { OwnJobTicket, QueueAccess } from './store.js'
 
 /**
@@ -19,8 +19,6 @@ import type { OwnJobTicket, QueueAccess } from './store.js'
 const SET_ASIDE_MS = 5000
 /** At most one warning about undecodable jobs in this time. */
 const WARNING_INTERVAL_MS = 60_000
-
-const UNSEEN = deliveryEnd('unseen')
 
 interface Request extends ClaimRequest {
   readonly queue: string
@@ -120,6 +118,13 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
     if (needsSwitch) this.access.checkUpgraded('job.fail')
     this.#deliveries.set(claim.number, { claim, end })
     await this.release(claim)
+  }
+
+  /** Takes a job from the application, whose signal aborts. The attempt counts. */
+  revoke(claim: JobClaim, reason: string): void {
+    if (claim.state !== 'held') return
+    claim.lose(new OwnershipLostError(`${this.nameOf(claim.request)} was lost: ${reason}`))
+    this.releaseLost(claim)
   }
 
   /** Releases jobs that the application has not received. Otherwise other nodes would count them as attempts. */

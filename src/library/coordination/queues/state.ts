@@ -74,7 +74,7 @@ export class QueueTable {
   readonly legacy: LegacyView = {
     snapshot: () => encodeQueues(this.#set, this.#head(false)),
     effect: () => this.#oldEffect(),
-    isUnknownAt: level => level < V0_2_LEVEL && this.#last?.command.kind === 'forget',
+    isUnknownAt: level => level < V0_2_LEVEL && ['forget', 'cancel'].includes(this.#last?.command.kind ?? ''),
   }
   readonly #output: QueueOutput
   readonly #background: Background
@@ -83,7 +83,7 @@ export class QueueTable {
   /** The wall-clock time of the last command that carried one. */
   #clock = 0
   #isTimed = false
-  #canForget = false
+  #hasAllCommands = false
   /** True if the state was restored from a version 2 snapshot. It then keeps that format at any feature level. */
   #wasTimed = false
   /** True if the state may contain what version 1 cannot express. */
@@ -106,7 +106,7 @@ export class QueueTable {
 
   featureLevelChanged(level: number): void {
     this.#isTimed = !isBaseLevel(level)
-    this.#canForget = level >= V0_2_LEVEL
+    this.#hasAllCommands = level >= V0_2_LEVEL
     this.#mayHaveOptions ||= this.#isTimed
   }
 
@@ -194,6 +194,8 @@ export class QueueTable {
         return this.#clear(this.#set.change(command.queue))
       case 'forget':
         return this.#forget(this.#set.change(command.queue))
+      case 'cancel':
+        return this.#cancel(this.#set.change(command.queue), command.id)
       case 'requeueDead':
       case 'removeDead':
         return this.#changeDead(command)
@@ -216,7 +218,7 @@ export class QueueTable {
   }
 
   #decode(bytes: Uint8Array): JobCommand {
-    if (this.#canForget) return decodeWith(QUEUE_COMMAND, bytes)
+    if (this.#hasAllCommands) return decodeWith(QUEUE_COMMAND, bytes)
     // rule: job-options-begin-at-switch
     if (this.#isTimed) return decodeWith(TIMED_QUEUE_COMMAND, bytes)
     return decodeWith(UNTIMED_QUEUE_COMMAND, bytes)
@@ -300,6 +302,13 @@ export class QueueTable {
     queue.clear(this.#time)
     this.#settle(queue)
     return { state: 'done' }
+  }
+
+  #cancel(queue: QueueContent, id: number): QueueAnswer {
+    const isFound = queue.cancel(id, this.#time)
+    if (isFound) this.#change = 'other'
+    this.#settle(queue)
+    return { state: 'changed', count: Number(isFound) }
   }
 
   #forget(queue: QueueContent): QueueAnswer {
@@ -424,7 +433,7 @@ export class QueueTable {
     if (command.kind === 'add' && this.#change === 'appended') {
       return [{ owner, command: putCommand(command.queue, command.value, command.clock) }]
     }
-    if (!['add', 'end', 'wake', 'requeueDead', 'removeDead', 'forget'].includes(command.kind)) return 'same'
+    if (!['add', 'end', 'wake', 'requeueDead', 'removeDead', 'forget', 'cancel'].includes(command.kind)) return 'same'
     // With no ticket numbers, the `return` command only updates the older client's clock.
     const numbers = command.kind === 'end' ? [...new Set(command.ends.map(({ number }) => number))] : []
     return [{ owner, command: returnCommand(numbers, this.#clock) }]

@@ -2,7 +2,7 @@
 // with calls to the coordination server.
 
 import type { StoreAccess } from '../common/store-access.js'
-import type { JobTicket } from './records.js'
+import type { JobCounts, JobState, JobTicket } from './records.js'
 import type { QUEUE_WRITES } from './writes.js'
 
 export interface JobInfo {
@@ -18,6 +18,17 @@ export interface DeadLetterInfo extends JobInfo {
 }
 
 export type StoredDeadLetter = DeadLetterInfo & { readonly value: Uint8Array }
+
+export interface JobDetails<Value> extends JobInfo {
+  readonly state: JobState
+  readonly value: Value
+  /** Why the last attempt failed. */
+  readonly lastError?: string
+  /** Set for a delayed job. */
+  readonly dueAt?: Date
+  /** Set for a dead letter. */
+  readonly failedAt?: Date
+}
 
 export interface QueueInfo {
   /** The pending jobs, in delivery order. */
@@ -38,6 +49,8 @@ export interface QueueStore {
   /** The ticket of a request of this process. */
   ticket(number: number): OwnJobTicket | undefined
   info(queue: string): Promise<QueueInfo>
+  counts(queue: string): Promise<JobCounts>
+  get(queue: string, id: number): Promise<JobDetails<Uint8Array> | undefined>
   /** The dead letters with an id above `after`, ordered by id. */
   deadLetters(queue: string, after: number | undefined, limit: number | undefined): Promise<readonly StoredDeadLetter[]>
 }

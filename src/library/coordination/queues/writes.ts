@@ -10,6 +10,7 @@ import { submitUpgraded } from '../service/upgraded-command.js'
 import type { TakeRequest } from './commands.js'
 import {
   addJobCommand,
+  cancelJobCommand,
   clearQueueCommand,
   deadLettersCommand,
   doneCommand,
@@ -56,15 +57,21 @@ export const QUEUE_WRITES = {
     return { id: answer.id }
   },
 
+  async 'queue.cancel'(
+    sink: Sink,
+    { queue, id }: InQueue & { readonly id: number },
+  ): Promise<{ readonly cancelled: boolean }> {
+    const answer = await submitUpgraded(sink, 'queue.cancel', cancelJobCommand(queue, id), V0_2_LEVEL)
+    if (answer.state !== 'changed') throw noAnswer(queue)
+    return { cancelled: answer.count > 0 }
+  },
+
   async 'queue.clear'(sink: Sink, { queue }: InQueue): Promise<void> {
     await sink.submit(clearQueueCommand(queue))
   },
 
   async 'queue.forgetDeduplicationIds'(sink: Sink, { queue }: InQueue): Promise<{ readonly count: number }> {
-    const answer = await sink.submit(level => {
-      if (level < V0_2_LEVEL) throw sink.service.unsupported('forgetDeduplicationIds')
-      return forgetIdsCommand(queue)
-    })
+    const answer = await submitUpgraded(sink, 'forgetDeduplicationIds', forgetIdsCommand(queue), V0_2_LEVEL)
     if (answer.state !== 'changed') throw noAnswer(queue)
     return { count: answer.count }
   },

@@ -22,7 +22,7 @@ export class Claim<Request extends ClaimRequest, Held> {
   /** The claim's record in the replicated state, once it is granted. */
   ticket: Held | undefined
   /** Fires when the time to live expires. */
-  timer: Timer | undefined
+  timer: Pick<Timer, 'cancel'> | undefined
   /** When that timer is due, on the monotonic clock. */
   expiresAtMs = Number.POSITIVE_INFINITY
   /** Resolves when the claim is granted. */

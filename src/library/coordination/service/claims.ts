@@ -12,6 +12,7 @@ import {
   WaitTimeoutError,
 } from '../../core/errors.js'
 import type { Restarter } from '../../core/restarter.js'
+import { afterLongDelay } from '../../core/timers.js'
 import type { WaitOptions } from '../../core/wait-options.js'
 import { clock } from '../common/clock.js'
 import type { HeldLease } from '../common/lease.js'
@@ -323,7 +324,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     // Other clients wait longer than LATE_GRANT_MS before they expire the claim, so the holder notices first.
     const delayMs = Math.max(1, Math.min(ttlMs, leftMs + LATE_GRANT_MS))
     // rule: holder-expires-first
-    claim.timer = this.access.timers.after(delayMs, expire)
+    claim.timer = afterLongDelay(this.access.timers, delayMs, expire)
     claim.expiresAtMs = this.access.timers.now() + delayMs
   }
 

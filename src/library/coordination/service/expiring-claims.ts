@@ -39,7 +39,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
     if (this.isHeld(claim)) return
     claim.signal.throwIfAborted()
     if (claim.state === 'held')
-      throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost: its ttlMs or its lease has ended`)
+      throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost: its ttlMs or its lease has expired`)
   }
 
   checkHeld(claim: Claim<Request, Held>): void {

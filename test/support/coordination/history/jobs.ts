@@ -2,7 +2,7 @@
 // backoff has passed, and twice only for a documented cause (holds.ts). A repeated put adds no job.
 
 import assert from 'node:assert/strict'
-import type { Job, JobQueue } from '../../../../src/library/coordination/queues/api.js'
+import type { Job, JobQueue } from '../../../../src/index.js'
 import { WaitTimeoutError } from '../../../../src/library/core/errors.js'
 import type { Client } from './deployment.js'
 import { Holds } from './holds.js'

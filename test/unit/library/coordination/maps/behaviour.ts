@@ -2,8 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { RevisionUnavailableError } from '../../../../../src/index.js'
 import { TRANSACTION_ITEMS_MAX } from '../../../../../src/library/coordination/maps/options.js'
+import { EventStream } from '../../../../../src/library/core/event-stream.js'
 import type { StoreCluster } from '../../../../support/coordination/store-cluster.js'
 
 export function mapBehaviour(stores: StoreCluster): void {
@@ -206,5 +209,41 @@ export function mapBehaviour(stores: StoreCluster): void {
       const seen = (await stores.drain(each)).map(({ key, value, isResync }) => isResync || `${key} ${value}`)
       assert.deepEqual(seen, ['here undefined', 'a 1', 'a 2', 'a undefined'])
     }
+  })
+
+  it('take a time to live of up to ten years, and round it up', async () => {
+    const map = stores.on(1).map<number>('decade')
+    const ttlMs = 3650 * 86_400_000 - 0.5
+    await map.set('a', 1, { ttlMs })
+    await map.increment('b', 1, { ttlMs })
+    await map.update('c', () => 1, { ttlMs })
+    for (const key of 'abc') assert.ok(Math.abs((await map.getEntry(key))!.ttlMs! - ttlMs) < 1000)
+    await stores.on(1).lock('decade', { ttlMs }, () => stores.cluster.advance(5))
+    await assert.rejects(map.set('a', 1, { ttlMs: ttlMs + 1 }), /ttlMs must be .*ten years/)
+    await map.clear()
+  })
+
+  it('stop a watch that is unreachable, but not one whose loop waits', async t => {
+    const map = stores.on(1).map<number>('unreachable')
+    const streams = t.mock.method(EventStream.prototype, 'push').mock
+    const stops = t.mock.method(EventStream.prototype, 'stop').mock
+    const seen: unknown[] = []
+    const follow = async (last: number) => {
+      for await (const { value } of await map.watch()) if (value === last) return seen.push(value)
+      return assert.fail()
+    }
+    follow(1)
+    follow(2)
+    await stores.cluster.advance(0)
+    await map.set('a', 1)
+    setFlagsFromString('--expose-gc')
+    while (!stops.calls.some(stop => streams.calls.some(push => push.this === stop.this))) {
+      await stores.cluster.advance(0)
+      runInNewContext('gc()')
+      await stores.cluster.advance(0)
+    }
+    await map.set('a', 2)
+    await stores.cluster.advance(0)
+    assert.deepEqual(seen, [1, 2])
   })
 }

@@ -2,8 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { JOB_DELAY_MAX_MS, JOB_ERROR_LENGTH_MAX } from '../../../../../src/library/coordination/queues/options.js'
+import { JOB_ERROR_LENGTH_MAX } from '../../../../../src/library/coordination/queues/options.js'
+import { DURATION_MAX_MS } from '../../../../../src/library/core/wait-options.js'
 import type { StoreCluster } from '../../../../support/coordination/store-cluster.js'
+import { workerBehaviour } from './worker-behaviour.js'
 
 const NO_JOB = { code: 'CS_ERR_TIMEOUT' }
 
@@ -176,7 +178,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     await queue.put('x')
     const job = await queue.take()
     const calls: [() => Promise<unknown>, RegExp][] = [
-      [() => queue.put('y', { delayMs: JOB_DELAY_MAX_MS + 1 }), /^delayMs must be a number from 0/],
+      [() => queue.put('y', { delayMs: DURATION_MAX_MS + 1 }), /^delayMs must be a number from 0/],
       [() => queue.put('y', { backoffMs: Number.NaN }), /^backoffMs must/],
       [() => queue.put('y', { maxAttempts: 0 }), /^maxAttempts must/],
       [() => queue.put('y', { backoffMs: 5, maxBackoffMs: 4 }), /^maxBackoffMs must be at least backoffMs/],
@@ -190,8 +192,40 @@ export function queueBehaviour(stores: StoreCluster): void {
     ]
     for (const [call, message] of calls) await assert.rejects(call, { code: 'CS_ERR_INVALID_PARAM', message })
     await job.done()
-    await queue.put('late', { delayMs: JOB_DELAY_MAX_MS })
+    await queue.put('late', { delayMs: DURATION_MAX_MS })
     const { jobs, delayed } = await queue.info()
     assert.deepEqual([jobs.length, delayed.length], [0, 1])
   })
+
+  it('count, read and cancel jobs in each state', async () => {
+    const [jobs, other, foreign] = [queueOn(1, 'states'), queueOn(2, 'states'), queueOn(2, 'foreign')]
+    const ids = await Promise.all(
+      ['dead', 'retry', 'taken', 'back', 'new'].map(job => jobs.put(job, { deduplicationId: job })),
+    )
+    ids.push(await jobs.put('due', { delayMs: 10 }), await jobs.put('later', { delayMs: 60_000 }))
+    await (await jobs.take()).fail('bad', { retry: false })
+    await (await jobs.take()).fail('busy', { delayMs: 60_000 })
+    const taken = await jobs.take({ ttlMs: DURATION_MAX_MS - 0.5 })
+    await (await jobs.take()).putBack()
+    await foreign.put('x')
+    await stores.cluster.advance(20)
+    assert.deepEqual(await other.counts(), { pending: 3, delayed: 2, taken: 1, dead: 1 })
+    const found = await Promise.all(ids.map(id => other.get(id)))
+    assert.equal(
+      found.map(job => `${job?.state} ${job?.attempts}`).join(),
+      'dead 1,delayed 1,taken 1,pending 1,pending 0,pending 0,delayed 0',
+    )
+    assert.deepEqual(found[4], { id: ids[4], state: 'pending', value: 'new', attempts: 0 })
+    assert.ok(found[0]?.failedAt instanceof Date && found[1]?.dueAt instanceof Date && found[1].lastError === 'busy')
+    const elsewhere = await Promise.all(ids.flatMap(id => [foreign.get(id), foreign.cancel(id)]))
+    assert.deepEqual(elsewhere.filter(Boolean), [])
+    assert.deepEqual(await Promise.all(ids.map(id => other.cancel(id))), [false, true, false, true, true, true, true])
+    await taken.done()
+    assert.equal(await jobs.put('new', { deduplicationId: 'new' }), ids[4])
+    assert.deepEqual([await jobs.get(ids[4]!), await jobs.cancel(ids[4]!)], [undefined, false])
+    assert.deepEqual(await jobs.counts(), { pending: 0, delayed: 0, taken: 0, dead: 1 })
+    await assert.rejects(jobs.cancel('1' as never), /id must be/)
+  })
+
+  workerBehaviour(stores)
 }

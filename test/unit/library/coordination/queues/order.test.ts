@@ -29,3 +29,11 @@ it('an order of jobs behaves like a sorted array, and its copies do not change',
     assert.deepEqual([...copy.reversed()], before.reverse())
   }
 })
+
+it('an order of several chunks counts by rank, and deletes by id without changing its copy', () => {
+  const order = new JobOrder()
+  for (let rank = 0; rank < 1000; rank++) order.add((rank * 7) % 1000, 1000 - rank)
+  const copy = order.copy()
+  assert.equal(order.countUntil(599), 600)
+  for (let id = 1; id <= 1000; id++) assert.ok(order.deleteId(id) && !order.hasId(id) && copy.hasId(id))
+})

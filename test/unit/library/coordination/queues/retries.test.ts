@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import {
   addJobCommand,
+  cancelJobCommand,
   clearQueueCommand,
   deadLettersCommand,
   doneCommand,
@@ -246,6 +247,17 @@ describe('a deduplication id', () => {
     assert.deepEqual([queue.put(2, options), queue.take(), queueNames(queue.table)], [duplicate, undefined, ['q']])
     queue.ms = 1100
     assert.deepEqual(queue.put(2, options), { state: 'added', id: 2 })
+  })
+
+  it('is all that remains of a cancelled job, from level 5 on', () => {
+    const queue = new Timed()
+    queue.put(1, options)
+    assert.throws(() => queue.apply(cancelJobCommand('q', 1)), RangeError)
+    const [table, cleared] = [tableAt(5, queue.table.snapshot()), tableAt(5, queue.table.snapshot())]
+    table.apply(cancelJobCommand('q', 1), WORKER)
+    cleared.apply(clearQueueCommand('q'), WORKER)
+    assert.deepEqual([table.snapshot(), table.stored.bytes], [cleared.snapshot(), cleared.stored.bytes])
+    assert.deepEqual([table.legacy.effect(), table.legacy.isUnknownAt?.(4)], ['snapshot', true])
   })
 
   it('can be forgotten from level 5 on', () => {

@@ -1,0 +1,209 @@
+// Runs a handler for the jobs of one queue, several at a time, through outages and until it is stopped. In: the handler
+// and its options. Out: requests for jobs, the end of each delivery, and reports of errors.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { RateLimitedLog } from '../../../base/log-rate-limit.js'
+import { escapeControls } from '../../../base/printable.js'
+import { checkAmount, checkFunction, checkWhole } from '../../core/arguments.js'
+import { ClosedError, ClusterError } from '../../core/errors.js'
+import { checkOptions } from '../../core/options.js'
+import { afterLongDelay, type Timer } from '../../core/timers.js'
+import type { ValueFormat } from '../../core/values.js'
+import { checkTime } from '../../core/wait-options.js'
+import { Job } from './job.js'
+import { jobErrorText, type TakeOptions } from './options.js'
+import { UNSEEN } from './records.js'
+import type { JobClaim, Jobs } from './service.js'
+
+/** Every replica holds a record for each running job and each request. */
+const CONCURRENCY_MAX = 10_000
+/** The pause after a request for a job has failed. */
+const RETRY_MS = 1000
+/** The interval between the warnings of a worker grows to this. */
+const WARNING_INTERVAL_MS = 60_000
+/** A request that fails with one of these codes would fail again. */
+const PERMANENT_ERRORS: readonly number[] = [CsError.ACCESS, CsError.INVALID_PARAM, CsError.TOO_BIG]
+
+const WORK_CHECKS = {
+  concurrency: (name: string, value: unknown): void => checkWhole(name, value, 1, CONCURRENCY_MAX),
+  ttlMs: checkTime,
+  onError: checkFunction,
+}
+
+export type JobHandler<Value> = (job: Job<Value>) => unknown
+
+export interface WorkOptions<Value> {
+  /** How many handlers run at once. The default is 1. */
+  readonly concurrency?: number
+  /** A job is redelivered after this time, even if its handler hangs. `job.renew` restarts the time. */
+  readonly ttlMs?: number
+  /** Called when a job fails or is lost, and without a job when a request fails. By default, a warning is logged. */
+  readonly onError?: (error: unknown, job: Job<Value> | undefined) => void
+}
+
+export interface WorkerStopOptions {
+  /** After this time, running jobs are aborted and redelivered. By default there is no limit. */
+  readonly waitMs?: number
+}
+
+export class QueueWorker {
+  /** Resolves after `stop` or the `close` of the cluster. Rejects after an error from which it cannot recover. */
+  readonly stopped: Promise<void>
+  readonly #jobs: Jobs
+  readonly #queue: string
+  readonly #format: ValueFormat<unknown>
+  readonly #handler: JobHandler<unknown>
+  readonly #options: WorkOptions<unknown>
+  readonly #warnings: RateLimitedLog
+  readonly #requests = new Set<AbortController>()
+  /** A job counts until its handler has finished, even if it is lost. */
+  readonly #running = new Set<JobClaim>()
+  #pause: Timer | undefined
+  #isStopping = false
+  #failure: unknown
+  #finish: () => void = () => {}
+
+  /** Use `queue.work()` to start a worker. */
+  constructor(
+    jobs: Jobs,
+    queue: string,
+    format: ValueFormat<unknown>,
+    handler: JobHandler<never>,
+    options: WorkOptions<never>,
+  ) {
+    const { context } = jobs
+    checkFunction('handler', handler)
+    checkOptions(options, WORK_CHECKS, 'queue.work', context)
+    if (context.departure.isClosed) throw new ClosedError('the cluster')
+    this.#jobs = jobs
+    this.#queue = queue
+    this.#format = format
+    this.#handler = handler as JobHandler<unknown>
+    this.#options = { ...options } as WorkOptions<unknown>
+    this.#warnings = new RateLimitedLog(
+      (level, _, line) => context.alert(level, line),
+      'warning',
+      'CPG',
+      WARNING_INTERVAL_MS,
+    )
+    this.stopped = new Promise((resolve, reject) => {
+      this.#finish = () => (this.#failure === undefined ? resolve() : reject(this.#failure))
+    })
+    this.stopped.catch(error => context.alert('error', this.#describe('has stopped', error)))
+    this.#advance()
+  }
+
+  /** Takes no more jobs, and resolves when the running ones have finished. A handler must not await it. */
+  async stop(options: WorkerStopOptions = {}): Promise<void> {
+    const { context } = this.#jobs
+    checkOptions(options, { waitMs: checkAmount }, 'worker.stop', context)
+    const waitMs = options.waitMs ?? undefined
+    this.#stopRequests()
+    const timer = waitMs ? afterLongDelay(context.timers, waitMs, () => this.#abort()) : undefined
+    if (waitMs === 0) this.#abort()
+    this.#advance()
+    await this.stopped.catch(() => {})
+    timer?.cancel()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop()
+  }
+
+  #stopRequests(): void {
+    this.#isStopping = true
+    this.#pause?.cancel()
+    for (const request of this.#requests) request.abort()
+  }
+
+  #abort(): void {
+    for (const claim of this.#running) this.#jobs.revoke(claim, 'the worker was stopped before the job had finished')
+    this.#finish()
+  }
+
+  /** The requests grow with the load, so that workers share a few jobs, and a frozen one holds few back. */
+  #advance(): void {
+    const running = this.#running.size
+    if (this.#isStopping) {
+      if (running + this.#requests.size === 0) this.#finish()
+      return
+    }
+    const wanted = Math.min(running + 1, (this.#options.concurrency ?? 1) - running)
+    while (this.#pause === undefined && this.#requests.size < wanted) this.#request()
+  }
+
+  async #request(): Promise<void> {
+    const request = new AbortController()
+    const { signal } = request
+    const { ttlMs } = this.#options
+    const options: TakeOptions = ttlMs ? { signal, ttlMs } : { signal }
+    this.#requests.add(request)
+    try {
+      const { claim, value } = await this.#jobs.take(this.#queue, options, (claim, bytes) => ({
+        claim,
+        value: this.#format.decode(bytes),
+      }))
+      if (this.#isStopping) this.#jobs.end(claim, UNSEEN)
+      else this.#run(claim, new Job(this.#jobs, claim, value))
+    } catch (error) {
+      if (!this.#isStopping) this.#requestFailed(error)
+    }
+    this.#requests.delete(request)
+    this.#advance()
+  }
+
+  #requestFailed(error: unknown): void {
+    const { departure, timers } = this.#jobs.context
+    if (departure.isClosed || !(error instanceof ClusterError) || PERMANENT_ERRORS.includes(error.number)) {
+      if (!(error instanceof ClosedError)) this.#failure = error
+      this.#stopRequests()
+    } else if (this.#pause === undefined) {
+      this.#pause = timers.after(RETRY_MS, () => {
+        this.#pause = undefined
+        this.#advance()
+      })
+      this.#report(error, undefined)
+    }
+  }
+
+  async #run(claim: JobClaim, job: Job<unknown>): Promise<void> {
+    const handler = this.#handler
+    this.#running.add(claim)
+    try {
+      await handler(job)
+      // The handler may have finished the attempt itself.
+      if (claim.state === 'held') await job.done()
+      else job.signal.throwIfAborted()
+    } catch (error) {
+      this.#report(error, job)
+      await job.fail(error, {}).catch(() => this.#putBackLater(job))
+    }
+    this.#running.delete(claim)
+    this.#advance()
+  }
+
+  /** Feature level 1 has no `fail`, and so no backoff. */
+  async #putBackLater(job: Job<unknown>): Promise<void> {
+    await new Promise<void>(resolve => this.#jobs.context.timers.after(RETRY_MS, resolve))
+    await job.putBack()
+  }
+
+  async #report(error: unknown, job: Job<unknown> | undefined): Promise<void> {
+    const { onError } = this.#options
+    try {
+      if (onError) await onError(error, job)
+      else this.#warn(job ? `failed in attempt ${job.attempts} of job ${job.id}` : 'cannot take jobs for now', error)
+    } catch (thrown) {
+      this.#warn('got an error from onError', thrown)
+    }
+  }
+
+  #warn(what: string, error: unknown): void {
+    const now = this.#jobs.context.timers.now()
+    if (this.#warnings.ready(now)) this.#warnings.write(now, this.#describe(what, error))
+  }
+
+  #describe(what: string, error: unknown): string {
+    return escapeControls(`A worker of the queue '${this.#queue}' ${what}: ${jobErrorText(error)}`)
+  }
+}
