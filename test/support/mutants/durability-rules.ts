@@ -369,7 +369,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('coordination/replica/late-replies', {
     'has its whole time to live': [['a late grant is not renewed', skip('late-grant-is-renewed')]],
     'aborts before the next grant': [
-      ['a holder counts its time to live from the reply', set('holder-expires-first', '$0.after(ttlMs, $2)')],
+      ['a holder counts its time to live from the reply', set('holder-expires-first', 'afterLongDelay($1, ttlMs, $3)')],
     ],
     'ends a lease after it was sent': [
       ['the lease runs from the reply', rewrite('lease-runs-from-sending', 'this.confirm(this.#timers.now())')],
