@@ -1,0 +1,442 @@
+"""Runs the calls of docs/spec/coordination-calls.md in sessions. Handles are local, because those of a server end with
+the connection. All state belongs to an event loop in a background thread, which runs while the program works."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import inspect
+import math
+import os
+import threading
+from contextlib import suppress
+from time import monotonic
+from typing import Awaitable, Callable
+
+from corosync_client import CallError
+from corosync_sessions import PROBE_INTERVAL, Connection, Session, Settings
+from corosync_sessions import check_number, failure, numbers, spawn, unknown_result, within
+
+LAST_REPLY = 5  # seconds that a reply may take after `waitMs`, or in `close`
+DRIFT = 0.001  # by how much a server's clock may run faster
+JOB_ERROR_LENGTH_MAX = 1000
+
+SERVICES = {"lock": "locks", "election": "locks", "map": "maps", "queue": "queues", "channel": "events"}
+# A call that is in neither list is never repeated.
+READS = """ping lock.list election.list election.leader map.get map.has map.entries map.page queue.info queue.counts
+    queue.job queue.deadLetters""".split()
+WRITES = """map.set map.swap map.delete map.clear map.increment map.transaction queue.put queue.cancel queue.clear
+    queue.forgetDeduplicationIds queue.requeueDeadLetters queue.removeDeadLetters""".split()
+
+
+def as_bytes(value: str | bytes) -> bytes:
+    return value.encode() if isinstance(value, str) else value
+
+
+class Claim:
+    """A request for a lock, a leadership or a job, and then its handle. `CALLS` are the calls on a handle."""
+
+    CALLS: tuple[str, ...] = ("lease", "renew", "lost", "close")
+    RENEW = ""
+
+    def __init__(self, session: Session, _call: str):
+        self.session = session
+        self.number = next(numbers)
+        self.ttl = self.expires_at = math.inf
+        self.grant: object = None
+        self.reason: str | None = None  # why it has ended
+
+    def _release(self) -> tuple[str, dict]:
+        raise NotImplementedError
+
+    def _ticket(self) -> dict:
+        return self.session.connection.tickets.get(self.number, {})
+
+    def _current_grant(self) -> object:
+        return self._ticket().get("fence") or self._ticket().get("job", {}).get("id")
+
+    async def _request(self, call: str, args: dict, wait_ms: float, ttl_ms: int | None, refusal: str) -> dict:
+        """Returns the granted ticket. It asks again if the request is lost, as when the session expires."""
+        if ttl_ms is not None:
+            check_number("ttlMs", ttl_ms, 1)
+            self.ttl = ttl_ms / 1000 * (1 - DRIFT)
+        args = {**args, "mayWait": wait_ms > 0, "pid": os.getpid(), "ttlMs": ttl_ms or 0}
+        deadline = monotonic() + wait_ms / 1000
+        try:
+            while True:
+                reason = refusal
+                try:
+                    if await self._attempt(call, args, deadline):
+                        self.grant = self._current_grant()
+                        spawn(self.lost())
+                        return self._ticket()
+                except CallError as error:
+                    if error.name not in ("WriteSkippedError", "ResultUnknownError"):
+                        raise
+                    reason = str(error)
+                if monotonic() >= deadline:
+                    raise failure("TIMEOUT", reason, "WaitTimeoutError")
+                self.number = next(numbers)
+        except BaseException:
+            self._end("the request was cancelled")
+            raise
+
+    async def _attempt(self, call: str, args: dict, deadline: float) -> bool:
+        def is_decided() -> object:
+            return not self._ticket() or (self._current_grant() and self.session.lease_left() > 0)
+
+        self.expires_at = monotonic() + self.ttl
+        state = (await self.session.write(call, {**args, "number": self.number}))["state"]
+        if not await self.session.until(is_decided, deadline - monotonic()) or not self._ticket():
+            return False
+        # The time of the grant is unknown, so the time to live counts from a request.
+        if self.ttl < math.inf and (state == "waiting" or self.expires_at - monotonic() < self.ttl / 2):
+            await self._restart_ttl()
+        return bool(self._ticket())
+
+    async def _restart_ttl(self) -> None:
+        sent_at = monotonic()
+        await self.session.write(self.RENEW, {"number": self.number})
+        self.expires_at = sent_at + self.ttl
+
+    def valid_ms(self) -> int:
+        """Once this has returned 0, it always does, and the claim is released."""
+        left_ms = int(1000 * min(self.session.lease_left(), self.expires_at - monotonic()))
+        if not self.reason and (self.session.end or left_ms <= 0 or self._current_grant() != self.grant):
+            cause = "its lease or its ttlMs has ended" if left_ms <= 0 else "the cluster has released it"
+            self._end(f"the ownership was lost: {self.session.end or cause}")
+        return 0 if self.reason else left_ms
+
+    def _end(self, reason: str, *write) -> Awaitable[dict]:
+        """The release continues after a timeout. Otherwise the session would keep the claim for ever."""
+
+        async def release() -> dict:
+            try:
+                return await self.session.write(*(write or self._release())) if self.session.id else {}
+            except CallError:
+                if write and self._ticket():
+                    await self.session.write(*self._release())
+                raise
+
+        self.reason = reason
+        self.session.notify()
+        return spawn(asyncio.shield(spawn(release())))
+
+    async def lease(self) -> dict:
+        if valid_ms := self.valid_ms():
+            return {"validMs": valid_ms}
+        raise failure("INTERRUPT", str(self.reason), "OwnershipLostError")
+
+    async def renew(self) -> dict:
+        await self.lease()
+        renewal = spawn(self._restart_ttl())
+        renewal.add_done_callback(lambda _: self.session.notify())
+        await self._while_held(renewal.done)
+        if self.valid_ms():
+            renewal.result()
+        return await self.lease()
+
+    async def lost(self) -> dict:
+        await self._while_held(lambda: False)
+        return {"reason": self.reason, "validMs": 0}
+
+    async def _while_held(self, is_done: Callable[[], bool]) -> None:
+        while (valid_ms := self.valid_ms()) and not is_done():
+            with suppress(CallError):
+                await self.session.until(lambda: is_done() or not self.valid_ms(), valid_ms / 1000)
+
+    async def close(self, *write) -> dict:
+        if self.valid_ms():
+            await self._end("the handle was closed", *write)
+        return {}
+
+
+class Lock(Claim):
+    RENEW = "lock.renew"
+
+    async def open(self, name: str, shared: bool = False, waitMs: float = math.inf, ttlMs: int | None = None) -> dict:
+        args = {"name": name, "kind": 0, "isShared": shared}
+        ticket = await self._request("lock.request", args, waitMs, ttlMs, f"the lock '{name}' was not free in time")
+        return {"fence": ticket["fence"], "validMs": self.valid_ms()}
+
+    def _release(self) -> tuple[str, dict]:
+        return "lock.release", {"numbers": [self.number]}
+
+
+class Leadership(Lock):
+    CALLS = (*Claim.CALLS, "election.publish")
+
+    async def open(
+        self, name: str, value: str | bytes | None = None, waitMs: float = math.inf, ttlMs: int | None = None
+    ) -> dict:
+        call, args = "lock.request", {"name": name, "kind": 1, "isShared": False}
+        if value is not None:
+            call, args = "lock.campaign", {"name": name, "value": as_bytes(value)}
+        ticket = await self._request(call, args, waitMs, ttlMs, f"the election '{name}' was not won in time")
+        return {"term": ticket["fence"], "validMs": self.valid_ms()}
+
+    async def publish(self, value: str | bytes) -> dict:
+        await self.lease()
+        await self.session.write("lock.publish", {"number": self.number, "value": as_bytes(value)})
+        await self.lease()
+        return {}
+
+
+class Job(Claim):
+    CALLS = (*Claim.CALLS, "job.done", "job.fail", "job.putBack")
+    RENEW = "queue.renew"
+
+    async def open(self, queue: str, waitMs: float = math.inf, ttlMs: int | None = None) -> dict:
+        ticket = await self._request("queue.request", {"queue": queue}, waitMs, ttlMs, f"there was no job in '{queue}'")
+        job = ticket["job"]
+        result = {name: job[name] for name in ("id", "value", "lastError") if name in job}
+        return {**result, "attempts": job["grants"] - job["unseen"], "validMs": self.valid_ms()}
+
+    def _outcome(self, outcome: str, **details) -> tuple[str, dict]:
+        return "queue.release", {"ends": [{"number": self.number, "outcome": outcome, **details}]}
+
+    def _release(self) -> tuple[str, dict]:
+        return self._outcome("abandoned", error=self.reason) if self.grant else self._outcome("unseen")
+
+    async def done(self) -> dict:
+        await self.lease()
+        result = await self._end("the handle was closed", "queue.acknowledge", {"number": self.number})
+        if result.get("state") != "done":
+            raise failure("INTERRUPT", "the job was lost before it was acknowledged", "OwnershipLostError")
+        return {}
+
+    async def fail(
+        self, error: object = "the worker gave no reason", retry: bool = True, delayMs: float | None = None
+    ) -> dict:
+        text = str(error).encode("utf-16-le", "replace")[: 2 * JOB_ERROR_LENGTH_MAX].decode("utf-16-le", "ignore")
+        details: dict = {"error": text}
+        if delayMs is not None:
+            check_number("delayMs", delayMs, 0)
+            if not retry:
+                raise failure("INVALID_PARAM", "delayMs must be absent if retry is false")
+            details["delayMs"] = math.ceil(delayMs)
+        return await super().close(*self._outcome("failed" if retry else "rejected", **details))
+
+    async def putBack(self) -> dict:
+        return await super().close(*self._outcome("returned", error="the worker put the job back"))
+
+    async def close(self) -> dict:
+        return await super().close(*self._outcome("crashed", error="the worker closed the handle of the job"))
+
+
+class Reopened:
+    """A handle of a server, which is opened again on the next one. A channel needs nothing else."""
+
+    CALLS: tuple[str, ...] = ("close", "channel.publish", "channel.clear", "channel.subscribe")
+
+    def __init__(self, session: Session, call: str):
+        self.session, self.call = session, call
+        self.connection: Connection | None = None
+        self.reason: str | None = None  # why it has ended
+
+    async def open(self, **args) -> dict:
+        self.args = args
+        return await self.session.repeat(self._open_on)
+
+    async def _open_on(self, connection: Connection, **args) -> dict:
+        result = await connection.call(self.call, {**self.args, **args})
+        self.connection, self.handle = connection, result["handle"]
+        return result
+
+    async def handle_on(self, connection: Connection) -> dict:
+        if connection is not self.connection:
+            await self._open_on(connection)
+        return {"handle": self.handle}
+
+    async def close(self) -> dict:
+        self.reason = "the handle was closed"
+        spawn(self.connection.call("close", {"handle": self.handle}))
+        self.session.notify()
+        return {}
+
+
+class Stream(Reopened):
+    CALLS = ("next", "stop", "close")
+    is_stopped = needs_quorum = False
+    _batch: asyncio.Future | None = None  # outlasts a timeout, so that no event is lost
+
+    async def next(self) -> dict:
+        session = self.session
+        if not (batch := self._batch):
+            batch = self._batch = spawn(session.repeat(self._read))
+            batch.add_done_callback(lambda _: session.notify())
+        while not await session.until(lambda: batch.done() or self.reason, PROBE_INTERVAL):
+            if self.needs_quorum and session.lease_left() <= 0:
+                raise failure("TRY_AGAIN", "no server with a majority has replied for a lease", "NoQuorumError")
+        if self._batch is not batch:
+            raise failure("BUSY", "the events are already being read")
+        self._batch = None
+        return {"events": [], "done": True} if self.reason else batch.result()
+
+    async def _read(self, connection: Connection) -> dict:
+        if not (self.reason or self.is_stopped):
+            await self.handle_on(connection)
+            if self.reason or self.is_stopped:  # by another thread, meanwhile
+                await (self.close() if self.reason else self.stop())
+        if self.reason or connection is not self.connection:
+            return {"events": [], "done": True}
+        return await connection.call("next", {"handle": self.handle})
+
+    async def stop(self) -> dict:
+        self.is_stopped = True
+        with suppress(ConnectionError):
+            await self.connection.call("stop", {"handle": self.handle})
+        return {}
+
+
+class Watch(Stream):
+    async def open(self, progress: bool = False, requireQuorum: bool = False, **args) -> dict:
+        self.shows_progress, self.needs_quorum = progress, requireQuorum
+        result = await super().open(**args, progress=True)
+        self.args.update(afterRevision=result["revision"], entries=False)
+        return result
+
+    async def _read(self, connection: Connection) -> dict:
+        while True:
+            batch = await super()._read(connection)
+            if batch.get("done"):
+                return batch
+            self.args["afterRevision"] = (batch["events"] or [batch])[-1]["revision"]
+            if batch["events"] or self.shows_progress:
+                return batch
+
+
+class Subscription(Stream):
+    def __init__(self, channel: Reopened):
+        super().__init__(channel.session, "channel.subscribe")
+        self.channel = channel
+
+    async def _open_on(self, connection: Connection) -> dict:
+        result = await super()._open_on(connection, **await self.channel.handle_on(connection))
+        self.args["retained"] = False
+        return result
+
+    async def _read(self, connection: Connection) -> dict:
+        self.is_stopped |= bool(self.channel.reason)
+        if self.args.get("gaps") and connection is not self.connection and not (self.reason or self.is_stopped):
+            await self._open_on(connection)
+            return {"events": [{"isGap": True}]}
+        return await super()._read(connection)
+
+
+CLAIMS = {"lock.acquire": Lock, "election.campaign": Leadership, "queue.take": Job}
+HANDLES = {**CLAIMS, "map.watch": Watch, "election.observe": Stream, "channel.open": Reopened}
+
+
+async def invoke(call: str, method: Callable[..., Awaitable[dict]], args: dict) -> dict:
+    try:
+        inspect.signature(method).bind(**args)
+    except TypeError as error:
+        raise failure("INVALID_PARAM", f"{call}: {error}") from None
+    return await method(**args)
+
+
+class SessionClient:
+    """Passes the calls of any thread to the event loop."""
+
+    def __init__(self, settings: Settings):
+        self.settings, self.pid = settings, os.getpid()
+        self.sessions: dict[str, Session] = {}
+        self.handles: dict[int, Claim | Reopened] = {}
+        self.stopped: concurrent.futures.Future = concurrent.futures.Future()
+        started: concurrent.futures.Future = concurrent.futures.Future()
+
+        async def run() -> None:
+            started.set_result(asyncio.get_running_loop())
+            await asyncio.wrap_future(self.stopped)
+
+        threading.Thread(target=asyncio.run, args=[run()], name="corosync", daemon=True).start()
+        self.loop = started.result()
+        try:
+            self.call("ping", None, {})
+        except BaseException:
+            self.stop()
+            raise
+
+    def call(self, call: str, timeout: float | None, args: dict) -> dict:
+        args = {name: value for name, value in args.items() if value is not None}
+        limit = math.inf if call in ("next", "lost") else self.settings.timeout
+        if call in CLAIMS:
+            check_number("waitMs", wait_ms := args.get("waitMs", math.inf), 0)
+            limit = wait_ms / 1000 + LAST_REPLY
+        return self._run(call, limit if timeout is None else timeout, lambda: self._dispatch(call, args))
+
+    def close(self) -> None:
+        try:
+            with suppress(OSError):  # the cluster then waits for the end of the leases
+                self._run("close", LAST_REPLY, self._close)
+        finally:
+            self.stop()
+
+    def stop(self) -> None:
+        """Ends the thread, and releases nothing."""
+        if os.getpid() == self.pid:
+            with suppress(concurrent.futures.InvalidStateError):
+                self.stopped.set_result(None)
+
+    def _run(self, call: str, seconds: float, work: Callable[[], Awaitable]) -> dict:
+        def reason() -> str:
+            failures = {server: error for each in self.sessions.values() for server, error in each.failures.items()}
+            return "; ".join([f"{call} timed out", *(f"{server}: {error}" for server, error in failures.items())])
+
+        if os.getpid() != self.pid:
+            raise ConnectionError("the client belongs to the parent process: create one after the fork")
+        if not self.stopped.done():
+            result = asyncio.run_coroutine_threadsafe(within(seconds, work(), reason), self.loop)
+            try:
+                concurrent.futures.wait([result, self.stopped], return_when="FIRST_COMPLETED")
+            finally:
+                result.cancel()
+            if not result.cancelled():
+                return result.result()
+        raise ConnectionError("the client is closed")
+
+    async def _close(self) -> None:
+        for handle in self.handles.values():
+            handle.reason = handle.reason or "the client was closed"
+            handle.session.notify()
+        await asyncio.gather(*(session.close() for session in self.sessions.values()))
+
+    async def _dispatch(self, call: str, args: dict) -> dict:
+        if "handle" in args:
+            return await self._call_handle(call, args.pop("handle"), args)
+        service = SERVICES.get(call.split(".")[0], "maps")
+        session = self.sessions[service] = self.sessions.get(service) or Session(service, self.settings)
+        if call in HANDLES:
+            return await self._open(call, HANDLES[call](session, call), args)
+        if call in WRITES:
+            return await session.write(call, args)
+        if call in READS:
+            return await session.repeat(lambda connection: connection.call(call, args))
+        return await self._call_once(await session.connected(), call, args)
+
+    async def _open(self, call: str, handle: Claim | Reopened, args: dict) -> dict:
+        result = {**await invoke(call, handle.open, args), "handle": next(numbers)}
+        self.handles[result["handle"]] = handle
+        return result
+
+    async def _call_handle(self, call: str, number: int, args: dict) -> dict:
+        handle = self.handles.get(number)
+        if not handle or call not in handle.CALLS:
+            raise failure("BAD_HANDLE", f"{number} is not an open handle for {call}")
+        if call == "channel.subscribe":
+            return await self._open(call, Subscription(handle), args)
+        if call.startswith("channel."):
+            args.update(await handle.session.repeat(handle.handle_on))
+            return await self._call_once(handle.connection, call, args)
+        try:
+            return await invoke(call, getattr(handle, call.split(".")[-1]), args)
+        finally:
+            if handle.reason and call.startswith(("close", "job.")):
+                self.handles.pop(number, None)
+
+    async def _call_once(self, connection: Connection, call: str, args: dict) -> dict:
+        try:
+            return await connection.call(call, args)
+        except ConnectionError as error:
+            raise unknown_result(error) from None

@@ -1,0 +1,350 @@
+"""Connections and sessions for corosync_client.py (docs/spec/sessions.md). In: calls. Out: the same calls, repeated
+on other servers until they have a result. Each service has its own connection. Must not know what the calls mean."""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+import itertools
+import json
+import logging
+import math
+import os
+import random
+import re
+import socket
+import ssl
+from contextlib import suppress
+from time import monotonic
+from typing import Awaitable, Callable
+
+from corosync_client import GREETING, CallError, encode, take_message
+
+# Times are in seconds, unless their name says otherwise.
+PROBE_INTERVAL = 0.5  # between heartbeats while a call is pending
+SILENCE_MIN, SILENCE_MAX = 1.5, 10  # before a move; it doubles whenever all servers have failed
+UPLOAD_BYTES_PER_SECOND = 1e6  # a heartbeat waits behind a large request
+INTERRUPTIONS = {f"CS_ERR_{code}" for code in ("TRY_AGAIN", "INTERRUPT", "LIBRARY", "BAD_HANDLE", "BAD_OPERATION")}
+
+log = logging.getLogger("corosync")
+numbers = itertools.count(1)
+tasks: set[asyncio.Future] = set()
+
+
+def failure(code: str, message: str, name: str = "ClusterError", applied: str | None = None) -> CallError:
+    return CallError({"code": f"CS_ERR_{code}", "name": name, "message": message, "applied": applied})
+
+
+def unknown_result(cause: object) -> CallError:
+    return failure("INTERRUPT", f"{cause}; the call may have been applied", "ResultUnknownError", "unknown")
+
+
+def check_number(name: str, value: object, least: float) -> None:
+    if not (isinstance(value, (int, float)) and value >= least):
+        raise failure("INVALID_PARAM", f"{name} must be a number of at least {least}, not {value!r}")
+
+
+def spawn(work: Awaitable) -> asyncio.Future:
+    """Starts a task that need not be awaited."""
+    tasks.add(task := asyncio.ensure_future(work))
+    task.add_done_callback(tasks.discard)
+    task.add_done_callback(lambda _: task.cancelled() or task.exception())
+    return task
+
+
+async def within(seconds: float, work: Awaitable, reason: Callable[[], str] = lambda: "no reply"):
+    """Unlike asyncio.wait_for in some versions of Python, it never drops a result or a cancellation."""
+    task = spawn(work)
+    try:
+        await asyncio.wait([task], timeout=seconds)
+        if not task.done():
+            raise socket.timeout(reason())
+        return task.result()
+    finally:
+        task.cancel()
+
+
+class Settings:
+    """The options of `Client`, completed from the environment and the credential file."""
+
+    def __init__(
+        self,
+        servers: str | list[str] | None,
+        credential_file: str | None = None,
+        token: str | None = None,
+        ca: str | None = None,
+        lease_ms: int = 20_000,
+        timeout: float = 30,
+        label: str | None = None,
+    ):
+        check_number("lease_ms", lease_ms, 1000)
+        check_number("timeout", timeout, 0)
+        self.lease_ms, self.timeout = lease_ms, timeout
+        self.label = label or f"{socket.gethostname()}:{os.getpid()}"
+        file = {}
+        if path := credential_file or os.environ.get("COROSYNC_CREDENTIAL_FILE"):
+            if str(path).lstrip().startswith("{"):
+                raise ValueError("the credential file must be a path, not its content")
+            with open(path, "rb") as stream, suppress(ValueError):
+                file = json.load(stream)
+            if not (isinstance(file, dict) and isinstance(file.get("token"), str)):
+                raise ValueError(f"the credential file {path} must be JSON with a token")
+        self.token = (token or file.get("token") or os.environ.get("COROSYNC_TOKEN", "")).strip()
+        if (ca := ca or file.get("ca")) and "-----BEGIN " not in str(ca):
+            raise ValueError("ca must contain certificates in PEM format; read the file first")
+        self.tls = ssl.create_default_context(cadata=ca.decode() if isinstance(ca, bytes) else ca)
+        if servers is None:
+            servers = os.environ.get("COROSYNC_SERVERS") or file.get("servers")
+        if not servers:
+            raise ValueError("there is no server: pass servers, or set COROSYNC_SERVERS")
+        names = [name.strip() for name in (servers.split(",") if isinstance(servers, str) else servers)]
+        self.addresses = {name: self._parse(name) for name in names}
+        self.last_server: str | None = None
+
+    def _parse(self, server: str) -> dict:
+        if "://" not in server and re.search(r"/|\.sock$", server):
+            return {"path": server}
+        match = re.fullmatch(r"(tls://|tcp://)?([\w.-]+|\[.+\])(?::(\d+))?", server)
+        if not match or match[2].isdigit() or not 0 < (port := int(match[3] or 5410)) < 65536:
+            raise ValueError(f"a server must be HOST:PORT or the path of a socket, not {server.split('@')[-1]!r}")
+        if not self.token:
+            raise ValueError(f"{server} needs a credential: pass credential_file, or set COROSYNC_CREDENTIAL_FILE")
+        if match[1] != "tcp://":
+            return {"host": match[2].strip("[]"), "port": port, "ssl": self.tls}
+        host = "127.0.0.1" if match[2] == "localhost" else match[2].strip("[]")
+        with suppress(ValueError):
+            if ipaddress.ip_address(host).is_loopback:
+                return {"host": host, "port": port}
+        raise ValueError(f"{server} would send the credential unencrypted: tcp:// is only for loopback addresses")
+
+
+class Connection(asyncio.Protocol):
+    """Concurrent calls on one server. They raise ConnectionError if another server may do better."""
+
+    def __init__(self, notify: Callable[[], None]):
+        self.notify = notify
+        self.transport: asyncio.Transport | None = None
+        self.buffer = bytearray()
+        self.pending: dict[int, asyncio.Future] = {}
+        self.pending_bytes = 0
+        self.tickets: dict[int, dict] = {}
+        self.blocked: str | None = None
+        self.is_usable = False
+        self.end: Exception | None = None
+
+    async def open(self, address: dict, token: str) -> None:
+        loop = asyncio.get_running_loop()
+        connect = loop.create_unix_connection if "path" in address else loop.create_connection
+        self.transport, _ = await connect(lambda: self, **address)
+        await self._exchange(0, GREETING + (b"" if "path" in address else encode({"token": token})))
+
+    async def call(self, call: str, args: dict, **fields: int) -> dict:
+        number = next(numbers)
+        reply = await self._exchange(number, encode({"id": number, "call": call, "args": args, **fields}))
+        if "error" in reply:
+            error = CallError(reply["error"])
+            if error.name == "ReplicaFilesError" or (error.code in INTERRUPTIONS and error.name != "WriteSkippedError"):
+                self.close(error)
+                raise ConnectionError(error)
+            raise error
+        result = reply["result"]
+        while call != "more" and "more" in result:
+            for name, part in (await self.call("more", {"handle": result.pop("more")})).items():
+                result[name] = result[name] + part if isinstance(part, list) else part
+        return result
+
+    async def _exchange(self, number: int, frame: bytes) -> dict:
+        if self.end:
+            raise ConnectionError(self.end)
+        self.pending[number] = reply = asyncio.get_running_loop().create_future()
+        self.pending_bytes += len(frame)
+        self.transport.write(frame)
+        try:
+            return await reply
+        except asyncio.CancelledError:
+            # The reply may have a handle or a session that would never be closed.
+            self.close(ConnectionError("no reply"))
+            raise
+        finally:
+            del self.pending[number]
+            self.pending_bytes -= len(frame)
+
+    def data_received(self, data: bytes) -> None:
+        self.buffer += data
+        while not self.end and (message := take_message(self.buffer)):
+            event = message.get("event")
+            if event in (None, "hello"):
+                if (reply := self.pending.get(message.get("id", 0))) and not reply.done():
+                    reply.set_result(message)
+                self.is_usable |= event == "hello"
+                continue
+            if event == "tickets":
+                for number in message["removed"]:
+                    self.tickets.pop(number, None)
+                for ticket in message["changed"]:
+                    self.tickets.setdefault(ticket["number"], {}).update(ticket)
+            elif event == "blocked":
+                self.blocked = message["reason"]
+            elif event == "closing":
+                self.is_usable = False
+            elif event == "stateLost":
+                log.warning("%s", message["message"])
+            elif event == "error":
+                self.close(CallError(message["error"]))
+            self.notify()
+
+    def connection_lost(self, error: Exception | None) -> None:
+        self.close(error or ConnectionError("the server closed the connection"))
+
+    def close(self, reason: Exception) -> None:
+        if self.transport and not self.end:
+            self.transport.abort()
+        self.end, self.is_usable = self.end or reason, False
+        for reply in self.pending.values():
+            if not reply.done():
+                reply.set_exception(ConnectionError(self.end))
+        self.notify()
+
+
+class Session:
+    """Keeps a connection for one service and, from the first write, a session."""
+
+    def __init__(self, service: str, settings: Settings):
+        self.service, self.settings = service, settings
+        self.id: int | None = None
+        self.lease = settings.lease_ms / 1000
+        self.confirmed_at = -math.inf
+        self.connection = Connection(self.notify)  # the last one on which the session was confirmed
+        self.failures: dict[str, Exception] = {}
+        self.end: CallError | None = None
+        self._epochs = itertools.count(1)
+        self._writing = asyncio.Lock()
+        self._changed = asyncio.get_running_loop().create_future()
+        spawn(self._run())
+
+    def lease_left(self) -> float:
+        return self.confirmed_at + self.lease - monotonic()
+
+    def notify(self) -> None:
+        self._changed.set_result(None)
+        self._changed = self._changed.get_loop().create_future()
+
+    async def until(self, condition: Callable[[], object], seconds: float = math.inf) -> bool:
+        deadline = monotonic() + seconds
+        while not self.end:
+            if (is_met := bool(condition())) or monotonic() >= deadline:
+                return is_met
+            await asyncio.wait([self._changed], timeout=deadline - monotonic())
+        raise self.end.with_traceback(None)
+
+    async def connected(self) -> Connection:
+        await self.until(lambda: self.connection.is_usable and self.lease_left() > 0)
+        return self.connection
+
+    async def repeat(self, attempt: Callable[[Connection], Awaitable[dict]]) -> dict:
+        while True:
+            with suppress(ConnectionError):
+                return await attempt(await self.connected())
+
+    async def write(self, call: str, args: dict) -> dict:
+        """Applies a write once. Only one is in flight, so each acknowledges all earlier ones."""
+        async with self._writing:
+            sequence, first_id = next(numbers), None
+            while True:
+                is_repeated = first_id is not None
+                try:
+                    connection = await self.connected()
+                    if is_repeated and first_id != self.id:
+                        raise failure("NOT_EXIST", "the session has expired", "SessionExpiredError")
+                    first_id = self.id or await self._open(connection)
+                    return await connection.call(call, args, sequence=sequence, acknowledged=sequence - 1)
+                except ConnectionError:
+                    continue
+                except CallError as error:
+                    if error.name == "SessionExpiredError":
+                        self._expired(first_id)
+                    elif not (is_repeated and error.code == "CS_ERR_ACCESS"):
+                        raise
+                    raise unknown_result(error) from None
+
+    async def close(self) -> None:
+        async with self._writing:
+            if self.id:
+                with suppress(CallError):
+                    await self.repeat(lambda connection: connection.call("session.close", {"service": self.service}))
+            self.id, self.end = None, failure("BAD_HANDLE", "the client is closed", "ClosedError")
+
+    async def _open(self, connection: Connection) -> int:
+        args = {"service": self.service, "leaseMs": self.settings.lease_ms, "label": self.settings.label}
+        sent_at = monotonic()
+        result = await connection.call("session.open", args)
+        self.id, self.lease, self.confirmed_at = result["session"], result["leaseMs"] / 1000, sent_at
+        return result["session"]
+
+    def _expired(self, session: int | None) -> None:
+        if session and session == self.id:
+            log.warning("The session for %s has expired, and all that it owned is released.", self.service)
+            self.id = None
+            self.connection.tickets.clear()
+            self.notify()
+
+    async def _run(self) -> None:
+        settings, attempts = self.settings, 0
+        servers = sorted(settings.addresses, key=lambda server: (server != settings.last_server, random.random()))
+        for server in itertools.cycle(servers):
+            connection, backoff = Connection(self.notify), 2 ** min(attempts // len(servers), 6)
+            try:
+                await within(self._silence(backoff), connection.open(settings.addresses[server], settings.token))
+                await self._heartbeat(connection, backoff)
+                log.info("%s: connected to %s", self.service, server)
+                self.connection, self.failures, settings.last_server, attempts = connection, {}, server, 0
+                self.notify()
+                await self._keep(connection)
+            except Exception as error:
+                self.failures[server] = connection.end if isinstance(connection.end, CallError) else error
+                log.info("%s: cannot use %s: %s", self.service, server, error)
+            finally:
+                connection.close(ConnectionError(f"the connection to {server} has failed"))
+            # One server may be misconfigured. A running client waits for a certificate to be repaired.
+            errors = self.failures.values()
+            denied = sum(getattr(error, "code", None) == "CS_ERR_ACCESS" for error in errors)
+            unverified = 0 if settings.last_server else sum(isinstance(error, ssl.CertificateError) for error in errors)
+            if 2 * (denied + unverified) > len(servers):
+                self.end = failure("ACCESS" if denied else "SECURITY", f"{server}: {self.failures[server]}")
+            if self.end:
+                return self.notify()
+            attempts += 1
+            await asyncio.sleep(min(0.05 * backoff, 1) * random.uniform(0.5, 1))
+
+    def _silence(self, backoff: int) -> float:
+        return min(min(SILENCE_MIN, self.lease / 4) * backoff, SILENCE_MAX)
+
+    async def _keep(self, connection: Connection) -> None:
+        while not await self.until(lambda: not connection.is_usable, min(PROBE_INTERVAL, self.lease / 8)):
+            if connection.pending or connection.blocked or self.lease_left() < self.lease * 3 / 4:
+                await self._heartbeat(connection, 1)
+        if connection.pending and not connection.end:  # a publication could not be repeated
+            await asyncio.wait(list(connection.pending.values()), timeout=min(PROBE_INTERVAL, self.lease / 8))
+        raise connection.end or ConnectionError("the server is stopping")
+
+    async def _heartbeat(self, connection: Connection, backoff: int) -> None:
+        session, sent_at, is_new = self.id, monotonic(), connection is not self.connection
+        call, args = "session.renew" if session else "service.probe", {"mayWait": not is_new and self.lease >= 4}
+        if session and is_new:
+            call, args = "session.resume", {"session": session, "epoch": next(self._epochs)}
+        limit = self._silence(backoff) + connection.pending_bytes / UPLOAD_BYTES_PER_SECOND
+        reply = spawn(connection.call(call, {"service": self.service, **args}))
+        while not reply.done():
+            received = len(connection.buffer)
+            await asyncio.wait([reply], timeout=limit)
+            if not reply.done() and len(connection.buffer) == received:
+                raise ConnectionError(connection.blocked or "no reply")
+        try:
+            reply.result()
+        except CallError as error:
+            if error.name != "SessionExpiredError":
+                raise
+            self._expired(session)
+        if self.id in (session, None):
+            self.confirmed_at, connection.blocked = sent_at, None
+            self.notify()
