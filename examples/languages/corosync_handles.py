@@ -24,7 +24,7 @@ JOB_ERROR_LENGTH_MAX = 1000
 SERVICES = {"lock": "locks", "election": "locks", "map": "maps", "queue": "queues", "channel": "events"}
 # A call that is in neither list is never repeated.
 READS = """ping lock.list election.list election.leader map.get map.has map.entries map.page queue.info queue.counts
-    queue.job queue.deadLetters""".split()
+    queue.get queue.deadLetters""".split()
 WRITES = """map.set map.swap map.delete map.clear map.increment map.transaction queue.put queue.cancel queue.clear
     queue.forgetDeduplicationIds queue.requeueDeadLetters queue.removeDeadLetters""".split()
 

@@ -301,6 +301,8 @@ class Session:
                 self.notify()
                 await self._keep(connection)
             except Exception as error:
+                if self.end:
+                    return
                 self.failures[server] = connection.end if isinstance(connection.end, CallError) else error
                 log.info("%s: cannot use %s: %s", self.service, server, error)
             finally:
@@ -311,7 +313,6 @@ class Session:
             unverified = 0 if settings.last_server else sum(isinstance(error, ssl.CertificateError) for error in errors)
             if 2 * (denied + unverified) > len(servers):
                 self.end = failure("ACCESS" if denied else "SECURITY", f"{server}: {self.failures[server]}")
-            if self.end:
                 return self.notify()
             attempts += 1
             await asyncio.sleep(min(0.05 * backoff, 1) * random.uniform(0.5, 1))

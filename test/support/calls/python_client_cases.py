@@ -1,0 +1,173 @@
+"""The cases of test/interop/python-client.test.ts. They run in alphabetical order, and the last ends the cluster."""
+
+import json
+import os
+import signal
+import socket
+import sys
+import threading
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import patch
+
+from corosync_client import CallError, Client
+from corosync_sessions import Connection
+
+CLUSTER = json.load(sys.stdin)
+PIDS = CLUSTER["pids"]
+SOCKET = os.environ["COROSYNC_SERVICES_SOCKET"]
+background = ThreadPoolExecutor().submit
+
+
+class Cases(unittest.TestCase):
+    def connect(self, servers=tuple(PIDS), **options) -> Client:
+        client = Client(servers, **{"credential_file": CLUSTER["credential"], **options})
+        self.addCleanup(client._sessions.stop)
+        return client
+
+    def fails(self, kind: str, action, /, *args, **options) -> None:
+        with self.assertRaises(CallError) as caught:
+            action(*args, **options)
+        self.assertIn(kind, (caught.exception.code, caught.exception.name), caught.exception)
+
+    def test_bad_settings(self):
+        self.fails("CS_ERR_ACCESS", self.connect, token="wrong")
+        self.fails("CS_ERR_SECURITY", self.connect, ca=CLUSTER["otherCa"])
+        self.assertRaisesRegex(ValueError, "needs a credential", Client, list(PIDS))
+        self.assertRaisesRegex(ValueError, "JSON with a token", self.connect, credential_file=__file__)
+        self.assertRaisesRegex(ValueError, "HOST:PORT", self.connect, "5410")
+        self.assertRaisesRegex(socket.timeout, "No such file", Client, f"{SOCKET}.absent", timeout=0.3)
+
+    def test_calls_are_the_same_with_and_without_sessions(self):
+        with patch.dict(os.environ, COROSYNC_SERVERS=",".join(PIDS), COROSYNC_CREDENTIAL_FILE=CLUSTER["credential"]):
+            clients = {"tls": Client()}
+        for name, client in {**clients, "direct": Client(), "socket": Client(SOCKET)}.items():
+            with self.subTest(name), client:
+                self.check_streams(client.call, name)
+                self.check_jobs(client.call, name)
+                self.check_locks(client.call, name)
+            self.assertRaises(OSError, client.call, "ping")
+            self.connect().call("lock.acquire", name=name, waitMs=2000)
+
+    def check_streams(self, call, name: str) -> None:
+        watch = call("map.watch", map=name)["handle"]
+        call("map.set", map=name, key="k", value=b"\xff")
+        self.assertEqual(call("next", handle=watch)["events"][0]["value"], b"\xff")
+        call("stop", handle=watch)
+        self.assertTrue(call("next", handle=watch)["done"])
+        channel = call("channel.open", name=name)["handle"]
+        call("channel.publish", handle=channel, value="1", retainMs=60_000)
+        events = call("channel.subscribe", handle=channel, retained=True)["handle"]
+        self.assertEqual(call("next", handle=events)["events"][0]["value"], b"1")
+        call("close", handle=channel)
+        self.assertTrue(call("next", handle=events)["done"])
+
+    def check_jobs(self, call, name: str) -> None:
+        self.fails("WaitTimeoutError", call, "queue.take", queue=name, waitMs=20)
+        call("queue.put", queue=name, value="1")
+        ends = {"job.putBack": {}, "close": {}, "job.fail": {"error": "é" * 2000, "delayMs": 0}, "job.done": {}}
+        for attempts, (end, args) in enumerate(ends.items(), 1):
+            job = call("queue.take", queue=name, waitMs=5000)
+            self.assertEqual((job["value"], job["attempts"]), (b"1", attempts))
+            call(end, handle=job["handle"], **args)
+            self.fails("CS_ERR_BAD_HANDLE", call, "lease", handle=job["handle"])
+        self.assertEqual(job["lastError"], "é" * 1000)
+        self.assertFalse(any(call("queue.info", queue=name).values()))
+
+    def check_locks(self, call, name: str) -> None:
+        first = call("lock.acquire", name=name, ttlMs=400)
+        self.assertLessEqual(call("renew", handle=first["handle"])["validMs"], 400)
+        self.assertGreater(call("lock.acquire", name=name, ttlMs=60_000)["fence"], first["fence"])
+        self.fails("OwnershipLostError", call, "lease", handle=first["handle"])
+        self.fails("WaitTimeoutError", call, "lock.acquire", name=name, waitMs=0)
+        for bad in ({"wait": 1}, {"waitMs": "1"}, {"ttlMs": -1}, {"shared": "yes"}):
+            self.fails("CS_ERR_INVALID_PARAM", call, "lock.acquire", name=name, **bad)
+        call("election.publish", handle=call("election.campaign", name=name, value="1")["handle"], value="2")
+        leaders = call("election.observe", name=name)["handle"]
+        self.assertEqual(call("next", handle=leaders)["events"][0]["leader"]["value"], b"2")
+
+    def test_credential_that_reads_and_is_revoked(self):
+        with Client() as admin:
+            call = self.connect(token=admin.call("credential.add", name="reader", role="read")["token"]).call
+            self.fails("CS_ERR_ACCESS", call, "map.set", map="m", key="k", value="1")
+            watch = call("map.watch", map="m")["handle"]
+            admin.call("credential.revoke", name="reader")
+            self.fails("CS_ERR_ACCESS", call, "next", 10, handle=watch)
+
+    def test_long_list(self):
+        call = self.connect().call
+        for key in "abcde":
+            call("map.set", map="long", key=key, value=bytes(600_000))
+        self.assertEqual([entry["key"] for entry in call("map.entries", map="long")["entries"]], list("abcde"))
+
+    def test_lost_reply(self):
+        receive, dropped = Connection.data_received, []
+
+        def drop_once(connection: Connection, data: bytes) -> None:
+            if dropped or b'"count"' not in data:
+                return receive(connection, data)
+            dropped.append(data)
+            connection.transport.abort()
+
+        call = self.connect().call
+        with patch.object(Connection, "data_received", drop_once):
+            self.assertEqual([call("map.increment", map="m", key="once")["count"] for _ in "12"], [1, 2])
+        self.assertTrue(dropped)
+
+    def test_stalled_client(self):
+        client, resumed = self.connect(lease_ms=1000), threading.Event()
+        lock = client.call("lock.acquire", name="stalled")["handle"]
+        client._sessions.loop.call_soon_threadsafe(resumed.wait)
+        with self.connect() as other:
+            other.call("lock.acquire", name="stalled")
+            resumed.set()
+            self.fails("OwnershipLostError", client.call, "lease", handle=lock)
+            self.assertRaises(socket.timeout, client.call, "lock.acquire", 0.3, name="stalled")
+        client.call("lock.acquire", name="stalled", waitMs=5000)
+
+    def test_three_nodes_of_which_one_freezes_and_one_dies(self):
+        client = self.connect()
+        call = client.call
+
+        def server_of(service: str) -> int:
+            transport = client._sessions.sessions[service].connection.transport
+            return PIDS["%s:%d" % transport.get_extra_info("peername")]
+
+        lock = call("lock.acquire", name="kept")["handle"]
+        lost = background(call, "lost", handle=lock)
+        waiter = background(self.connect().call, "lock.acquire", name="kept")
+        call("queue.put", queue="kept", value="1")
+        job = call("queue.take", queue="kept")["handle"]
+        call("map.set", map="m", key="alive", value="1", ephemeral=True)
+        events = call("channel.subscribe", handle=call("channel.open", name="kept")["handle"], gaps=True)["handle"]
+        watch = call("map.watch", map="counts", requireQuorum=True)["handle"]
+        self.assertRaises(socket.timeout, call, "next", 0.05, handle=watch)
+
+        for fault in (signal.SIGSTOP, signal.SIGKILL):
+            pid, seen = server_of("maps"), []
+            counts = background(lambda: [call("map.increment", map="counts", key=fault.name) for _ in range(50)])
+            while len(seen) < 50:
+                seen += [int(event["value"]) for event in call("next", 20, handle=watch)["events"]]
+                if pid == server_of("maps"):
+                    os.kill(pid, fault)
+            self.assertEqual(seen, list(range(1, 51)))
+            self.assertEqual([result["count"] for result in counts.result()], seen)
+            call("renew", handle=lock)
+            if fault == signal.SIGSTOP:
+                self.assertEqual(call("next", 20, handle=events)["events"], [{"isGap": True}])
+                os.kill(pid, signal.SIGCONT)
+                with self.connect([server for server in PIDS if PIDS[server] == pid]) as returned:
+                    returned.call("lock.list")
+        call("job.done", handle=job)
+        self.assertTrue(call("map.has", map="m", key="alive")["exists"])
+        self.assertFalse(lost.done() or waiter.done())
+
+        os.kill(server_of("locks"), signal.SIGSTOP)
+        stopped_at = time.monotonic()
+        self.assertLess(time.monotonic() + call("lease", handle=lock)["validMs"] / 1000, stopped_at + 6)
+        self.assertIn("lease", lost.result(10)["reason"])
+        self.fails("NoQuorumError", call, "next", 10, handle=watch)
+
+
+unittest.main(verbosity=2)
