@@ -78,12 +78,19 @@ async function etcdctl(endpoints: readonly string[], ...args: string[]): Promise
   return (await promisify(execFile)('etcdctl', [...args, `--endpoints=${endpoints}`], { env })).stdout
 }
 
-export function startEtcd(directory: string, port: number): EtcdServers {
+/** With `tls`, which names files, the traffic of clients and between the servers is encrypted. */
+export function startEtcd(
+  directory: string,
+  port: number,
+  tls?: Readonly<Record<'cert' | 'key' | 'ca', string>>,
+): EtcdServers {
+  const scheme = tls ? 'https' : 'http'
   const clients = IDS.map(id => `127.0.0.1:${port + id}`)
-  const peers = IDS.map(id => `http://127.0.0.1:${port + 10 + id}`)
+  const peers = IDS.map(id => `${scheme}://127.0.0.1:${port + 10 + id}`)
   const start = (id: number, ...more: string[]): ChildProcess =>
     launch(directory, 'etcd', [
-      ...etcdArguments(id, directory, `http://${clients[id - 1]}`, peers),
+      ...etcdArguments(id, directory, `${scheme}://${clients[id - 1]}`, peers),
+      ...(tls ? ['--cert-file', tls.cert, '--key-file', tls.key, '--peer-auto-tls'] : []),
       '--log-level',
       'error',
       ...more,
@@ -109,7 +116,7 @@ export function startEtcd(directory: string, port: number): EtcdServers {
     },
     leader: () =>
       until('etcd', async () => {
-        const stdout = await etcdctl(clients, 'endpoint', 'status', '-w', 'json')
+        const stdout = await etcdctl(clients, 'endpoint', 'status', '-w', 'json', ...(tls ? ['--cacert', tls.ca] : []))
         const all: { Endpoint: string; Status: { leader?: number; header: { member_id: number } } }[] =
           JSON.parse(stdout)
         if (all.length < IDS.length || all.some(({ Status }) => !Status.leader)) return undefined

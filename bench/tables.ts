@@ -101,6 +101,14 @@ export const TABLES: readonly BenchTable[] = [
     isLong: true,
   },
   {
+    name: 'network-clients',
+    what: 'writes and locks over TLS beside etcd, and the cost of idle sessions',
+    program: 'network-clients',
+    quick: ['--rounds', '1', '--seconds', '0.2', '--sessions', '6', '--max-lease', '2'],
+    places: ['network-clients', 'idle-sessions'],
+    isLong: true,
+  },
+  {
     name: 'increments',
     what: 'increments of one key beside plain writes',
     program: 'increments',

@@ -12,6 +12,7 @@ import type { ScanTurn } from '../coordination/common/event-sink.js'
 import { visibleItems } from '../coordination/common/name-access.js'
 import { LockKind } from '../coordination/locks/kind.js'
 import { lockInfosOf } from '../coordination/locks/local.js'
+import { locksOf } from '../coordination/locks/replica.js'
 import type { LockTable } from '../coordination/locks/state.js'
 import type { LockInfo } from '../coordination/locks/store.js'
 import type { MapTable } from '../coordination/maps/state.js'
@@ -74,8 +75,12 @@ function sizesOf(table: MapTable): Work<NonNullable<ServiceListing['maps']>> {
 }
 
 const LISTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) => Work<ServiceListing>>> = {
-  *locks(table: LockTable) {
-    return { locks: yield* lockInfosOf(table, LockKind.LOCK), elections: yield* lockInfosOf(table, LockKind.ELECTION) }
+  *locks(table: LockTable, cluster) {
+    const { sessions } = locksOf(cluster).replica
+    return {
+      locks: yield* lockInfosOf(table, LockKind.LOCK, sessions),
+      elections: yield* lockInfosOf(table, LockKind.ELECTION, sessions),
+    }
   },
   *queues(table: QueueTable, cluster) {
     return { queues: yield* queueInfosOf(table, queuesOf(cluster).replica) }

@@ -5,17 +5,23 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Cluster } from '../../../src/index.js'
+import { ClientListener } from '../../../src/library/access/listener.js'
 import type { CallTable } from '../../../src/library/calls/session.js'
+import { Client } from '../../../src/library/client/client.js'
+import { ClientConnection } from '../../../src/library/client/client-connection.js'
+import { SYSTEM_ENVIRONMENT } from '../../../src/library/client/connector.js'
+import { clientSettingsOf } from '../../../src/library/client/settings.js'
 import { CoordinationServer } from '../../../src/library/coordination/server/server.js'
 import { thinServicesOf } from '../../../src/library/coordination/service/server-choice.js'
 import { SERVER_CALLS } from '../../../src/library/services/server-calls.js'
 import { keepReplica, serviceReplica } from '../../../src/library/services/services.js'
 import { createTestCluster, type TestCluster } from '../../../src/testing.js'
+import { makeSecrets } from '../access/secrets.js'
 import { fakeCluster } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
 
 /** `submitting` is a client of a server of version 0.1.0, and `replicating` one of a server before that. */
-export const STORE_KINDS = ['local', 'remote', 'submitting', 'replicating'] as const
+export const STORE_KINDS = ['local', 'remote', 'submitting', 'replicating', 'tls'] as const
 type StoreKind = (typeof STORE_KINDS)[number]
 
 function callsWithout(names: RegExp): CallTable {
@@ -49,7 +55,8 @@ export class StoreCluster {
   async start(table = CALLS[this.kind] ?? SERVER_CALLS): Promise<void> {
     this.#folder = mkdtempSync(join(tmpdir(), 'corosync-stores-'))
     this.cluster = await createTestCluster({ log: ({ message }) => this.log.push(message) })
-    if (this.kind !== 'local') for (const node of this.cluster.nodes) await this.#serve(node, table)
+    if (this.kind === 'tls') await this.#listen()
+    else if (this.kind !== 'local') for (const node of this.cluster.nodes) await this.#serve(node, table)
   }
 
   /** The handle of the application on that node. */
@@ -78,6 +85,45 @@ export class StoreCluster {
     this.#clients.push(client)
     // The clock does not wait for a handshake.
     for (const service of ['maps', 'locks', 'queues', 'events']) await (await serviceReplica(client, service))!.sync()
+  }
+
+  /** Each client knows one server. Its lease is shorter than a partition of the test cluster. */
+  async #listen(): Promise<void> {
+    const { listen, app } = makeSecrets(this.#folder)
+    // The pause of a new cluster ends before it serves sessions.
+    await (await this.cluster.advanceUntil(this.cluster.node(1).lock('first'))).release()
+    for (const node of this.cluster.nodes) {
+      const { timers, logger: log, isStrict: strict } = node.context
+      const servers = (await ClientListener.start(node, listen)).reading.address
+      const settings = await clientSettingsOf({
+        servers,
+        credentialFile: app.file,
+        leaseMs: 3000,
+        label: `app-${node.nodeId}`,
+        log,
+        strict,
+      })
+      const connection = new ClientConnection(settings, { ...SYSTEM_ENVIRONMENT, timers })
+      await connection.open()
+      this.#clients.push(new Client(connection) as unknown as Cluster)
+    }
+    await this.#openSessions()
+  }
+
+  /** The clock does not wait for the round trips that open a session. */
+  async #openSessions(): Promise<void> {
+    const open = (client: Cluster) => [
+      client.lock('first', { shared: true }, () => {}),
+      client.map('first').clear(),
+      client.queue('first').clear(),
+    ]
+    await this.cluster.advanceUntil(Promise.all(this.#clients.flatMap(open)))
+  }
+
+  /** Ends a partition, and waits until the clients have reconnected. */
+  async heal(): Promise<void> {
+    await this.cluster.heal()
+    if (this.kind === 'tls') await this.#openSessions()
   }
 
   async close(): Promise<void> {

@@ -2,15 +2,16 @@
 
 import type { Timer, Timers } from '../../core/timers.js'
 import { runInSteps, scanInTurn } from '../common/background.js'
-import { dateOf } from '../common/clock.js'
 import type { ScanTurn } from '../common/event-sink.js'
+import { requesterOf } from '../common/requester.js'
 import type { StateCopy } from '../service/state-copy.js'
+import type { SessionTable } from '../state/sessions.js'
 import { collect, type Work } from '../state/steps.js'
 import type { Owner } from '../state/tickets.js'
 import type { LockKindCode } from './kind.js'
 import { LockKind } from './kind.js'
 import type { LockAnswer, LockTable, LockTicket } from './state.js'
-import type { LeaderObserver, LockHolder, LockInfo, LockStore, OwnLockTicket, StoredLeader } from './store.js'
+import type { LeaderObserver, LockInfo, LockStore, OwnLockTicket, StoredLeader } from './store.js'
 
 /** How long `followLeader` keeps the last known leader while the replica catches up or waits for other replicas. */
 const CATCH_UP_MS = 2000
@@ -48,16 +49,18 @@ export class LeaderChanges {
   }
 }
 
+interface LockReplicaView {
+  readonly self: Owner
+  readonly timers: Timers
+  readonly sessions?: SessionTable | undefined
+}
+
 export class LocalLockStore implements LockStore {
   readonly #copy: StateCopy<LockTable, LockAnswer>
-  readonly #replica: { readonly self: Owner; readonly timers: Timers }
+  readonly #replica: LockReplicaView
   readonly #changes: LeaderChanges
 
-  constructor(
-    copy: StateCopy<LockTable, LockAnswer>,
-    replica: { readonly self: Owner; readonly timers: Timers },
-    changes: LeaderChanges,
-  ) {
+  constructor(copy: StateCopy<LockTable, LockAnswer>, replica: LockReplicaView, changes: LeaderChanges) {
     this.#copy = copy
     this.#replica = replica
     this.#changes = changes
@@ -69,29 +72,31 @@ export class LocalLockStore implements LockStore {
 
   async list(kind: LockKindCode, turn?: ScanTurn): Promise<readonly LockInfo[]> {
     const table = await this.#copy.sync()
-    return scanInTurn(turn, () => runInSteps(this.#replica.timers, lockInfosOf(table, kind)))
+    return scanInTurn(turn, () => runInSteps(this.#replica.timers, lockInfosOf(table, kind, this.#replica.sessions)))
   }
 
   async leader(name: string): Promise<StoredLeader | undefined> {
-    return leaderOf((await this.#copy.sync()).holder(LockKind.ELECTION, name))
+    return leaderOf((await this.#copy.sync()).holder(LockKind.ELECTION, name), this.#replica.sessions)
   }
 
   async describeHolder(kind: LockKindCode, name: string): Promise<string | undefined> {
     const holder = this.#copy.machine.holder(kind, name)
     if (holder === undefined) return undefined
-    const { owner, pid, since } = holder
-    return `process ${pid} on node ${owner.nodeId} has held it since ${dateOf(since).toISOString()}`
+    const { nodeId, pid, since, client } = requesterOf(holder, this.#replica.sessions)
+    const subject = client === undefined ? `process ${pid} on node ${nodeId}` : `the client '${client}'`
+    return `${subject} has held it since ${since.toISOString()}`
   }
 
   observe(name: string, _known: StoredLeader | undefined, changed: () => void): LeaderObserver {
     const { machine } = this.#copy
+    const { sessions } = this.#replica
     const changes = this.#changes
     return {
       get isCurrent(): boolean {
         return changes.hasMajority
       },
       get leader(): StoredLeader | undefined {
-        return leaderOf(machine.holder(LockKind.ELECTION, name))
+        return leaderOf(machine.holder(LockKind.ELECTION, name), sessions)
       },
       start: async () => {
         changes.listeners.set(changed, name)
@@ -105,21 +110,23 @@ export class LocalLockStore implements LockStore {
   }
 }
 
-function leaderOf(holder: LockTicket | undefined): StoredLeader | undefined {
+function leaderOf(holder: LockTicket | undefined, sessions: SessionTable | undefined): StoredLeader | undefined {
   return holder === undefined
     ? undefined
-    : { ...holderOf(holder), term: holder.fence, ...(holder.value && { value: holder.value }) }
+    : { ...requesterOf(holder, sessions), term: holder.fence, ...(holder.value && { value: holder.value }) }
 }
 
-export function* lockInfosOf(table: LockTable, wanted: LockKindCode): Work<readonly LockInfo[]> {
-  const states = yield* table.list(wanted, ticket => Object.assign(holderOf(ticket), { fence: ticket.fence }))
+export function* lockInfosOf(
+  table: LockTable,
+  wanted: LockKindCode,
+  sessions?: SessionTable,
+): Work<readonly LockInfo[]> {
+  const states = yield* table.list(wanted, ticket =>
+    Object.assign(requesterOf(ticket, sessions), { fence: ticket.fence }),
+  )
   return yield* collect(states, ({ name, holders, waiting }) => ({
     name,
     holders,
-    waiting: waiting.map(({ nodeId, pid, since }) => ({ nodeId, pid, since })),
+    waiting: waiting.map(({ fence: _, ...waiter }) => waiter),
   }))
-}
-
-function holderOf({ owner: { nodeId }, pid, since }: LockTicket): LockHolder {
-  return { nodeId, pid, since: dateOf(since) }
 }

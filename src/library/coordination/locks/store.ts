@@ -11,6 +11,8 @@ export interface LockHolder {
   readonly pid: number
   /** The time of the grant, or of the request for a waiter, by the clock of the client's node. */
   readonly since: Date
+  /** The label of a client with a session. `nodeId` is then the node to which it has last connected. */
+  readonly client?: string
 }
 
 export interface LockInfo {

@@ -21,6 +21,7 @@ for (const kind of STORE_KINDS) {
     describe('of maps', () => mapBehaviour(stores))
     describe('of channels', () => channelBehaviour(stores))
 
+    if (kind === 'tls') return
     it('list what another node lists, and hold a copy only if they must', async () => {
       const client = stores.on(1)
       await Promise.all([client.map('listed').set('a', 1), client.queue('listed').put(1), client.lock('listed')])

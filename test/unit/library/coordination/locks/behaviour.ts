@@ -91,7 +91,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     assert.ok(held.fence > lost.fence)
     assert.ok(lost.signal.reason instanceof OwnershipLostError)
     assert.equal(lost.signal.reason.message, "the lock 'split' was lost: this node is partitioned from the majority")
-    await stores.cluster.heal()
+    await stores.heal()
     await lost.release()
     await held.release()
     await (await back).release()

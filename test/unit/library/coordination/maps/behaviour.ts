@@ -203,7 +203,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     assert.equal(await three.get('here', { local: true }), 1)
     for (const value of [1, 2]) await one.set('a', value)
     await one.delete('a')
-    await stores.cluster.heal()
+    await stores.heal()
     await three.has('a')
     for (const each of [watch, await mapOn(2, 'watched').watch('', { afterRevision: watch.revision })]) {
       const seen = (await stores.drain(each)).map(({ key, value, isResync }) => isResync || `${key} ${value}`)

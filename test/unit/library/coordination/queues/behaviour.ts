@@ -50,7 +50,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     await assert.rejects(lost.done(), { code: 'CS_ERR_INTERRUPT' })
     const again = await jobs.take()
     assert.deepEqual([again.value, again.attempts], ['x', 2])
-    await stores.cluster.heal()
+    await stores.heal()
     const info = await jobs.info()
     assert.deepEqual([info.jobs.length, info.taken.length, info.waiting.length], [2, 1, 0])
     await again.done()

@@ -1,0 +1,184 @@
+// Compares clients over TLS with those of etcd: three servers each, on one disk, with encrypted traffic between them.
+// Then it measures what idle sessions cost a node. See contest.ts for the prerequisites.
+
+import { type ChildProcess, fork, spawn } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { makeSecrets } from '../test/support/access/secrets.js'
+import { refuse, wholeNumber } from './command-line.js'
+import { startEtcd } from './commit-servers.js'
+import { blockerOf, checkDirectory, DISK, end } from './contest.js'
+import type { ClientLoad, ClientReading } from './network-client-process.js'
+import { readOptions } from './options.js'
+import { markdownTable } from './page.js'
+import { expectQuiet } from './quiet.js'
+import { median, memoryKibibytes, processorSeconds } from './readings.js'
+import { machine, recordTable } from './record.js'
+
+const CLIENT = fileURLToPath(new URL('./network-client-process.js', import.meta.url))
+const NODE = fileURLToPath(new URL('../../bin/corosync-node', import.meta.url))
+const IDS = [1, 2, 3]
+const CLIENTS = 64
+
+type System = ClientLoad['system']
+type Run = (load: Pick<ClientLoad, 'kind' | 'clients' | 'seconds'> & Partial<ClientLoad>) => Promise<ClientReading>
+
+interface Started {
+  readonly processes: readonly ChildProcess[]
+  readonly addresses: readonly string[]
+}
+
+const options = readOptions({
+  rounds: { type: 'string', default: '3' },
+  seconds: { type: 'string', default: '3' },
+  sessions: { type: 'string', default: '5000' },
+  /** A new cluster grants no lock for this many seconds. The default leaves the clients their default lease. */
+  'max-lease': { type: 'string', default: '20' },
+  directory: { type: 'string', default: DISK },
+  write: { type: 'boolean', default: false },
+})
+const seconds = Number(options.seconds)
+const rounds = wholeNumber('rounds', options.rounds, 0)
+const sessions = wholeNumber('sessions', options.sessions, 0)
+const leaseSeconds = wholeNumber('max-lease', options['max-lease'], 1)
+const blocker = blockerOf({ name: 'etcd', system: 'etcd', start: startEtcd })
+if (blocker !== undefined && options.write) refuse(blocker)
+if (blocker !== undefined) console.error(`left out: etcd: ${blocker}`)
+checkDirectory(options.directory, true)
+await expectQuiet(options.write)
+
+const folder = mkdtempSync(join(options.directory, 'corosync-clients-'))
+const secrets = makeSecrets(join(folder, 'secrets'), ['localhost'])
+const { secretsDir } = secrets.listen
+let port = 21_000 + Math.floor(Math.random() * 4000)
+
+function startOurs(directory: string): Started {
+  const addresses = IDS.map(id => `127.0.0.1:${port + id}`)
+  const start = (id: number): ChildProcess => {
+    const args = [
+      ...['--node-id', `${id}`, '--nodes', IDS.map(each => `127.0.0.${each}`).join(), '--ring-port', `${port}`],
+      ...['--state-dir', directory, '--secrets-dir', secretsDir, '--listen', addresses[id - 1]!],
+      ...['--max-lease', `${leaseSeconds}`],
+    ]
+    return spawn(process.execPath, [NODE, ...args], { stdio: 'ignore' })
+  }
+  return { addresses, processes: IDS.map(start) }
+}
+
+async function withSystem<Result>(
+  system: System,
+  use: (run: Run, started: Started) => Promise<Result>,
+): Promise<Result> {
+  port += 100
+  const directory = join(folder, `${port}`)
+  mkdirSync(directory)
+  const tls = {
+    cert: join(secretsDir, 'server.crt'),
+    key: join(secretsDir, 'server.key'),
+    ca: join(folder, 'secrets', 'ca.crt'),
+  }
+  const etcd = system === 'etcd' ? startEtcd(directory, port, tls) : undefined
+  const started = etcd ?? startOurs(directory)
+  const client = fork(CLIENT)
+  const exit = new Promise<never>((_, reject) => client.once('exit', () => reject(new Error('the client has exited'))))
+  const run: Run = load => {
+    client.send({ system, servers: started.addresses, ca: secrets.ca, token: secrets.app.token, ...load })
+    return new Promise(resolve => client.once('message', resolve))
+  }
+  try {
+    return await Promise.race([exit, Promise.resolve(etcd?.leader()).then(() => use(run, started))])
+  } finally {
+    await Promise.all([client, ...started.processes].map(child => end(child)))
+  }
+}
+
+/** The rate of many clients, and then the latencies of a write and a lock: on average, and at the fastest server. */
+async function measureSpeed(run: Run, { addresses }: Started): Promise<number[]> {
+  const latencies = async (kind: 'write' | 'lock'): Promise<number[]> => {
+    const times: number[] = []
+    for (const server of addresses)
+      times.push((await run({ kind, clients: 1, seconds: seconds / 3, servers: [server] })).medianMs)
+    return [times.reduce((sum, ms) => sum + ms) / times.length, Math.min(...times)]
+  }
+  const measure = async (): Promise<number[]> => [
+    (await run({ kind: 'write', clients: CLIENTS, seconds })).perSecond,
+    ...(await latencies('write')),
+    ...(await latencies('lock')),
+  ]
+  // The first pass warms up.
+  await measure()
+  return measure()
+}
+
+/** The worst node's share of a core, without and with sessions, and its memory for each session that it serves. */
+async function measureIdle(run: Run, { addresses, processes }: Started, serving: number): Promise<string[]> {
+  const pids = processes.map(({ pid }) => pid!)
+  const cpuPercent = async (over: number): Promise<string> => {
+    const before = pids.map(processorSeconds)
+    await sleep(over * 1000)
+    return ((Math.max(...pids.map((pid, i) => processorSeconds(pid) - before[i]!)) / over) * 100).toFixed(1)
+  }
+  await run({ kind: 'lock', clients: 1, seconds: 0 })
+  const empty = await cpuPercent(leaseSeconds / 4)
+  const before = pids.map(pid => memoryKibibytes(pid, 'VmRSS'))
+  await run({ kind: 'hold', clients: sessions, seconds: leaseSeconds, servers: addresses.slice(0, serving) })
+  await sleep(leaseSeconds * 500)
+  const loaded = await cpuPercent(leaseSeconds)
+  const kilobytes = Math.max(...pids.map((pid, i) => memoryKibibytes(pid, 'VmRSS') - before[i]!)) * 1.024
+  return [empty, loaded, (kilobytes / (sessions / serving)).toFixed(0)]
+}
+
+function report(name: string, method: string, columns: readonly string[], rows: readonly string[][]): void {
+  const table = markdownTable(columns, rows)
+  console.log(`\n${method}; ${machine()}\n\n${table}`)
+  if (options.write) recordTable(name, method, table)
+}
+
+async function compareSpeed(): Promise<void> {
+  const systems: readonly System[] = blocker === undefined ? ['ours', 'etcd'] : ['ours']
+  const readings = systems.map((): number[][] => [])
+  const text = (figures: readonly number[]): string[] => figures.map(figure => figure.toFixed(figure > 100 ? 0 : 2))
+  for (let round = 0; round < rounds; round++) {
+    for (const [i, system] of systems.entries()) {
+      readings[i]!.push(await withSystem(system, measureSpeed))
+      console.log(`${system}: ${text(readings[i]!.at(-1)!).join(', ')}`)
+    }
+  }
+  const [ours, etcd] = readings.map(all => all[0]!.map((_, column) => median(all.map(each => each[column]!))))
+  const rows = [['corosync-ts', ...text(ours!)]]
+  if (etcd !== undefined)
+    rows.push(['etcd', ...text(etcd)], ['ratio', ...text(ours!.map((figure, i) => figure / etcd[i]!))])
+  const columns = [
+    'system',
+    `${CLIENTS} clients, writes/s`,
+    'one write, ms',
+    'write at the fastest server',
+    'lock and release, ms',
+    'lock at the fastest server',
+  ]
+  report('network-clients', `medians of ${rounds} alternating rounds`, columns, rows)
+}
+
+async function compareIdle(): Promise<void> {
+  const rows: string[][] = []
+  for (const serving of [IDS.length, 1]) {
+    const figures = await withSystem('ours', (run, started) => measureIdle(run, started, serving))
+    rows.push([`${sessions} on ${serving === 1 ? 'one node' : `${serving} nodes`}`, ...figures])
+  }
+  const columns = [
+    'idle sessions',
+    'CPU without them, % of a core',
+    'CPU with them, %',
+    'memory for each connection, KB',
+  ]
+  report('idle-sessions', 'the worst node', columns, rows)
+}
+
+try {
+  if (rounds > 0) await compareSpeed()
+  if (sessions > 0) await compareIdle()
+} finally {
+  rmSync(folder, { recursive: true, force: true })
+}
