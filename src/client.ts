@@ -2,7 +2,7 @@
 // ring. It loads neither the engine nor native code (docs/reference/client.md).
 
 export type { ClientChannel, ClientEvent, ClientSubscribeOptions } from './library/client/channel.js'
-export { type Client, connectClient as connect } from './library/client/client.js'
+export { type ClusterClient, connectClient as connect } from './library/client/client.js'
 export type { ClientEvents } from './library/client/client-connection.js'
 export type { ClientOptions } from './library/client/settings.js'
 export type {

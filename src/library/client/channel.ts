@@ -14,7 +14,7 @@ import { isInterruption } from '../coordination/common/session-protocol.js'
 import { checkFunction } from '../core/arguments.js'
 import { invokeCallback } from '../core/callbacks.js'
 import { ClosedError, type ClusterError, NoQuorumError, ResultUnknownError, withFate } from '../core/errors.js'
-import { EventStream, type Tracking } from '../core/event-stream.js'
+import { EventStream, stoppedIfUnreachable, type Tracking } from '../core/event-stream.js'
 import { checkOptions } from '../core/options.js'
 import type { ValueFormat } from '../core/values.js'
 import type { SessionAccess } from './session-access.js'
@@ -109,7 +109,8 @@ export class ClientChannel<Value> {
       throw error
     })
     follow().catch(error => stream.end(error))
-    return stream
+    // A callback may be the only use of the subscription.
+    return options.filter || options.onGap ? stream : stoppedIfUnreachable(stream)
   }
 
   /** Deletes all retained events of the channel. */

@@ -1,5 +1,5 @@
-// The connection of a client to the cluster, whichever server it currently uses. In: settings, and the services that the
-// application uses. Out: each server's connection and events for those services, and events for the application.
+// The connection of a client to the cluster, through any of its servers. In: settings, and the services in use. Out:
+// each server's connection and events for those services, and events for the application.
 
 import { CsError } from '../../base/cs-errors.js'
 import type { CallClient } from '../calls/client.js'

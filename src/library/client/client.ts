@@ -36,13 +36,13 @@ import { type ClientOptions, clientSettingsOf } from './settings.js'
  * Connects to a cluster through any of its servers. Rejects at once if they refuse the credential or cannot be
  * verified, and with WaitTimeoutError if none replies within `timeoutMs`.
  */
-export async function connectClient(options: ClientOptions = {}): Promise<Client> {
+export async function connectClient(options: ClientOptions = {}): Promise<ClusterClient> {
   const connection = new ClientConnection(await clientSettingsOf(options), SYSTEM_ENVIRONMENT)
   await connection.open()
-  return new Client(connection)
+  return new ClusterClient(connection)
 }
 
-export class Client extends EventEmitter<ClientEvents> {
+export class ClusterClient extends EventEmitter<ClientEvents> {
   readonly #connection: ClientConnection
   #locks: LockService | undefined
   #maps: MapService | undefined

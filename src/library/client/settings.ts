@@ -23,7 +23,7 @@ export interface ClientOptions {
   readonly credentialFile?: string | undefined
   /** Defaults to the token in the credential file, then to COROSYNC_TOKEN. */
   readonly token?: string | undefined
-  /** The certificates that verify the servers, in PEM. Defaults to those in the credential file, then to the system's. */
+  /** PEM certificates that verify the servers. Defaults to those in the credential file, then to the system's. */
   readonly ca?: string | Uint8Array | undefined
   /** How long the cluster keeps this client's locks, jobs and ephemeral entries without hearing from it (20 000). */
   readonly leaseMs?: number | undefined

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import type { Cluster } from '../../../src/index.js'
 import { ClientListener } from '../../../src/library/access/listener.js'
 import type { CallTable } from '../../../src/library/calls/session.js'
-import { Client } from '../../../src/library/client/client.js'
+import { ClusterClient } from '../../../src/library/client/client.js'
 import { ClientConnection } from '../../../src/library/client/client-connection.js'
 import { SYSTEM_ENVIRONMENT } from '../../../src/library/client/connector.js'
 import { clientSettingsOf } from '../../../src/library/client/settings.js'
@@ -87,7 +87,7 @@ export class StoreCluster {
     for (const service of ['maps', 'locks', 'queues', 'events']) await (await serviceReplica(client, service))!.sync()
   }
 
-  /** Each client knows one server. Its lease is shorter than a partition of the test cluster. */
+  /** Each client knows one server. Its lease outlasts a membership change, but not a partition of the test cluster. */
   async #listen(): Promise<void> {
     const { listen, app } = makeSecrets(this.#folder)
     // The pause of a new cluster ends before it serves sessions.
@@ -98,14 +98,14 @@ export class StoreCluster {
       const settings = await clientSettingsOf({
         servers,
         credentialFile: app.file,
-        leaseMs: 3000,
+        leaseMs: 12_000,
         label: `app-${node.nodeId}`,
         log,
         strict,
       })
       const connection = new ClientConnection(settings, { ...SYSTEM_ENVIRONMENT, timers })
       await connection.open()
-      this.#clients.push(new Client(connection) as unknown as Cluster)
+      this.#clients.push(new ClusterClient(connection) as unknown as Cluster)
     }
     await this.#openSessions()
   }

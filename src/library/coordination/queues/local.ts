@@ -3,9 +3,11 @@
 import { runInSteps, scanInTurn } from '../common/background.js'
 import { clock, dateOf } from '../common/clock.js'
 import type { ScanTurn } from '../common/event-sink.js'
+import { requesterOf } from '../common/requester.js'
 import type { ServiceView } from '../common/store-access.js'
 import type { ServiceReplica } from '../service/service-replica.js'
 import type { StateCopy } from '../service/state-copy.js'
+import type { SessionTable } from '../state/sessions.js'
 import { collect, type Work } from '../state/steps.js'
 import type { QueueHeading } from './queue-set.js'
 import type { JobCounts, JobTicket, QueuedJob } from './records.js'
@@ -46,7 +48,10 @@ export class LocalQueueStore implements QueueStore {
     const table = await this.#copy.sync()
     return scanInTurn(turn, () => {
       const time = readClock(this.#replica)
-      return runInSteps(this.#replica.timers, table.listings.list(queue, time.now, describerAt(time)))
+      return runInSteps(
+        this.#replica.timers,
+        table.listings.list(queue, time.now, describerAt(time, this.#replica.sessions)),
+      )
     })
   }
 
@@ -91,21 +96,20 @@ function readClock(service: ServiceView): ServiceClockReading {
   return now === undefined ? { now: 0, offset: 0 } : { now, offset: clock(service.timers) - now }
 }
 
-export function queueInfosOf(table: QueueTable, service: ServiceView): Work<(QueueInfo & QueueHeading)[]> {
+export function queueInfosOf(
+  table: QueueTable,
+  service: ServiceReplica<QueueTable, QueueAnswer>,
+): Work<(QueueInfo & QueueHeading)[]> {
   const time = readClock(service)
-  return table.listings.listAll(time.now, describerAt(time))
+  return table.listings.listAll(time.now, describerAt(time, service.sessions))
 }
 
 type InfoDescriber = {
   [List in keyof QueueInfo]: (item: List extends 'taken' | 'waiting' ? JobTicket : QueuedJob) => QueueInfo[List][number]
 }
 
-function describerAt(time: ServiceClockReading): InfoDescriber {
-  const takerOf: InfoDescriber['waiting'] = ({ owner: { nodeId }, pid, since }) => ({
-    nodeId,
-    pid,
-    since: dateOf(since),
-  })
+function describerAt(time: ServiceClockReading, sessions?: SessionTable): InfoDescriber {
+  const takerOf: InfoDescriber['waiting'] = ticket => requesterOf(ticket, sessions)
   return {
     jobs: infoOf,
     delayed: job => ({ id: job.id, attempts: attemptsOf(job), dueAt: dateOf(job.at + time.offset) }),

@@ -1,6 +1,7 @@
 // The interface between job queues and their state. local.ts implements it on a copy in this process, and remote.ts
 // with calls to the coordination server.
 
+import type { RequesterInfo } from '../common/requester.js'
 import type { StoreAccess } from '../common/store-access.js'
 import type { JobCounts, JobState, JobTicket } from './records.js'
 import type { QUEUE_WRITES } from './writes.js'
@@ -36,10 +37,10 @@ export interface QueueInfo {
   /** Jobs whose delay or backoff has not passed, the earliest first. */
   readonly delayed: readonly (JobInfo & { readonly dueAt: Date })[]
   /** Jobs that workers have taken. */
-  readonly taken: readonly (JobInfo & { readonly nodeId: number; readonly pid: number; readonly since: Date })[]
+  readonly taken: readonly (JobInfo & RequesterInfo)[]
   readonly dead: readonly DeadLetterInfo[]
   /** Workers that wait for a job. */
-  readonly waiting: readonly { readonly nodeId: number; readonly pid: number; readonly since: Date }[]
+  readonly waiting: readonly RequesterInfo[]
 }
 
 /** The fields of a ticket that its worker knows. */

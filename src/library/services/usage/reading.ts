@@ -70,11 +70,9 @@ function queueLists(replica: AnyServiceReplica): Pick<Usage, 'queues' | 'queueSe
   const { byName } = table
   const time = replica.now() ?? replica.stateTime
   const describe = (name: string): QueueUsage => {
-    const queue = byName.get(name)?.copy()
+    const queue = byName.get(name)
     if (queue === undefined) return { name, pending: 0, delayed: 0, taken: 0, dead: 0, waiting: 0 }
-    queue.promote(time)
-    const { pendingCount: pending, delayedCount: delayed, taken, dead, waiting } = queue
-    return { name, pending, delayed, taken: taken.size, dead: dead.size, waiting: waiting.size }
+    return { name, ...queue.countsAt(time), waiting: queue.waiting.size }
   }
   const examined = examine(table.queues())
   const exists = (name: string): boolean => byName.get(name) !== undefined

@@ -8,6 +8,8 @@ import type { StoreCluster } from '../../../../support/coordination/store-cluste
 
 export function lockBehaviour(stores: StoreCluster): void {
   const clients = () => [stores.on(1), stores.on(2), stores.on(3)] as const
+  const isSession = stores.kind === 'tls'
+  const onFirst = { nodeId: 1, pid: process.pid, ...(isSession && { client: 'app-1' }) }
   const idle = () => stores.cluster.advance(0)
 
   it('go to the waiters in order, with a higher fencing token each time', async () => {
@@ -18,9 +20,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     const third = c.lock('printer')
     await idle()
     const [{ holders, waiting } = assert.fail()] = await b.locks()
-    assert.deepEqual(holders, [
-      { nodeId: 1, pid: process.pid, since: new Date(stores.cluster.now()), fence: first.fence },
-    ])
+    assert.deepEqual(holders, [{ ...onFirst, since: new Date(stores.cluster.now()), fence: first.fence }])
     assert.deepEqual(
       waiting.map(({ nodeId }) => nodeId),
       [2, 3],
@@ -38,9 +38,9 @@ export function lockBehaviour(stores: StoreCluster): void {
     const held = await a.lock('a')
     await assert.rejects(b.lock('a', { waitMs: 0 }), {
       code: 'CS_ERR_TIMEOUT',
-      message: /^the lock 'a' was not free: process \d+ on node 1 has held it since \S+Z$/,
+      message: /^the lock 'a' was not free: (process \d+ on node 1|the client 'app-1') has held it since \S+Z$/,
     })
-    await assert.rejects(stores.cluster.advanceUntil(b.lock('a', { waitMs: 5 })), /within 5 ms: process/)
+    await assert.rejects(stores.cluster.advanceUntil(b.lock('a', { waitMs: 5 })), /within 5 ms: .* has held it/)
     const control = new AbortController()
     const unwanted = b.lock('a', { signal: control.signal })
     const next = c.lock('a')
@@ -90,7 +90,8 @@ export function lockBehaviour(stores: StoreCluster): void {
     const held = await next
     assert.ok(held.fence > lost.fence)
     assert.ok(lost.signal.reason instanceof OwnershipLostError)
-    assert.equal(lost.signal.reason.message, "the lock 'split' was lost: this node is partitioned from the majority")
+    const cause = isSession ? 'no majority has confirmed its lease' : 'this node is partitioned from the majority$'
+    assert.match(lost.signal.reason.message, new RegExp(`^the lock 'split' was lost: ${cause}`))
     await stores.heal()
     await lost.release()
     await held.release()
@@ -110,8 +111,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     const next = b.elect('x')
     await idle()
     assert.deepEqual(await b.leader('x'), {
-      nodeId: 1,
-      pid: process.pid,
+      ...onFirst,
       since: new Date(stores.cluster.now()),
       term: first.term,
     })
@@ -160,8 +160,8 @@ export function lockBehaviour(stores: StoreCluster): void {
     await assert.rejects(a.lock('late', { ttlMs: 10 }, outlast), /longer than 10 ms/)
     await a.elect('late', { ttlMs: 10 }, outlast)
     await using lock = await a.lock('late', { ttlMs: 10 })
-    const later = a.context.timers.now() + 10
-    const { mock } = t.mock.method(a.context.timers, 'now', () => later)
+    const later = stores.cluster.node(1).context.timers.now() + 10
+    const { mock } = t.mock.method(stores.cluster.node(1).context.timers, 'now', () => later)
     const seen = [lock.isHeld, lock.signal.aborted]
     mock.restore()
     assert.deepEqual(seen, [false, false])

@@ -200,7 +200,8 @@ export function mapBehaviour(stores: StoreCluster): void {
     await stores.cluster.partition([3])
     await assert.rejects(strict[Symbol.asyncIterator]().next(), { name: 'NoQuorumError' })
     assert.deepEqual([...(await one.entries()).keys()], ['stays'])
-    assert.equal(await three.get('here', { local: true }), 1)
+    // Without a majority, a server cannot check credentials.
+    if (stores.kind !== 'tls') assert.equal(await three.get('here', { local: true }), 1)
     for (const value of [1, 2]) await one.set('a', value)
     await one.delete('a')
     await stores.heal()

@@ -98,7 +98,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     await second.fail('ignored')
     const [{ failedAt, ...letter } = assert.fail()] = await queueOn(3, 'retry').deadLetters()
     assert.deepEqual(letter, { id, value: 'x', attempts: 2, lastError: '{ status: 503 }' })
-    assert.ok(Math.abs(failedAt.getTime() - stores.on(3).context.timers.timeOfDay()) < 100)
+    assert.ok(Math.abs(failedAt.getTime() - stores.cluster.node(1).context.timers.timeOfDay()) < 100)
     assert.equal(await queue.requeueDeadLetters(id), 1)
     const third = await queue.take()
     assert.deepEqual([third.id, third.attempts], [id, 1])
