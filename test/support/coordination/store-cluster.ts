@@ -24,6 +24,9 @@ import { FakeCpg } from '../library/fake-cpg.js'
 export const STORE_KINDS = ['local', 'remote', 'submitting', 'replicating', 'tls'] as const
 type StoreKind = (typeof STORE_KINDS)[number]
 
+/** The lease of sessions. It outlasts a membership change. */
+const LEASE_MS = 12_000
+
 function callsWithout(names: RegExp): CallTable {
   return Object.fromEntries(Object.entries(SERVER_CALLS).filter(([name]) => !names.test(name)))
 }
@@ -87,7 +90,7 @@ export class StoreCluster {
     for (const service of ['maps', 'locks', 'queues', 'events']) await (await serviceReplica(client, service))!.sync()
   }
 
-  /** Each client knows one server. Its lease outlasts a membership change, but not a partition of the test cluster. */
+  /** Each client knows one server. */
   async #listen(): Promise<void> {
     const { listen, app } = makeSecrets(this.#folder)
     // The pause of a new cluster ends before it serves sessions.
@@ -98,7 +101,7 @@ export class StoreCluster {
       const settings = await clientSettingsOf({
         servers,
         credentialFile: app.file,
-        leaseMs: 12_000,
+        leaseMs: LEASE_MS,
         label: `app-${node.nodeId}`,
         log,
         strict,
@@ -118,6 +121,12 @@ export class StoreCluster {
       client.queue('first').clear(),
     ]
     await this.cluster.advanceUntil(Promise.all(this.#clients.flatMap(open)))
+  }
+
+  /** Isolates a node, and waits until its application has lost what it held. */
+  async partition(nodeId: number): Promise<void> {
+    await this.cluster.partition([nodeId])
+    if (this.kind === 'tls') await this.cluster.advance(LEASE_MS / 2)
   }
 
   /** Ends a partition, and waits until the clients have reconnected. */

@@ -86,7 +86,7 @@ export function lockBehaviour(stores: StoreCluster): void {
     const leaders = await a.followLeader('split')
     const back = a.lock('split')
     await idle()
-    await stores.cluster.partition([1])
+    await stores.partition(1)
     const held = await next
     assert.ok(held.fence > lost.fence)
     assert.ok(lost.signal.reason instanceof OwnershipLostError)

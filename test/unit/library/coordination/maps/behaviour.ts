@@ -197,7 +197,7 @@ export function mapBehaviour(stores: StoreCluster): void {
     await three.set('stays', 1)
     const watch = await three.watch()
     const strict = await three.watch('', { requireQuorum: true })
-    await stores.cluster.partition([3])
+    await stores.partition(3)
     await assert.rejects(strict[Symbol.asyncIterator]().next(), { name: 'NoQuorumError' })
     assert.deepEqual([...(await one.entries()).keys()], ['stays'])
     // Without a majority, a server cannot check credentials.

@@ -45,7 +45,7 @@ export function queueBehaviour(stores: StoreCluster): void {
     const [isolated, jobs] = [queueOn(1, 'split'), queueOn(2, 'split')]
     for (const job of ['x', 'y', 'z']) await jobs.put(job)
     const [lost] = [await isolated.take(), await isolated.take()]
-    await stores.cluster.partition([1])
+    await stores.partition(1)
     assert.match(lost.signal.reason.message, /^a job of 'split' was lost: /)
     await assert.rejects(lost.done(), { code: 'CS_ERR_INTERRUPT' })
     const again = await jobs.take()
