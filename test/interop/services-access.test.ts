@@ -1,14 +1,19 @@
-// The socket of corosync-services with clients of another user, which only root can start.
+// The socket of corosync-services with clients of another user, which only root can start, and its TLS port.
 
 import assert from 'node:assert/strict'
 import { chmodSync, statSync } from 'node:fs'
+import { join } from 'node:path'
 import { it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { connect } from '../../src/index.js'
+import { CallClient } from '../../src/library/calls/client.js'
 import { askServer } from '../../src/library/coordination/client/server-requests.js'
 import { SERVER_VERSION } from '../../src/library/coordination/common/server-frames.js'
+import { NetworkClient, tokenHandshake } from '../support/access/network-client.js'
+import { makeSecrets } from '../support/access/secrets.js'
 import { READY, SingleDaemon } from '../support/daemon/single-daemon.js'
 import { Child } from '../support/processes/child.js'
+import { until, WAIT_MS } from '../support/processes/eventually.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
 const SERVICES = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
@@ -19,7 +24,9 @@ it('admits the group of the socket, and only uidgid to the manager', { skip: int
   const daemon = await SingleDaemon.start(prefix, { more: `uidgid {\nuid: ${ADMINISTRATOR}\n}` })
   await daemon.child.until(READY)
   const cluster = await connect({ prefix })
-  const server = new Child(process.execPath, [SERVICES, 'serve', `--group=${SOCKET_GROUP}`], {
+  const { listen, ca, app } = makeSecrets(join(daemon.folder, 'secrets'))
+  const flags = [`--group=${SOCKET_GROUP}`, `--listen=${listen.address}`, `--secrets-dir=${listen.secretsDir}`]
+  const server = new Child(process.execPath, [SERVICES, 'serve', ...flags], {
     env: daemon.environment,
   })
   t.after(async () => {
@@ -48,7 +55,21 @@ it('admits the group of the socket, and only uidgid to the manager', { skip: int
   assert.match(await open('amf', OUTSIDER), /denied access to the availability manager: user 61001 with group 61003/)
   assert.equal(await open('amf', 0), 'admitted')
   assert.equal(await open('amf', ADMINISTRATOR), 'admitted')
+  process.setegid!(SOCKET_GROUP)
+  process.seteuid!(OUTSIDER)
+  const outsider = new CallClient(path)
+  process.seteuid!(0)
+  process.setegid!(0)
+  await assert.rejects(outsider.call('credential.list'), /denied access to the credentials/)
+  await assert.rejects(outsider.call('session.open', { service: 'maps', leaseMs: 5000 }), {
+    code: 'CS_ERR_NOT_SUPPORTED',
+  })
   await cluster.cmap.set(`uidgid.gid.${SOCKET_GROUP}`, { type: 'u8', value: 1 })
   assert.equal(await open('amf', OUTSIDER), 'admitted')
   assert.match(server.stderr, /Denied access to the availability manager: user 61001 /)
+
+  const address = await until('the port', WAIT_MS, () => /clients at (\S+)\. tls=on/.exec(server.stderr)?.[1])
+  const remote = new NetworkClient(address, ca, tokenHandshake(app.token))
+  await remote.call('session.open', { service: 'maps', leaseMs: 5000 })
+  await Promise.all([remote.next('closing'), server.stop()])
 })

@@ -1,0 +1,55 @@
+// `corosync-services init`, and the flags with which `serve` uses its files.
+
+import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, describe, it } from 'node:test'
+import { initCommand } from '../../../../src/cli/services/init.js'
+import { serveOptionsProblem } from '../../../../src/cli/services/serve-options.js'
+
+const folder = mkdtempSync(join(tmpdir(), 'corosync-init-'))
+const init = (...args: string[]): void => initCommand(args, 'usage', { out: () => {}, err: assert.fail })
+const read = (name: string): string => readFileSync(join(folder, name), 'latin1')
+after(() => rmSync(folder, { recursive: true }))
+
+describe('corosync-services init', () => {
+  it('refuses bad arguments, and writes nothing', () => {
+    assert.throws(() => init(folder), /needs --host/)
+    assert.throws(() => init(folder, '--host', 'a', 'b'), /--host before each host/)
+    assert.throws(() => init(folder, '--renew'), /cannot renew .*ca\.key/)
+    for (const host of ['', '0.0.0.0', 'https://a', 'a:0', 'a:70000', '10.0.0.256', 'a b']) {
+      assert.throws(() => init(folder, '--host', host), /--host must be/)
+    }
+    assert.deepEqual(readdirSync(folder), [])
+  })
+
+  it('creates private files once, and renews the certificate with further hosts', () => {
+    init(folder, '--host', 'a.example,10.0.0.2:6000', '--host', 'fd00::3')
+    for (const name of readdirSync(folder, { recursive: true }))
+      assert.equal(statSync(join(folder, `${name}`)).mode & 0o77, 0)
+    const { token, servers, ca } = JSON.parse(read('app.json'))
+    assert.deepEqual(servers, ['a.example:5410', '10.0.0.2:6000', '[fd00::3]:5410'])
+    assert.deepEqual(readdirSync(join(folder, 'node')), ['credentials.json', 'ring.key', 'server.crt', 'server.key'])
+    assert(!read('node/credentials.json').includes(token))
+    assert.throws(() => init(folder, '--host', 'b.example'), /not empty.*--renew/)
+
+    init(folder, '--renew', '--host', 'b.example')
+    const certificate = new X509Certificate(read('node/server.crt'))
+    assert(certificate.verify(new X509Certificate(ca).publicKey))
+    for (const host of ['a.example', 'b.example']) assert(certificate.checkHost(host), host)
+    for (const address of ['10.0.0.2', 'fd00::3', '::1']) assert(certificate.checkIP(address), address)
+  })
+})
+
+describe('the flags of a listener', () => {
+  it('are refused if they would have no effect, or send tokens unencrypted', () => {
+    const problem = (line: string): string => serveOptionsProblem(line.split(' ')) ?? ''
+    assert.equal(problem('--listen [::]:5410 --secrets-dir d --max-lease 60'), '')
+    assert.match(problem('--secrets-dir d'), /--secrets-dir needs --listen/)
+    assert.match(problem('--max-lease 5'), /needs --listen or --sessions/)
+    assert.match(problem('--sessions --max-lease 601'), /from 1 to 600/)
+    assert.match(problem('--listen 0.0.0.0 --credentials-file f'), /--listen needs TLS beyond loopback/)
+  })
+})

@@ -1,0 +1,211 @@
+// Roles, prefixes and revocations, over TLS.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { ADDED_CREDENTIALS_MAX } from '../../../../src/library/access/credential-calls.js'
+import { CredentialStore } from '../../../../src/library/access/credential-store.js'
+import { CREDENTIAL_ROLES, createCredential } from '../../../../src/library/access/credentials.js'
+import { LISTENER_CALLS } from '../../../../src/library/access/listener.js'
+import { ACCESS_RULES } from '../../../../src/library/access/rules.js'
+import { CALLS_GREETING } from '../../../../src/library/calls/client.js'
+import { encodeCallMessage } from '../../../../src/library/calls/messages.js'
+import type { CallTable } from '../../../../src/library/calls/session.js'
+import { encodeFrame } from '../../../../src/library/coordination/common/server-frames.js'
+import { mapsOf } from '../../../../src/library/coordination/maps/replica.js'
+import { SA_CALLS } from '../../../../src/library/saforum/calls/table.js'
+import { SA_BULK_CALLS } from '../../../../src/library/saforum/remote/bulk-calls.js'
+import { ListeningCluster } from '../../../support/access/listening-cluster.js'
+import { type NetworkClient, tokenHandshake } from '../../../support/access/network-client.js'
+
+const words = (text: string): readonly string[] => text.split(/\s+/)
+/** The calls that each role adds. This list is independent of the access table, and must name every call. */
+const PERMITTED = {
+  read: words(`more next stop lock.list election.list election.leader election.observe map.get map.has map.entries
+    map.page map.watch queue.info queue.deadLetters channel.open channel.subscribe service.attach service.sync
+    service.heartbeat service.probe service.holder service.entry service.retained service.list`),
+  write: words(`session.open session.resume session.renew session.close lock.request lock.campaign lock.publish
+    lock.renew lock.release map.set map.swap map.delete map.clear map.increment map.transaction queue.put queue.clear
+    queue.forgetDeduplicationIds queue.requeueDeadLetters queue.removeDeadLetters queue.request queue.renew
+    queue.acknowledge queue.release channel.publish channel.clear retained.add retained.clear`),
+  admin: words('credential.add credential.list credential.revoke'),
+}
+const SOCKET_ONLY = [
+  ...words(`service.submit lock.acquire election.campaign election.publish queue.take job.done job.fail job.putBack
+    lease lost renew`),
+  ...Object.keys({ ...SA_CALLS, ...SA_BULK_CALLS }),
+]
+const ALL = Object.keys(LISTENER_CALLS)
+const DENIED = { code: 'CS_ERR_ACCESS', applied: 'no' }
+const NAME_ARGUMENTS = ['name', 'map', 'queue', 'channel']
+const ARGUMENTS = { service: 'maps', name: 'a/x', map: 'a/x', queue: 'a/x', channel: 'a/x' }
+
+function add(admin: NetworkClient, name: string, role: string, prefix?: string): Promise<{ token: string }> {
+  return admin.call('credential.add', { name, role, prefix })
+}
+
+async function names(client: NetworkClient, call: string, list: string, args = {}): Promise<readonly string[]> {
+  return (await client.call<Record<string, { name: string }[]>>(call, args))[list]!.map(({ name }) => name)
+}
+
+describe('every call', () => {
+  it('is classified', () => {
+    assert.deepEqual([...Object.values(PERMITTED).flat(), ...SOCKET_ONLY].sort(), ALL.toSorted())
+    assert.deepEqual(Object.keys(ACCESS_RULES).sort(), Object.values(PERMITTED).flat().sort())
+  })
+
+  it('reaches its handler only with its role, and never with no, a wrong or a revoked credential', async t => {
+    const site = await ListeningCluster.start(t)
+    const reached: string[] = []
+    const table: CallTable = Object.fromEntries(
+      ALL.map(name => [name, (args, call) => (args.map ? reached.push(name) : LISTENER_CALLS[name]!(args, call))]),
+    )
+    await site.listen({ table })
+    const admin = await site.connect(site.secrets.admin)
+    const permitted: string[] = []
+    for (const role of CREDENTIAL_ROLES) {
+      permitted.push(...PERMITTED[role])
+      const client = await site.connect(await add(admin, `a-${role}`, role))
+      const attempt = (name: string): Promise<unknown> =>
+        permitted.includes(name)
+          ? client.call(name, ARGUMENTS)
+          : assert.rejects(client.call(name, ARGUMENTS), DENIED, name)
+      await Promise.all(ALL.map(attempt))
+      assert.deepEqual(reached.splice(0).sort(), permitted.sort())
+    }
+    const revoked = await add(admin, 'former', 'admin')
+    const stubborn = await site.connect(revoked)
+    stubborn.socket.pause()
+    await site.run(admin.call('credential.revoke', { name: 'former' }))
+    const requests = Buffer.concat(ALL.map((call, id) => encodeCallMessage({ id, call, args: ARGUMENTS })))
+    stubborn.socket.resume().write(requests)
+    await stubborn.closed
+    for (const handshake of [CALLS_GREETING, tokenHandshake('wrong'), tokenHandshake(revoked.token)]) {
+      await assert.rejects(site.dial(Buffer.concat([handshake, requests])).next('hello'))
+      await assert.rejects(site.dial(Buffer.concat([handshake, encodeCallMessage({})])).next('hello'), {
+        code: DENIED.code,
+      })
+    }
+    assert.deepEqual(reached, [])
+    assert(!site.log.some(line => line.includes('cst_')))
+    assert(site.log.filter(line => line.includes('may not call')).length < 10)
+  })
+
+  it('refuses a name outside the prefix and an internal name, in any argument that it accepts', async t => {
+    const site = await ListeningCluster.start(t)
+    await site.listen()
+    const admin = await site.connect(site.secrets.admin)
+    const limited = await site.connect(await add(admin, 'a', 'write', 'a/'))
+    for (const call of [...PERMITTED.read, ...PERMITTED.write]) {
+      const { scope } = ACCESS_RULES[call]!
+      const valid = NAME_ARGUMENTS.includes(scope) ? { [scope]: 'a/x' } : {}
+      for (const argument of NAME_ARGUMENTS) {
+        await assert.rejects(
+          limited.call(call, { ...valid, [argument]: 'b/x' }),
+          /not start with 'a\/'|Unknown option/,
+          call,
+        )
+        await assert.rejects(
+          admin.call(call, { ...valid, [argument]: 'corosync-ts/nodes' }),
+          /internal|Unknown option/,
+          call,
+        )
+      }
+    }
+    await assert.rejects(limited.call('map.clear', { map: ['a/x'] }), DENIED)
+    for (const service of ['amf', 'sa locks']) await assert.rejects(admin.call('service.list', { service }), DENIED)
+    admin.socket.write(encodeFrame({ kind: 'backup', services: ['maps'] }))
+    assert.match((await admin.closed).message, /its tag is not 64/)
+  })
+})
+
+describe('a credential with a prefix', () => {
+  it('sees only its own names and credentials, and cannot widen its rights', async t => {
+    const site = await ListeningCluster.start(t)
+    await site.listen()
+    const node = site.cluster.node(1)
+    for (const name of ['b/x', 'a/x']) {
+      await Promise.all([node.lock(name), node.elect(name), node.map(name).set('k', 1), node.queue(name).put(1)])
+      await (await node.channel(name)).publish(1, { retainMs: 60_000 })
+    }
+    const admin = await site.connect(site.secrets.admin)
+    const limited = await site.connect(await add(admin, 'a', 'admin', 'a/'))
+    for (const call of ['lock.list', 'election.list']) assert.deepEqual(await names(limited, call, 'locks'), ['a/x'])
+    for (const service of ['locks', 'maps', 'queues', 'events']) {
+      assert.deepEqual(await names(limited, 'service.list', service, { service }), ['a/x'])
+      assert.deepEqual((await names(admin, 'service.list', service, { service })).toSorted(), ['a/x', 'b/x'])
+    }
+    for (const prefix of ['', 'a', 'b/']) await assert.rejects(add(limited, 'wider', 'read', prefix), DENIED)
+    await add(limited, 'inherited', 'read')
+    assert.deepEqual(await names(limited, 'credential.list', 'credentials'), ['a', 'inherited'])
+    await assert.rejects(limited.call('credential.revoke', { name: 'app' }), { code: 'CS_ERR_NOT_EXIST' })
+    await assert.rejects(limited.call('credential.revoke', { name: 'a' }), /cannot revoke itself/)
+    await assert.rejects(add(admin, 'app', 'read'), { code: 'CS_ERR_EXIST' })
+    assert.doesNotMatch(JSON.stringify(await admin.call('credential.list')), /sha256|token/)
+
+    const credentials = Array.from(
+      { length: ADDED_CREDENTIALS_MAX },
+      (_, i) => createCredential({ name: `${i}`, role: 'read', prefix: '' }).credential,
+    )
+    await CredentialStore.of(node).change(() => ({ credentials, revoked: [] }))
+    await assert.rejects(add(admin, 'more', 'read'), { code: 'CS_ERR_NO_RESOURCES' })
+  })
+})
+
+describe('a revocation', () => {
+  const localRead = { map: 'm', key: 'k', local: true }
+
+  it('holds on every server, including one that is partitioned and restarts', async t => {
+    const site = await ListeningCluster.start(t, 3)
+    const { cluster, secrets } = site
+    const table = { ...LISTENER_CALLS, repair: () => ({}) }
+    const rules = { ...ACCESS_RULES, repair: { role: 'admin', scope: 'cluster', worksWithoutMajority: true } as const }
+    for (const nodeId of [1, 2, 3]) await site.listen({ table, rules }, nodeId)
+    const successor = await add(await site.connect(secrets.admin), 'successor', 'admin')
+    const admin = await site.connect(successor)
+    await assert.rejects((await site.connect(await add(admin, 'a', 'admin', 'a/'), 2)).call('repair'), DENIED)
+    const [near, far] = [await site.connect(secrets.app, 2), await site.connect(secrets.app, 3)]
+    await site.run(admin.call('credential.revoke', { name: 'admin' }))
+    await cluster.partition([3])
+
+    const revoking = admin.call('credential.revoke', { name: 'app' })
+    assert.match((await near.closed).message, /'app' was revoked/)
+    await site.run(revoking)
+    const unconfirmed = { code: 'CS_ERR_TRY_AGAIN' }
+    await assert.rejects(site.run(far.call('map.get', localRead)), unconfirmed)
+    await assert.rejects(site.run(site.connect(secrets.app, 3)), unconfirmed)
+    const rescuer = await site.run(site.connect(successor, 3))
+    await rescuer.call('repair')
+    await assert.rejects(site.run(rescuer.call('map.get', localRead)), unconfirmed)
+
+    await cluster.kill(3)
+    await cluster.restart(3)
+    await site.listen({}, 3)
+    await assert.rejects(site.run(site.connect(secrets.admin, 3)), unconfirmed)
+    await site.run(site.connect(successor, 3))
+    await cluster.heal()
+    await assert.rejects(site.run(site.connect(secrets.app, 3)), { code: 'CS_ERR_ACCESS' })
+  })
+
+  it('is assumed possible if the list is unreadable', async t => {
+    const site = await ListeningCluster.start(t)
+    await site.listen()
+    const client = await site.connect(site.secrets.app)
+    await site.cluster.node(1).map('corosync-ts/credentials').set('list', 1)
+    await assert.rejects(client.call('map.get', localRead), /cannot check credentials: .*invalid entry/)
+  })
+
+  it('delays calls, in their order, while it cannot be ruled out', async t => {
+    const site = await ListeningCluster.start(t)
+    await site.listen()
+    const client = await site.connect(site.secrets.app)
+    const { replica } = mapsOf(site.cluster.node(1))
+    const sync = replica.sync.bind(replica)
+    t.mock.method(replica, 'sync', () => site.cluster.sleep(3000).then(sync))
+    await site.cluster.advance(2500)
+    const counts = Array.from({ length: 300 }, (_, i) => ({ count: i + 1 }))
+    const calls = Promise.all(counts.map(() => client.call('map.increment', { map: 'm', key: 'k' })))
+    await client.call('ping')
+    assert.equal(await site.cluster.node(1).map('m').get('k'), undefined)
+    assert.deepEqual(await site.run(calls), counts)
+  })
+})
