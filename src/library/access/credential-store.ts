@@ -51,7 +51,7 @@ export class CredentialStore {
   isNeeded: () => boolean = () => false
   readonly #maps: MapReplica
   readonly #timers: Timers
-  /** Those that the read in flight will confirm, and those that have arrived since it was sent. */
+  /** The callers that the read in flight will confirm, and those that have arrived since it was sent. */
   readonly #waiters = { current: new Set<Waiter>(), next: new Set<Waiter>() }
   #file: readonly HashedCredential[] = []
   #view: { readonly table: MapTable; version: number; readonly stored: StoredCredentials } | undefined
@@ -93,7 +93,8 @@ export class CredentialStore {
   /** Looks in this node's copy, which may be stale. Without a copy, nothing is found: anything may be revoked. */
   find(sha256: string): HashedCredential | undefined {
     const { replica } = this.#maps
-    if (this.#view === undefined && replica.driver?.algorithm.state === 'readonly') this.#tryAdopt(replica.machine)
+    const isNotOlder = this.#view === undefined || this.#view.table === replica.machine
+    if (isNotOlder && replica.driver?.algorithm.state === 'readonly') this.#tryAdopt(replica.machine)
     return this.#byHash.get(sha256)
   }
 

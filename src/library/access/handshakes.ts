@@ -92,12 +92,15 @@ export class TcpHandshakes {
     for (const handshakes of this.#byAddress.values()) yield* handshakes
   }
 
-  /** Drops the oldest connection of the address with the most. Refusing new ones would let idle sockets block all. */
+  /**
+   * Drops the middle connection of the address with the most. Dropping the newest would let idle sockets block all
+   * clients. Dropping the oldest would let a crowd of retrying clients displace each other, so that none finishes.
+   */
   #makeRoom(): void {
     let most = new Set<Handshake>()
     for (const handshakes of this.#byAddress.values()) if (handshakes.size > most.size) most = handshakes
-    const [oldest] = most
-    this.#drop(oldest!, { kind: 'limit', reason: `${this.count} connections have not authenticated yet` })
+    const middle = [...most][most.size >> 1]!
+    this.#drop(middle, { kind: 'limit', reason: `${this.count} connections have not authenticated yet` })
   }
 
   #queueTls(handshake: Handshake, chunk: Buffer): void {
@@ -124,6 +127,7 @@ export class TcpHandshakes {
   #startTls(handshake: Handshake): void {
     const socket = new TLSSocket(handshake.tcp, { isServer: true, secureContext: this.#options.secureContext() })
     handshake.socket = socket
+    handshake.sweeps = 0
     socket.on('error', ({ code, message }: NodeJS.ErrnoException) =>
       this.#drop(handshake, { kind: 'handshake', reason: `the TLS handshake failed: ${code ?? message}` }),
     )

@@ -60,8 +60,12 @@ function networkLimits(): NetworkLimits {
       /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? descriptors,
     )
   } catch {}
-  const eighth = Math.ceil(descriptors / 8)
-  return { connectionsMax: Math.min(32_768, 5 * eighth), unauthenticatedMax: Math.min(4096, eighth), handshakeMs: 5000 }
+  const quarter = Math.ceil(descriptors / 4)
+  return {
+    connectionsMax: Math.min(32_768, 2 * quarter),
+    unauthenticatedMax: Math.min(4096, quarter),
+    handshakeMs: 5000,
+  }
 }
 
 /** Without native code, the kernel cannot be asked. Only this user and root can open a private socket. */

@@ -47,12 +47,12 @@ const BYTES_AHEAD = 16 << 20
 const HELD_BYTES_MAX = 2 ** 30
 /** A process that leaks connections must not use up the server's file descriptors. */
 const PROCESS_CONNECTIONS_MAX = 1024
-/** While a long request arrives, the client's probes wait behind it, so the server reports progress at this interval. */
+/** While a long request arrives, the client's probes wait behind it, so the server reports progress this often. */
 const BUSY_MS = 500
 /** The peer of a TCP connection: no process, and no valid user. */
 const NETWORK_PEER: PeerCredentials = { pid: 0, uid: -1, gid: -1 }
 
-/** What a connection may call, and as whom. */
+/** The calls and the identity of a connection. */
 interface CallTerms extends Pick<CallSessionOptions, 'credential' | 'sessions'> {
   readonly table: CallTable
 }

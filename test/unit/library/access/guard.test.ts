@@ -22,11 +22,12 @@ const words = (text: string): readonly string[] => text.split(/\s+/)
 const PERMITTED = {
   read: words(`more next stop lock.list election.list election.leader election.observe map.get map.has map.entries
     map.page map.watch queue.info queue.deadLetters channel.open channel.subscribe service.attach service.sync
-    service.heartbeat service.probe service.holder service.entry service.retained service.list`),
+    service.heartbeat service.probe service.holder service.entry service.retained service.list
+    queue.counts queue.get`),
   write: words(`session.open session.resume session.renew session.close lock.request lock.campaign lock.publish
     lock.renew lock.release map.set map.swap map.delete map.clear map.increment map.transaction queue.put queue.clear
     queue.forgetDeduplicationIds queue.requeueDeadLetters queue.removeDeadLetters queue.request queue.renew
-    queue.acknowledge queue.release channel.publish channel.clear retained.add retained.clear`),
+    queue.acknowledge queue.release queue.cancel channel.publish channel.clear retained.add retained.clear`),
   admin: words('credential.add credential.list credential.revoke'),
 }
 const SOCKET_ONLY = [
