@@ -71,5 +71,6 @@ it('admits the group of the socket, and only uidgid to the manager', { skip: int
   const address = await until('the port', WAIT_MS, () => /clients at (\S+)\. tls=on/.exec(server.stderr)?.[1])
   const remote = new NetworkClient(address, ca, tokenHandshake(app.token))
   await remote.call('session.open', { service: 'maps', leaseMs: 5000 })
-  await Promise.all([remote.next('closing'), server.stop()])
+  server.kill('SIGTERM')
+  await remote.next('closing')
 })
