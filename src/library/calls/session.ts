@@ -42,8 +42,8 @@ export interface Credential {
 /** The terms on which a listener opens sessions, which outlive their connections. */
 export interface SessionTerms {
   readonly maxLeaseMs: number
-  /** Resolves when the listener will remember, after a restart, that a session may hold a lock. */
-  recordUse(): Promise<void>
+  /** Resolves when these voters will learn, even after a loss of their state, that a session may hold a lock. */
+  recordUse(voters: readonly number[] | undefined): Promise<void>
 }
 
 export interface CallSessionOptions {

@@ -33,11 +33,18 @@ export interface ClientEvent<Value> extends ReceivedEvent<Value> {
 
 type ServedEvent = ReceivedEvent<Uint8Array> | { readonly isGap: true }
 
+/** The server's handle for all instances of one channel. */
+interface SharedHandle {
+  users: number
+  opened?: { readonly server: ServerCaller; readonly reply: Promise<{ readonly handle: number }> } | undefined
+}
+
 /** What all channels of a client share. */
 export interface ChannelAccess {
   readonly access: SessionAccess<ServerCaller, Record<string, never>>
   /** The calls in flight that cannot be repeated. */
   readonly unrepeatable: Set<Promise<unknown>>
+  readonly handles: Map<string, SharedHandle>
 }
 
 export class ClientChannel<Value> {
@@ -45,7 +52,7 @@ export class ClientChannel<Value> {
   readonly #shared: ChannelAccess
   readonly #format: ValueFormat<Value>
   readonly #streams = new Set<EventStream<ClientEvent<Value>>>()
-  #opened: { readonly server: ServerCaller; readonly reply: Promise<{ readonly handle: number }> } | undefined
+  readonly #handle: SharedHandle
   #isClosed = false
 
   /** Use `client.channel()` to create an instance. */
@@ -53,11 +60,17 @@ export class ClientChannel<Value> {
     this.name = name
     this.#shared = shared
     this.#format = format
+    this.#handle = shared.handles.get(name) ?? { users: 0 }
+    this.#handle.users++
+    shared.handles.set(name, this.#handle)
   }
 
   /** @internal */
   open(): Promise<this> {
-    return this.#withHandle(async () => this)
+    return this.#withHandle(async () => this).catch(error => {
+      this.#release()
+      throw error
+    })
   }
 
   /** Publishes an event at most once. Rejects with ResultUnknownError if the server fails meanwhile. */
@@ -123,14 +136,21 @@ export class ClientChannel<Value> {
     if (this.#isClosed) return
     this.#isClosed = true
     await Promise.all([...this.#streams].map(stream => stream.stop()))
-    // Behind the publications that wait for a server.
-    this.#shared.access
-      .read(async server => server === this.#opened?.server && server.closeHandles(await this.#opened.reply))
-      .catch(() => {})
+    this.#release()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #release(): void {
+    const shared = this.#handle
+    if (--shared.users > 0) return
+    this.#shared.handles.delete(this.name)
+    // Behind the publications that wait for a server.
+    this.#shared.access
+      .read(async server => server === shared.opened?.server && server.closeHandles(await shared.opened.reply))
+      .catch(() => {})
   }
 
   /** Returns false if the event is filtered out, or cannot be decoded. */
@@ -190,12 +210,16 @@ export class ClientChannel<Value> {
   #withHandle<Result>(action: (server: ServerCaller, handle: number) => Promise<Result>): Promise<Result> {
     if (this.#isClosed) return Promise.reject(withFate(new ClosedError(`the channel '${this.name}'`), 'no'))
     return this.#shared.access.read(async server => {
-      if (this.#opened?.server !== server) {
+      const shared = this.#handle
+      if (shared.opened?.server !== server) {
         // A server without a majority would publish to its own side only.
         const probe = server.call('service.probe', { service: 'events' })
-        this.#opened = { server, reply: probe.then(() => server.call('channel.open', { name: this.name })) }
+        shared.opened = { server, reply: probe.then(() => server.call('channel.open', { name: this.name })) }
+        shared.opened.reply.catch(() => {
+          if (shared.opened?.server === server) shared.opened = undefined
+        })
       }
-      return action(server, (await this.#opened.reply).handle)
+      return action(server, (await shared.opened.reply).handle)
     })
   }
 }

@@ -100,6 +100,13 @@ export class ClientConnection {
       label,
       createStore,
       reasons: () => this.#connector.reasons,
+      replaced: () => {
+        if (service !== 'locks')
+          this.#stateLost(
+            service,
+            `The state of the service '${service}' is not the one that this client knew: it was restored or lost.`,
+          )
+      },
       expired: () =>
         this.#alert(
           this.emit('sessionExpired', { service }),
@@ -124,6 +131,7 @@ export class ClientConnection {
     this.#end = error
     for (const requester of this.context.departure.requesters) requester.withdraw()?.catch(() => {})
     this.context.departure.isClosed = true
+    const drained = Promise.all(services.map(({ session }) => session.drain()))
     // The holders stop before other clients can get their locks.
     for (const access of services) access.refuse(error)
     const giveUp = (): void => {
@@ -131,6 +139,8 @@ export class ClientConnection {
       for (const { session } of services) session.stop(error)
     }
     const timer = this.context.timers.after(Math.min(CLOSE_MS, this.#settings.timeoutMs), giveUp)
+    // The next holder of a lock must see the writes that were made under it.
+    await drained
     await Promise.allSettled(services.map(({ session }) => session.end()))
     timer.cancel()
     if (this.#end === error) this.#stop(error)
@@ -185,8 +195,11 @@ export class ClientConnection {
     const session = this.#services.get(service)?.session
     if (message.event === 'tickets') session?.ticketsChanged(message)
     else if (message.event === 'blocked') session?.blocked(message.reason)
-    else if (message.event === 'stateLost')
-      this.#alert(this.emit('stateLost', { service, message: message.message }), message.message)
+    else if (message.event === 'stateLost') this.#stateLost(service, message.message)
+  }
+
+  #stateLost(service: string, message: string): void {
+    this.#alert(this.emit('stateLost', { service, message }), message)
   }
 
   #alert(isHandled: boolean, message: string): void {

@@ -124,8 +124,9 @@ export class ClusterClient extends EventEmitter<ClientEvents> {
   }
 
   /**
-   * Completes the pending calls, releases this client's locks, jobs and ephemeral entries, and disconnects. It never
-   * rejects. If no server confirms the release within 8 s, the cluster releases them when the lease ends.
+   * Completes the pending writes, releases this client's locks, jobs and ephemeral entries, and disconnects. An
+   * `update` that has not written yet rejects with ClosedError. If no server confirms the release within 8 s, the call
+   * resolves, and the cluster releases them when the lease ends.
    */
   close(): Promise<void> {
     return this.#connection.close()
@@ -182,5 +183,9 @@ function mapServiceOn(connection: ClientConnection): MapService {
 }
 
 function channelAccessOn(connection: ClientConnection): ChannelAccess {
-  return { access: connection.use('events', ({ server }) => server), unrepeatable: connection.unrepeatable }
+  return {
+    access: connection.use('events', ({ server }) => server),
+    unrepeatable: connection.unrepeatable,
+    handles: new Map(),
+  }
 }

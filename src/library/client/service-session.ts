@@ -5,6 +5,7 @@
 import { ShortLivedMap } from '../../base/short-lived-map.js'
 import type { CallClient } from '../calls/client.js'
 import type { ClientTicket, TicketChanges } from '../coordination/common/call-protocol.js'
+import type { StateIdentity } from '../coordination/common/service-backend.js'
 import { isInterruption } from '../coordination/common/session-protocol.js'
 import {
   ClosedError,
@@ -47,6 +48,7 @@ export interface ServiceSessionListener {
   readyChanged(isReady: boolean): void
   ticketChanged(number: number): void
   expired(): void
+  stateSeen(identity: StateIdentity): void
 }
 
 interface Connection {
@@ -67,6 +69,7 @@ interface HeartbeatReply {
   readonly session?: number
   readonly leaseMs?: number
   readonly nowMicros?: number
+  readonly identity?: StateIdentity
 }
 
 export class ServiceSession {
@@ -127,16 +130,19 @@ export class ServiceSession {
     } else await this.write('session.renew', { service })
   }
 
-  /** Refuses further calls, and ends the session when the pending calls have their results. */
+  /** Refuses further calls, and resolves when the pending ones have their results. */
+  drain(): Promise<void> {
+    this.#isEnding = true
+    return new Promise(resolve => {
+      this.#calls.onEmpty = resolve
+      if (this.#calls.size === 0) resolve()
+    })
+  }
+
+  /** Ends the session. Call it after `drain`. */
   async end(): Promise<void> {
     const { service, timers } = this.#options
     const calls = this.#calls
-    this.#isEnding = true
-    if (calls.size > 0) {
-      await new Promise<void>(resolve => {
-        calls.onEmpty = resolve
-      })
-    }
     if (this.#session === undefined || this.#end !== undefined) return
     const closing = calls.add(true, timers.now(), () => this.#connection!.client.call('session.close', { service }))
     this.#watch()
@@ -292,11 +298,12 @@ export class ServiceSession {
     return { call: 'session.resume', args: { service, session: session.id, epoch: ++session.epoch } }
   }
 
-  #confirmed(connection: Connection, { session, leaseMs, nowMicros }: HeartbeatReply, sentAt: number): void {
+  #confirmed(connection: Connection, { session, leaseMs, nowMicros, identity }: HeartbeatReply, sentAt: number): void {
     if (session !== undefined) {
       this.#session = { id: session, epoch: 0 }
       this.lease.opened(sentAt, leaseMs!)
     }
+    if (identity !== undefined) this.#listener.stateSeen(identity)
     this.lease.observe(nowMicros, sentAt)
     this.lease.renewed(sentAt)
     if (connection.state === 'leaving') return
@@ -306,6 +313,8 @@ export class ServiceSession {
     connection.state = 'ready'
     this.tickets = connection.tickets
     this.#listener.readyChanged(true)
+    // A forced recovery may have brought back a ticket that was released.
+    for (const { number } of [...this.tickets.values()]) this.#listener.ticketChanged(number)
   }
 
   #expired(session: object | undefined): void {

@@ -11,10 +11,15 @@ import type { ClusterContext } from '../core/context.js'
 import type { Timers } from '../core/timers.js'
 import { ServiceSession, type ServiceSessionOptions } from './service-session.js'
 
+/** That many jobs with the longest errors fit in one request. */
+const RELEASES_MAX = 128
+
 export interface SessionAccessOptions<Store> extends ServiceSessionOptions {
   readonly context: ClusterContext
   createStore(connection: StoreConnection): Store
   expired(): void
+  /** A state with writes was replaced by another, as after a restore. */
+  replaced(): void
 }
 
 export class SessionAccess<Store, Writes extends WriteTable> implements StoreAccess<Store, Writes> {
@@ -31,18 +36,26 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
   /** Set by `connected`, which precedes all calls. */
   #connection: StoreConnection | undefined
   #store: Store | undefined
+  #stateId: string | undefined
 
   constructor(options: SessionAccessOptions<Store>) {
     this.#options = options
     this.cluster = { context: options.context }
     this.timers = options.timers
     this.session = new ServiceSession(options, {
-      readyChanged: isReady => this.listener?.activeChanged(isReady, 'the client is reconnecting', !isReady),
+      readyChanged: isReady => {
+        if (!options.context.departure.isClosed)
+          this.listener?.activeChanged(isReady, 'the client is reconnecting', !isReady)
+      },
       ticketChanged: number => this.#connection?.onTicketChange(number),
       expired: () => {
         this.listener?.activeChanged(false, 'the session has expired', false)
         if (this.isActive) this.listener?.activeChanged(true, '', false)
         options.expired()
+      },
+      stateSeen: ({ stateId, isUsed }) => {
+        if (this.#stateId !== undefined && this.#stateId !== stateId) options.replaced()
+        this.#stateId = isUsed || this.session.mayOwn ? stateId : undefined
       },
     })
   }
@@ -53,7 +66,7 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
   }
 
   get isActive(): boolean {
-    return this.session.isReady
+    return this.session.isReady && !this.cluster.context.departure.isClosed
   }
 
   get blockingReason(): string | undefined {
@@ -85,7 +98,6 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
   refuse(error: Error): void {
     this.listener?.activeChanged(false, error.message, false)
     this.listener?.closed(error, false)
-    this.listener = undefined
   }
 
   read<Value>(action: (store: Store) => Promise<Value>): Promise<Value> {
@@ -96,8 +108,14 @@ export class SessionAccess<Store, Writes extends WriteTable> implements StoreAcc
     return this.session.write(name, args) as ReturnType<Writes[Name]>
   }
 
+  /** The only argument of a release is a list. */
   async writeIfOpen(name: string, args: object): Promise<void> {
-    if (this.session.mayOwn) await this.session.write(name, args)
+    if (!this.session.mayOwn) return
+    const [field, items] = Object.entries(args)[0] as [string, readonly unknown[]]
+    const writes: Promise<unknown>[] = []
+    for (let at = 0; at < items.length; at += RELEASES_MAX)
+      writes.push(this.session.write(name, { [field]: items.slice(at, at + RELEASES_MAX) }))
+    await Promise.all(writes)
   }
 
   sync(): Promise<void> {

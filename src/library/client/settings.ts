@@ -83,6 +83,8 @@ export async function clientSettingsOf(options: ClientOptions): Promise<ClientSe
   if (texts.length === 0) throw new ArgumentError('there is no server: pass servers, or set COROSYNC_SERVERS')
   const servers = [...new Set(texts)].map(parseServerAddress)
   const remote = servers.find(({ kind }) => kind !== 'socket')
+  if (remote !== undefined && servers.some(({ kind }) => kind === 'socket'))
+    throw new ArgumentError('servers cannot mix sockets and network addresses: a session is bound to its credential')
   if (remote !== undefined && token === undefined) {
     const advice = 'pass credentialFile or token, or set COROSYNC_CREDENTIAL_FILE'
     throw new ArgumentError(`the server ${remote.text} needs a credential: ${advice}`)

@@ -11,7 +11,7 @@ import { GRANTS_PAUSED, isInterruption, type SessionEvent } from '../common/sess
 import type { CommandSink } from '../common/store-access.js'
 import { grantsResumed } from '../replica/grant-keeper.js'
 import type { AnyServiceReplica } from '../service/service-replica.js'
-import { GrantsPausedError } from '../state/grant-gate.js'
+import { GrantsPausedError, isOutOfTokens } from '../state/grant-gate.js'
 import type { SessionCommand, SessionConnection } from '../state/session-commands.js'
 import type { Owner } from '../state/tickets.js'
 import { type SessionMember, SessionService } from './session-service.js'
@@ -51,10 +51,12 @@ export class ServedSession implements SessionMember {
   /** Resolves with the id of a new session. */
   async open(leaseMs: number, label: string): Promise<number> {
     const { credential, sessions: terms } = this.#client
+    const { backend } = await this.#join()
+    if (backend.gate !== undefined) await terms!.recordUse(backend.driver.algorithm.voters)
     const id = randomInt(1, ID_LIMIT)
     const identity = { credentialId: credential?.id ?? '', credentialName: credential?.name ?? '', label }
     const service = await this.#connect({ kind: 'open', id, ...identity, leaseMs, maxLeaseMs: terms!.maxLeaseMs }, 0)
-    if (service.backend.gate !== undefined) await Promise.all([terms!.recordUse(), service.storeMaxLease()])
+    if (service.backend.gate !== undefined) await service.storeMaxLease()
     return id
   }
 
@@ -101,6 +103,8 @@ export class ServedSession implements SessionMember {
         await grantsResumed(cause, this.replica.timers)
         throw new WriteSkippedError(GRANTS_PAUSED)
       }
+      // All servers would refuse it alike.
+      if (isOutOfTokens(cause)) throw withFate(new ClusterError(CsError.NO_RESOURCES, cause.message), 'no')
       if (!isInterruption(cause) && !backend.driver.isClosed) throw cause
       const error = withFate(new ConnectionLostError((cause as Error).message), 'unknown')
       if (connection === this.#connection) this.#interruption = error

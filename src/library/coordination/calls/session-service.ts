@@ -91,10 +91,10 @@ export class SessionService implements StateFollower {
 
   /** Locks are committed in memory, but a restarted cluster must find the longest lease in its state. */
   async storeMaxLease(): Promise<void> {
-    const { driver, gate } = this.backend
+    const { driver, gate, sessions } = this.backend
     const { stateId, isDurable } = driver.status
     if (!isDurable) return
-    const key = `${stateId} ${gate?.state.epoch} ${gate?.state.isPaused}`
+    const key = `${stateId} ${gate?.state.epoch} ${gate?.state.isPaused} ${sessions.maxLeaseMs}`
     if (this.#flush?.key !== key) this.#flush = { key, isDone: driver.flush() }
     if (await this.#flush.isDone) return
     this.#flush = undefined

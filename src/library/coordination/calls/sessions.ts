@@ -24,12 +24,15 @@ function sessionOf(client: CallSession, service: string): ServedSession {
 }
 
 /** Resolves with the service time at which the work began, which is after the client has sent its request. */
-async function timed({ replica }: ServedSession, work: Promise<unknown>): Promise<object> {
+async function timed({ replica }: ServedSession, work: Promise<unknown>, hasIdentity = true): Promise<object> {
   const { timers } = replica
   const start = timers.now()
   await work
   const now = replica.now()
-  return { nowMicros: now && Math.ceil(now - (timers.now() - start) * 1000) }
+  return {
+    nowMicros: now && Math.ceil(now - (timers.now() - start) * 1000),
+    identity: hasIdentity ? replica.identity : undefined,
+  }
 }
 
 export const SESSION_CALLS: CallTable = {
@@ -59,7 +62,7 @@ export const SESSION_CALLS: CallTable = {
     optional: { mayWait: checkBoolean },
     run({ service, mayWait = false }, { session, acknowledged = 0 }) {
       const served = sessionOf(session, service).opened()
-      return timed(served, served.renew(acknowledged, mayWait))
+      return timed(served, served.renew(acknowledged, mayWait), false)
     },
   }),
   ...defineCall<InService>('session.close', {
@@ -69,6 +72,9 @@ export const SESSION_CALLS: CallTable = {
   ...defineCall<HeartbeatArguments>('service.probe', {
     required: SERVICE_CHECKS,
     optional: { mayWait: checkBoolean },
-    run: ({ service, mayWait = false }, { session }) => sessionOf(session, service).sync(mayWait),
+    run({ service, mayWait = false }, { session }) {
+      const served = sessionOf(session, service)
+      return timed(served, served.sync(mayWait))
+    },
   }),
 }

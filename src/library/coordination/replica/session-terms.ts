@@ -1,13 +1,15 @@
 // Lets a lock service that has lost its whole state know how long a session may still hold a lock. In: the settings of
 // a listener. Out: a membership in an idle process group, whose name has the longest lease.
 
-import { readFile, writeFile } from 'node:fs/promises'
+import { constants, readFile, writeFile } from 'node:fs/promises'
 import { CsError } from '../../../base/cs-errors.js'
 import type { SessionTerms } from '../../calls/session.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 
 const GROUP_PREFIX = 'sessions of corosync-ts with leases up to '
+/** The number in the file never gets shorter, so it needs no truncation. */
+const REWRITE = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW
 
 export interface SessionListener {
   readonly maxLeaseMs: number
@@ -28,7 +30,7 @@ export async function announceSessions(
   }
   if (hasNetwork || socket === undefined) {
     await announce(maxLeaseMs)
-    return { maxLeaseMs, recordUse: async () => {} }
+    return { maxLeaseMs, recordUse: voters => checkVoters(cluster, voters, maxLeaseMs) }
   }
   const marker = `${socket}.sessions`
   const earlierMs = await readFile(marker, 'utf8').then(
@@ -39,18 +41,17 @@ export async function announceSessions(
   let recording: Promise<void> | undefined
   const record = async (): Promise<void> => {
     try {
-      await writeFile(marker, `${maxLeaseMs}\n`, { mode: 0o600, flag: 'wx' }).catch(error => {
-        if (error.code !== 'EEXIST') throw error
-      })
+      await writeFile(marker, `${Math.max(earlierMs, maxLeaseMs)}\n`, { mode: 0o600, flag: REWRITE })
       if (earlierMs === 0) await announce(maxLeaseMs)
     } catch (cause) {
       recording = undefined
-      throw new ClusterError(CsError.TRY_AGAIN, `cannot open a session: ${(cause as Error).message}`, { cause })
+      throw new ClusterError(CsError.NO_RESOURCES, `cannot open a session: ${(cause as Error).message}`, { cause })
     }
   }
   return {
     maxLeaseMs,
-    recordUse() {
+    async recordUse(voters) {
+      await checkVoters(cluster, voters, maxLeaseMs)
       recording ??= record()
       return recording
     },
@@ -59,6 +60,22 @@ export async function announceSessions(
 
 /** The longest lease that a listener on the current ring offers; 0 if none serves sessions. */
 export async function announcedLeaseMs(cluster: ClusterHandle): Promise<number> {
-  const names = (await cluster.cpg.groups()).filter(name => name.startsWith(GROUP_PREFIX))
-  return Math.max(0, ...names.map(name => Number.parseInt(name.slice(GROUP_PREFIX.length), 10) || 0))
+  return (await cluster.cpg.groups()).reduce((ms, group) => Math.max(ms, leaseMsIn(group)), 0)
+}
+
+function leaseMsIn(group: string): number {
+  return (group.startsWith(GROUP_PREFIX) && Number.parseInt(group.slice(GROUP_PREFIX.length), 10)) || 0
+}
+
+/** A new state waits for all voters, but could start without the announcement of another node. */
+async function checkVoters(
+  cluster: ClusterHandle,
+  voters: readonly number[] | undefined,
+  maxLeaseMs: number,
+): Promise<void> {
+  if (voters === undefined || voters.includes(cluster.nodeId)) return
+  const members = await cluster.cpg.processes()
+  if (members.some(({ group, nodeId }) => voters.includes(nodeId) && leaseMsIn(group) >= maxLeaseMs)) return
+  const reason = `this node is no voter, and no voter listens on TCP with a maxLeaseMs of at least ${maxLeaseMs}`
+  throw new ClusterError(CsError.TRY_AGAIN, `cannot open a session of locks: ${reason}`)
 }

@@ -372,7 +372,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     if (connection === GATE_CONNECTION) {
       const wasPaused = this.gate?.state.isPaused
       this.gate?.apply(fields.rest())
-      if (wasPaused && !this.gate?.state.isPaused && this.sessions.size === 0) this.sessions.maxLeaseMs = 0
+      if (wasPaused && !this.gate?.state.isPaused) this.sessions.forgetEarlierLeases()
       return undefined
     }
     const number = connection === 0 ? 0 : fields.u53()

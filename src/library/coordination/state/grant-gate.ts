@@ -215,10 +215,16 @@ export class GrantGate {
   }
 }
 
+const TOKENS_UP_TO = 'the fencing tokens up to'
+
+export function isOutOfTokens(error: unknown): error is ClusterError {
+  return error instanceof ClusterError && error.message.startsWith(TOKENS_UP_TO)
+}
+
 function exhaustedError(ceiling: number): ClusterError {
   const error = new ClusterError(
     CsError.TRY_AGAIN,
-    `the fencing tokens up to ${ceiling} are used up, and no majority has stored a higher ceiling: ` +
+    `${TOKENS_UP_TO} ${ceiling} are used up, and no majority has stored a higher ceiling: ` +
       'check the state directories of the voters',
   )
   error.applied = 'no'

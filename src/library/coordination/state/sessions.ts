@@ -107,6 +107,11 @@ export class SessionTable {
     this.#resultBytes = 0
   }
 
+  /** Call it when a pause has outlasted the sessions of all earlier states. */
+  forgetEarlierLeases(): void {
+    this.maxLeaseMs = [...this.#byId.values()].reduce((ms, { leaseMs }) => Math.max(ms, leaseMs), 0)
+  }
+
   /** `nodeId` is that of the sender. `open` and `resume` return the session's owner. */
   apply(command: SessionCommand, nodeId: number): unknown {
     switch (command.kind) {
@@ -162,7 +167,10 @@ export class SessionTable {
   #open(command: SessionCommand<'open'>, nodeId: number): Owner {
     if (this.#byId.has(command.id)) throw new ClusterError(CsError.TRY_AGAIN, 'the session id is in use')
     if (this.size >= OPEN_SESSIONS_MAX) {
-      throw withFate(new ClusterError(CsError.NO_RESOURCES, `a service has at most ${OPEN_SESSIONS_MAX} sessions`), 'no')
+      throw withFate(
+        new ClusterError(CsError.NO_RESOURCES, `a service has at most ${OPEN_SESSIONS_MAX} sessions`),
+        'no',
+      )
     }
     do this.#lastNumber = (this.#lastNumber % NUMBER_MAX) + 1
     while (this.#byNumber.has(this.#lastNumber))
