@@ -59,7 +59,7 @@ function startOurs(directory: string): Started {
   const start = (id: number): ChildProcess => {
     const args = [
       ...['--node-id', `${id}`, '--nodes', IDS.map(each => `127.0.0.${each}`).join(), '--ring-port', `${port}`],
-      ...['--state-dir', directory, '--secrets-dir', secretsDir, '--listen', addresses[id - 1]!],
+      ...['--state-dir', join(directory, `${id}`), '--secrets-dir', secretsDir, '--listen', addresses[id - 1]!],
       ...['--max-lease', `${leaseSeconds}`],
     ]
     return spawn(process.execPath, [NODE, ...args], { stdio: 'ignore' })

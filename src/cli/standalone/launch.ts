@@ -59,7 +59,8 @@ async function unusedPort(): Promise<number> {
 async function startOptionsOf({ ring, node }: StandaloneOptions): Promise<StartOptions> {
   if (ring.kind === 'listed') {
     const { nodeId, nodes, port } = ring
-    return { ...node, config: { clusterName: CLUSTER_NAME, nodeId, nodes, port } }
+    // A removal costs nothing here: no resource manager fences the node, and its clients move.
+    return { ...node, config: { clusterName: CLUSTER_NAME, nodeId, nodes, port, removeSlowNodes: true } }
   }
   const nodes = [{ nodeId: 1, address: LOOPBACK }]
   const config = { clusterName: PRIVATE_CLUSTER_NAME, nodeId: 1, nodes, port: await unusedPort() }
