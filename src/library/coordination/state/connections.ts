@@ -587,6 +587,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     }
     if (this.#level >= V0_2_LEVEL)
       CLOCKS_EXTENSION.write(fields, { epoch: this.#timeEpoch, reports: this.offsets.reports })
+    // A restore writes at level 4 to drop the clocks, but the layout with sessions always has them.
+    else if (this.sessions.wasUsed) CLOCKS_EXTENSION.write(fields, { epoch: 0, reports: [] })
     if (this.sessions.wasUsed) SESSIONS_STATE.write(fields, this.sessions.state)
     fields.list([...this.#connections], ([replica, connections]) => {
       fields.text(replica)
