@@ -113,7 +113,7 @@ stage_commands() {
     page=$(echo man/"$command".[18])
     cp "$page" "$root/usr/share/man/man${page##*.}/"
     # The same paths as in the distributions' packages, because scripts call tools by their paths.
-    case $page in */corosync-blackbox.8) to='bin' ;; *.8) to='sbin' ;; *) to='bin' ;; esac
+    case $page in */corosync-blackbox.8 | */corosync-node.8) to='bin' ;; *.8) to='sbin' ;; *) to='bin' ;; esac
     ln -s "../lib/$name/bin/$command" "$root/usr/$to/$command"
   done
   cp man/*.5 "$root/usr/share/man/man5/"

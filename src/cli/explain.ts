@@ -1,10 +1,11 @@
 // corosync-explain: why the membership changed, why there is quorum or not, which timers are in use, why a node does
-// not join. It prints a sentence and the evidence for it. In: data of this host's daemon. With a C daemon only some
-// topics are available.
+// not join. It prints a sentence and the evidence for it. In: data of this host's daemon, or a server's reply. With a
+// C daemon only some topics are available.
 
 import { readFileSync } from 'node:fs'
 import { printableJson } from '../base/printable.js'
 import { type FlightData, readFlightData } from '../base/wire/flight-data.js'
+import { ArgumentError } from '../library/core/arguments.js'
 import { ClusterError } from '../library/core/errors.js'
 import { withDaemonClients } from '../library/health/explain/daemon-clients.js'
 import { explainRecords } from '../library/health/explain/membership.js'
@@ -20,6 +21,8 @@ import { explainTopic } from '../library/health/explain/topics.js'
 import { recordedObjects } from '../runtime/log/flight-text.js'
 import { MEMBERSHIP_SCHEMA, type MembershipRecord } from '../runtime/observe/membership-record.js'
 import { getopt, wholeNumber } from './getopt.js'
+import { targetSettings, withServer } from './services/admin-connection.js'
+import { chooseTarget, splitTargetOptions, TARGET_USAGE, type Target } from './services/target.js'
 import { errorOf, Failure, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-explain'
@@ -36,10 +39,13 @@ const USAGE = `usage: corosync-explain [--json] [WHAT]
                            resources.watchdog_timeout, if resources.watchdog_device is set)
   why-not-joining [NODE]   why configured nodes, or only NODE, are not members
 
+${TARGET_USAGE}
+
 Without WHAT: the last membership change, quorum, and whether encryption is off by mistake.
 Exit status: 0, or 1 if the daemon cannot be queried or the arguments are invalid.`
 
-export async function explain(args: readonly string[], terminal: Terminal): Promise<number> {
+export async function explain(all: readonly string[], terminal: Terminal): Promise<number> {
+  const { args, given } = splitTargetOptions(all)
   const long = { json: 'json', help: 'h', number: 'n' }
   const { options, operands } = getopt(PROGRAM, args, { short: 'n:h', long, longWithArgument: ['watchdog'] })
   let count = EXPLAINED_CHANGES
@@ -77,17 +83,23 @@ export async function explain(args: readonly string[], terminal: Terminal): Prom
     return 1
   }
   try {
-    const answer = await answerTo(terminal, operands, { count, watchdogSeconds })
+    const answer = await answerTo(terminal, chooseTarget(given), operands, { count, watchdogSeconds })
     terminal.out(json ? printableJson({ schema: EXPLAIN_SCHEMA, ...answer.json }, 2) : answer.text)
     return 0
   } catch (error) {
     if (error instanceof Failure || error instanceof ExplainError) terminal.err(error.message)
+    else if (error instanceof ArgumentError) terminal.err(`${PROGRAM}: ${error.message}`)
     else terminal.err(`${PROGRAM}: cannot query the daemon: ${errorOf(error).name}`)
     return 1
   }
 }
 
-async function answerTo(terminal: Terminal, operands: readonly string[], options: ExplainOptions): Promise<Explained> {
+async function answerTo(
+  terminal: Terminal,
+  target: Target | undefined,
+  operands: readonly string[],
+  options: ExplainOptions,
+): Promise<Explained> {
   const [what, about] = operands
   const surplus = operands[what === 'why-not-joining' ? 2 : 1]
   if (surplus !== undefined) throw new Failure(`${PROGRAM}: unexpected argument: '${surplus}'`)
@@ -95,6 +107,10 @@ async function answerTo(terminal: Terminal, operands: readonly string[], options
   if (topic !== what) throw new Failure(`${PROGRAM}: unknown topic '${what}'\n${USAGE}`)
   const nodeId = about === undefined ? undefined : wholeNumber(about, 1, NODE_ID_MAX)
   if (about !== undefined && nodeId === undefined) throw new Failure(`${PROGRAM}: '${about}' is not a node id`)
+  if (target !== undefined) {
+    const count = topic === 'membership' ? options.count : undefined
+    return askServer(terminal, target, { ...options, topic, count, nodeId })
+  }
   try {
     return await withDaemonClients({}, clients =>
       explainTopic(explainSession(clients, `${PROGRAM}: `), topic, { ...options, nodeId }),
@@ -107,6 +123,16 @@ async function answerTo(terminal: Terminal, operands: readonly string[], options
     if (left.length === 0) throw error
     return explainRecords(left)
   }
+}
+
+async function askServer(terminal: Terminal, target: Target, args: object): Promise<Explained> {
+  const settings = await targetSettings(target)
+  return withServer(settings, server => {
+    if (settings.servers.length > 1) terminal.err(`${PROGRAM}: as seen by ${server.name}; choose a node with --server`)
+    return server.call<Explained>('node.explain', args)
+  }).catch(error => {
+    throw error instanceof ClusterError ? new Failure(`${PROGRAM}: ${error.message}`) : error
+  })
 }
 
 /** The membership changes in the flight data file of a dead daemon, newest first. Empty if the file is unreadable. */

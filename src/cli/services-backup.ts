@@ -4,12 +4,13 @@
 import { mainFilePath } from '../engine/config/default-files.js'
 import { U32_MAX } from '../library/core/arguments.js'
 import type { BackupInfo } from '../library/services/backup.js'
-import { connect } from '../library/startup/connect.js'
 import { backupStoppedNodeLazily } from '../library/startup/lazy-start.js'
 import type { StartOptions } from '../library/startup/start.js'
 import { HOST_FILES } from '../runtime/executive/host.js'
 import { getopt, wholeNumber } from './getopt.js'
+import { administer } from './services/administration.js'
 import { STATE_DIR_VARIABLE } from './services/state-directory.js'
+import { chooseTarget, type Target } from './services/target.js'
 import { Failure, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-services'
@@ -21,6 +22,7 @@ export async function backupCommand(
   args: readonly string[],
   usage: string,
   terminal: Terminal,
+  given?: Target,
 ): Promise<void> {
   const wrong = (message: string): Failure => new Failure(`${PROGRAM}: ${message}\n${usage}`)
   // Accept -c too, because configuration errors mention that option of the daemon.
@@ -43,13 +45,21 @@ export async function backupCommand(
   if (extra !== undefined) throw wrong(`unexpected argument: '${extra}'`)
   if (command === 'restore') return terminal.out(await restore(path, values, wrong))
   const stateDir = values.get('stopped-node')
-  const { bytes, services } = await (stateDir === undefined ? backup(path) : backupStopped(path, stateDir, terminal))
+  if (stateDir !== undefined && given !== undefined)
+    throw wrong('--stopped-node contradicts --server and --credential-file')
+  const { bytes, services } = await (stateDir === undefined
+    ? backup(path, chooseTarget(given), terminal)
+    : backupStopped(path, stateDir, terminal))
   terminal.out(`wrote ${bytes} bytes to ${path}: ${services.join(', ')}`)
 }
 
-async function backup(path: string): Promise<BackupInfo> {
-  const cluster = await connect()
-  return cluster.backup(path).finally(() => cluster.close())
+async function backup(path: string, target: Target | undefined, terminal: Terminal): Promise<BackupInfo> {
+  const info = await administer(target, cluster => cluster.backup(path))
+  if (info.omitted?.includes('amf')) {
+    const advice = "If you use it, take the backup through a node's socket"
+    terminal.err(`${PROGRAM}: a backup over the network omits the availability manager (amf). ${advice}`)
+  }
+  return info
 }
 
 async function backupStopped(path: string, stateDir: string, terminal: Terminal): Promise<BackupInfo> {

@@ -2,27 +2,27 @@
 // (docs/reference/coordination.md). In: options. Out: a list as text or JSON; an exit status.
 
 import { escapeControls, printableJson } from '../base/printable.js'
-import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
-import type { Cluster } from '../library/cluster/cluster.js'
-import { readHostReports } from '../library/coordination/replica/host-reports.js'
+import { ArgumentError } from '../library/core/arguments.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
-import { nodesInWords } from '../library/core/members.js'
 import { isMisspelling } from '../library/core/nearest-option.js'
 import { connect } from '../library/startup/connect.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { getopt } from './getopt.js'
+import { targetSettings } from './services/admin-connection.js'
+import { administer, type ClusterAdministration } from './services/administration.js'
 import { doubtLines, isEmptyOverview, onlyNamed, overviewLines, storageLines } from './services/lines.js'
-import { durationOption, SERVICES_PROGRAM as PROGRAM } from './services/options.js'
-import { overviewOf } from './services/overview.js'
+import { durationOption, SERVICES_PROGRAM as PROGRAM, servicesFailure } from './services/options.js'
 import { waitUntilReady } from './services/ready.js'
 import { serve } from './services/serve.js'
 import { parseServeOptions, SOCKET_MODE } from './services/serve-options.js'
 import { isShellCommand, runShellCommand, SHELL_COMMAND_NAMES } from './services/shell-commands.js'
+import { chooseTarget, splitTargetOptions, TARGET_USAGE, type Target } from './services/target.js'
 import { finalizeCommand, pendingUpgradeLines, showVersions } from './services/upgrade.js'
 import { backupCommand } from './services-backup.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
 
 const SERVE = 'serve'
+const ADMIN_NOUNS = ['node', 'credential']
 const MS_PER_S = 1000
 const READY_S = 60
 
@@ -34,6 +34,7 @@ const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and 
                                            switch to the feature level of this release; this rules out a rollback
        ${PROGRAM} backup FILE       write the state of all services to one file, while they run
        ${PROGRAM} restore FILE      write that file to the empty state directory of a stopped node
+                                           (for a standalone node: corosync-node --restore FILE)
        ${PROGRAM} serve [options]   run the coordination server of this host until SIGTERM
        ${PROGRAM} init DIR --host HOST[:PORT]...
                                            create the certificate, ring key and credentials of a new cluster
@@ -46,6 +47,16 @@ const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and 
        ${PROGRAM} watch MAP [PREFIX]          print the entries, and then each change
        ${PROGRAM} put QUEUE [VALUE]           add a job, and print its id
        ${PROGRAM} take QUEUE [-- COMMAND...]  print a job, or pass it to a command's standard input
+
+       ${PROGRAM} node list [--json]          list the standalone or embedded nodes
+       ${PROGRAM} node add ID HOST            add a node, before its first start
+       ${PROGRAM} node remove ID              remove a node, which may be down
+       ${PROGRAM} node set-address ID HOST    give a stopped node a new address
+       ${PROGRAM} credential list [--json]    list the valid credentials
+       ${PROGRAM} credential add NAME FILE    create a credential, and write it to a new file
+       ${PROGRAM} credential revoke NAME      revoke it on all nodes
+
+${TARGET_USAGE}
 
 options of lock, elect and take:
   -w, --timeout SECONDS         how long to wait (no limit)
@@ -91,6 +102,12 @@ options of init:
   --host HOST[:PORT]    a name or address at which clients reach a node; repeat it for each node
   --renew               issue a new server certificate, for the previous hosts and any --host
 
+options of credential add:
+  --role ROLE           read, write or admin (write)
+  --prefix PREFIX       allow only names that start with this
+  --hosts HOST,..., --ca-file FILE
+                        the servers and certificates for the new file (those of your own credential file)
+
 options of backup:
   --stopped-node DIR    read the state directory of a stopped node instead; it may lack the latest writes
 
@@ -106,16 +123,23 @@ with a COMMAND: its status; 124 if it was stopped because the lock or job was lo
   126 if it cannot be run; 127 if it was not found`
 
 export function servicesTool(args: readonly string[], terminal: Terminal): Promise<number> {
-  return statusOf(run(args, terminal), terminal)
+  const { args: others, given } = splitTargetOptions(args)
+  const running = run(others, given, terminal).catch(error => {
+    throw error instanceof ArgumentError ? servicesFailure(error.message) : error
+  })
+  return statusOf(running, terminal)
 }
 
-async function run(args: readonly string[], terminal: Terminal): Promise<number> {
+async function run(args: readonly string[], given: Target | undefined, terminal: Terminal): Promise<number> {
+  // Alone or with --json, it is a name to list.
+  const isInit = args[0] === 'init' && args.slice(1).some(arg => arg !== '--json')
+  if (given !== undefined && (isInit || args[0] === SERVE || args[0] === 'restore'))
+    throw misuse(`${args[0]} connects to no server, and takes neither --server nor --credential-file`)
   if (args[0] === 'backup' || args[0] === 'restore') {
-    await backupCommand(args[0], args.slice(1), USAGE, terminal)
+    await backupCommand(args[0], args.slice(1), USAGE, terminal, given)
     return 0
   }
-  // Alone or with --json, it is a name to list.
-  if (args[0] === 'init' && args.slice(1).some(arg => arg !== '--json')) {
+  if (isInit) {
     const { initCommand } = await import('./services/init.js')
     initCommand(args.slice(1), USAGE, terminal)
     return 0
@@ -139,7 +163,12 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   })
   const [first, second] = commandLine.operands
   // A single word is a name to list, even if it is also a command.
-  if (second !== undefined && isShellCommand(first)) return runShellCommand(first, args, USAGE, terminal)
+  if (second !== undefined && isShellCommand(first)) return runShellCommand(first, args, given, USAGE, terminal)
+  if (second !== undefined && ADMIN_NOUNS.includes(first!)) {
+    const { runAdminCommand } = await import('./services/admin-commands.js')
+    await runAdminCommand(commandLine.operands, args, chooseTarget(given), USAGE, terminal)
+    return 0
+  }
   const meant = first === undefined ? undefined : meantCommand(first)
   const isListing = second === undefined && commandLine.options.every(({ name }) => name !== '?')
   if (meant !== undefined && !isListing) throw misuse(`unknown command '${first}'; did you mean '${meant}'?`)
@@ -162,14 +191,16 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   if (command !== 'json' && (commands.length > 1 || first !== undefined))
     throw misuse(`--${command} cannot be combined with other arguments`)
 
-  if (command === 'ready') await waitUntilReady(durationOption(options, 'timeout') ?? READY_S * MS_PER_S, terminal)
-  else if (command === 'versions') await withCluster(cluster => showVersions(cluster, terminal))
-  else if (command === 'finalize-upgrade') await withCluster(cluster => finalizeCommand(cluster, terminal))
-  else if (command !== 'json') await withCluster(cluster => forceRecovery(cluster, terminal))
+  const target = chooseTarget(given)
+  if (command === 'ready')
+    await waitUntilReady(target, durationOption(options, 'timeout') ?? READY_S * MS_PER_S, terminal)
+  else if (command === 'versions') await administer(target, cluster => showVersions(cluster, terminal))
+  else if (command === 'finalize-upgrade') await administer(target, cluster => finalizeCommand(cluster, terminal))
+  else if (command !== 'json') await forceRecovery(target, terminal)
   else {
     let isFound = false
     try {
-      isFound = await withCluster(cluster => list(cluster, first, options.has('json'), terminal))
+      isFound = await administer(target, cluster => list(cluster, first, options.has('json'), terminal))
     } finally {
       // Only a hint: scripts may list a lock named 'server', whether or not it is held.
       if (!isFound && args.length === 1 && first !== undefined) hintAtCommand(first, terminal)
@@ -178,21 +209,16 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   return 0
 }
 
-async function withCluster<Result>(work: (cluster: Cluster) => Promise<Result>): Promise<Result> {
-  const cluster = await connect()
-  return work(cluster).finally(() => cluster.close())
-}
-
 function hintAtCommand(word: string, terminal: Terminal): void {
   const meant = meantCommand(word)
   const taken = `${PROGRAM}: '${escapeControls(word)}' was taken as a name to list`
   if (meant !== undefined) terminal.err(`${taken}; did you mean the command '${meant}'?`)
-  else if (isShellCommand(word) || word === 'init')
+  else if (isShellCommand(word) || word === 'init' || ADMIN_NOUNS.includes(word))
     terminal.err(`${taken}; the command '${word}' needs arguments, see --help`)
 }
 
 function meantCommand(word: string): string | undefined {
-  const names = [SERVE, 'init', 'backup', 'restore', ...SHELL_COMMAND_NAMES]
+  const names = [SERVE, 'init', 'backup', 'restore', ...ADMIN_NOUNS, ...SHELL_COMMAND_NAMES]
   return names.includes(word) ? undefined : names.find(name => isMisspelling(word, name))
 }
 
@@ -212,28 +238,24 @@ async function runServer(args: readonly string[], terminal: Terminal): Promise<v
   }
 }
 
-async function forceRecovery(cluster: Cluster, terminal: Terminal): Promise<void> {
-  // Without a local replica, the recovered state would be lost when this tool exits.
-  const keepers = new Map<string, number[]>()
-  for (const { group, nodeId } of await cluster.cpg.processes()) {
-    if (group.startsWith(SHARED_GROUP_PREFIX)) keepers.set(group, [...(keepers.get(group) ?? []), nodeId])
-  }
-  for (const [group, nodes] of keepers) {
-    if (nodes.includes(cluster.nodeId)) continue
-    const words = `no process on this node holds a replica of ${group.slice(SHARED_GROUP_PREFIX.length)}`
-    throw new Failure(`${PROGRAM}: ${words}: run this on ${nodesInWords([...new Set(nodes)])}`)
-  }
-  const begun = await cluster.forceRecovery()
-  for (const service of begun) terminal.out(`${service}: continuing without the missing nodes`)
-  if (begun.length === 0) terminal.out('no service is waiting for missing nodes')
-  if (keepers.size === 0 && [...(await readHostReports(cluster)).values()].some(host => host.hasStoredState)) {
-    terminal.out('no replica is running: start the coordination server first, and repeat this if it still waits')
-  }
+async function forceRecovery(target: Target | undefined, terminal: Terminal): Promise<void> {
+  // The servers may be in different partitions, of which only one may continue.
+  if (target !== undefined && (await targetSettings(target)).servers.length > 1)
+    throw servicesFailure('--force-recovery needs exactly one --server: a node that is to continue')
+  const { services, advice } = await administer(target, cluster => cluster.forceRecovery())
+  for (const service of services) terminal.out(`${service}: continuing without the missing nodes`)
+  if (services.length === 0) terminal.out('no service is waiting for missing nodes')
+  if (advice !== undefined) terminal.out(advice)
 }
 
 /** Returns false if there is nothing to list. */
-async function list(cluster: Cluster, name: string | undefined, json: boolean, terminal: Terminal): Promise<boolean> {
-  const overview = onlyNamed(await overviewOf(cluster), name)
+async function list(
+  cluster: ClusterAdministration,
+  name: string | undefined,
+  json: boolean,
+  terminal: Terminal,
+): Promise<boolean> {
+  const overview = onlyNamed(await cluster.overview(), name)
   const services = await cluster.serviceStatus()
   // `services` already reports a server that does not reply.
   const upgrade = await cluster.upgradeStatus().catch(() => [])

@@ -17,6 +17,9 @@ const REPORT_MS = { first: 2000, later: 30_000 }
 /** How long a start may continue after a signal. It may be waiting for a hung disk. */
 const LATE_START_MS = 4000
 
+/** Notices that other lines repeat, or that say nothing about a node without peers. */
+const ROUTINE = /^(Service engine|Initializing transport|Sync |Completed service|A new membership)|ring of its own/
+
 type NodeLog = (record: Pick<LogRecord, 'level' | 'message'>) => void
 
 export async function standaloneNode(args: readonly string[], terminal: Terminal): Promise<number> {
@@ -42,7 +45,10 @@ export async function standaloneNode(args: readonly string[], terminal: Terminal
 }
 
 async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): Promise<void> {
-  const log: NodeLog = ({ level, message }) => terminal.err(`${new Date().toISOString()} ${level}: ${message}`)
+  const log: NodeLog = ({ level, message }) => {
+    if (level === 'notice' && options.node.logLevel === 'notice' && ROUTINE.test(message)) return
+    terminal.err(`${new Date().toISOString()} ${level}: ${message}`)
+  }
   const stop = new AbortController()
   const stopped = once(stop.signal, 'abort')
   let cluster: Cluster | undefined

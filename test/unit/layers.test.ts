@@ -61,7 +61,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/availability library/saforum library/backup`,
   'library/cluster':      `engine/config library/core library/embedded library/coordination library/health
                            library/membership library/evs library/availability library/services`,
-  'library/access':       'library/core library/calls library/coordination library/health library/services library/cluster',
+  'library/access':       `library/core library/calls library/coordination library/health library/membership
+                           library/services library/cluster`,
   'library/startup':      `engine/config runtime/log runtime/recorder runtime/executive library/core library/embedded
                            library/remote library/coordination library/health library/membership library/backup
                            library/services library/cluster library/access`,

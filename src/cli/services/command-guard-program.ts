@@ -1,6 +1,7 @@
 // The guard of a supervised command (command-guard.ts). It keeps the wrapper's connection open, and with it the lock,
 // until the command is gone. It kills the command when the wrapper exits, the lease ends or the server exits.
 // In: the server's path; the connection as descriptor 3; CommandWatch as JSON lines. Out: a line when it is ready.
+// With a session, the path is empty and there is no connection: the cluster keeps the lock until the lease ends.
 
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
@@ -13,6 +14,7 @@ const CONNECTION_FD = 3
 /** The clock is polled because timers do not count the time for which the host is suspended. */
 const CHECK_MS = 100
 
+const path = process.argv[2]
 let family: FamilyIdentity | undefined
 let leaseEnd = Number.POSITIVE_INFINITY
 
@@ -21,7 +23,7 @@ for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGU
 
 await new Promise<unknown>(resolve => {
   // Reading the wrapper's connection would consume its replies, so a second one detects the server's exit.
-  new CallClient(process.argv[2]!).closed.then(resolve)
+  if (path) new CallClient(path).closed.then(resolve)
   const lines = createInterface(process.stdin).on('close', resolve).on('error', resolve)
   lines.on('line', line => {
     try {
@@ -38,5 +40,6 @@ await new Promise<unknown>(resolve => {
   process.stdout.on('error', resolve).write('ready\n')
 })
 if (family !== undefined) await new ProcessFamily(family).kill()
+if (!path) process.exit()
 // Closing is not enough: a stopped wrapper has the descriptor too.
 new Socket({ fd: CONNECTION_FD, readable: false }).on('error', () => process.exit()).end(() => process.exit())

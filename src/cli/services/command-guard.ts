@@ -5,7 +5,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { inheritedNodeFlags } from '../../base/sys/jit.js'
 import type { FamilyIdentity } from '../../library/availability/agent/process-family.js'
-import type { ShellConnection } from './shell-connection.js'
+import type { ShellBackend } from './shell-backend.js'
 
 export interface CommandWatch {
   readonly family: FamilyIdentity
@@ -16,16 +16,16 @@ export interface CommandWatch {
 export class CommandGuard {
   /** Stays pending if the guard fails to start. */
   readonly ready: Promise<unknown>
-  /** Resolves with the reason if the guard fails. After a normal exit, the connection closes instead. */
+  /** Resolves with the reason if the guard fails. After a normal exit, the connection or the lease has ended. */
   readonly failed: Promise<string>
   readonly child: ChildProcess
 
-  constructor({ path, fd }: ShellConnection) {
+  constructor({ lifeline }: ShellBackend) {
     const program = fileURLToPath(new URL('./command-guard-program.js', import.meta.url))
     // In its own session, the guard gets no signals that are meant for the wrapper's group.
-    const child = spawn(process.execPath, [...inheritedNodeFlags(), '--no-warnings', program, path], {
+    const child = spawn(process.execPath, [...inheritedNodeFlags(), '--no-warnings', program, lifeline?.path ?? ''], {
       env: { ...process.env, NODE_OPTIONS: undefined },
-      stdio: ['pipe', 'pipe', 'inherit', fd],
+      stdio: ['pipe', 'pipe', 'inherit', lifeline?.fd ?? 'ignore'],
       detached: true,
     })
     this.child = child

@@ -57,7 +57,7 @@ function inputPipe(input: Uint8Array): number {
 /** With `connectionFd`, the command keeps the lock until it exits, even if the wrapper and its guard are killed. */
 export async function prepareCommand(
   command: WrappedCommand,
-  connectionFd: number,
+  connectionFd: number | undefined,
   supervisor: ProcessSupervisor,
 ): Promise<CommandProcess> {
   const [shell, ...flags] = gateShell()
@@ -67,7 +67,7 @@ export async function prepareCommand(
   const { child, family } = supervisor.spawn(marks =>
     spawn(shell, [...flags, '-c', GATE, SERVICES_PROGRAM, ...command.words], {
       env: { ...process.env, ...command.variables, ...marks },
-      stdio: [...stdio, connectionFd],
+      stdio: [...stdio, connectionFd ?? 'ignore'],
       detached: true,
     }),
   )

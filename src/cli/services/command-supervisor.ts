@@ -1,5 +1,5 @@
-// Runs a command for as long as a lock, a leadership or a job is held. In: its handle, the lease, and the command.
-// Out: how the command exited, once all its processes are gone. Must not know what the handle stands for.
+// Runs a command for as long as a lock, a leadership or a job is held. In: its lease, and the command.
+// Out: how the command exited, once all its processes are gone. Must not know what is held.
 
 import { hostClock } from '../../library/availability/agent/host-clock.js'
 import type { ProcessFamily } from '../../library/availability/agent/process-family.js'
@@ -7,7 +7,7 @@ import { ProcessSupervisor } from '../../library/availability/agent/process-supe
 import type { CommandGuard } from './command-guard.js'
 import { type CommandExit, forwardSignals, prepareCommand, type WrappedCommand } from './command-process.js'
 import { ShellOutcome } from './options.js'
-import type { ShellConnection } from './shell-connection.js'
+import type { Holding, ShellBackend } from './shell-backend.js'
 
 /** The exit status after the command was stopped, as with timeout(1). */
 const STOPPED_STATUS = 124
@@ -23,9 +23,9 @@ const LEASE_EXPIRED =
 const KILL_REPORT_MS = 3000
 
 export interface SupervisorOptions {
-  readonly connection: ShellConnection
+  readonly backend: ShellBackend
   readonly guard: CommandGuard
-  readonly handle: number
+  readonly held: Holding
   /** The time between SIGTERM and SIGKILL, unless the lease ends first. */
   readonly killAfterMs: number
   readonly warn: (message: string) => void
@@ -37,6 +37,8 @@ export class CommandSupervisor {
   #family: ProcessFamily | undefined
   #leaseEnd = 0
   #renewAt = 0
+  #renewMs = RENEW_MS
+  #noticeMs = NOTICE_MS
   #killAt = Number.POSITIVE_INFINITY
   #stopReason: string | undefined
 
@@ -46,16 +48,18 @@ export class CommandSupervisor {
 
   /** Throws a ShellOutcome with STOPPED_STATUS if the command had to be stopped. */
   async run(command: WrappedCommand): Promise<CommandExit> {
-    const { connection, guard, warn } = this.#options
+    const { backend, guard, warn } = this.#options
     const processes = new ProcessSupervisor(warn)
     processes.exempt(guard.child)
     processes.start()
     // The lease in the grant counts from the request, which may have waited for hours.
-    await connection.unlessFrozen(this.#renew())
-    const { family, exited, start } = await prepareCommand(command, connection.fd, processes)
+    await backend.unlessFrozen(this.#renew())
+    const { lifeline } = backend
+    if (lifeline === undefined) this.#fitToLease()
+    const { family, exited, start } = await prepareCommand(command, lifeline?.fd, processes)
     this.#family = family
     guard.watch({ family: family.identity, leaseEnd: this.#leaseEnd })
-    this.#watchOwnership()
+    this.#watchOwnership(lifeline)
     const stopForwarding = forwardSignals(family)
     const timer = setInterval(() => this.#tick(), TICK_MS)
     this.#tick()
@@ -71,26 +75,34 @@ export class CommandSupervisor {
     return exit
   }
 
-  #watchOwnership(): void {
-    const { connection, guard, handle, killAfterMs } = this.#options
+  /** The lease of a session may be as short as one second. */
+  #fitToLease(): void {
+    const leftMs = this.#leaseEnd - hostClock()
+    this.#noticeMs = Math.min(NOTICE_MS, leftMs / 4)
+    this.#renewMs = Math.min(RENEW_MS, leftMs / 20)
+    this.#renewAt = 0
+  }
+
+  #watchOwnership(lifeline: ShellBackend['lifeline']): void {
+    const { guard, held, killAfterMs } = this.#options
     guard.failed.then(reason => this.#stop(reason, killAfterMs))
     // When the server exits, other nodes grant the lock without waiting for the lease.
-    connection.closed.then(error => this.#stop(error.message, 0))
-    connection.call<{ reason: string; validMs: number }>('lost', { handle }).then(
+    lifeline?.closed.then(error => this.#stop(error.message, 0))
+    held.lost().then(
       ({ reason, validMs }) => this.#stop(reason, Math.min(killAfterMs, validMs)),
       error => this.#stop(error.message, 0),
     )
   }
 
   async #renew(): Promise<void> {
-    const { connection, guard, handle } = this.#options
+    const { guard, held } = this.#options
     const sentAt = hostClock()
     this.#renewAt = Number.POSITIVE_INFINITY
-    const { validMs } = await connection.call<{ validMs: number }>('lease', { handle })
+    const leaseEnd = await held.leaseEnd()
     // The guard may have acted on the old lease while this reply was unread.
     if (this.#hasExpired) this.#stop(LEASE_EXPIRED, 0)
-    this.#leaseEnd = sentAt + validMs
-    this.#renewAt = sentAt + RENEW_MS
+    this.#leaseEnd = leaseEnd
+    this.#renewAt = sentAt + this.#renewMs
     if (this.#family !== undefined) guard.watch({ family: this.#family.identity, leaseEnd: this.#leaseEnd })
   }
 
@@ -103,7 +115,7 @@ export class CommandSupervisor {
     const { killAfterMs } = this.#options
     const now = hostClock()
     if (now >= this.#killAt || this.#hasExpired) this.#stop(LEASE_EXPIRED, 0)
-    else if (now + NOTICE_MS >= this.#leaseEnd) this.#stop(LEASE_EXPIRED, killAfterMs)
+    else if (now + this.#noticeMs >= this.#leaseEnd) this.#stop(LEASE_EXPIRED, killAfterMs)
     if (now >= this.#renewAt) this.#renew().catch(error => this.#stop(error.message, killAfterMs))
   }
 
@@ -120,7 +132,8 @@ export class CommandSupervisor {
   async #checkGuardKill(): Promise<void> {
     this.#tick()
     if (this.#stopReason !== undefined) return
-    await this.#options.connection.request('ping', {}).catch(error => this.#stop(error.message, 0))
+    const { backend, held } = this.#options
+    await backend.unlessFrozen(held.leaseEnd()).catch(error => this.#stop(error.message, 0))
   }
 
   async #stopLeftovers(family: ProcessFamily): Promise<void> {

@@ -3,6 +3,7 @@
 
 import type { LockHolder, LockInfo } from '../../library/coordination/locks/store.js'
 import { linesByText, type ServiceStatus } from '../../library/coordination/replica/service-status.js'
+import type { SessionInfo } from '../../library/coordination/service/session-list.js'
 import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from '../../library/services/sa-overview.js'
 import type { SharedOverview, UncertainService } from './overview.js'
 
@@ -43,7 +44,12 @@ class Excerpt {
 export function onlyNamed(overview: SharedOverview, name: string | undefined): SharedOverview {
   if (name === undefined) return overview
   const kinds = Object.entries(overview).map(([kind, things]) => {
-    return [kind, kind === 'uncertain' ? things : things.filter((thing: { name: string }) => thing.name === name)]
+    return [
+      kind,
+      kind === 'uncertain'
+        ? things
+        : things.filter((thing: { name?: string; label?: string }) => (thing.name ?? thing.label) === name),
+    ]
   })
   return Object.fromEntries(kinds)
 }
@@ -130,6 +136,12 @@ function* kindsOf(
       plain(`${name}: ${policy}, ${queues.length === 0 ? 'no queues' : `queues ${excerpt.join(queues)}`}`),
     ),
   ]
+  yield ['client', (overview.clients ?? []).map(clientThing)]
+}
+
+function clientThing({ label, credential, nodeId, services }: SessionInfo): Thing {
+  const access = credential === undefined ? 'by its socket' : `with the credential '${credential}'`
+  return plain(`${label}: on node ${nodeId} ${access}, uses ${services.join(', ')}`)
 }
 
 function plain(line: string): Thing {
@@ -175,8 +187,8 @@ function messageQueueLine({ name, messages, openedBy, closedAt }: MessageQueueIn
   return `${name}: ${counted(messages, 'message')}, ${user}`
 }
 
-function describe({ nodeId, pid, since }: LockHolder): string {
-  return `process ${pid} on node ${nodeId} since ${since.toISOString()}`
+function describe({ nodeId, pid, since, client }: LockHolder): string {
+  return `${client === undefined ? `process ${pid} on node ${nodeId}` : `client ${client}`} since ${since.toISOString()}`
 }
 
 function describeLock(lock: SaLockInfo): string {

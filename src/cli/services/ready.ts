@@ -1,27 +1,56 @@
 // `corosync-services --ready`: waits until this node has the state of all services and another node may stop. In: a
 // time limit. Out: a line, or a failure that names what is missing.
 
+import { setTimeout as pause } from 'node:timers/promises'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
+import type { ClientSettings } from '../../library/client/settings.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
 import { ConfiguredNodes } from '../../library/core/configured-nodes.js'
-import { WaitTimeoutError } from '../../library/core/errors.js'
+import { ConnectionLostError, WaitTimeoutError } from '../../library/core/errors.js'
 import { completeStatus, statusOnServer, untilReady, whatIsMissing } from '../../library/services/readiness.js'
 import { SERVICE_NAMES } from '../../library/services/services.js'
 import { connect } from '../../library/startup/connect.js'
 import { Failure, type Terminal } from '../tool.js'
+import { nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
+import type { Target } from './target.js'
 
 const NOT_READY = 2
+const RECONNECT_MS = 250
+/** Longer than a server without a majority takes to say so. */
+const CONNECT_MS = 4000
 
-export async function waitUntilReady(waitMs: number, terminal: Terminal): Promise<void> {
-  const cluster = await connect()
+export async function waitUntilReady(target: Target | undefined, waitMs: number, terminal: Terminal): Promise<void> {
+  const settings = target && (await targetSettings(target))
+  const cluster = settings ? undefined : await connect()
   try {
-    await untilReady(() => findMissing(cluster), { waitMs })
+    await untilReady(() => (settings ? findMissingOnServers(settings) : findMissing(cluster!)), { waitMs })
     terminal.out('ready')
   } catch (error) {
     throw error instanceof WaitTimeoutError ? new Failure(`corosync-services: ${error.message}`, NOT_READY) : error
   } finally {
-    await cluster.close()
+    await cluster?.close()
   }
+}
+
+/** Every server must be ready. One that cannot be reached may be restarting. */
+async function findMissingOnServers(settings: ClientSettings): Promise<string | undefined> {
+  const reasons = await Promise.all(
+    settings.servers.map(async address => {
+      try {
+        const status = await withServer({ ...settings, servers: [address] }, nodeStatusOf, { connectMs: CONNECT_MS })
+        const missing = status.hasStarted ? whatIsMissing(status.services) : 'the node is starting'
+        return missing && `${address.text}: ${missing}`
+      } catch (error) {
+        if (!(error instanceof ConnectionLostError)) throw error
+        if (/ACCES|CERT|UNABLE_TO_VERIFY/.test((error.cause as NodeJS.ErrnoException | undefined)?.code ?? ''))
+          throw error
+        return error.message
+      }
+    }),
+  )
+  if (!reasons.some(Boolean)) return undefined
+  await pause(RECONNECT_MS)
+  return reasons.filter(Boolean).join('; ')
 }
 
 async function findMissing(cluster: Cluster): Promise<string | undefined> {

@@ -7,6 +7,7 @@ import { getopt } from '../getopt.js'
 import { Failure } from '../tool.js'
 import { type OptionValues, SERVICES_PROGRAM, servicesFailure } from './options.js'
 import type { ShellFormat } from './shell-values.js'
+import type { Target } from './target.js'
 
 /** The short options are those of flock(1) and timeout(1). */
 const LONG_NAMES: Readonly<Record<string, string>> = {
@@ -36,6 +37,8 @@ export interface ShellArguments {
   readonly options: OptionValues
   readonly format: ShellFormat
   readonly words: readonly string[]
+  /** Undefined stands for this host's daemon. */
+  readonly target: Target | undefined
 }
 
 /** `args` includes the command's name. Returns undefined for `--help`. */
@@ -43,7 +46,7 @@ export function parseShellArguments(
   name: string,
   syntax: ShellSyntax,
   args: readonly string[],
-): ShellArguments | undefined {
+): Omit<ShellArguments, 'target'> | undefined {
   const { runs, withArgument = [] } = syntax
   const tail = runs === undefined ? [] : [runs === 'always' ? '-- COMMAND...' : '[-- COMMAND...]']
   const usage = ['usage:', SERVICES_PROGRAM, name, '[options]', ...syntax.operands, ...tail].join(' ')
@@ -58,7 +61,7 @@ export function parseShellArguments(
     long: Object.fromEntries(flags.map(flag => [flag, flag])),
     longWithArgument: withArgument,
   })
-  const operands = commandLine.operands.slice(1)
+  const operands = commandLine.operands.slice(name.split(' ').length)
   const words = args.slice(end + 1)
   const extra = operands[syntax.operands.length]
   // Checked first, because the options of the command are then taken for ours.

@@ -8,6 +8,7 @@ import { SERVICES_PROGRAM, ShellOutcome } from './options.js'
 import { parseShellArguments, type ShellArguments, type ShellSyntax } from './shell-arguments.js'
 import { shellDelete, shellGet, shellPut, shellSet, shellWatch } from './shell-data.js'
 import { shellElect, shellLock, shellTake } from './shell-ownership.js'
+import { chooseTarget, type Target } from './target.js'
 
 /** The exit status for errors of a wrapper, as with timeout(1) and env(1). Lower ones belong to its command. */
 const WRAPPER_ERROR_STATUS = 125
@@ -54,13 +55,14 @@ export function isShellCommand(word: string | undefined): word is keyof typeof C
 export async function runShellCommand(
   name: keyof typeof COMMANDS,
   args: readonly string[],
+  given: Target | undefined,
   usage: string,
   terminal: Terminal,
 ): Promise<number> {
   const command: ShellCommand = COMMANDS[name]
   try {
     const parsed = parseShellArguments(name, command, args)
-    if (parsed !== undefined) return await command.run(parsed, terminal)
+    if (parsed !== undefined) return await command.run({ ...parsed, target: chooseTarget(given) }, terminal)
     terminal.out(usage)
     return 0
   } catch (error) {

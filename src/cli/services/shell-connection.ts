@@ -1,75 +1,114 @@
 // The connection of a shell command to the coordination server. In: the environment, calls. Out: results, or an error
 // that says what to do about a server that is missing or frozen.
 
+import { hostClock } from '../../library/availability/agent/host-clock.js'
 import { CallClient } from '../../library/calls/client.js'
+import { completeResult } from '../../library/coordination/common/call-protocol.js'
 import { ConnectionLostError } from '../../library/core/errors.js'
 import { serverSocket } from '../../library/remote/connect.js'
 import { daemonOptions } from '../../library/remote/daemon-access.js'
+import { unlessFrozen } from './frozen-server.js'
 import { servicesFailure } from './options.js'
+import type { Holding, ShellBackend, ShellChange, ShellClaim, ShellWatch } from './shell-backend.js'
+import { standaloneSocket } from './target.js'
 
-const PING_MS = 1000
-/** A server that replies to no ping for this long is frozen. The library's default is the same. */
-const SILENT_SECONDS_MAX = 12
 const START_ADVICE = "start it with 'systemctl enable --now corosync-services' or 'corosync-services serve'"
 const ADVICE: Readonly<Record<string, string>> = {
   ENOENT: START_ADVICE,
   ECONNREFUSED: START_ADVICE,
   EACCES: "run this as root, or as a member of the socket's group",
 }
+const CLAIM_CALLS = { lock: 'lock.acquire', election: 'election.campaign', job: 'queue.take' } as const
 
-export class ShellConnection extends CallClient {
-  readonly path: string
+type Grant = { readonly handle: number } & (
+  | { readonly fence: number }
+  | { readonly term: number }
+  | { readonly id: number; readonly value: Uint8Array; readonly attempts: number }
+)
+
+export function daemonServerPath(): string {
+  const path = serverSocket(daemonOptions().prefix ?? '')
+  if (path !== undefined) return path
+  throw servicesFailure('this command needs the coordination server, but COROSYNC_SERVICES_SOCKET is empty')
+}
+
+export class ShellConnection extends CallClient implements ShellBackend {
+  readonly #path: string
 
   private constructor(path: string) {
     super(path)
-    this.path = path
+    this.#path = path
   }
 
-  /** Connects, runs `work`, and disconnects. */
-  static async use<Result>(work: (connection: ShellConnection) => Promise<Result>): Promise<Result> {
-    const path = serverSocket(daemonOptions().prefix ?? '')
-    if (path === undefined)
-      throw servicesFailure('this command needs the coordination server, but COROSYNC_SERVICES_SOCKET is empty')
-    const connection = new ShellConnection(path)
+  static async open(): Promise<ShellConnection> {
+    const connection = new ShellConnection(daemonServerPath())
     await connection.unlessFrozen(connection.ready).catch(error => {
       const advice = ADVICE[error.cause?.code]
-      throw advice === undefined ? error : servicesFailure(`${error.message}; ${advice}`)
+      const own = standaloneSocket()
+      const other = own === undefined ? '' : `. To use your corosync-node instead, pass --server ${own}`
+      throw advice === undefined ? error : servicesFailure(`${error.message}; ${advice}${other}`)
     })
-    try {
-      return await work(connection)
-    } finally {
-      // Unlike closing, a shutdown also works if a daemon has inherited the descriptor.
-      await new Promise<void>(resolve => connection.socket.end(resolve))
-      connection.close()
+    return connection
+  }
+
+  async disconnect(): Promise<void> {
+    // Unlike closing, a shutdown also works if a daemon has inherited the descriptor.
+    await new Promise<void>(resolve => this.socket.end(resolve))
+    this.close()
+  }
+
+  get lifeline(): ShellBackend['lifeline'] {
+    const fd = (this.socket as { _handle?: { fd: number } | null })._handle?.fd
+    if (fd === undefined) throw new ConnectionLostError('the coordination server closed the connection')
+    return { path: this.#path, fd, closed: this.closed }
+  }
+
+  get(map: string, key: string, local: boolean): ReturnType<ShellBackend['get']> {
+    return this.#request('map.get', { map, key, local })
+  }
+
+  write<Result>(call: string, args: object): Promise<Result> {
+    return this.#request<Result>(call, args).catch(error => {
+      if (!(error instanceof ConnectionLostError)) throw error
+      throw servicesFailure(`${error.message}; the write may or may not have been applied`)
+    })
+  }
+
+  async *watch(request: ShellWatch): AsyncGenerator<ShellChange> {
+    const args = { ...request, entries: request.afterRevision === undefined }
+    const start = await this.#request<{ handle: number; entries?: ShellChange[] }>('map.watch', args)
+    const { handle, entries = [] } = await completeResult(this, start)
+    yield* entries
+    for (;;) {
+      const next = this.call<{ events: ShellChange[]; done?: boolean }>('next', { handle })
+      const { events, done } = await (request.requireQuorum ? this.unlessFrozen(next) : next)
+      yield* events
+      if (done) return
     }
   }
 
-  get fd(): number {
-    const fd = (this.socket as { _handle?: { fd: number } | null })._handle?.fd
-    if (fd === undefined) throw new ConnectionLostError('the coordination server closed the connection')
-    return fd
+  /** Without `waitMs`, it also waits for a frozen server. */
+  async acquire({ kind, name, shared }: ShellClaim, waitMs: number | undefined): Promise<Holding> {
+    const reply = this.call<Grant>(CLAIM_CALLS[kind], { [kind === 'job' ? 'queue' : 'name']: name, shared, waitMs })
+    const grant = await (waitMs === undefined ? reply : this.unlessFrozen(reply))
+    const { handle } = grant
+    return {
+      ...('id' in grant ? { number: grant.id, job: grant } : { number: 'fence' in grant ? grant.fence : grant.term }),
+      leaseEnd: async () => {
+        const sentAt = hostClock()
+        return sentAt + (await this.call<{ validMs: number }>('lease', { handle })).validMs
+      },
+      lost: () => this.call('lost', { handle }),
+      finish: error =>
+        this.#request(kind !== 'job' ? 'close' : error === undefined ? 'job.done' : 'job.fail', { handle, error }),
+    }
   }
 
-  /** A call that fails if the server is frozen. */
-  request<Result>(call: string, args: object): Promise<Result> {
+  #request<Result>(call: string, args: object): Promise<Result> {
     return this.unlessFrozen(this.call<Result>(call, args))
   }
 
-  /** A call that waits for a lock or a job. Without `waitMs`, it also waits for a frozen server. */
-  wait<Result>(call: string, args: object, waitMs: number | undefined): Promise<Result> {
-    return waitMs === undefined ? this.call(call, args) : this.request(call, { ...args, waitMs })
-  }
-
-  /** Closes the connection if the server stops replying before `reply` settles. */
   unlessFrozen<Result>(reply: Promise<Result>): Promise<Result> {
-    let unanswered = 0
-    const reset = (): void => {
-      unanswered = 0
-    }
-    const timer = setInterval(() => {
-      if (++unanswered < SILENT_SECONDS_MAX) this.call('ping').then(reset, reset)
-      else this.close(new ConnectionLostError(`the coordination server has not replied for ${SILENT_SECONDS_MAX} s`))
-    }, PING_MS)
-    return reply.finally(() => clearInterval(timer))
+    return unlessFrozen(this, reply, 'the coordination server')
   }
 }

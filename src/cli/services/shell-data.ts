@@ -1,13 +1,13 @@
 // The commands get, set, delete, watch and put of corosync-services. In: parsed arguments. Out: calls of the
 // coordination server, their results as text or JSON, and an exit status.
 
-import { completeResult } from '../../library/coordination/common/call-protocol.js'
-import { ConnectionLostError } from '../../library/core/errors.js'
 import { durationOption, integerOption, ShellOutcome, servicesFailure } from './options.js'
 import type { ShellArguments } from './shell-arguments.js'
+import type { ShellBackend, ShellChange } from './shell-backend.js'
 import { ShellConnection } from './shell-connection.js'
 import { inputValue, outputOfValue, writeOutput } from './shell-io.js'
 import { shellRecord, tabSeparated, unquotedValue } from './shell-values.js'
+import type { Target } from './target.js'
 
 /** The exit status if there is no such entry, or no job. */
 export const NOT_FOUND_STATUS = 2
@@ -15,51 +15,48 @@ export const NOT_FOUND_STATUS = 2
 const DELAY_SECONDS_MAX = 3650 * 86_400
 const ATTEMPTS_MAX = 2 ** 31 - 1
 
-interface Change {
-  readonly key: string
-  readonly value?: Uint8Array
-  readonly revision?: number
-  readonly isResync?: boolean
+/** Connects, runs `work`, and disconnects. */
+export async function withBackend<Result>(
+  target: Target | undefined,
+  work: (backend: ShellBackend) => Promise<Result>,
+): Promise<Result> {
+  const backend = await (target
+    ? (await import('./shell-session.js')).ShellSession.open(target)
+    : ShellConnection.open())
+  return work(backend).finally(() => backend.disconnect())
 }
 
-interface WatchStart {
-  readonly handle: number
-  readonly entries?: readonly Change[]
+function write<Result>(target: Target | undefined, ...call: Parameters<ShellBackend['write']>): Promise<Result> {
+  return withBackend(target, backend => backend.write<Result>(...call))
 }
 
-function write<Result>(call: string, args: object): Promise<Result> {
-  return ShellConnection.use(connection =>
-    connection.request<Result>(call, args).catch(error => {
-      if (!(error instanceof ConnectionLostError)) throw error
-      throw servicesFailure(`${error.message}; the write may or may not have been applied`)
-    }),
-  )
-}
-
-export async function shellGet({ operands: [map, key], options, format }: ShellArguments): Promise<number> {
-  const { value, version } = await ShellConnection.use(connection =>
-    connection.request<{ value?: Uint8Array; version?: number }>('map.get', { map, key, local: options.has('local') }),
-  )
+export async function shellGet({ operands: [map, key], options, format, target }: ShellArguments): Promise<number> {
+  const { value, version } = (await withBackend(target, backend => backend.get(map!, key!, options.has('local')))) ?? {}
   if (value === undefined) throw new ShellOutcome(`the map '${map}' has no key '${key}'`, NOT_FOUND_STATUS)
   await writeOutput(outputOfValue('get', { key, version }, value, format))
   return 0
 }
 
-export async function shellSet({ operands: [map, key, text], options, format }: ShellArguments): Promise<number> {
+export async function shellSet({
+  operands: [map, key, text],
+  options,
+  format,
+  target,
+}: ShellArguments): Promise<number> {
   const ttlMs = durationOption(options, 'ttl', DELAY_SECONDS_MAX)
   if (ttlMs === 0) throw servicesFailure('--ttl must be at least 0.001; omit it for an entry that does not expire')
-  await write('map.set', { map, key, ttlMs, value: await inputValue(text, format) })
+  await write(target, 'map.set', { map, key, ttlMs, value: await inputValue(text, format) })
   return 0
 }
 
-export async function shellDelete({ operands: [map, key], format }: ShellArguments): Promise<number> {
-  const { existed } = await write<{ existed: boolean }>('map.delete', { map, key })
+export async function shellDelete({ operands: [map, key], format, target }: ShellArguments): Promise<number> {
+  const { existed } = await write<{ existed: boolean }>(target, 'map.delete', { map, key })
   if (format === 'json') await writeOutput(`${shellRecord('delete', { key, existed })}\n`)
   return 0
 }
 
-export async function shellPut({ operands: [queue, text], options, format }: ShellArguments): Promise<number> {
-  const { id } = await write<{ id: number }>('queue.put', {
+export async function shellPut({ operands: [queue, text], options, format, target }: ShellArguments): Promise<number> {
+  const { id } = await write<{ id: number }>(target, 'queue.put', {
     queue,
     delayMs: durationOption(options, 'delay', DELAY_SECONDS_MAX),
     maxAttempts: integerOption(options, 'max-attempts', 1, ATTEMPTS_MAX),
@@ -70,29 +67,16 @@ export async function shellPut({ operands: [queue, text], options, format }: She
   return 0
 }
 
-export function shellWatch({ operands: [map, prefix], options, format }: ShellArguments): Promise<number> {
+export function shellWatch({ operands: [map, prefix], options, format, target }: ShellArguments): Promise<number> {
   const afterRevision = integerOption(options, 'after-revision', 0, Number.MAX_SAFE_INTEGER)
-  const lineOf = ({ key, value, revision, isResync }: Change): string => {
+  const lineOf = ({ key, value, revision, isResync }: ShellChange): string => {
     const event = value === undefined ? 'delete' : 'set'
     if (format === 'json') return shellRecord('watch', { event, key, revision, isResync: isResync || undefined }, value)
     return tabSeparated(value === undefined ? [event, key] : [event, key, unquotedValue(value)])
   }
-  return ShellConnection.use(async connection => {
-    const args = {
-      map,
-      prefix,
-      afterRevision,
-      entries: afterRevision === undefined,
-      requireQuorum: options.has('require-quorum'),
-    }
-    const start = await connection.request<WatchStart>('map.watch', args)
-    const { handle, entries = [] } = await completeResult(connection, start)
-    let batch: { events: readonly Change[]; done?: boolean } = { events: entries }
-    for (;;) {
-      for (const change of batch.events) if (!(await writeOutput(`${lineOf(change)}\n`))) return 0
-      if (batch.done) throw servicesFailure('the coordination server has stopped the watch')
-      const next = connection.call<typeof batch>('next', { handle })
-      batch = await (args.requireQuorum ? connection.unlessFrozen(next) : next)
-    }
+  const request = { map: map!, prefix, afterRevision, requireQuorum: options.has('require-quorum') }
+  return withBackend(target, async backend => {
+    for await (const change of backend.watch(request)) if (!(await writeOutput(`${lineOf(change)}\n`))) return 0
+    throw servicesFailure('the coordination server has stopped the watch')
   })
 }

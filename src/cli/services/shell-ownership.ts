@@ -4,6 +4,7 @@
 import { constants } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import { exitBySignal } from '../../base/sys/exit-by-signal.js'
+import { native } from '../../base/sys/native.js'
 import { NoQuorumError, ResultUnknownError, WaitTimeoutError } from '../../library/core/errors.js'
 import type { Terminal } from '../tool.js'
 import { CommandGuard } from './command-guard.js'
@@ -11,8 +12,8 @@ import { type CommandExit, SIGNAL_STATUS, type WrappedCommand } from './command-
 import { CommandSupervisor } from './command-supervisor.js'
 import { durationOption, integerOption, SERVICES_PROGRAM, ShellOutcome, servicesFailure } from './options.js'
 import type { ShellArguments } from './shell-arguments.js'
-import { ShellConnection } from './shell-connection.js'
-import { NOT_FOUND_STATUS } from './shell-data.js'
+import type { Holding, ShellBackend, ShellClaim } from './shell-backend.js'
+import { NOT_FOUND_STATUS, withBackend } from './shell-data.js'
 import { outputOfValue, writeOutput } from './shell-io.js'
 
 /** The exit status if the lock is not free, as with flock(1). */
@@ -24,101 +25,81 @@ const RETRY_MS = 250
 /** How long the majority may take to reply to the last request, after the wait has timed out. */
 const LAST_REPLY_MS = 5000
 
-interface Grant {
-  readonly handle: number
-}
-
-interface TakenJob extends Grant {
-  readonly id: number
-  readonly value: Uint8Array
-  readonly attempts: number
-}
-
 /** The differences between locks, leaderships and jobs. */
-interface Ownership<Held extends Grant> {
-  readonly call: string
-  readonly args: object
+interface Ownership {
+  readonly kind: ShellClaim['kind']
   /** The default exit status if the wait times out. */
   readonly conflictStatus: number
-  contextOf(held: Held): Omit<WrappedCommand, 'words'>
-  release(connection: ShellConnection, held: Held, exit: CommandExit): Promise<unknown>
+  contextOf(held: Holding): Omit<WrappedCommand, 'words'>
+  release(held: Holding, exit: CommandExit): Promise<unknown>
+}
+
+const LOCKS: Ownership = {
+  kind: 'lock',
+  conflictStatus: CONFLICT_STATUS,
+  contextOf: ({ number }) => ({ variables: { COROSYNC_FENCING_TOKEN: `${number}` } }),
+  // A failure must not replace the command's status: disconnecting releases the lock too.
+  release: held => held.finish().catch(() => {}),
 }
 
 export function shellLock(parsed: ShellArguments, terminal: Terminal): Promise<number> {
-  return own<Grant & { fence: number }>(parsed, terminal, {
-    call: 'lock.acquire',
-    args: { name: parsed.operands[0], shared: parsed.options.has('shared') },
-    conflictStatus: CONFLICT_STATUS,
-    contextOf: ({ fence }) => ({ variables: { COROSYNC_FENCING_TOKEN: `${fence}` } }),
-    release: releaseLock,
-  })
+  return own(parsed, terminal, LOCKS)
 }
 
 export function shellElect(parsed: ShellArguments, terminal: Terminal): Promise<number> {
-  return own<Grant & { term: number }>(parsed, terminal, {
-    call: 'election.campaign',
-    args: { name: parsed.operands[0] },
-    conflictStatus: CONFLICT_STATUS,
-    contextOf: ({ term }) => ({ variables: { COROSYNC_FENCING_TOKEN: `${term}` } }),
-    release: releaseLock,
-  })
-}
-
-/** A failure must not replace the command's status: disconnecting releases the lock too. */
-function releaseLock(connection: ShellConnection, { handle }: Grant): Promise<unknown> {
-  return connection.request('close', { handle }).catch(() => {})
+  return own(parsed, terminal, { ...LOCKS, kind: 'election' })
 }
 
 export function shellTake(parsed: ShellArguments, terminal: Terminal): Promise<number> {
-  const outputOf = ({ id, attempts, value }: TakenJob): Uint8Array =>
-    outputOfValue('take', { id, attempts }, value, parsed.format)
-  const jobs: Ownership<TakenJob> = {
-    call: 'queue.take',
-    args: { queue: parsed.operands[0] },
+  const outputOf = ({ number, job }: Holding): Uint8Array =>
+    outputOfValue('take', { id: number, attempts: job!.attempts }, job!.value, parsed.format)
+  const jobs: Ownership = {
+    kind: 'job',
     conflictStatus: NOT_FOUND_STATUS,
-    contextOf: job => ({
-      variables: { COROSYNC_JOB_ID: `${job.id}`, COROSYNC_JOB_ATTEMPTS: `${job.attempts}` },
-      input: outputOf(job),
+    contextOf: held => ({
+      variables: { COROSYNC_JOB_ID: `${held.number}`, COROSYNC_JOB_ATTEMPTS: `${held.job!.attempts}` },
+      input: outputOf(held),
     }),
     release: finishJob,
   }
   if (parsed.words.length > 0) return own(parsed, terminal, jobs)
   const acquire = acquirer(parsed, jobs)
-  return ShellConnection.use(async connection => {
-    const job = await acquire(connection)
+  return withBackend(parsed.target, async backend => {
+    const job = await acquire(backend)
     if (!(await writeOutput(outputOf(job))))
-      throw servicesFailure(`the output is closed; job ${job.id} was not acknowledged`)
-    await finishJob(connection, job, 0)
+      throw servicesFailure(`the output is closed; job ${job.number} was not acknowledged`)
+    await finishJob(job, 0)
     return 0
   })
 }
 
-async function finishJob(connection: ShellConnection, { handle, id }: TakenJob, exit: CommandExit): Promise<void> {
+async function finishJob(job: Holding, exit: CommandExit): Promise<void> {
   if (exit === 0) {
-    await connection.request('job.done', { handle }).catch(error => {
-      throw servicesFailure(`job ${id} may be delivered again: ${error.message}`)
+    await job.finish().catch(error => {
+      throw servicesFailure(`job ${job.number} may be delivered again: ${error.message}`)
     })
     return
   }
   const error = `the command exited with ${typeof exit === 'number' ? `status ${exit}` : exit}`
   // If this fails, disconnecting requeues the job.
-  await connection.request('job.fail', { handle, error }).catch(() => {})
+  await job.finish(error).catch(() => {})
 }
 
 /** Checks the options for waiting, and returns the function that waits. */
-function acquirer<Held extends Grant>(
-  { options }: ShellArguments,
-  { call, args, conflictStatus }: Ownership<Held>,
-): (connection: ShellConnection) => Promise<Held> {
+function acquirer(
+  { operands: [name], options }: ShellArguments,
+  { kind, conflictStatus }: Ownership,
+): (backend: ShellBackend) => Promise<Holding> {
+  const claim = { kind, name: name!, ...(options.has('shared') && { shared: true }) }
   const waitMs = options.has('nonblock') ? 0 : durationOption(options, 'timeout')
   const status = integerOption(options, 'conflict-exit-code', 0, STATUS_MAX) ?? conflictStatus
-  return async connection => {
+  return async backend => {
     const end = performance.now() + (waitMs ?? Number.POSITIVE_INFINITY)
     for (let leftMs = waitMs; ; leftMs = waitMs && Math.max(1, Math.ceil(end - performance.now()))) {
       try {
-        return await connection.wait<Held>(call, args, leftMs).catch(error => {
+        return await backend.acquire(claim, leftMs).catch(error => {
           if (waitMs === 0 || !(error instanceof WaitTimeoutError)) throw error
-          return confirmTimeout(error, connection.wait<Held>(call, args, 0))
+          return confirmTimeout(error, backend.acquire(claim, 0))
         })
       } catch (error) {
         if (error instanceof WaitTimeoutError) throw new ShellOutcome(error.message, status)
@@ -144,25 +125,31 @@ async function confirmTimeout<Held>(timeout: WaitTimeoutError, lastRequest: Prom
   throw servicesFailure(`nothing was granted: no decision by a majority of the nodes (${timeout.message})`)
 }
 
-async function own<Held extends Grant>(
-  parsed: ShellArguments,
-  terminal: Terminal,
-  ownership: Ownership<Held>,
-): Promise<number> {
+function checkSupervision(): void {
+  try {
+    native()
+  } catch (error) {
+    const [reason] = (error as Error).message.split('\n')
+    throw servicesFailure(`supervising a command needs Linux and the package koffi: ${reason}`)
+  }
+}
+
+async function own(parsed: ShellArguments, terminal: Terminal, ownership: Ownership): Promise<number> {
   const acquire = acquirer(parsed, ownership)
   const killAfterMs = durationOption(parsed.options, 'kill-after') ?? KILL_AFTER_MS
   const warn = (message: string): void => terminal.err(`${SERVICES_PROGRAM}: ${message}`)
   const changed = Object.keys(process.env).filter(name => process.env[name]?.includes('\ufffd'))
   if (changed.length > 0) warn(`bytes that are not UTF-8 were replaced in the environment: ${changed.join(', ')}`)
-  const exit = await ShellConnection.use(async connection => {
-    const guard = new CommandGuard(connection)
+  checkSupervision()
+  const exit = await withBackend(parsed.target, async backend => {
+    const guard = new CommandGuard(backend)
     try {
       // The guard starts first, so that its start does not add to the time for which the lock is held.
-      const held = await Promise.race([guard.ready.then(() => acquire(connection)), guard.failed])
+      const held = await Promise.race([guard.ready.then(() => acquire(backend)), guard.failed])
       if (typeof held === 'string') throw servicesFailure(held)
-      const supervisor = new CommandSupervisor({ connection, guard, handle: held.handle, killAfterMs, warn })
+      const supervisor = new CommandSupervisor({ backend, guard, held, killAfterMs, warn })
       const exit = await supervisor.run({ words: parsed.words, ...ownership.contextOf(held) })
-      await ownership.release(connection, held, exit)
+      await ownership.release(held, exit)
       return exit
     } finally {
       guard.stop()

@@ -1,18 +1,18 @@
 // `corosync-services --versions` and `--finalize-upgrade`, and the listing's lines about an upgrade. In: a cluster, or
 // the upgrade status of its services. Out: lines of text.
 
-import type { Cluster } from '../../library/cluster/cluster.js'
 import type { UpgradeStatus } from '../../library/coordination/client/server-requests.js'
 import { linesByText } from '../../library/coordination/replica/service-status.js'
 import type { Terminal } from '../tool.js'
+import type { ClusterAdministration } from './administration.js'
 import { servicesFailure } from './options.js'
 
-export async function finalizeCommand(cluster: Cluster, terminal: Terminal): Promise<void> {
+export async function finalizeCommand(cluster: ClusterAdministration, terminal: Terminal): Promise<void> {
   const switched = await cluster.finalizeUpgrade()
   terminal.out(switched.length === 0 ? 'the upgrade is already finalized' : `finalized: ${switched.join(', ')}`)
 }
 
-export async function showVersions(cluster: Cluster, terminal: Terminal): Promise<void> {
+export async function showVersions(cluster: ClusterAdministration, terminal: Terminal): Promise<void> {
   const lines = upgradeLines(await cluster.upgradeStatus())
   if (lines.length === 0) {
     throw servicesFailure('the versions are unknown: no coordination server of this release has the state on this node')

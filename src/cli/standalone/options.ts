@@ -2,7 +2,7 @@
 // Failure that names the option. Reads no file.
 
 import { dirname, join, resolve } from 'node:path'
-import { localSocketPath } from '../../library/client/addresses.js'
+import { localSocketPath } from '../../library/client/local-socket.js'
 import { checkWord } from '../../library/core/arguments.js'
 import { checkAddress, KNET_NODE_ID_MAX } from '../../library/membership/member-checks.js'
 import type { ClusterMember } from '../../library/membership/node-list.js'
@@ -158,7 +158,7 @@ function nodeOf(options: OptionValues): StandaloneOptions['node'] {
     stateDir,
     engine,
     listen: { ...listen, socket },
-    logLevel: options.has('v') ? 'info' : listen.address ? 'notice' : 'warning',
+    logLevel: options.has('v') ? 'info' : 'notice',
     ...(quotaBytes && { quotaBytes }),
     ...(keyFile && { encryption: { keyFile, nextKeyFile: options.get('next-key-file') } }),
     ...(address && { status: { address, showNames: options.has('status-names'), ...(tokenFile && { tokenFile }) } }),

@@ -14,9 +14,12 @@ import { type ListenerReading, listenerSourceOf } from '../coordination/server/l
 import { CoordinationServer, type CoordinationServerOptions } from '../coordination/server/server.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
 import { serviceReadings } from '../health/replicas.js'
+import { BACKUP_CALLS } from '../services/backup-calls.js'
+import { IN_USE_CALLS } from '../services/in-use.js'
 import { SERVER_CALLS } from '../services/server-calls.js'
 import { keepReplica } from '../services/services.js'
 import { usageOf } from '../services/usage/reading.js'
+import { ADMIN_CALLS } from './admin-calls.js'
 import { CREDENTIAL_CALLS } from './credential-calls.js'
 import { CredentialStore } from './credential-store.js'
 import { AccessGuard } from './guard.js'
@@ -26,7 +29,13 @@ import { RefusalLog } from './refusals.js'
 import { ACCESS_RULES, type AccessRules } from './rules.js'
 import { SecretFiles } from './secret-files.js'
 
-export const LISTENER_CALLS: CallTable = { ...SERVER_CALLS, ...CREDENTIAL_CALLS }
+export const LISTENER_CALLS: CallTable = {
+  ...SERVER_CALLS,
+  ...CREDENTIAL_CALLS,
+  ...IN_USE_CALLS,
+  ...ADMIN_CALLS,
+  ...BACKUP_CALLS,
+}
 
 /** How long clients have to move to another server before a planned stop. */
 const LEAVE_MS = 1000

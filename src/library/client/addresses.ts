@@ -1,8 +1,6 @@
 // The addresses of servers. In: their text. Out: sockets, on which a server beyond loopback is always verified.
 
 import { connect, isIP, type Socket } from 'node:net'
-import { homedir } from 'node:os'
-import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { ArgumentError, describeValue } from '../core/arguments.js'
 
@@ -12,11 +10,6 @@ export type ServerAddress = { readonly text: string } & (
   | { readonly kind: 'socket' }
   | { readonly kind: 'tls' | 'tcp'; readonly host: string; readonly port: number }
 )
-
-/** The socket of this user's standalone node. It is beside the node's default state directory, and outlasts it. */
-export function localSocketPath(): string {
-  return join(process.env.XDG_STATE_HOME || join(homedir(), '.local', 'state'), 'corosync-ts.sock')
-}
 
 export function parseServerAddress(text: string): ServerAddress {
   if (!text.includes('://') && /[/\\]|\.sock$/.test(text)) return { kind: 'socket', text }

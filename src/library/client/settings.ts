@@ -8,7 +8,8 @@ import { ArgumentError, checkBoolean, checkFunction, checkText, checkWhole, wron
 import type { ClusterContext } from '../core/context.js'
 import { STRICT } from '../core/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../core/options.js'
-import { localSocketPath, parseServerAddress, type ServerAddress } from './addresses.js'
+import { parseServerAddress, type ServerAddress } from './addresses.js'
+import { localSocketPath } from './local-socket.js'
 
 const TIMEOUT_MS = 30_000
 const TIME_MAX_MS = 2 ** 31 - 1
@@ -100,7 +101,7 @@ export async function clientSettingsOf(options: ClientOptions): Promise<ClientSe
   }
 }
 
-async function readCredentialFile(path: string): Promise<CredentialFile> {
+export async function readCredentialFile(path: string): Promise<CredentialFile> {
   try {
     const file: CredentialFile = JSON.parse(await readFile(path, 'utf8')) ?? {}
     checkToken('token', file.token)

@@ -25,8 +25,7 @@ export type { BackupInfo }
 export async function takeBackup(cluster: ClusterHandle, path: string): Promise<BackupInfo> {
   checkBackupPath(path)
   return writeBackupFile(path, async sink => {
-    const all: string[] = []
-    for (const name of SERVICE_NAMES) if (await isServiceConfigured(cluster, name)) all.push(name)
+    const all = await configuredServices(cluster)
     const { serverSocket } = cluster.context
     if (serverSocket !== undefined && (await snapshotsFromServer(serverSocket, all, sink))) return clock()
     const snapshots = await snapshotsOf(cluster, all)
@@ -41,8 +40,14 @@ export async function takeBackup(cluster: ClusterHandle, path: string): Promise<
   })
 }
 
+export async function configuredServices(cluster: ClusterHandle): Promise<readonly string[]> {
+  const all: string[] = []
+  for (const name of SERVICE_NAMES) if (await isServiceConfigured(cluster, name)) all.push(name)
+  return all
+}
+
 async function snapshotsOf(cluster: ClusterHandle, all: readonly string[]): Promise<readonly ServiceSnapshot[]> {
-  if (cluster.engine !== 'daemon') return snapshotServices(await replicasOf(cluster, all))
+  if (cluster.engine !== 'daemon') return snapshotServices(await replicasNamed(cluster, all))
   return snapshotsOfUsed(cluster, all)
 }
 
@@ -57,7 +62,7 @@ async function snapshotsOfUsed(cluster: ClusterHandle, all: readonly string[]): 
     throw new ClusterError(CsError.NOT_EXIST, `there is no state to back up: ${reason}`)
   }
   for (;;) {
-    const replicas = await replicasOf(cluster, wanted)
+    const replicas = await replicasNamed(cluster, wanted)
     const snapshots = await snapshotServices(replicas)
     // A service may have started meanwhile. Servers with directories hold all services, but may still be loading some.
     const isDurable = [...replicas.values()].some(({ driver }) => driver?.status.isDurable)
@@ -72,6 +77,9 @@ async function snapshotsOfUsed(cluster: ClusterHandle, all: readonly string[]): 
   }
 }
 
-async function replicasOf(cluster: ClusterHandle, names: readonly string[]): Promise<Map<string, AnyServiceReplica>> {
+export async function replicasNamed(
+  cluster: ClusterHandle,
+  names: readonly string[],
+): Promise<Map<string, AnyServiceReplica>> {
   return new Map(await Promise.all(names.map(async name => [name, (await serviceReplica(cluster, name))!] as const)))
 }

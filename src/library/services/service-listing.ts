@@ -1,7 +1,7 @@
 // Lists the objects of one coordination service, for inspection. The coordination server does it if there is one, so
 // that the caller does not load the state. Without a majority, the listing is that of this node's last state.
 
-import type { CallTable } from '../calls/session.js'
+import type { CallSession, CallTable } from '../calls/session.js'
 import { defineCall } from '../coordination/calls/define.js'
 import { longResult } from '../coordination/calls/long-results.js'
 import { ConnectionShare } from '../coordination/calls/share.js'
@@ -22,6 +22,7 @@ import { queuesOf } from '../coordination/queues/replica.js'
 import type { QueueTable } from '../coordination/queues/state.js'
 import type { QueueInfo } from '../coordination/queues/store.js'
 import { SERVER_IS_DOWN } from '../coordination/service/server-choice.js'
+import { type SessionInfo, sessionsOf } from '../coordination/service/session-list.js'
 import { collect, eachOf, type Work } from '../coordination/state/steps.js'
 import { checkWord } from '../core/arguments.js'
 import { ConnectionLostError, NoQuorumError } from '../core/errors.js'
@@ -66,6 +67,8 @@ export interface ServiceListing {
   readonly eventChannels?: readonly EventChannelInfo[]
   readonly messageQueues?: readonly MessageQueueInfo[]
   readonly messageGroups?: readonly MessageGroupInfo[]
+  /** A client with sessions in several services is listed by one of them. */
+  readonly clients?: readonly SessionInfo[]
   /** The services whose current state this node does not know. */
   readonly uncertain?: readonly UncertainService[]
 }
@@ -136,7 +139,7 @@ async function listIfServed(cluster: ClusterHandle, service: string): Promise<Se
   }
 }
 
-async function listOnServer(server: ServerCaller, service: string): Promise<ServiceListing> {
+export async function listOnServer(server: ServerCaller, service: string): Promise<ServiceListing> {
   const result = await server.listWithDates<ServiceListing & { queueItems: QueueItem[] }>('service.list', { service })
   const { queueItems, ...listing } = result
   for (const { queue, list, item } of queueItems) (listing.queues![queue]![list] as unknown as object[]).push(item)
@@ -182,6 +185,13 @@ function* withQueueItems({ queues, ...others }: ServiceListing): Work<Record<str
   }
 }
 
+/** A credential with a prefix sees only its own clients. */
+function visibleClients({ cluster, credential: own }: CallSession, service: string): readonly SessionInfo[] {
+  return sessionsOf(cluster).filter(
+    ({ services, credential }) => services[0] === service && (!own?.prefix || credential === own.name),
+  )
+}
+
 export const LISTING_CALLS: CallTable = defineCall<{ readonly service: string }>('service.list', {
   required: { service: (name, value) => checkWord(name, value, LISTED_SERVICES) },
   async run({ service }, { session }) {
@@ -191,7 +201,9 @@ export const LISTING_CALLS: CallTable = defineCall<{ readonly service: string }>
       const visible = Object.fromEntries(
         Object.entries(listing!).map(([kind, items]) => [kind, visibleItems(session.credential, items)]),
       )
-      return longResult(session, await runInSteps(session.cluster.context.timers, withQueueItems(visible)))
+      const lists = await runInSteps(session.cluster.context.timers, withQueueItems(visible))
+      const clients = visibleClients(session, service)
+      return longResult(session, clients.length === 0 ? lists : { ...lists, clients })
     } finally {
       clearInterval(keepalive)
     }

@@ -1,8 +1,9 @@
 // corosync-node as a cluster of one. test/interop/standalone.test.ts has clusters of three, and the tools.
 
 import assert from 'node:assert/strict'
-import { statSync } from 'node:fs'
+import { statSync, writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
+import { chooseTarget, splitTargetOptions } from '../../../src/cli/services/target.js'
 import { parseStandaloneOptions } from '../../../src/cli/standalone/options.js'
 import { connectClient } from '../../../src/library/client/client.js'
 import { StandaloneSite } from '../../support/tools/standalone-site.js'
@@ -33,7 +34,10 @@ describe('corosync-node', () => {
     t.after(() => site.end())
     const count = async (): Promise<number> => {
       const client = await connectClient({ servers: site.socket })
-      return client.lock('a', () => client.map('m').increment('k')).finally(() => client.close())
+      return client
+        .map('m')
+        .increment('k')
+        .finally(() => client.close())
     }
     const first = await site.startNode()
     assert.deepEqual([statSync(site.stateDir).mode & 0o777, statSync(site.socket).mode & 0o777], [0o700, 0o600])
@@ -45,5 +49,35 @@ describe('corosync-node', () => {
     assert.equal(await count(), 2)
     second.kill('SIGTERM')
     assert.equal((await second.ended).code, 0)
+  })
+})
+
+describe('the target of a tool', () => {
+  it('is taken from the options before a command', () => {
+    assert.deepEqual(splitTargetOptions('--server a,b lock --s --server=c x -- cmd --server d'.split(' ')), {
+      args: 'lock --s x -- cmd --server d'.split(' '),
+      given: { servers: ['a', 'b', 'c'] },
+    })
+    assert.throws(() => chooseTarget(splitTargetOptions(['--server', '--json']).given), /needs an address/)
+  })
+
+  it('is the standalone node only if nothing else is named, and the host has no daemon', async t => {
+    const site = new StandaloneSite()
+    const { env } = process
+    t.after(() => {
+      process.env = env
+      return site.end()
+    })
+    const choice = (variables: object, hasDaemon = false): unknown => {
+      process.env = { XDG_STATE_HOME: site.home, ...variables }
+      return chooseTarget(undefined, () => hasDaemon)
+    }
+    assert.equal(choice({}), undefined)
+    const socket = `${site.home}/corosync-ts.sock`
+    writeFileSync(socket, '')
+    assert.deepEqual(choice({}), { servers: [socket] })
+    assert.equal(choice({}, true), undefined)
+    assert.equal(choice({ COROSYNC_SERVICES_SOCKET: '' }), undefined)
+    assert.deepEqual(choice({ COROSYNC_SERVERS: 'a' }, true), {})
   })
 })

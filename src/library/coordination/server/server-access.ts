@@ -1,7 +1,7 @@
 // Decides which clients of the coordination server may use the availability manager, which starts programs as root on
 // every node. The rule is the daemon's: user 0, group 0, and the users and groups in `uidgid`. The server's own user is
 // admitted too. In: a client's socket, the daemon's configuration map. Out: an error for any other client, and a log
-// line. The calls on credentials have the same rule. For all other services, the permissions of the socket decide.
+// line. Administrative calls have the same rule. For all other services, the permissions of the socket decide.
 
 import type { Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
@@ -14,6 +14,7 @@ import { ClusterError } from '../../core/errors.js'
 const RESTRICTED = new Map([
   ['amf', 'the availability manager'],
   ['credentials', 'the credentials'],
+  ['administration', 'administrative calls'],
 ])
 /** While refusals continue, the interval between log lines grows to this length. */
 const LOG_INTERVAL_MAX_MS = 60_000

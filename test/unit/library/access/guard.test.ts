@@ -23,12 +23,14 @@ const PERMITTED = {
   read: words(`more next stop lock.list election.list election.leader election.observe map.get map.has map.entries
     map.page map.watch queue.info queue.deadLetters channel.open channel.subscribe service.attach service.sync
     service.heartbeat service.probe service.holder service.entry service.retained service.list
+    service.inUse node.status
     queue.counts queue.get`),
   write: words(`session.open session.resume session.renew session.close lock.request lock.campaign lock.publish
     lock.renew lock.release map.set map.swap map.delete map.clear map.increment map.transaction queue.put queue.clear
     queue.forgetDeduplicationIds queue.requeueDeadLetters queue.removeDeadLetters queue.request queue.renew
     queue.acknowledge queue.release queue.cancel channel.publish channel.clear retained.add retained.clear`),
-  admin: words('credential.add credential.list credential.revoke'),
+  admin: words(`credential.add credential.list credential.revoke node.explain node.list node.add node.remove
+    node.setAddress cluster.finalizeUpgrade cluster.forceRecovery backup.start backup.read`),
 }
 const SOCKET_ONLY = [
   ...words(`service.submit lock.acquire election.campaign election.publish queue.take job.done job.fail job.putBack

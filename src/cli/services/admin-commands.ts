@@ -1,0 +1,168 @@
+// `corosync-services node ...` and `credential ...`. In: the command line. Out: one call of a server, and its result
+// as text, as JSON or as a credential file.
+
+import { X509Certificate } from 'node:crypto'
+import { open, readFile, rm } from 'node:fs/promises'
+import { escapeControls, printableJson } from '../../base/printable.js'
+import { errorText } from '../../engine/config/errors.js'
+import type { CallClient } from '../../library/calls/client.js'
+import type { Credential } from '../../library/calls/session.js'
+import { parseServerAddress } from '../../library/client/addresses.js'
+import { type ClientSettings, readCredentialFile } from '../../library/client/settings.js'
+import type { MemberStatus } from '../../library/cluster/cluster-membership.js'
+import { U32_MAX } from '../../library/core/arguments.js'
+import { wholeNumber } from '../getopt.js'
+import type { Terminal } from '../tool.js'
+import { changeOn, targetSettings, withServer } from './admin-connection.js'
+import { SERVICES_PROGRAM, servicesFailure } from './options.js'
+import { parseShellArguments, type ShellArguments, type ShellSyntax } from './shell-arguments.js'
+import { daemonServerPath } from './shell-connection.js'
+import type { Target } from './target.js'
+
+interface AdminRequest extends ShellArguments {
+  readonly settings: ClientSettings
+  readonly terminal: Terminal
+}
+
+interface AdminCommand extends ShellSyntax {
+  /** Resolves with the output. */
+  run(request: AdminRequest): Promise<string>
+}
+
+const COMMANDS: Readonly<Record<string, AdminCommand>> = {
+  'node list': { operands: [], flags: ['json'], run: listNodes },
+  'node add': { operands: ['ID', 'HOST'], flags: [], run: nodeChange('node.add', 'was added; now start it') },
+  'node remove': { operands: ['ID'], flags: [], run: nodeChange('node.remove', 'was removed') },
+  'node set-address': {
+    operands: ['ID', 'HOST'],
+    flags: [],
+    run: nodeChange('node.setAddress', 'has the new address'),
+  },
+  'credential list': { operands: [], flags: ['json'], run: listCredentials },
+  'credential add': {
+    operands: ['NAME', 'FILE'],
+    flags: [],
+    withArgument: ['role', 'prefix', 'hosts', 'ca-file'],
+    run: addCredential,
+  },
+  'credential revoke': { operands: ['NAME'], flags: [], run: revokeCredential },
+}
+
+export async function runAdminCommand(
+  [noun, verb]: readonly string[],
+  args: readonly string[],
+  target: Target | undefined,
+  usage: string,
+  terminal: Terminal,
+): Promise<void> {
+  const name = `${noun} ${verb}`
+  const command = COMMANDS[name]
+  if (command === undefined) {
+    const known = Object.keys(COMMANDS).filter(each => each.startsWith(`${noun} `))
+    throw servicesFailure(`unknown command '${name}'; use one of: ${known.join(', ')}`)
+  }
+  const parsed = parseShellArguments(name, command, args)
+  if (parsed === undefined) return terminal.out(usage)
+  const settings = await targetSettings(target ?? { servers: [daemonServerPath()] })
+  terminal.out(await command.run({ ...parsed, target, settings, terminal }))
+}
+
+function table(rows: readonly (readonly string[])[]): string {
+  const widths = rows[0]!.map((_, column) => Math.max(...rows.map(row => row[column]!.length)))
+  const lines = rows.map(row => row.map((cell, column) => cell.padEnd(widths[column]!)).join('  '))
+  return lines.map(line => escapeControls(line.trimEnd())).join('\n')
+}
+
+async function listNodes({ settings, format }: AdminRequest): Promise<string> {
+  const { nodes } = await withServer(settings, server => server.call<{ nodes: MemberStatus[] }>('node.list'))
+  if (format === 'json') return printableJson({ schema: 'corosync-services-nodes/1', nodes }, 2)
+  const rows = nodes.map(({ nodeId, address, name, isRunning, isLeaving, sharedState }) => [
+    `${nodeId}`,
+    name === undefined ? address : `${address} (${name})`,
+    `${isRunning ? 'running' : 'absent'}${isLeaving ? ', leaving' : ''}${sharedState === false ? ', no vote' : ''}`,
+  ])
+  return table([['ID', 'ADDRESS', 'STATE'], ...rows])
+}
+
+function nodeChange(call: string, result: string): AdminCommand['run'] {
+  return async ({ operands: [id, address], settings }) => {
+    const nodeId = wholeNumber(id!, 1, U32_MAX)
+    if (nodeId === undefined) throw servicesFailure(`ID must be a number from 1 to ${U32_MAX}, not '${id}'`)
+    // A node that removes itself may exit before it replies.
+    await withServer(settings, server => changeOn(server, call, { nodeId, address }), { avoided: nodeId })
+    return `node ${nodeId} ${result}`
+  }
+}
+
+async function listCredentials({ settings, format }: AdminRequest): Promise<string> {
+  const { credentials } = await withServer(settings, server =>
+    server.call<{ credentials: (Credential & { source: string })[] }>('credential.list'),
+  )
+  if (format === 'json') return printableJson({ schema: 'corosync-services-credentials/1', credentials }, 2)
+  const rows = credentials.map(({ name, role, source, prefix }) => [name, role, source, prefix])
+  return table([['NAME', 'ROLE', 'SOURCE', 'PREFIX'], ...rows])
+}
+
+async function revokeCredential({ operands: [name], settings }: AdminRequest): Promise<string> {
+  await withServer(settings, server => changeOn(server, 'credential.revoke', { name }))
+  return `revoked '${name}'; its locks and jobs are released when their lease ends`
+}
+
+async function addCredential(request: AdminRequest): Promise<string> {
+  const { operands, options, settings, terminal } = request
+  const [name, path] = operands as [string, string]
+  // This is usually an unset variable, which would grant all names.
+  if (options.get('prefix') === '') throw servicesFailure('--prefix must not be empty; omit it to allow all names')
+  if (path === '-') throw servicesFailure('credential add needs a regular file, and cannot use standard output')
+  const rights = { name, role: options.get('role') ?? 'write', prefix: options.get('prefix') }
+  const contact = await contactOf(request)
+  const add = async (server: CallClient): Promise<Credential> => {
+    // The file is created first, because the token cannot be read again.
+    const file = await open(path, 'wx', 0o600).catch(error => {
+      throw servicesFailure(`cannot create ${path}: ${errorText(error)}`)
+    })
+    try {
+      const added = await changeOn<Credential & { token: string }>(server, 'credential.add', rights)
+      const text = `${JSON.stringify({ token: added.token, ...contact }, undefined, 2)}\n`
+      await file
+        .writeFile(text)
+        .then(() => file.sync())
+        .catch(error => {
+          throw servicesFailure(`cannot write ${path}: ${errorText(error)}; revoke '${name}', and add it again`)
+        })
+      return added
+    } catch (error) {
+      await rm(path, { force: true })
+      throw error
+    } finally {
+      await file.close()
+    }
+  }
+  const { role, prefix } = await withServer(settings, add)
+  if (contact.servers === undefined)
+    terminal.err(`${SERVICES_PROGRAM}: warning: ${path} names no servers; see --hosts and --ca-file`)
+  const scope = prefix === '' ? 'all names' : `names that start with '${escapeControls(prefix)}'`
+  return `wrote ${path}: '${name}' has the role ${role} for ${scope}`
+}
+
+/** By default, a new credential file has the servers and certificates of the administrator's own. */
+async function contactOf({ options, settings, target }: AdminRequest): Promise<{ servers: unknown; ca: unknown }> {
+  const ownFile = target?.credentialFile ?? process.env.COROSYNC_CREDENTIAL_FILE
+  const own = ownFile ? await readCredentialFile(ownFile) : {}
+  const hosts = options
+    .get('hosts')
+    ?.split(',')
+    .map(host => parseServerAddress(host.trim()).text)
+  const used = settings.servers.filter(({ kind }) => kind !== 'socket').map(({ text }) => text)
+  const servers = [hosts, own.servers, used].find(list => list?.length)
+  const caFile = options.get('ca-file')
+  if (caFile === undefined) return { servers, ca: settings.ca }
+  try {
+    // The file may also have a private key.
+    const blocks = (await readFile(caFile, 'utf8')).match(/-+BEGIN CERTIFICATE-+[^-]+-+END CERTIFICATE-+/g)
+    if (blocks === null) throw new Error('it has no PEM certificate')
+    return { servers, ca: blocks.map(block => new X509Certificate(block).toString()).join('') }
+  } catch (error) {
+    throw servicesFailure(`cannot use --ca-file ${caFile}: ${(error as Error).message}`)
+  }
+}

@@ -1,0 +1,69 @@
+// The connection of an administrative command. In: a target. Out: one server, which is never changed, because such a
+// command is not safe to repeat. Of several servers, it prefers one with a majority.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import type { ServedNodeStatus } from '../../library/access/admin-calls.js'
+import type { CallClient } from '../../library/calls/client.js'
+import type { ClientSettings } from '../../library/client/settings.js'
+import { ArgumentError } from '../../library/core/arguments.js'
+import { ConnectionLostError } from '../../library/core/errors.js'
+import { SILENT_SECONDS_MAX, unlessFrozen } from './frozen-server.js'
+import type { Target } from './target.js'
+
+/** How long a server without a majority waits for a better one. */
+const CHOICE_MS = 2000
+
+export async function targetSettings(target: Target): Promise<ClientSettings> {
+  // Loading node:tls would delay every command for a daemon.
+  const { clientSettingsOf } = await import('../../library/client/settings.js')
+  return clientSettingsOf(target).catch(error => {
+    if (!(error instanceof ArgumentError)) throw error
+    const message = error.message.replace('pass credentialFile or token', 'pass --credential-file')
+    throw new ArgumentError(message.replace('pass servers', 'pass --server'))
+  })
+}
+
+/** The node `avoided` is used only if no other has a majority. */
+export async function withServer<Result>(
+  settings: ClientSettings,
+  work: (server: CallClient) => Promise<Result>,
+  { avoided = 0, connectMs = SILENT_SECONDS_MAX * 1000 } = {},
+): Promise<Result> {
+  const { openCallClient } = await import('../../library/client/connector.js')
+  const clients = settings.servers.map(address => openCallClient(address, settings))
+  const candidate = async (client: CallClient): Promise<CallClient> => {
+    const timer = setTimeout(() => client.close(new ConnectionLostError(`${client.name}: no reply`)), connectMs)
+    await client.ready.finally(() => clearTimeout(timer))
+    if (clients.length > 1)
+      await Promise.any([checkPreferred(client, avoided), client.closed, pause(CHOICE_MS, undefined, { ref: false })])
+    if (client.end !== undefined) throw client.end
+    return client
+  }
+  try {
+    const server = await Promise.any(clients.map(candidate)).catch(({ errors }: AggregateError) => {
+      const reasons = errors.map(({ message }) => message).join('; ')
+      throw new ConnectionLostError(`cannot connect: ${reasons}`, { cause: errors[0].cause })
+    })
+    for (const client of clients) if (client !== server) client.close()
+    return await unlessFrozen(server, work(server))
+  } finally {
+    for (const client of clients) client.close()
+  }
+}
+
+export function nodeStatusOf(server: CallClient): Promise<ServedNodeStatus> {
+  return server.call('node.status')
+}
+
+async function checkPreferred(server: CallClient, avoided: number): Promise<void> {
+  const [{ nodeId }] = await Promise.all([nodeStatusOf(server), server.call('service.probe', { service: 'maps' })])
+  if (nodeId === avoided) throw new Error('not preferred')
+}
+
+/** A call that changes something. */
+export function changeOn<Result>(server: CallClient, call: string, args: object = {}): Promise<Result> {
+  return server.call<Result>(call, args).catch(error => {
+    if (!(error instanceof ConnectionLostError)) throw error
+    throw new ConnectionLostError(`${error.message}; the change may or may not have been applied`)
+  })
+}

@@ -1,0 +1,74 @@
+// What the listing, backups, upgrades and forced recovery need of a cluster. In: a target. Out: the same operations
+// through this host's daemon, or through the calls of a server.
+
+import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
+import type { CallClient } from '../../library/calls/client.js'
+import type { Cluster } from '../../library/cluster/cluster.js'
+import { readHostReports } from '../../library/coordination/replica/host-reports.js'
+import { nodesInWords } from '../../library/core/members.js'
+import type { BackupInfo } from '../../library/services/backup.js'
+import { connect } from '../../library/startup/connect.js'
+import { changeOn, nodeStatusOf, targetSettings, withServer } from './admin-connection.js'
+import { servicesFailure } from './options.js'
+import { overviewOf, overviewOnServer, type SharedOverview } from './overview.js'
+import type { Target } from './target.js'
+
+interface Recovered {
+  readonly services: readonly string[]
+  readonly advice?: string
+}
+
+export interface ClusterAdministration extends Pick<Cluster, 'serviceStatus' | 'upgradeStatus' | 'finalizeUpgrade'> {
+  overview(): Promise<SharedOverview>
+  backup(path: string): Promise<BackupInfo & { readonly omitted?: readonly string[] }>
+  forceRecovery(): Promise<Recovered>
+}
+
+export async function administer<Result>(
+  target: Target | undefined,
+  work: (cluster: ClusterAdministration) => Promise<Result>,
+): Promise<Result> {
+  if (target !== undefined) return withServer(await targetSettings(target), server => work(throughServer(server)))
+  const cluster = await connect()
+  return work(throughDaemon(cluster)).finally(() => cluster.close())
+}
+
+function throughServer(server: CallClient): ClusterAdministration {
+  return {
+    overview: () => overviewOnServer(server),
+    serviceStatus: async () => (await nodeStatusOf(server)).services,
+    upgradeStatus: async () => (await nodeStatusOf(server)).upgrade,
+    finalizeUpgrade: async () => (await changeOn<{ services: string[] }>(server, 'cluster.finalizeUpgrade')).services,
+    backup: async path => (await import('../../library/services/backup-calls.js')).backupByCalls(server, path),
+    forceRecovery: () => changeOn(server, 'cluster.forceRecovery'),
+  }
+}
+
+function throughDaemon(cluster: Cluster): ClusterAdministration {
+  return {
+    overview: () => overviewOf(cluster),
+    serviceStatus: () => cluster.serviceStatus(),
+    upgradeStatus: () => cluster.upgradeStatus(),
+    finalizeUpgrade: () => cluster.finalizeUpgrade(),
+    backup: path => cluster.backup(path),
+    forceRecovery: () => recoverThroughDaemon(cluster),
+  }
+}
+
+async function recoverThroughDaemon(cluster: Cluster): Promise<Recovered> {
+  // Without a local replica, the recovered state would be lost when this tool exits.
+  const keepers = new Map<string, number[]>()
+  for (const { group, nodeId } of await cluster.cpg.processes()) {
+    if (group.startsWith(SHARED_GROUP_PREFIX)) keepers.set(group, [...(keepers.get(group) ?? []), nodeId])
+  }
+  for (const [group, nodes] of keepers) {
+    if (nodes.includes(cluster.nodeId)) continue
+    const words = `no process on this node holds a replica of ${group.slice(SHARED_GROUP_PREFIX.length)}`
+    throw servicesFailure(`${words}: run this on ${nodesInWords([...new Set(nodes)])}`)
+  }
+  const services = await cluster.forceRecovery()
+  if (keepers.size > 0 || ![...(await readHostReports(cluster)).values()].some(host => host.hasStoredState))
+    return { services }
+  const advice = 'no replica is running: start the coordination server first, and repeat this if it still waits'
+  return { services, advice }
+}

@@ -1,0 +1,71 @@
+// Decides which cluster a tool addresses: the servers that the user names, else this host's daemon, else the user's
+// standalone node. In: --server, --credential-file and the environment. Out: options for the client.
+
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { localSocketPath } from '../../library/client/local-socket.js'
+import { DEFAULT_STATE_DIR } from '../../library/coordination/replica/service-directories.js'
+import { ArgumentError } from '../../library/core/arguments.js'
+
+export const TARGET_USAGE = `options that select a standalone or embedded node, instead of this host's daemon:
+  --server ADDRESS,...     HOST[:PORT] or the path of a socket (COROSYNC_SERVERS, or those in the credential file)
+  --credential-file FILE   such as admin.json of init (COROSYNC_CREDENTIAL_FILE)
+  On a host without a daemon, the default is this user's corosync-node.`
+
+export interface Target {
+  readonly servers?: readonly string[]
+  readonly credentialFile?: string
+}
+
+/** These options precede getopt and have no abbreviations, so that `--s` still means `--shared`. */
+export function splitTargetOptions(all: readonly string[]): { args: readonly string[]; given: Target | undefined } {
+  const args: string[] = []
+  const rest = [...all]
+  let given: Target | undefined
+  while (rest.length > 0 && rest[0] !== '--') {
+    const arg = rest.shift()!
+    const [, name, attached] = /^--(server|credential-file)(?:=(.*))?$/s.exec(arg) ?? []
+    if (name === undefined) {
+      args.push(arg)
+      continue
+    }
+    const value = attached ?? (rest[0]?.startsWith('-') === false ? rest.shift()! : '')
+    if (name === 'server') given = { ...given, servers: [...(given?.servers ?? []), ...value.split(',')] }
+    else given = { ...given, credentialFile: value }
+  }
+  return { args: [...args, ...rest], given }
+}
+
+/** Undefined stands for the daemon. */
+export function chooseTarget(given: Target | undefined, hasDaemon = hostHasDaemon): Target | undefined {
+  const { env } = process
+  if (given?.servers?.includes('')) throw new ArgumentError('--server needs an address')
+  if (given?.credentialFile === '') throw new ArgumentError('--credential-file needs the name of a file')
+  if (given !== undefined || env.COROSYNC_SERVERS || env.COROSYNC_CREDENTIAL_FILE) return given ?? {}
+  if (env.COROSYNC_SERVICES_SOCKET !== undefined || env.COROSYNC_IPC_PREFIX) return undefined
+  const socket = standaloneSocket()
+  return socket === undefined || hasDaemon() ? undefined : { servers: [socket] }
+}
+
+export function standaloneSocket(): string | undefined {
+  try {
+    return existsSync(localSocketPath()) ? localSocketPath() : undefined
+  } catch {
+    // This user has no home directory.
+    return undefined
+  }
+}
+
+/** A stopped daemon with stored state counts too: during its restart, a lock must not come from another cluster. */
+function hostHasDaemon(): boolean {
+  const signs = [
+    () => /[@/](cmap|corosync-services\.sock)@*$/m.test(readFileSync('/proc/net/unix', 'latin1')),
+    () => readdirSync(DEFAULT_STATE_DIR).some(name => /^(marker-)?services-/.test(name)),
+  ]
+  return signs.some(isPresent => {
+    try {
+      return isPresent()
+    } catch (error) {
+      return (error as NodeJS.ErrnoException).code !== 'ENOENT'
+    }
+  })
+}

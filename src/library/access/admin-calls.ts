@@ -1,0 +1,87 @@
+// The calls with which the tools inspect and administer a cluster (spec: calls 6). Each runs a method of `Cluster` on
+// the server. rules.ts decides who may make them over the network.
+
+import { CsError } from '../../base/cs-errors.js'
+import type { CallTable } from '../calls/session.js'
+import type { Cluster } from '../cluster/cluster.js'
+import { type CallDefinition, defineCall } from '../coordination/calls/define.js'
+import type { ServerStatus, UpgradeStatus } from '../coordination/client/server-requests.js'
+import { ConfiguredNodes } from '../core/configured-nodes.js'
+import { ClusterError, withFate } from '../core/errors.js'
+import { unchecked } from '../core/options.js'
+import type { ExplainOptions, ExplainTopic } from '../health/explain/options.js'
+import type { ClusterMember } from '../membership/node-list.js'
+import { PRIVATE_CLUSTER_NAME } from '../membership/settings.js'
+
+export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
+  readonly upgrade: readonly UpgradeStatus[]
+  readonly nodeId: number
+  /** False while a voter listens, but has not yet started its replicas. */
+  readonly hasStarted: boolean
+}
+
+interface AdminCall<Args> extends Omit<CallDefinition<Args>, 'run'> {
+  /** A change is logged, with its caller. */
+  readonly isChange?: boolean
+  run(cluster: Cluster, args: Args): unknown
+}
+
+/** The methods check these. */
+const MEMBER = { nodeId: unchecked, address: unchecked }
+
+function adminCall<Args>(name: string, { run, isChange, ...checks }: AdminCall<Args>): CallTable {
+  return defineCall<Args>(name, {
+    ...checks,
+    async run(args, { session }) {
+      const { cluster, credential, peer } = session
+      if (credential === undefined) await session.authorize('administration')
+      const caller = credential ? `The credential '${credential.name}'` : `The local user ${peer.uid}`
+      if (isChange) cluster.context.log('notice', `${caller} has requested ${name}.`)
+      return run(cluster as Cluster, args)
+    },
+  })
+}
+
+async function addNode(cluster: Cluster, node: ClusterMember): Promise<void> {
+  if ((await cluster.cmap.get('totem.cluster_name'))?.value !== PRIVATE_CLUSTER_NAME) return cluster.addNode(node)
+  const reason = 'this node was started without --nodes, so no node can join it; restore its backup into a new cluster'
+  throw withFate(new ClusterError(CsError.NOT_SUPPORTED, reason), 'no')
+}
+
+export const ADMIN_CALLS: CallTable = {
+  ...defineCall('node.status', {
+    async run(_, { session }): Promise<ServedNodeStatus> {
+      const cluster = session.cluster as Cluster
+      const { nodeId } = cluster
+      const { lists } = await ConfiguredNodes.of(cluster)
+      const services = await cluster.serviceStatus()
+      const isLoaded = (name: string): boolean => services.some(({ service }) => service === name)
+      const hasStarted = lists?.voters.includes(nodeId) === false || ['locks', 'maps', 'queues'].every(isLoaded)
+      return { nodeId, hasStarted, services, upgrade: await cluster.upgradeStatus() }
+    },
+  }),
+  ...adminCall<ExplainOptions & { readonly topic?: ExplainTopic }>('node.explain', {
+    optional: { topic: unchecked, count: unchecked, nodeId: unchecked, watchdogSeconds: unchecked },
+    run: (cluster, { topic, ...options }) => cluster.health.explain(topic, options),
+  }),
+  ...adminCall('node.list', { run: cluster => ({ nodes: cluster.nodeList() }) }),
+  ...adminCall<ClusterMember>('node.add', { isChange: true, required: MEMBER, run: addNode }),
+  ...adminCall<ClusterMember>('node.remove', {
+    isChange: true,
+    required: { nodeId: unchecked },
+    run: (cluster, { nodeId }) => cluster.removeNode(nodeId),
+  }),
+  ...adminCall<ClusterMember>('node.setAddress', {
+    isChange: true,
+    required: MEMBER,
+    run: (cluster, { nodeId, address }) => cluster.setNodeAddress(nodeId, address),
+  }),
+  ...adminCall('cluster.finalizeUpgrade', {
+    isChange: true,
+    run: async cluster => ({ services: await cluster.finalizeUpgrade() }),
+  }),
+  ...adminCall('cluster.forceRecovery', {
+    isChange: true,
+    run: async cluster => ({ services: await cluster.forceRecovery() }),
+  }),
+}

@@ -1,0 +1,139 @@
+// The tools against three corosync-node processes on loopback, over TLS. The tests build on each other.
+
+import assert from 'node:assert/strict'
+import { existsSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { type ClusterClient, connectClient } from '../../src/library/client/client.js'
+import type { Child } from '../support/processes/child.js'
+import { eventually } from '../support/processes/eventually.js'
+import { freePort } from '../support/processes/free-port.js'
+import { isAlive } from '../support/processes/is-alive.js'
+import { StandaloneSite } from '../support/tools/standalone-site.js'
+
+describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
+  const site = new StandaloneSite()
+  const nodes = new Map<number, Child>()
+  const large = 'x'.repeat(500_000)
+  let port = 0
+  let client: ClusterClient
+  const server = (id: number): string => `127.0.0.${id}:${port}`
+  const tool = (line: string, status = 0): Promise<string> => site.run(`services ${line}`, status)
+
+  async function start(id: number, ring = `--node-id ${id} --nodes 127.0.0.1,127.0.0.2,127.0.0.3`): Promise<void> {
+    const options = `--ring-port ${port} --secrets-dir s/node --listen ${server(id)} --state-dir d${id} --max-lease 8`
+    nodes.set(id, await site.startNode(`${ring} ${options} --engine ${id === 2 ? 'dgram' : 'auto'}`))
+  }
+
+  async function hold(line: string): Promise<{ wrapper: Child; pid: number }> {
+    const wrapper = site.spawn(`services ${line} -- sh -c`, 'echo $$; exec sleep 300')
+    await wrapper.until(/^\d+\n/)
+    return { wrapper, pid: Number(wrapper.stdout) }
+  }
+
+  before(async () => {
+    port = await freePort()
+    await tool(`init s --host ${[1, 2, 3].map(server)}`)
+    site.env.COROSYNC_CREDENTIAL_FILE = 's/admin.json'
+    await Promise.all([tool('--ready'), ...[1, 2, 3].map(id => start(id))])
+    client = await connectClient({ credentialFile: join(site.home, 's/app.json'), servers: server(1), label: 'test' })
+  })
+  after(async () => {
+    await client?.close()
+    await site.end()
+  })
+
+  it('use maps and queues', async () => {
+    await tool('set m k v')
+    assert.equal(await tool('get m k'), 'v\n')
+    assert.match(await tool('delete --json m other'), /"existed":false/)
+    await tool('get m other', 2)
+    await tool('put q job --max-attempts 3')
+    assert.equal(await tool('take q -- cat'), 'job\n')
+    await tool('take -n q', 2)
+    assert.match(await tool('--versions'), /node 3: /)
+    assert.match(await tool('--finalize-upgrade'), /already finalized/)
+  })
+
+  it('add a credential that sees only its prefix, and revoke it', async () => {
+    await client.map('shop/m').set('k', 1)
+    await tool('credential add shop shop.json --role admin --prefix shop/')
+    assert.equal(statSync(join(site.home, 'shop.json')).mode & 0o777, 0o600)
+    assert.match(await tool('credential add shop again.json', 1), /already a credential/)
+    assert(!existsSync(join(site.home, 'again.json')))
+    assert.match(await tool('credential list'), /^shop +admin +cluster +shop\/$/m)
+    assert.equal(await tool('--credential-file shop.json'), 'map shop/m: 1 entry\nstorage: on disk\n')
+    assert.match(await tool('--credential-file shop.json backup b', 1), /without a prefix/)
+    await tool('credential revoke shop')
+    assert.match(await tool('--credential-file shop.json lock shop/a -- true', 125), /revoked/)
+  })
+
+  it('stop a command before the next holder starts, if its wrapper is killed or frozen', async () => {
+    const [killed, frozen] = await Promise.all([hold('lock a'), hold('elect b')])
+    assert.match(await tool(''), /lock a: held by client .*client test: on node 1 with the credential 'app'/s)
+    await tool('lock -n a -- true', 1)
+    const waiter = site.spawn('services lock a -- true')
+    await eventually(async () => (await client.locks())[0]?.waiting.length)
+    waiter.kill('SIGINT')
+    assert.equal((await waiter.ended).signal, 'SIGINT')
+    assert.deepEqual((await client.locks())[0]?.waiting, [])
+    killed.wrapper.kill('SIGKILL')
+    frozen.wrapper.kill('SIGSTOP')
+    await Promise.all([
+      client.lock('a', () => assert(!isAlive(killed.pid))),
+      client.elect('b', () => assert(!isAlive(frozen.pid))),
+    ])
+    frozen.wrapper.kill('SIGCONT')
+    assert.equal((await frozen.wrapper.ended).code, 124)
+  })
+
+  it('keep a command and a watch running while their servers restart', async () => {
+    const servers = `--server ${server(2)},${server(3)}`
+    const watch = site.spawn(`services ${servers} watch m`)
+    const [{ wrapper }] = await Promise.all([hold(`${servers} lock c`), watch.until(/set\tk\tv/)])
+    for (const id of [2, 3]) {
+      nodes.get(id)!.kill('SIGTERM')
+      assert.equal((await nodes.get(id)!.ended).code, 0)
+      await client.map('m').set('k', id)
+      await start(id)
+    }
+    await watch.until(/^set\tk\tv\nset\tk\t2\nset\tk\t3\n$/)
+    await watch.stop()
+    wrapper.kill('SIGTERM')
+    assert.equal((await wrapper.ended).code, 143, wrapper.stderr)
+  })
+
+  it('change the node list', async () => {
+    await tool('node add 4 127.0.0.5')
+    await tool('node set-address 4 127.0.0.4')
+    await start(4, '--join 127.0.0.1 --address 127.0.0.4')
+    assert.match(await tool('node list'), /^4 +127.0.0.4 +running$/m)
+    await tool('node remove 4')
+    assert.equal((await nodes.get(4)!.ended).code, 1)
+    assert.match(await tool('node'), /nothing named 'node'/)
+  })
+
+  it('take a backup without the availability manager, which a cluster of one restores', async () => {
+    for (const key of 'abcde') await client.map('large').set(key, large)
+    assert.match(await tool('backup b'), /: locks, maps, queues, events, sa .*omits the availability manager/s)
+    await site.run('node --restore b')
+    const node = await site.startNode()
+    assert((await tool(`--server ${site.socket} get large e`)) === `${large}\n`)
+    assert.match(await tool(`--server ${site.socket} backup c`), /events, amf/)
+    assert.match(await tool(`--server ${site.socket} node add 2 127.0.0.2`, 1), /no node can join/)
+    await node.stop()
+  })
+
+  it('stop a command without a majority, explain that, and recover one named node', async () => {
+    await client.close()
+    const { wrapper, pid } = await hold('lock d')
+    await Promise.all([2, 3].map(id => nodes.get(id)!.stop()))
+    await eventually(() => !isAlive(pid))
+    assert.match(await site.run(`explain quorum --server ${server(1)}`), /need 2 of the 3 voters/)
+    await tool('--ready --timeout 0', 2)
+    assert.match(await tool('--force-recovery', 1), /exactly one --server/)
+    assert.match(await tool(`--force-recovery --server ${server(1)}`), /maps: continuing/)
+    assert.equal(await tool('get m k'), '3\n')
+    assert.equal((await wrapper.ended).code, 124)
+  })
+})
