@@ -82,6 +82,12 @@ await runNamed(
       usage: '[RULE...]',
     },
     {
+      name: 'sessions',
+      what: 'clients of corosync-ts/client, while servers, clients and the network fail',
+      file: 'dist/test/support/sessions/campaign.js',
+      usage: HISTORIES_USAGE,
+    },
+    {
       name: 'amf',
       what: 'applications under the availability manager',
       file: 'dist/test/support/availability/amf-campaign.js',

@@ -55,6 +55,7 @@ export class SessionLease implements HeldLease {
 
   renewed(sentAt: number): void {
     this.review()
+    // rule: session-lease-from-sending
     this.confirmedAt = Math.max(this.confirmedAt, sentAt)
     if (!this.#wasValid) this.review()
   }

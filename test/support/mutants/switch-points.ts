@@ -68,6 +68,7 @@ export function valueIn(node: AnyNode): AnyNode {
 export function operandsOf(node: AnyNode): readonly (AnyNode | null | undefined)[] {
   switch (node.type) {
     case 'IfStatement':
+    case 'ConditionalExpression':
       return [undefined, node.test, node.consequent, node.alternate]
     case 'BinaryExpression':
     case 'LogicalExpression':

@@ -234,6 +234,7 @@ export class SimulatedDaemon {
       key === EXITED_NODES_KEY && !this.options.isAgreedOnly
         ? { type: 'str', value: [...this.exited].join(' ') }
         : undefined
+    cluster.cpg.groups = async () => [...new Set(this.node.records.map(({ group }) => group))]
     const stats = { value: { get, close: () => {} } }
     return Object.defineProperties(cluster, { stats, replicaStats: stats })
   }

@@ -24,6 +24,7 @@ import { REMOVAL_MUTATIONS } from '../../support/mutants/removal-rules.js'
 import { REPEAT_MUTATIONS } from '../../support/mutants/repeat-rules.js'
 import { SICK_NODE_MUTATIONS } from '../../support/mutants/sick-node-rules.js'
 import { fileOfRule, findMarkers, parseModule } from '../../support/mutants/switch-points.js'
+import { SESSION_RULES } from '../../support/sessions/rules.js'
 import { BROKEN_RULES as MANAGER_RULES } from '../library/availability/manager/broken-rules.js'
 import { BROKEN_RULES as COORDINATION_RULES } from '../library/coordination/broken-rules.js'
 
@@ -44,6 +45,7 @@ describe('the switch points in src/', () => {
       ...tables,
       BROKEN_MEMBERSHIP_RULES,
       TIMED_RULES,
+      SESSION_RULES,
       MAINTENANCE_RULES,
       DURABILITY_MUTATIONS,
       FORWARDING_MUTATIONS,

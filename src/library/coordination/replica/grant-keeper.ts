@@ -222,6 +222,7 @@ class GrantKeeper {
     const absent = (): readonly number[] => (configured.lists?.nodes ?? cluster.nodes).filter(id => !isPresent(id))
     const isOver = (): boolean => !gate.state.isPaused || this.#pause.key !== this.#pauseKey
     // A listener may announce a longer lease meanwhile.
+    // rule: pause-waits-for-sessions
     while (!isOver() && (await this.#awaitSessions(isOver)));
     const changeMs = absent().length === 0 ? 0 : (await LeaseLength.of(cluster).read()) + LEASE_MARGIN_MS
     const ms = Math.ceil(this.#pause.sinceMs + changeMs - this.#timers.now())

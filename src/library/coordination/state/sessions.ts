@@ -134,6 +134,7 @@ export class SessionTable {
         return this.#output.left(
           command.sessions.flatMap(({ id, renewals }) => {
             const session = this.#byId.get(id)
+            // rule: renewal-voids-expiry
             return session?.renewals === renewals ? this.#remove(session) : []
           }),
         )
@@ -150,6 +151,7 @@ export class SessionTable {
   storedResult(write: SessionWrite): unknown {
     const { sequence } = write
     const { lastSequence, forgotten, results } = this.#connected(write)
+    // rule: session-write-applies-once
     if (sequence === 0 || sequence > lastSequence) return undefined
     const stored = results.find(result => result.sequence === sequence)
     if (stored !== undefined) return decodeResult(stored.json)
@@ -160,6 +162,7 @@ export class SessionTable {
 
   #connected(connection: SessionConnection): Session {
     const session = this.#byId.get(connection.id)
+    // rule: session-epoch-fences
     if (session?.epoch !== connection.epoch) throw this.refusalOf(connection)
     return session
   }

@@ -1,0 +1,94 @@
+// The faults of a session history: those of nodes (../coordination/history/faults.ts), of the clients' network, and of
+// clients. Each resolves when it is repaired.
+
+import type { Host } from '../coordination/history/deployment.js'
+import { Faults } from '../coordination/history/faults.js'
+import type { SimulatedHost } from '../simulation/scheduler.js'
+import type { Route } from '../simulation/tcp.js'
+import type { Site, Worker } from './site.js'
+
+export class SessionFaults {
+  readonly nodes: Faults
+  readonly #site: Site
+  readonly #spawn: () => Promise<void>
+
+  constructor(site: Site, spawn: () => Promise<void>) {
+    this.#site = site
+    this.#spawn = spawn
+    this.nodes = new Faults(site.stage, () => {})
+  }
+
+  async inject(): Promise<void> {
+    const { stage, isTolerable, running, maxLeaseMs } = this.#site
+    const { prng } = stage
+    if (prng.chance(0.45)) return this.nodes.inject()
+    const host = prng.pick(stage.deployment.hosts)
+    const node = `node ${host.nodeId}`
+    const ms = Math.ceil(prng.pick([300, 2000, maxLeaseMs, maxLeaseMs + 3000]) * prng.between(0.7, 1.3))
+    const faults: (() => Promise<unknown>)[] = [
+      () => this.#disturb(node, host, ms),
+      () => this.#isolate(host, ms),
+      () => Promise.all([this.#disturb(node, host, ms), this.#isolate(host, ms)]),
+    ]
+    if (running.length > 0) {
+      const worker = prng.pick(running)
+      const ofClient = [() => this.#disturb(worker.name, worker.process.host, ms), () => this.#freeze(worker, ms)]
+      const aimed = ofClient.map(fault => () => this.#afterRequests(worker, fault))
+      faults.push(() => this.#replace(worker), ...(isTolerable ? [] : [...ofClient, ...aimed]))
+    }
+    await prng.pick(faults)()
+    stage.burst()
+  }
+
+  /** Closes or kills the client. */
+  async end(worker: Worker, isKilled: boolean): Promise<void> {
+    const { stage } = this.#site
+    stage.report(isKilled ? 'killed clients' : 'closed clients', `${worker.name} ${isKilled ? 'is killed' : 'closes'}`)
+    worker.isClosing = true
+    if (!isKilled) await stage.deployment.runIn(worker.process, () => worker.client.close())
+    worker.process.kill()
+  }
+
+  /** Repeats the fault, each time between a request and its reply. */
+  async #afterRequests({ process }: Worker, fault: () => Promise<void>): Promise<void> {
+    const { stage, network } = this.#site
+    for (let left = 1 + stage.prng.int(3); left > 0; left--) {
+      await network.nextWrite(process.host, 1000)
+      stage.burst()
+      await fault()
+    }
+  }
+
+  async #replace(worker: Worker): Promise<void> {
+    await Promise.all([this.end(worker, this.#site.stage.prng.chance(0.5)), this.#spawn()])
+  }
+
+  async #disturb(name: string, host: SimulatedHost, ms: number): Promise<void> {
+    const { stage, network } = this.#site
+    const { prng } = stage
+    const way = prng.pick(['from', 'to', 'from and to'])
+    const route: Route = (from, to) => (way !== 'to' && from === host) || (way !== 'from' && to === host)
+    const kind = prng.pick(['cuts', 'cuts', 'delays', 'resets'])
+    stage.report(`TCP ${kind}`, `TCP ${kind} ${way} ${name} for ${ms} ms`)
+    if (kind === 'cuts') await network.cut(route, ms)
+    else if (kind === 'delays') await network.slowDown(route, prng.pick([100, 600, 2500]), ms)
+    else network.reset(route)
+  }
+
+  async #isolate({ nodeId }: Host, ms: number): Promise<void> {
+    const { stage } = this.#site
+    stage.report('partitions', `node ${nodeId} is partitioned from its peers for ${ms} ms`)
+    stage.deployment.ring.partition([[nodeId]])
+    await stage.scheduler.sleep(ms)
+    stage.deployment.ring.partition([])
+  }
+
+  async #freeze({ name, process }: Worker, ms: number): Promise<void> {
+    const { stage } = this.#site
+    if (process.isBlocked) return
+    stage.report('frozen clients', `${name} freezes for ${ms} ms`)
+    stage.scheduler.block(process)
+    await stage.scheduler.sleep(ms)
+    stage.scheduler.unblock(process, stage.prng.chance(0.5))
+  }
+}

@@ -1,0 +1,93 @@
+// Clients put and take jobs. Each `put` adds at most one job, which is delivered until it is done, and never after.
+
+import assert from 'node:assert/strict'
+import type { Cluster } from '../../../src/library/cluster/cluster.js'
+import type { Job } from '../../../src/library/coordination/queues/api.js'
+import { OwnershipLostError, WaitTimeoutError } from '../../../src/library/core/errors.js'
+import { Holders } from './holders.js'
+import type { SessionWorkload, Site, Worker } from './site.js'
+
+const QUEUE = 'q'
+
+interface JobRecord {
+  id?: number
+  isRefused?: boolean
+  isDone?: boolean
+  /** The calls of `done` that may have been applied. */
+  completions: number
+}
+
+export class SessionJobs implements SessionWorkload {
+  readonly acts = [(worker: Worker) => this.#put(worker), (worker: Worker) => this.#take(worker)]
+  readonly #site: Site
+  readonly #holders: Holders
+  /** The value of a job is its index. */
+  readonly #records: JobRecord[] = []
+
+  constructor(site: Site) {
+    this.#site = site
+    this.#holders = new Holders(site)
+  }
+
+  async #put(worker: Worker): Promise<void> {
+    if (this.#site.stage.prng.chance(0.5)) return
+    const value = this.#records.push({ completions: 0 }) - 1
+    try {
+      this.#identify(value, await worker.client.queue(QUEUE).put(value))
+    } catch (error) {
+      this.#records[value]!.isRefused = this.#site.failed(worker, error) === 'no'
+    }
+  }
+
+  #identify(value: number, id: number): JobRecord {
+    const record = this.#records[value]!
+    record.id ??= id
+    assert.equal(id, record.id, `the put of job ${value} is applied twice`)
+    return record
+  }
+
+  #delivered({ value, id }: Job<number>): JobRecord {
+    const record = this.#identify(value, id)
+    assert.ok(!record.isDone, `job ${value} is delivered after it was done`)
+    return record
+  }
+
+  async #take(worker: Worker): Promise<void> {
+    const { stage } = this.#site
+    const askedAt = this.#site.stage.now
+    const options = { waitMs: 8000, ...this.#holders.options() }
+    const job = await worker.client.queue<number>(QUEUE).take(options)
+    if (job.signal.aborted) return
+    const record = this.#delivered(job)
+    await this.#holders.hold({ worker, name: `job ${job.value}`, held: job, ttlMs: options.ttlMs, askedAt })
+    if (job.signal.aborted || stage.prng.chance(0.2)) return job.putBack()
+    record.completions++
+    try {
+      await job.done()
+      assert.ok(!record.isDone, `job ${job.value} is done twice`)
+      record.isDone = true
+      stage.count('jobs done')
+    } catch (error) {
+      const isLost = error instanceof OwnershipLostError
+      const isByTtl = isLost && options.ttlMs !== undefined
+      if (isByTtl || this.#site.failed(worker, error) === 'no' || isLost) record.completions--
+    }
+  }
+
+  async verify(cluster: Cluster): Promise<void> {
+    const queue = cluster.queue<number>(QUEUE)
+    try {
+      for (;;) {
+        const job = await queue.take({ waitMs: 0 })
+        Object.assign(this.#delivered(job), { completions: 1, isDone: true })
+        await job.done()
+      }
+    } catch (error) {
+      if (!(error instanceof WaitTimeoutError)) throw error
+    }
+    for (const [value, { id, isRefused, completions }] of this.#records.entries()) {
+      assert.ok(id === undefined || !isRefused, `job ${value} exists, although its put reported applied: 'no'`)
+      assert.ok(id === undefined || completions > 0, `job ${value} is lost, or stays with a worker`)
+    }
+  }
+}

@@ -1,0 +1,40 @@
+// The safety rules of sessions, each broken, with the fault that random histories then find.
+
+import type { BrokenRule } from '../mutants/broken-rules.js'
+import { force, set, skip } from '../mutants/edits.js'
+
+export const SESSION_RULES: readonly BrokenRule[] = [
+  {
+    words: 'a repeated write is applied again',
+    change: force('session-write-applies-once', true),
+    fault: /is applied twice/,
+    focus: { services: ['maps'] },
+  },
+  {
+    words: 'a resume does not fence the old connection',
+    change: set('session-epoch-fences', 'session === undefined'),
+    fault: /an earlier connection writes/,
+  },
+  {
+    words: 'a client counts its lease from the reply',
+    change: set('session-lease-from-sending', 'performance.now()'),
+    fault: /two holders/,
+    focus: { services: ['locks'] },
+  },
+  {
+    words: 'a session expires after half of its lease',
+    change: set('session-expiry-waits', '$it / 2'),
+    fault: /expires within its lease/,
+  },
+  {
+    words: 'an expiry ignores a renewal that has overtaken it',
+    change: set('renewal-voids-expiry', 'session ? $2 : $3'),
+    fault: /expires within its lease/,
+  },
+  {
+    words: 'grants resume at once after a loss of the lock state',
+    change: skip('pause-waits-for-sessions'),
+    fault: /two holders/,
+    focus: { services: ['locks'] },
+  },
+]
