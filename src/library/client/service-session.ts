@@ -83,6 +83,8 @@ export class ServiceSession {
   #session: { readonly id: number; epoch: number } | undefined
   /** The connections that this service has given up since its last success. */
   #failures = 0
+  /** When the last successful heartbeat was sent. Writes renew the lease too, but do not report the service time. */
+  #heartbeatAt = Number.NEGATIVE_INFINITY
   #timer: Timer | undefined
   #isTicking = false
   #isEnding = false
@@ -304,6 +306,7 @@ export class ServiceSession {
       this.lease.opened(sentAt, leaseMs!)
     }
     if (identity !== undefined) this.#listener.stateSeen(identity)
+    this.#heartbeatAt = sentAt
     this.lease.observe(nowMicros, sentAt)
     this.lease.renewed(sentAt)
     if (connection.state === 'leaving') return
@@ -364,7 +367,7 @@ export class ServiceSession {
     lease.review()
     this.#calls.reject(call => this.#timeoutOf(call), timers.now() - timeoutMs)
     const connection = this.#connection
-    const dueMs = Math.ceil(lease.confirmedAt + lease.lengthMs / 3 - timers.now())
+    const dueMs = Math.ceil(this.#heartbeatAt + lease.lengthMs / 3 - timers.now())
     if (connection?.hasHeartbeat) this.#awaitHeartbeat(connection)
     else if (connection !== undefined && dueMs <= 0) this.#heartbeat(connection, true)
     else if (connection !== undefined && (this.#calls.size > 0 || connection.expectsEvents)) {

@@ -58,7 +58,8 @@ export class SessionExpiry {
       const { id, renewals, leaseMs } = session
       const seen = this.#seen.get(session)
       if (seen?.renewals !== renewals) this.#seen.set(session, { renewals, atMs: this.#activeMs })
-      else if (this.#activeMs - seen.atMs >= /* rule: session-expiry-waits */ leaseMs + LEASE_MARGIN_MS) expired.push({ id, renewals })
+      else if (this.#activeMs - seen.atMs >= /* rule: session-expiry-waits */ leaseMs + LEASE_MARGIN_MS)
+        expired.push({ id, renewals })
     }
     return expired.slice(0, EXPIRIES_MAX)
   }

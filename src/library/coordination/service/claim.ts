@@ -25,6 +25,8 @@ export class Claim<Request extends ClaimRequest, Held> {
   timer: Pick<Timer, 'cancel'> | undefined
   /** When that timer is due, on the monotonic clock. */
   expiresAtMs = Number.POSITIVE_INFINITY
+  /** When the last successful renewal was sent. The time to live has started no earlier. */
+  renewedAtMs = Number.NEGATIVE_INFINITY
   /** Resolves when the claim is granted. */
   readonly held: Promise<void>
   /** Aborts when the claim is lost. Created on demand, because it costs more than the rest of a claim. */

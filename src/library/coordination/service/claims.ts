@@ -292,15 +292,19 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
 
   async #confirm(claim: Claim<Request, Held>, isTtlFresh: boolean): Promise<void> {
     claim.state = 'confirming'
+    const { timers } = this.access
+    const { ttlMs } = claim.request
+    const sentAt = timers.now()
     let isConfirmed = false
     try {
       // rule: late-grant-is-renewed
-      if (!isTtlFresh) await this.restartTtl(claim)
+      if (!isTtlFresh) await this.renewTtl(claim)
       if (!this.lease.isFresh) await this.lease.renew()
-      isConfirmed = true
+      // After a late reply, another client may already have the grant.
+      isConfirmed = ttlMs === 0 || timers.now() - sentAt < ttlMs + LATE_GRANT_MS
     } catch (error) {
       if (!claim.mayWait) this.#cancel(claim, error)
-      await new Promise<void>(resolve => this.access.timers.after(RETRY_MS, resolve))
+      await new Promise<void>(resolve => timers.after(RETRY_MS, resolve))
     }
     if (claim.state !== 'confirming') return
     claim.state = 'waiting'
@@ -315,14 +319,22 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   /** Restarts the time to live in the replicated state. */
   protected async restartTtl(_claim: Claim<Request, Held>): Promise<void> {}
 
+  protected async renewTtl(claim: Claim<Request, Held>): Promise<void> {
+    const sentAt = this.access.timers.now()
+    await this.restartTtl(claim)
+    claim.renewedAtMs = sentAt
+  }
+
   protected startTtl(claim: Claim<Request, Held>): void {
     const { ttlMs } = claim.request
     if (ttlMs === 0) return
     const leftMs = this.ttlLeftMs(claim, this.ticketOf(claim.number)) ?? ttlMs
     const expire = (): void => this.#lose(claim, `it was held for longer than ${ttlMs} ms`)
     claim.timer?.cancel()
+    // After a slow request, a client overestimates the service time.
+    const certainMs = claim.renewedAtMs + ttlMs - this.access.timers.now()
     // Other clients wait longer than LATE_GRANT_MS before they expire the claim, so the holder notices first.
-    const delayMs = Math.max(1, Math.min(ttlMs, leftMs + LATE_GRANT_MS))
+    const delayMs = Math.max(1, certainMs, Math.min(ttlMs, leftMs + LATE_GRANT_MS))
     // rule: holder-expires-first
     claim.timer = afterLongDelay(this.access.timers, delayMs, expire)
     claim.expiresAtMs = this.access.timers.now() + delayMs

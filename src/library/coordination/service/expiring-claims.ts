@@ -24,7 +24,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
   /** Restarts the time to live. Rejects as soon as the claim is lost. */
   async renew(claim: Claim<Request, Held>): Promise<void> {
     this.checkHeld(claim)
-    await unlessAborted(claim.signal, this.restartTtl(claim))
+    await unlessAborted(claim.signal, this.renewTtl(claim))
     this.checkHeld(claim)
     this.startTtl(claim)
   }
