@@ -34,6 +34,7 @@ export class SessionFaults {
       const worker = prng.pick(running)
       const ofClient = [() => this.#disturb(worker.name, worker.process.host, ms), () => this.#freeze(worker, ms)]
       const aimed = ofClient.map(fault => () => this.#afterRequests(worker, fault))
+      if (stage.setup.faults.includes('stopAll')) faults.push(() => this.#stopAllUnnoticed(worker, ms))
       faults.push(() => this.#replace(worker), ...(isTolerable ? [] : [...ofClient, ...aimed]))
     }
     await prng.pick(faults)()
@@ -57,6 +58,13 @@ export class SessionFaults {
       stage.burst()
       await fault()
     }
+  }
+
+  /** The client cannot learn that its locks are gone. */
+  async #stopAllUnnoticed({ name, process }: Worker, ms: number): Promise<void> {
+    const { stage, network } = this.#site
+    stage.report('TCP cuts', `TCP cuts to ${name} for ${ms} ms`)
+    await Promise.all([network.cut((_, to) => to === process.host, ms), this.nodes.inject('stopAll')])
   }
 
   async #replace(worker: Worker): Promise<void> {

@@ -126,7 +126,8 @@ export class SessionHistory {
     }
     await stage.until(isIdle, 'clients wait for ever')
     await stage.scheduler.sleep(site.maxLeaseMs + EXPIRY_MS)
-    const stateOf = (host: Host): string => `${this.#tablesOf(host).map(({ state }) => encodeWith(SESSIONS_STATE, state))}`
+    const stateOf = (host: Host): string =>
+      `${this.#tablesOf(host).map(({ state }) => encodeWith(SESSIONS_STATE, state))}`
     await stage.until(() => new Set(hosts.map(stateOf)).size === 1, 'the replicas have different sessions')
     for (const host of hosts) await this.#runOn(host, (workload, cluster) => workload.verify(cluster))
     await Promise.all(site.running.map(worker => this.#faults.end(worker, false)))

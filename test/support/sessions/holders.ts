@@ -1,10 +1,11 @@
-// The locks and jobs that clients believe they hold. In: grants. Throws if one has two holders, or is lost without a cause.
+// The locks and jobs that clients believe they hold. In: grants. Throws if one has two holders, or is lost early.
 
 import assert from 'node:assert/strict'
 import type { Site, Worker } from './site.js'
 
 /** A client that was frozen aborts its signals within this time. */
 const THAW_MS = 130
+const LONG_HOLD_MS = 4000
 
 export interface Grant {
   readonly worker: Worker
@@ -49,7 +50,8 @@ export class Holders {
       stage.report(isByTtl ? 'losses by TTL' : 'other losses', line)
       site.check(!site.isTolerable || isByTtl || worker.isClosing, `in a tolerable fault, ${line}`)
     })
-    await stage.pause()
+    // A pause ends at the next fault or repair.
+    await (stage.prng.chance(0.25) ? stage.scheduler.sleep(LONG_HOLD_MS) : stage.pause())
     if (ttlMs !== undefined && stage.prng.chance(0.5)) {
       await held.renew().catch(error => held.signal.aborted || site.failed(worker, error))
       await stage.pause()

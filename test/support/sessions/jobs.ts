@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import type { Cluster } from '../../../src/library/cluster/cluster.js'
-import type { Job } from '../../../src/library/coordination/queues/api.js'
+import type { Job } from '../../../src/library/coordination/queues/job.js'
 import { OwnershipLostError, WaitTimeoutError } from '../../../src/library/core/errors.js'
 import { Holders } from './holders.js'
 import type { SessionWorkload, Site, Worker } from './site.js'

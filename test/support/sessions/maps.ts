@@ -1,5 +1,5 @@
-// Clients increment one counter, keep ephemeral entries, and watch both. Each increment has its own amount, so the map's
-// history shows which were applied, how often, and in which order.
+// Clients increment one counter, keep ephemeral entries, and watch both. Each increment has its own amount, so the
+// map's history shows which were applied, how often, and in which order.
 
 import assert from 'node:assert/strict'
 import type { Cluster } from '../../../src/library/cluster/cluster.js'

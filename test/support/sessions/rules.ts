@@ -17,6 +17,7 @@ export const SESSION_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a client counts its lease from the reply',
+    firstSeed: 77,
     change: set('session-lease-from-sending', 'performance.now()'),
     fault: /two holders/,
     focus: { services: ['locks'] },
@@ -28,13 +29,15 @@ export const SESSION_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'an expiry ignores a renewal that has overtaken it',
+    firstSeed: 36,
     change: set('renewal-voids-expiry', 'session ? $2 : $3'),
     fault: /expires within its lease/,
   },
   {
     words: 'grants resume at once after a loss of the lock state',
+    firstSeed: 10,
     change: skip('pause-waits-for-sessions'),
     fault: /two holders/,
-    focus: { services: ['locks'] },
+    focus: { services: ['locks'], faults: ['stopAll'], isTolerable: false },
   },
 ]

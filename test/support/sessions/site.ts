@@ -60,7 +60,7 @@ export class Site {
   readonly #listeners = new Map<SimulatedProcess, (socket: Socket) => void>()
   #lastPid = 0
 
-  constructor(seed: number, tell?: (line: string) => void, focus: Focus & { readonly isTolerable?: boolean } = {}) {
+  constructor(seed: number, tell?: (line: string) => void, focus: Focus = {}) {
     const prng = new Prng(seed, 'sessions')
     this.isTolerable = focus.isTolerable ?? prng.chance(0.35)
     this.maxLeaseMs = this.isTolerable ? 20_000 : prng.pick([3000, 6000, 12_000])

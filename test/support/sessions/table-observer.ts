@@ -1,5 +1,5 @@
-// Observes the session tables of all replicas. In: the commands that they apply. Out: counts, and a failure if a session
-// expires within its lease, or if an earlier connection writes for it.
+// Observes the session tables of all replicas. In: the commands that they apply. Out: counts, and a failure if a
+// session expires within its lease, or if an earlier connection writes for it.
 
 import { SessionTable } from '../../../src/library/coordination/state/sessions.js'
 import type { Site } from './site.js'

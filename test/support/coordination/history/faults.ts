@@ -30,7 +30,7 @@ export class Faults {
   }
 
   /** Some faults do nothing if their host is not in the right condition. */
-  async inject(): Promise<void> {
+  async inject(name?: FaultName): Promise<void> {
     const { prng, setup, deployment } = this.#stage
     const host = prng.pick(deployment.hosts)
     this.#maybeStepClock()
@@ -51,7 +51,7 @@ export class Faults {
     }
     if (deployment.hosts.some(({ suspendedUntil }) => suspendedUntil > this.#stage.now)) this.#stage.isTimeExact = false
     this.#active++
-    await faults[prng.pick(setup.faults)]()
+    await faults[name ?? prng.pick(setup.faults)]()
     this.#active--
   }
 

@@ -35,7 +35,10 @@ export interface Setup {
 }
 
 /** Setup values that a search for one specific fault fixes in advance. */
-export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>>
+export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>> & {
+  /** For ../../sessions/site.ts. */
+  readonly isTolerable?: boolean
+}
 
 export function chooseSetup(prng: Prng, focus: Focus = {}): Setup {
   const {
