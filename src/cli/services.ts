@@ -50,7 +50,7 @@ const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and 
 
        ${PROGRAM} node list [--json]          list the standalone or embedded nodes
        ${PROGRAM} node add ID HOST            add a node, before its first start
-       ${PROGRAM} node remove ID              remove a node, which may be down
+       ${PROGRAM} node remove ID,...          remove nodes, which may be down
        ${PROGRAM} node set-address ID HOST    give a stopped node a new address
        ${PROGRAM} credential list [--json]    list the valid credentials
        ${PROGRAM} credential add NAME FILE    create a credential, and write it to a new file

@@ -32,7 +32,7 @@ interface AdminCommand extends ShellSyntax {
 const COMMANDS: Readonly<Record<string, AdminCommand>> = {
   'node list': { operands: [], flags: ['json'], run: listNodes },
   'node add': { operands: ['ID', 'HOST'], flags: [], run: nodeChange('node.add', 'was added; now start it') },
-  'node remove': { operands: ['ID'], flags: [], run: nodeChange('node.remove', 'was removed') },
+  'node remove': { operands: ['ID,...'], flags: [], run: removeNodes },
   'node set-address': {
     operands: ['ID', 'HOST'],
     flags: [],
@@ -86,12 +86,25 @@ async function listNodes({ settings, format }: AdminRequest): Promise<string> {
 
 function nodeChange(call: string, result: string): AdminCommand['run'] {
   return async ({ operands: [id, address], settings }) => {
-    const nodeId = wholeNumber(id!, 1, U32_MAX)
-    if (nodeId === undefined) throw servicesFailure(`ID must be a number from 1 to ${U32_MAX}, not '${id}'`)
-    // A node that removes itself may exit before it replies.
-    await withServer(settings, server => changeOn(server, call, { nodeId, address }), { avoided: nodeId })
+    const nodeId = nodeIdOf(id!)
+    await withServer(settings, server => changeOn(server, call, { nodeId, address }))
     return `node ${nodeId} ${result}`
   }
+}
+
+/** The removals overlap, because one of them may need a majority without the other absent nodes. */
+async function removeNodes({ operands: [list], settings }: AdminRequest): Promise<string> {
+  const ids = list!.split(',').map(nodeIdOf)
+  const remove = (server: CallClient): Promise<unknown> =>
+    Promise.all(ids.map(nodeId => changeOn(server, 'node.remove', { nodeId })))
+  await withServer(settings, remove, { avoided: ids })
+  return ids.map(nodeId => `node ${nodeId} was removed`).join('\n')
+}
+
+function nodeIdOf(text: string): number {
+  const nodeId = wholeNumber(text, 1, U32_MAX)
+  if (nodeId === undefined) throw servicesFailure(`ID must be a number from 1 to ${U32_MAX}, not '${text}'`)
+  return nodeId
 }
 
 async function listCredentials({ settings, format }: AdminRequest): Promise<string> {

@@ -13,6 +13,11 @@ import type { Target } from './target.js'
 /** How long a server without a majority waits for a better one. */
 const CHOICE_MS = 2000
 
+interface ServerChoice {
+  readonly avoided?: readonly number[]
+  readonly connectMs?: number
+}
+
 export async function targetSettings(target: Target): Promise<ClientSettings> {
   // Loading node:tls would delay every command for a daemon.
   const { clientSettingsOf } = await import('../../library/client/settings.js')
@@ -23,11 +28,11 @@ export async function targetSettings(target: Target): Promise<ClientSettings> {
   })
 }
 
-/** The node `avoided` is used only if no other has a majority. */
+/** A node in `avoided` is used only if no other has a majority. */
 export async function withServer<Result>(
   settings: ClientSettings,
   work: (server: CallClient) => Promise<Result>,
-  { avoided = 0, connectMs = SILENT_SECONDS_MAX * 1000 } = {},
+  { avoided = [], connectMs = SILENT_SECONDS_MAX * 1000 }: ServerChoice = {},
 ): Promise<Result> {
   const { openCallClient } = await import('../../library/client/connector.js')
   const clients = settings.servers.map(address => openCallClient(address, settings))
@@ -55,9 +60,9 @@ export function nodeStatusOf(server: CallClient): Promise<ServedNodeStatus> {
   return server.call('node.status')
 }
 
-async function checkPreferred(server: CallClient, avoided: number): Promise<void> {
+async function checkPreferred(server: CallClient, avoided: readonly number[]): Promise<void> {
   const [{ nodeId }] = await Promise.all([nodeStatusOf(server), server.call('service.probe', { service: 'maps' })])
-  if (nodeId === avoided) throw new Error('not preferred')
+  if (avoided.includes(nodeId)) throw new Error('not preferred')
 }
 
 /** A call that changes something. */

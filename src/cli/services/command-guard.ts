@@ -16,7 +16,7 @@ export interface CommandWatch {
 export class CommandGuard {
   /** Stays pending if the guard fails to start. */
   readonly ready: Promise<unknown>
-  /** Resolves with the reason if the guard fails. After a normal exit, the connection or the lease has ended. */
+  /** Resolves with the reason if the guard fails. After a normal exit, the connection or the lease ends. */
   readonly failed: Promise<string>
   readonly child: ChildProcess
 

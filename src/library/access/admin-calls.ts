@@ -48,6 +48,12 @@ async function addNode(cluster: Cluster, node: ClusterMember): Promise<void> {
   throw withFate(new ClusterError(CsError.NOT_SUPPORTED, reason), 'no')
 }
 
+function removeNode(cluster: Cluster, { nodeId }: ClusterMember): Promise<void> {
+  if (nodeId !== cluster.nodeId) return cluster.removeNode(nodeId)
+  const reason = `this server is node ${nodeId}, and would stop before it replies; remove it through another node`
+  throw withFate(new ClusterError(CsError.BAD_OPERATION, reason), 'no')
+}
+
 export const ADMIN_CALLS: CallTable = {
   ...defineCall('node.status', {
     async run(_, { session }): Promise<ServedNodeStatus> {
@@ -69,7 +75,7 @@ export const ADMIN_CALLS: CallTable = {
   ...adminCall<ClusterMember>('node.remove', {
     isChange: true,
     required: { nodeId: unchecked },
-    run: (cluster, { nodeId }) => cluster.removeNode(nodeId),
+    run: removeNode,
   }),
   ...adminCall<ClusterMember>('node.setAddress', {
     isChange: true,
