@@ -51,7 +51,9 @@ export class ServedSession implements SessionMember {
   /** Resolves with the id of a new session. */
   async open(leaseMs: number, label: string): Promise<number> {
     const { credential, sessions: terms } = this.#client
-    const { backend } = await this.#join()
+    const joined = await this.#join()
+    const { backend } = joined
+    await joined.passShortPause()
     if (backend.gate !== undefined) await terms!.recordUse(backend.driver.algorithm.voters)
     const id = randomInt(1, ID_LIMIT)
     const identity = { credentialId: credential?.id ?? '', credentialName: credential?.name ?? '', label }

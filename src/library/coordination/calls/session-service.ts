@@ -3,9 +3,13 @@
 
 import { ConnectionLostError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
+import { V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { grantsResumed } from '../replica/grant-keeper.js'
 import type { LocalReplica } from '../replica/local-replica.js'
 import type { StateFollower } from '../replica/served-clients.js'
+import { announcedLeaseMs } from '../replica/session-terms.js'
 import type { AnyServiceReplica } from '../service/service-replica.js'
+import { GrantsPausedError } from '../state/grant-gate.js'
 import type { SessionCommand } from '../state/session-commands.js'
 
 /** The shortest time between two batches of heartbeats, unless a client waits for one. */
@@ -86,6 +90,20 @@ export class SessionService implements StateFollower {
       for (const { resolve } of heartbeats) resolve()
     } catch (error) {
       for (const { reject } of heartbeats) reject(error)
+    }
+  }
+
+  /** A pause that no earlier session needs ends before the first one opens, or it would last for that one's lease. */
+  async passShortPause(): Promise<void> {
+    const { backend } = this
+    const { gate, sessions } = backend
+    if (gate === undefined || sessions.maxLeaseMs > 0) return
+    await backend.sync()
+    while (gate.state.isPaused && gate.level >= V0_2_LEVEL && sessions.maxLeaseMs === 0) {
+      if ((await announcedLeaseMs(this.#replica.cluster)) > 0) return
+      // A state without any command stays paused.
+      await backend.submitForSessions({ kind: 'renew', sessions: [] })
+      await grantsResumed(new GrantsPausedError(gate), this.#replica.timers)
     }
   }
 
