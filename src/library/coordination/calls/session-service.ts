@@ -103,6 +103,7 @@ export class SessionService implements StateFollower {
       if ((await announcedLeaseMs(this.#replica.cluster)) > 0) return
       // A state without any command stays paused.
       await backend.submitForSessions({ kind: 'renew', sessions: [] })
+      gate.review()
       await grantsResumed(new GrantsPausedError(gate), this.#replica.timers)
     }
   }
