@@ -34,6 +34,11 @@ interface CallRequest {
   readonly acknowledged?: number
 }
 
+function socketFailureOf({ syscall, code, message }: NodeJS.ErrnoException): string | undefined {
+  if (code === 'ERR_SSL_WRONG_VERSION_NUMBER') return 'this port does not use TLS; on loopback, use tcp://HOST:PORT'
+  return (syscall ? code : message.trim()) || code
+}
+
 export class CallClient {
   /** Names the server in errors. */
   readonly name: string
@@ -65,9 +70,8 @@ export class CallClient {
     this.name = isPath ? SERVER : server.name
     this.socket = isPath ? this.#connect(server) : server.socket.on('data', chunk => this.#take(chunk))
     this.socket.on('error', (cause: NodeJS.ErrnoException) => {
-      const { syscall, code, message } = cause
-      if (!isPath)
-        this.close(new ConnectionLostError(`${this.name}: ${(syscall ? code : message.trim()) || code}`, { cause }))
+      const { syscall, code } = cause
+      if (!isPath) this.close(new ConnectionLostError(`${this.name}: ${socketFailureOf(cause)}`, { cause }))
       else if (syscall === 'connect')
         this.close(new ConnectionLostError(`cannot connect to ${SERVER} at ${server}: ${code}`, { cause }))
     })
