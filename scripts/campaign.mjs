@@ -100,6 +100,12 @@ await runNamed(
       usage: '[FAULTS|each [SEED [TITLE_PATTERN [FAULT_PATTERN]]]]',
     },
     {
+      name: 'clients',
+      what: 'clients of three real nodes over TLS: kills, freezes, partitions, restarts, and the pause of writes; needs root',
+      file: 'dist/test/support/client-faults/campaign.js',
+      usage: '[ROUNDS [FAULT_PATTERN]]',
+    },
+    {
       name: 'reconnect',
       what: 'reconnecting clients of our daemon and of C corosync: all scenarios, knet, random kills; needs root',
       file: 'dist/test/support/reconnect/campaign.js',

@@ -31,6 +31,7 @@ const COSTS = {
   'shell-failover': [45, 0.3],
   alerts: [45, 0.7],
   'old-files': [45, 0.35],
+  'client-faults': [40, 1],
   statefulset: [40, 1],
   reconnect: [40, 1.2],
   'knet-links': [40, 0.2],

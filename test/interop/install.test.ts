@@ -41,7 +41,7 @@ connect({ prefix: 'no-such-daemon' }).catch(error => console.log(error.name, err
 `
 
 const REQUIRED = `
-for (const name of ['corosync-ts', 'corosync-ts/sa', 'corosync-ts/testing']) {
+for (const name of ['corosync-ts', 'corosync-ts/client', 'corosync-ts/sa', 'corosync-ts/testing']) {
   const required = require(name)
   import(name).then(imported => console.log(Object.keys(imported).every(key => imported[key] === required[key])))
 }
@@ -58,6 +58,8 @@ export async function start(): Promise<number> {
 }
 import { createTestCluster } from 'corosync-ts/testing'
 import { SA_AIS_OK } from 'corosync-ts/sa'
+import { connect } from 'corosync-ts/client'
+export const visits: Promise<number> = connect().then(client => client.map('visits').increment('home'))
 export const ok: number = SA_AIS_OK
 export const node: Promise<Cluster> = createTestCluster({ nodes: 3 }).then(cluster => cluster.node(1))
 `
@@ -111,6 +113,17 @@ describe('the package, installed from a git URL', () => {
     assert.match(await run('node', 'nodes.mjs', String(await freePort()), '3'), /^engines native native native$/m)
   })
 
+  it('runs a standalone node and its client', async t => {
+    const options = { cwd: project, env: { PATH: process.env.PATH, HOME: folder } }
+    const node = new Child(join(project, 'node_modules/.bin/corosync-node'), [], options)
+    t.after(() => node.stop())
+    await node.until(/^ready: /)
+    write('first.mjs', exampleOf('docs/how-to/clients.md', 'first'))
+    const client = new Child(process.execPath, ['first.mjs'], options)
+    await client.ended
+    assert.equal(client.stdout + client.stderr, '1\n')
+  })
+
   it('runs a test cluster', async () => {
     write('failover.test.mjs', exampleOf('docs/how-to/test-applications.md', 'first-test'))
     assert.match(await run('node', 'failover.test.mjs'), /pass 1/)
@@ -140,7 +153,7 @@ describe('the package, installed from a git URL', () => {
 
   it('gives `require` the same objects as `import`', async () => {
     write('required.cjs', REQUIRED)
-    assert.equal(await run('node', 'required.cjs'), 'true\ntrue\ntrue\n')
+    assert.equal(await run('node', 'required.cjs'), 'true\n'.repeat(4))
   })
 
   it('runs the programs that it has no bundle of', () => {

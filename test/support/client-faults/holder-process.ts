@@ -1,0 +1,29 @@
+// A client that acquires one lock, and never releases it. Out: lines with times of the monotonic clock, which all hosts
+// of a testbed share.
+
+import { connect } from '../../../src/client.js'
+import { pause } from '../processes/eventually.js'
+
+function now(): number {
+  return Number(process.hrtime.bigint()) / 1e6
+}
+
+const client = await connect({ ...JSON.parse(process.argv[2]!), log: ({ message }) => console.error(message) })
+client.on('end', error => console.log('ended', (error as NodeJS.ErrnoException).code))
+// A write that is sent later renews the lease, so this is a lower bound of its start.
+process.stdin.on('data', async () => {
+  const sentAt = now()
+  await client.lock(`renewal ${sentAt}`, () => {})
+  console.log('renewed', sentAt)
+})
+const { fence, signal } = await client.lock(process.argv[3]!)
+let heldAt = now()
+console.log('granted', heldAt)
+console.log('fence', fence)
+// Counts a time only when the timers that were due then have run, so that a stall of this process is not a violation.
+while (!signal.aborted) {
+  const at = now()
+  await pause(20)
+  if (!signal.aborted) heldAt = at
+}
+console.log('aborted', heldAt)
