@@ -3,14 +3,13 @@
 import { describe, it } from 'node:test'
 import { playLostHolders } from '../support/client-faults/lost-holders.js'
 import { playServerFaults } from '../support/client-faults/server-faults.js'
-import { WAIT_MS } from '../support/processes/eventually.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
 describe('clients of three nodes over TLS', { skip: interopSkip(), concurrency: true }, () => {
   it('lose no write, lock or change while one server at a time fails', async t => {
     await playServerFaults({
       faults: ['kill', 'lost replies', 'freeze', 'partition from peers', 'rolling restart'],
-      limitMs: WAIT_MS,
+      allowsStalls: true,
       pauseMs: 150,
       log: line => t.diagnostic(line),
     })

@@ -9,8 +9,9 @@ function now(): number {
 }
 
 const client = await connect({ ...JSON.parse(process.argv[2]!), log: ({ message }) => console.error(message) })
+console.log('connected', client.server)
 client.on('end', error => console.log('ended', (error as NodeJS.ErrnoException).code))
-// A write that is sent later renews the lease, so this is a lower bound of its start.
+// Any input renews the lease, which then starts no earlier than `sentAt`.
 process.stdin.on('data', async () => {
   const sentAt = now()
   await client.lock(`renewal ${sentAt}`, () => {})

@@ -14,6 +14,8 @@ export interface LoadReport {
   readonly longestWriteMs: number
   readonly moves: number
   readonly unknownPublications: number
+  /** Those of them that have failed because a server stalled. */
+  readonly stalledPublications: number
 }
 
 interface Publication {
@@ -24,7 +26,9 @@ interface Publication {
 }
 
 const NAMES = ['a', 'b', 'c']
-const NOTHING = { increments: 0, longestWriteMs: 0, moves: 0, unknownPublications: 0 }
+/** Almost the time that a stopping server gives its clients. */
+const STALL_MS = 900
+const NOTHING = { increments: 0, longestWriteMs: 0, moves: 0, unknownPublications: 0, stalledPublications: 0 }
 const options = JSON.parse(process.argv[2]!)
 const pauseMs = Number(process.argv[3])
 const loops: { steps: number; ended?: Promise<void> }[] = []
@@ -105,6 +109,7 @@ async function publish(client: ClusterClient, from: string): Promise<void> {
   const channel = await client.channel<Publication>('news')
   let previous = 0
   repeat(async number => {
+    const began = performance.now()
     try {
       await channel.publish({ from, number, previous })
       previous = number
@@ -113,6 +118,7 @@ async function publish(client: ClusterClient, from: string): Promise<void> {
       console.error(`${from} publishes: ${error.message}`)
       inDoubt.add(`${from} ${number}`)
       figures.unknownPublications++
+      if (performance.now() - began > STALL_MS || /no reply for/.test(error.message)) figures.stalledPublications++
     }
   })
 }

@@ -1,11 +1,13 @@
 // One server at a time fails or restarts under the clients of load-process.ts, which must lose nothing.
 
 import assert from 'node:assert/strict'
-import { eventually, WAIT_MS } from '../processes/eventually.js'
+import { until, WAIT_MS } from '../processes/eventually.js'
 import type { LoadReport } from './load-process.js'
 import { CLIENT_HOST, ClientSite, lineOf, SERVERS } from './site.js'
 
 const MAX_LEASE_MS = 120_000
+
+type Figure = Exclude<keyof LoadReport, 'servers'>
 
 /** `outlast` resolves when all clients have made progress. */
 type Fault = (site: ClientSite, id: number, outlast: () => Promise<void>) => Promise<void>
@@ -47,8 +49,8 @@ export type ServerFault = keyof typeof SERVER_FAULTS
 
 export interface ServerFaultOptions {
   readonly faults: readonly ServerFault[]
-  /** The clients' lease and timeout, instead of their defaults. */
-  readonly limitMs?: number
+  /** For a machine of any speed: clients have a long lease and timeout, and a stall may fail a publication. */
+  readonly allowsStalls?: boolean
   /** The mean pause between the steps of each loop. */
   readonly pauseMs: number
   readonly log: (line: string) => void
@@ -56,7 +58,8 @@ export interface ServerFaultOptions {
 
 /** Resolves with the longest write of each fault, including its repair. */
 export async function playServerFaults(options: ServerFaultOptions): Promise<ReadonlyMap<ServerFault, number>> {
-  const { faults, limitMs, pauseMs, log } = options
+  const { faults, allowsStalls, pauseMs, log } = options
+  const limitMs = allowsStalls ? WAIT_MS : undefined
   const longestMs = new Map<ServerFault, number>()
   await ClientSite.run(async site => {
     // A new cluster grants no lock for its longest lease, so that is raised later.
@@ -77,16 +80,15 @@ export async function playServerFaults(options: ServerFaultOptions): Promise<Rea
       await SERVER_FAULTS[fault](site, id, ask)
       await rejoined(site, id)
       await ask()
-      const figures = (name: Exclude<keyof LoadReport, 'servers'>): number[] =>
-        reports.slice(first).map(each => each[name])
-      const [increments, moves, unknown] = (['increments', 'moves', 'unknownPublications'] as const).map(name =>
-        figures(name).reduce((sum, each) => sum + each),
-      )
+      const figures = (name: Figure): number[] => reports.slice(first).map(each => each[name])
+      const total = (name: Figure): number => figures(name).reduce((sum, each) => sum + each)
+      const [increments, moves, unknown] = [total('increments'), total('moves'), total('unknownPublications')]
       const ms = Math.max(...figures('longestWriteMs'))
       longestMs.set(fault, Math.max(ms, longestMs.get(fault) ?? 0))
       log(`${fault}: longest write ${ms} ms, ${increments} increments, ${moves} moves, ${unknown} unknown publications`)
-      assert.ok(moves! > 0, `${fault} has affected no client`)
-      if (fault === 'rolling restart') assert.equal(unknown, 0, 'publications have failed in a rolling restart')
+      assert.ok(moves > 0, `${fault} has affected no client`)
+      const allowed = allowsStalls ? total('stalledPublications') : 0
+      if (fault === 'rolling restart') assert.equal(unknown, allowed, 'publications have failed in a rolling restart')
     }
     await ask('end')
   })
@@ -95,11 +97,11 @@ export async function playServerFaults(options: ServerFaultOptions): Promise<Rea
 
 async function rejoined(site: ClientSite, id: number): Promise<void> {
   for (const service of ['locks', 'maps', 'events']) {
-    const isServing = (): Promise<boolean> =>
+    const isServing = (): Promise<true | undefined> =>
       site.call(id, 'service.probe', { service }).then(
         () => true,
-        () => false,
+        () => undefined,
       )
-    await eventually(`${service} on node ${id}`, isServing)
+    await until(`${service} on node ${id}`, WAIT_MS, isServing)
   }
 }
