@@ -141,6 +141,16 @@ groups:
           summary: "{{ $labels.instance }} refuses writes that add data."
           description: Its log names the quota or the volume. Deletes still work.
 
+      # Lower the threshold for certificates that are renewed later than a week before their expiry.
+      - alert: CorosyncCertificateExpiring
+        expr: corosync_listener_certificate_expiry_seconds - time() < 7 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The server certificate of {{ $labels.instance }} expires within a week, or has expired.
+          description: Clients then cannot connect. Renew it, for example with `corosync-services init DIR --renew`.
+
       - alert: CorosyncDiskSlow
         expr: histogram_quantile(0.99, sum without (name) (rate(corosync_replica_sync_seconds_bucket[5m]))) > 0.5
         for: 10m

@@ -65,7 +65,7 @@ function sources() {
 function stateOf(files) {
   const hash = createHash('sha256')
   const others = [join(root, 'tsconfig.json'), join(root, 'package-lock.json'), ...filesIn(join(root, 'bin'))]
-  others.push(...bundlers.map(({ script }) => script))
+  others.push(...bundlers.map(({ script }) => script), ...filesIn(join(root, 'conf')))
   for (const file of [...others, ...files]) {
     const { size, mtimeMs } = statSync(file)
     hash.update(`${relative(root, file)} ${size} ${mtimeMs}\n`)
@@ -119,6 +119,15 @@ function writeEntryPoints() {
     writeFileSync(join(types, `${name}.d.mts`), `export * from './${name}.js'\n`)
   }
   writeFileSync(join(types, 'package.json'), '{ "type": "commonjs" }\n')
+}
+
+/** Puts conf/*.html into the module that reads them, because a bundled application has no files of the package. */
+function inlinePages() {
+  const module = join(modules, 'library', 'health', 'pages.js')
+  if (!existsSync(module)) return
+  const files = filesIn(join(root, 'conf')).filter(file => file.endsWith('.html'))
+  const pages = Object.fromEntries(files.map(file => [basename(file, '.html'), readFileSync(file, 'utf8')]))
+  replaceFile(module, `const PAGES = ${JSON.stringify(pages)};\nexport const pageText = name => PAGES[name];\n`)
 }
 
 /** Replaces a file atomically, because programs may start meanwhile. */
@@ -199,6 +208,7 @@ function build() {
     rmSync(dist, { recursive: true })
     compile()
   }
+  inlinePages()
   writeEntryPoints()
   for (const { script, args } of bundlers) {
     const status = run(process.execPath, [script, ...args])

@@ -34,7 +34,7 @@ corosync_node_losses_total{node_id="2"} ${losses}`,
 
   it('pass promtool check rules', async () => {
     const { isOk, output } = await promtool(['check', 'rules', '--lint-fatal', ALERT_RULES])
-    assert.ok(isOk && output.includes('22 rules found'), output)
+    assert.ok(isOk && output.includes('23 rules found'), output)
   })
 
   it('blame only the partitioned node, even beside a healthy cluster', async () => {
@@ -120,6 +120,14 @@ corosync_path_sick{node_id="3",from_node_id="1",reason="packet_loss"} 1`
         'CorosyncServerDown instance="e"',
         'CorosyncStateInMemoryOnly instance="f"',
       )
+      .verify()
+  })
+
+  it('warn a week before a certificate expires', async () => {
+    const expiry = (days: number): string => `corosync_listener_certificate_expiry_seconds ${days * 86_400}`
+    await new AlertTimeline()
+      .hold(7, { a: expiry(6), b: expiry(8) })
+      .expect('CorosyncCertificateExpiring instance="a"')
       .verify()
   })
 

@@ -3,7 +3,6 @@
 // reports of the availability manager. Out: responses. Runs on the main thread.
 
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https'
 import { isIP } from 'node:net'
@@ -23,6 +22,7 @@ import {
   type StatusCredentials,
 } from './credentials.js'
 import { EVENTS_HEADERS, EventFollowers } from './event-followers.js'
+import { pageText } from './pages.js'
 import { admitRequest, nodeReply, singleFlight } from './request-limits.js'
 import { checkReply, HEALTH_PATHS, type HttpReply, sendReply, splitTarget } from './routes.js'
 import { hasMajority, standingOf } from './standing.js'
@@ -294,12 +294,9 @@ function answerJson(response: ServerResponse, data: object): void {
   response.writeHead(200, { 'content-type': 'application/json' }).end(`${JSON.stringify(data, undefined, 2)}\n`)
 }
 
-const texts = new Map<string, string>()
-
 /** Serves the page conf/NAME.html. */
 function answerPage(response: ServerResponse, name: string): void {
-  const text = texts.get(name) ?? readFileSync(new URL(`../../../../conf/${name}.html`, import.meta.url), 'utf8')
-  texts.set(name, text)
+  const text = pageText(name)
   response.writeHead(200, {
     'content-type': 'text/html; charset=utf-8',
     'content-security-policy':

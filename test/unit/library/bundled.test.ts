@@ -1,6 +1,6 @@
 // Programs that are bundled with the package, and deployed without node_modules. See also `npm run campaign bundlers`.
 import assert from 'node:assert/strict'
-import { rmSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -18,6 +18,7 @@ describe('a bundle of esbuild', () => {
       const outfile = join(folder, format === 'esm' ? 'app.mjs' : 'app.cjs')
       const stdin = { contents: `${COUNTER_SOURCE}countStart()`, resolveDir: ROOT }
       await build({ stdin, bundle: true, minify: true, platform: 'node', format, outfile, logLevel: 'error' })
+      assert(/<!doctype html>/i.test(readFileSync(outfile, 'utf8')), 'it has the status page')
       assert.equal(await checkCounter(outfile), 'dgram')
     })
   }
