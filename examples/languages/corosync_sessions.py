@@ -85,6 +85,8 @@ class Settings:
         if path := credential_file or os.environ.get("COROSYNC_CREDENTIAL_FILE"):
             if str(path).lstrip().startswith("{"):
                 raise ValueError("the credential file must be a path, not its content")
+            if str(path).lstrip().startswith("cst_") and not os.path.exists(path):
+                raise ValueError("the credential file must be a path, not a token")
             with open(path, "rb") as stream, suppress(ValueError):
                 file = json.load(stream)
             if not (isinstance(file, dict) and isinstance(file.get("token"), str)):
@@ -219,6 +221,7 @@ class Session:
         self.end: CallError | None = None
         self._epochs = itertools.count(1)
         self._writing = asyncio.Lock()
+        self._opening: asyncio.Future | None = None
         self._changed = asyncio.get_running_loop().create_future()
         spawn(self._run())
 
@@ -275,6 +278,12 @@ class Session:
             self.id, self.end = None, failure("BAD_HANDLE", "the client is closed", "ClosedError")
 
     async def _open(self, connection: Connection) -> int:
+        """A connection gets only one session, so the request outlives a write that is cancelled."""
+        if not self._opening or self._opening.done():
+            self._opening = spawn(self._request_session(connection))
+        return await asyncio.shield(self._opening)
+
+    async def _request_session(self, connection: Connection) -> int:
         args = {"service": self.service, "leaseMs": self.settings.lease_ms, "label": self.settings.label}
         sent_at = monotonic()
         result = await connection.call("session.open", args)

@@ -242,10 +242,14 @@ async function forceRecovery(target: Target | undefined, terminal: Terminal): Pr
   // The servers may be in different partitions, of which only one may continue.
   if (target !== undefined && (await targetSettings(target)).servers.length > 1)
     throw servicesFailure('--force-recovery needs exactly one --server: a node that is to continue')
-  const { services, advice } = await administer(target, cluster => cluster.forceRecovery())
+  const { services, advice, omitted } = await administer(target, cluster => cluster.forceRecovery())
   for (const service of services) terminal.out(`${service}: continuing without the missing nodes`)
   if (services.length === 0) terminal.out('no service is waiting for missing nodes')
   if (advice !== undefined) terminal.out(advice)
+  if (omitted?.includes('amf'))
+    terminal.out(
+      'this omits the availability manager: to use it or to remove nodes, repeat this on that node with --server SOCKET',
+    )
 }
 
 /** Returns false if there is nothing to list. */

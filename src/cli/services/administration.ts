@@ -16,6 +16,7 @@ import type { Target } from './target.js'
 interface Recovered {
   readonly services: readonly string[]
   readonly advice?: string
+  readonly omitted?: readonly string[]
 }
 
 export interface ClusterAdministration extends Pick<Cluster, 'serviceStatus' | 'upgradeStatus' | 'finalizeUpgrade'> {

@@ -7,6 +7,7 @@ import { optimiseSooner } from '../../base/sys/jit.js'
 import { ServiceManager } from '../../daemon/service-manager.js'
 import type { Cluster } from '../../library/cluster/cluster.js'
 import { LevelHold } from '../../library/coordination/replica/level-hold.js'
+import { commandLimitOf } from '../../library/coordination/replica/local-replica.js'
 import { spaceOf } from '../../library/coordination/replica/service-space.js'
 import { storageOf } from '../../library/coordination/replica/service-storage.js'
 import { awaitFolder } from '../../library/coordination/replica/storage-wait.js'
@@ -61,6 +62,8 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
   const log = (line: string): void => terminal.err(`${PROGRAM}: ${escapeControls(line)}`)
   const access = new AdministratorCheck({ cmap: cluster.cmap, log })
   const { mode, gid, hasSessions } = options
+  // This process has no application, and each client has its own limit.
+  commandLimitOf(cluster).max = Number.POSITIVE_INFINITY
   const sharedSocket = { mode, gid, hasSessions, authorize: access.authorize.bind(access), log }
   const { ClientListener } = await import('../../library/access/listener.js')
   const server = await ClientListener.start(cluster, { ...options.listen, socket: path }, { sharedSocket }).catch(

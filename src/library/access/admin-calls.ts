@@ -12,6 +12,7 @@ import { unchecked } from '../core/options.js'
 import type { ExplainOptions, ExplainTopic } from '../health/explain/options.js'
 import type { ClusterMember } from '../membership/node-list.js'
 import { PRIVATE_CLUSTER_NAME } from '../membership/settings.js'
+import { forceQuorum } from '../services/services.js'
 
 export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
   readonly upgrade: readonly UpgradeStatus[]
@@ -23,7 +24,7 @@ export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
 interface AdminCall<Args> extends Omit<CallDefinition<Args>, 'run'> {
   /** A change is logged, with its caller. */
   readonly isChange?: boolean
-  run(cluster: Cluster, args: Args): unknown
+  run(cluster: Cluster, args: Args, isRemote: boolean): unknown
 }
 
 /** The methods check these. */
@@ -37,7 +38,7 @@ function adminCall<Args>(name: string, { run, isChange, ...checks }: AdminCall<A
       if (credential === undefined) await session.authorize('administration')
       const caller = credential ? `The credential '${credential.name}'` : `The local user ${peer.uid}`
       if (isChange) cluster.context.log('notice', `${caller} has requested ${name}.`)
-      return run(cluster as Cluster, args)
+      return run(cluster as Cluster, args, credential !== undefined)
     },
   })
 }
@@ -88,6 +89,10 @@ export const ADMIN_CALLS: CallTable = {
   }),
   ...adminCall('cluster.forceRecovery', {
     isChange: true,
-    run: async cluster => ({ services: await cluster.forceRecovery() }),
+    async run(cluster, _, isRemote) {
+      // A recovered availability manager starts programs and fences nodes.
+      const omitted = isRemote ? ['amf'] : []
+      return { services: await forceQuorum(cluster, omitted), omitted }
+    },
   }),
 }

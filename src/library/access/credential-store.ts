@@ -138,7 +138,8 @@ export class CredentialStore {
     const sentAt = this.#timers.now()
     let problem: string | undefined
     try {
-      this.#adopt(await replica.sync())
+      // Every call depends on this read, so it must not wait behind a flood of writes.
+      this.#adopt(await replica.sync(true))
       this.#confirmedAt = sentAt
       // A replica that restarts forgets its followers.
       replica.clients.add(this.#follower)

@@ -82,9 +82,11 @@ export class AccessGuard {
       return { kind: 'limit', reason }
     }
     const credential = withoutHash(found)
-    this.#clients.set(credential, { socket, address, credential: found, delayed: [] })
+    const client: Client = { socket, address, credential: found, delayed: [] }
+    const whenValid = (start: () => void): void => this.#whenValid(client, start)
+    this.#clients.set(credential, client)
     socket.on('close', () => this.#clients.delete(credential))
-    server.adopt(socket, { credential, sessions, table: this.#table }, rest)
+    server.adopt(socket, { credential, whenValid, sessions, table: this.#table }, rest)
     return undefined
   }
 
@@ -105,10 +107,14 @@ export class AccessGuard {
         call.signal.throwIfAborted()
         return handler(args, call)
       }
-      return new Promise(resolve => {
-        if (delayed.push(() => resolve(start())) === 1) this.#startDelayed(client)
-      })
+      return new Promise(resolve => this.#whenValid(client, () => resolve(start())))
     }
+  }
+
+  #whenValid(client: Client, start: () => void): void {
+    if (!client.socket.writable) return
+    if (client.delayed.length === 0 && this.#store.isFresh) start()
+    else if (client.delayed.push(start) === 1) this.#startDelayed(client)
   }
 
   /**

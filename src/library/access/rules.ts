@@ -23,6 +23,8 @@ export interface AccessRule {
 
 export type AccessRules = Readonly<Record<string, AccessRule>>
 
+/** Each request for a lock or a job stores its name, and no quota counts that. */
+export const NAME_BYTES_MAX = 1024
 const SERVICES: readonly unknown[] = ['locks', 'maps', 'queues', 'events']
 
 function allow(role: Credential['role'], scope: Scope, calls: string, more: Partial<AccessRule> = {}): AccessRules {
@@ -71,6 +73,7 @@ export function reasonToDeny(
     return `the service ${describeValue(name)} is not available over the network`
   }
   if (typeof name !== 'string') return `its argument '${scope}' must be text, not ${describeValue(name)}`
+  if (Buffer.byteLength(name) > NAME_BYTES_MAX) return `over the network, a name has at most ${NAME_BYTES_MAX} bytes`
   if (mayUseName(credential, name)) return undefined
   if (name.startsWith(INTERNAL_NAME_PREFIX)) return `names that start with '${INTERNAL_NAME_PREFIX}' are internal`
   return `the name ${describeValue(name)} does not start with '${credential.prefix}'`

@@ -58,11 +58,13 @@ export interface DispatcherOptions extends Omit<CallSessionOptions, 'notify' | '
 
 class Call implements RunningCall {
   readonly session: CallSession
+  readonly bytes: number
   readonly sequence: number | undefined
   readonly acknowledged: number | undefined
   #controller: AbortController | undefined
 
-  constructor(session: CallSession, { sequence, acknowledged }: CallMessage) {
+  constructor(session: CallSession, { sequence, acknowledged }: CallMessage, bytes: number) {
+    this.bytes = bytes
     this.sequence = (sequence ?? undefined) as number | undefined
     this.acknowledged = (acknowledged ?? undefined) as number | undefined
     this.session = session
@@ -204,7 +206,7 @@ export class CallDispatcher {
   }
 
   async #run(id: number, request: CallMessage, bytes: number): Promise<void> {
-    const call = new Call(this.#session, request)
+    const call = new Call(this.#session, request, bytes)
     this.#running.set(id, call)
     const recent = this.#recent
     recent.bytes += bytes

@@ -14,6 +14,8 @@ export interface RunningCall {
   readonly session: CallSession
   /** Aborts when the client cancels the call or disconnects. Created at the first use. */
   readonly signal: AbortSignal
+  /** The size of the request; 0 for a small one. */
+  readonly bytes?: number
   /** The number of a write that the client may repeat (spec: sessions). */
   readonly sequence?: number | undefined
   /** The client repeats no write up to this number. */
@@ -49,6 +51,8 @@ export interface SessionTerms {
 export interface CallSessionOptions {
   /** Undefined on a Unix socket. */
   readonly credential?: Credential | undefined
+  /** Calls `start` once the credential is known to be valid, which may be at once or never. */
+  readonly whenValid?: ((start: () => void) => void) | undefined
   /** Undefined if the listener opens no sessions. */
   readonly sessions?: SessionTerms | undefined
   readonly cluster: ClusterHandle
@@ -65,6 +69,7 @@ export interface CallSessionOptions {
 
 export class CallSession implements CallSessionOptions {
   readonly credential: Credential | undefined
+  readonly whenValid: (start: () => void) => void
   readonly sessions: SessionTerms | undefined
   readonly cluster: ClusterHandle
   readonly peer: PeerCredentials
@@ -79,6 +84,7 @@ export class CallSession implements CallSessionOptions {
 
   constructor(options: CallSessionOptions) {
     this.credential = options.credential
+    this.whenValid = options.whenValid ?? (start => start())
     this.sessions = options.sessions
     this.cluster = options.cluster
     this.peer = options.peer

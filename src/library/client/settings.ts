@@ -112,6 +112,7 @@ export async function readCredentialFile(path: string): Promise<CredentialFile> 
     // A syntax error would quote the token.
     const reason = error instanceof SyntaxError ? 'it is not JSON' : (error as Error).message
     if (path.trimStart().startsWith('{')) throw new ArgumentError('the credential file must be a path, not its content')
+    if (/cst_[\w-]{43}/.test(path)) throw new ArgumentError('the credential file must be a path, not a token')
     throw new ArgumentError(`cannot use the credential file ${path}: ${reason}`)
   }
 }

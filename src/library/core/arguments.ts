@@ -70,15 +70,17 @@ export function checkAmount(name: string, value: unknown): void {
   if (typeof value !== 'number' || !(value >= 0)) throw wrongArgument(name, 'a number of 0 or more', value)
 }
 
+function excerptOf(text: string): string {
+  return escapeControls(text.length > SHOWN_CHARACTERS ? `${text.slice(0, SHOWN_CHARACTERS)}...` : text)
+}
+
 export function describeValue(value: unknown): string {
-  if (typeof value === 'string') {
-    return `'${escapeControls(value.length > SHOWN_CHARACTERS ? `${value.slice(0, SHOWN_CHARACTERS)}...` : value)}'`
-  }
+  if (typeof value === 'string') return `'${excerptOf(value)}'`
   if (typeof value === 'function') return 'a function'
   if (typeof value === 'bigint') return `${value}n`
   if (typeof value !== 'object' || value === null) return String(value)
   if (Array.isArray(value)) return 'an array'
   if (isPromise(value)) return 'a promise'
   const name: unknown = value.constructor?.name
-  return typeof name === 'string' && name !== '' && name !== 'Object' ? `an object (${name})` : 'an object'
+  return typeof name === 'string' && name !== '' && name !== 'Object' ? `an object (${excerptOf(name)})` : 'an object'
 }

@@ -128,8 +128,8 @@ function loadingOf(cluster: ClusterHandle): { done: Promise<void>; failure?: Err
 }
 
 /** Forced recovery of all services that wait for missing nodes. Returns the names of those that needed it. */
-export async function forceQuorum(cluster: ClusterHandle): Promise<readonly string[]> {
+export async function forceQuorum(cluster: ClusterHandle, omitted: readonly string[] = []): Promise<readonly string[]> {
   const force = async (name: string): Promise<readonly string[]> =>
-    (await (await serviceReplica(cluster, name))?.forceQuorum()) ? [name] : []
+    !omitted.includes(name) && (await (await serviceReplica(cluster, name))?.forceQuorum()) ? [name] : []
   return (await Promise.all((await runningServices(cluster)).map(force))).flat().sort()
 }

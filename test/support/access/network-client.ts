@@ -52,9 +52,9 @@ export class NetworkClient {
     })
   }
 
-  async call<Result = CallMessage>(call: string, args: object = {}): Promise<Result> {
+  async call<Result = CallMessage>(call: string, args: object = {}, sequence?: number): Promise<Result> {
     const id = this.#pending.size + 1
-    this.socket.write(encodeCallMessage({ id, call, args }))
+    this.socket.write(encodeCallMessage({ id, call, args, sequence }))
     const { error, result } = await this.next(id)
     if (error !== undefined) throw errorOfCallFailure(error)
     return result as Result

@@ -8,6 +8,7 @@ import { checkName } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
 import { EventChannel } from '../channels/api.js'
 import { channelsOf } from '../channels/replica.js'
+import { reserveChannel } from './channel-limits.js'
 import {
   CALL_VALUES,
   type CallValue,
@@ -35,10 +36,11 @@ function gapStreamsOf(cluster: ClusterHandle): Set<CallStream> {
 /** Ends its subscriptions when it closes, whether or not other clients have the channel open. */
 class ServedChannel extends EventChannel<CallValue> {
   readonly streams = new Set<CallStream>()
+  onClosed: (() => void) | undefined
 
   override close(): Promise<void> {
     for (const stream of this.streams) stream.stop()
-    return super.close()
+    return super.close().finally(this.onClosed)
   }
 }
 
@@ -47,7 +49,14 @@ export const CHANNEL_CALLS: CallTable = {
     required: { name: checkName },
     async run({ name }, { session }) {
       const service = channelsOf(session.cluster).service
-      return { handle: session.add(new ServedChannel(service, name, CALL_VALUES, await service.open(name))) }
+      const release = reserveChannel(session, name)
+      const group = await service.open(name).catch(error => {
+        release()
+        throw error
+      })
+      const channel = new ServedChannel(service, name, CALL_VALUES, group)
+      channel.onClosed = release
+      return { handle: session.add(channel) }
     },
   }),
   ...defineCall<HandleArguments & { readonly value: CallValue; readonly retainMs?: number | 'forever' }>(

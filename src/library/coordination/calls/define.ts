@@ -17,8 +17,11 @@ export interface HandleArguments {
 export interface CallDefinition<Args> {
   readonly required?: Partial<OptionChecks<Args>>
   readonly optional?: Partial<OptionChecks<Args>>
-  /** `claim`: may wait indefinitely, unless `waitMs` is 0. `urgent`: submits no command, and is never delayed. */
-  readonly kind?: 'claim' | 'urgent'
+  /**
+   * `claim`: may wait indefinitely, unless `waitMs` is 0. `urgent`: submits no command, and is never delayed.
+   * `heartbeat`: overtakes calls that wait behind large requests, unless it is numbered as a write.
+   */
+  readonly kind?: 'claim' | 'urgent' | 'heartbeat'
   readonly run: (args: Args, call: RunningCall) => unknown
 }
 
@@ -56,9 +59,12 @@ export function defineCall<Args>(
     for (const each in required)
       if (args[each] === undefined) throw new ArgumentError(`${name} needs the argument '${each}'`)
     if (kind === 'urgent') return run(args as Args, call)
+    const isPaced = call.session.credential !== undefined || call.sequence !== undefined
     return ConnectionShare.of(call.session).execute(
       () => run(args as Args, call),
       kind === 'claim' && args.waitMs !== 0,
+      isPaced ? call.bytes : 0,
+      kind === 'heartbeat' && call.sequence === undefined,
     )
   }
   return { [name]: handler }

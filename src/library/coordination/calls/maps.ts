@@ -8,6 +8,7 @@ import { unchecked } from '../../core/options.js'
 import { checkName } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
 import type { CommandSink } from '../common/store-access.js'
+import { CREDENTIALS_MAP } from '../maps/commands.js'
 import type { LocalMapStore } from '../maps/local.js'
 import {
   checkedTransaction,
@@ -58,8 +59,16 @@ function read<Value>({ cluster }: CallSession, action: (store: LocalMapStore) =>
   return mapsOf(cluster).replica.serve(action)
 }
 
-function sink(call: RunningCall, isEphemeral?: boolean): CommandSink<MapAnswer> {
-  return sinkOf(call, mapsOf(call.session.cluster).replica, isEphemeral)
+function sink(call: RunningCall, map: string, isEphemeral?: boolean): CommandSink<MapAnswer> {
+  const { replica } = mapsOf(call.session.cluster)
+  if (map !== CREDENTIALS_MAP) return sinkOf(call, replica, isEphemeral)
+  return {
+    service: replica,
+    async submit(command) {
+      await call.session.authorize('credentials')
+      return sinkOf<MapAnswer>(call, replica, isEphemeral).submit(command)
+    },
+  }
 }
 
 /** Paces the reads of large values, so that concurrent ones do not all copy them into replies at once. */
@@ -138,7 +147,7 @@ export const MAP_CALLS: CallTable = {
     required: { ...KEY, value: checkCallValue },
     optional: ENTRY_CHECKS,
     run: ({ map, key, value, ttlMs, ephemeral }, call) =>
-      MAP_WRITES['map.set'](sink(call, ephemeral), {
+      MAP_WRITES['map.set'](sink(call, map, ephemeral), {
         map,
         key,
         value: CALL_VALUES.encode(value),
@@ -153,15 +162,15 @@ export const MAP_CALLS: CallTable = {
       ephemeral: checkBoolean,
       ttlMs: (name, time) => time === 0 || time === 'keep' || checkTime(name, time),
     },
-    run: (args, call) => MAP_WRITES['map.swap'](sink(call, args.ephemeral), args),
+    run: (args, call) => MAP_WRITES['map.swap'](sink(call, args.map, args.ephemeral), args),
   }),
   ...defineCall<AtKey>('map.delete', {
     required: KEY,
-    run: (args, call) => MAP_WRITES['map.delete'](sink(call), args),
+    run: (args, call) => MAP_WRITES['map.delete'](sink(call, args.map), args),
   }),
   ...defineCall<InMap>('map.clear', {
     required: MAP,
-    run: (args, call) => MAP_WRITES['map.clear'](sink(call), args),
+    run: (args, call) => MAP_WRITES['map.clear'](sink(call, args.map), args),
   }),
   ...defineCall<AtKey & IncrementOptions & { readonly by?: number }>('map.increment', {
     required: KEY,
@@ -169,7 +178,7 @@ export const MAP_CALLS: CallTable = {
       ...INCREMENT_CHECKS,
       by: (name, by) => checkWhole(name, by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
     },
-    run: (args, call) => MAP_WRITES['map.increment'](sink(call), { ...args, ttlMs: finiteTtlOf(args.ttlMs) }),
+    run: (args, call) => MAP_WRITES['map.increment'](sink(call, args.map), { ...args, ttlMs: finiteTtlOf(args.ttlMs) }),
   }),
   ...defineCall<InMap & MapTransaction<CallValue>>('map.transaction', {
     required: MAP,
@@ -177,7 +186,7 @@ export const MAP_CALLS: CallTable = {
     run({ map, ...transaction }, call) {
       const { conditions, writes } = checkedTransaction(transaction, CALL_VALUES)
       const isEphemeral = writes.some(({ ephemeral }) => ephemeral)
-      return MAP_WRITES['map.transaction'](sink(call, isEphemeral), { map, conditions, writes })
+      return MAP_WRITES['map.transaction'](sink(call, map, isEphemeral), { map, conditions, writes })
     },
   }),
   ...defineCall<WatchArguments>('map.watch', {

@@ -3,7 +3,7 @@
 
 import type { CallTable } from '../../calls/session.js'
 import { wrongArgument } from '../../core/arguments.js'
-import { makesEphemeral } from '../maps/commands.js'
+import { changesCredentials, makesEphemeral } from '../maps/commands.js'
 import type { MapAnswer } from '../maps/state.js'
 import { MapTable } from '../maps/state.js'
 import { attachmentOf } from './attachment.js'
@@ -16,8 +16,10 @@ function checkCommand(name: string, value: unknown): void {
 export const RAW_COMMAND_CALLS: CallTable = defineCall<{ readonly command: Uint8Array }>('service.submit', {
   required: { command: checkCommand },
   async run({ command }, { session }) {
+    const isOfMaps = attachmentOf(session).replica.machine instanceof MapTable
+    if (isOfMaps && changesCredentials(command)) await session.authorize('credentials')
     const attachment = attachmentOf(session)
-    const isOwner = !(attachment.replica.machine instanceof MapTable) || makesEphemeral(command)
+    const isOwner = !isOfMaps || makesEphemeral(command)
     const result = await attachment.sink<Partial<MapAnswer>>(isOwner).submit(command)
     return result.versions === undefined ? result : { ...result, versions: [...result.versions] }
   },

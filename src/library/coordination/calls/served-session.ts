@@ -35,6 +35,7 @@ export class ServedSession implements SessionMember {
   #tickets: TicketFeed | undefined
   /** Set after a write whose fate only a `resume` can tell. Later writes must not overtake it. */
   #interruption: Error | undefined
+  #isOpening = false
   #isClosed = false
 
   static of(client: CallSession, name: string, replica: AnyServiceReplica): ServedSession {
@@ -50,6 +51,25 @@ export class ServedSession implements SessionMember {
 
   /** Resolves with the id of a new session. */
   async open(leaseMs: number, label: string): Promise<number> {
+    if (this.#isOpening || this.#hasSession) {
+      const message = `this connection already has a session of the service '${this.#name}'`
+      throw withFate(new ClusterError(CsError.EXIST, message), 'no')
+    }
+    this.#isOpening = true
+    try {
+      return await this.#open(leaseMs, label)
+    } finally {
+      this.#isOpening = false
+    }
+  }
+
+  get #hasSession(): boolean {
+    if (this.#connection === undefined) return false
+    const { driver, sessions } = this.#service!.backend
+    return !driver.isClosed && sessions.of(this.#tickets!.owner)?.id === this.#connection.id
+  }
+
+  async #open(leaseMs: number, label: string): Promise<number> {
     const { credential, sessions: terms } = this.#client
     const joined = await this.#join()
     const { backend } = joined

@@ -82,7 +82,7 @@ export class SessionService implements StateFollower {
     const renewing = heartbeats.filter(({ renewal }) => renewal !== undefined)
     const sessions = renewing.map(({ renewal }) => renewal!)
     try {
-      if (sessions.length === 0) await backend.sync()
+      if (sessions.length === 0) await backend.sync(true)
       else {
         for (const index of (await backend.submitForSessions({ kind: 'renew', sessions })) as readonly number[])
           renewing[index]!.reject(backend.sessions.refusalOf(sessions[index]!))

@@ -58,6 +58,7 @@ export const SESSION_CALLS: CallTable = {
     },
   }),
   ...defineCall<HeartbeatArguments>('session.renew', {
+    kind: 'heartbeat',
     required: SERVICE_CHECKS,
     optional: { mayWait: checkBoolean },
     run({ service, mayWait = false }, { session, acknowledged = 0 }) {
@@ -70,6 +71,7 @@ export const SESSION_CALLS: CallTable = {
     run: ({ service }, { session }) => sessionOf(session, service).opened().end(),
   }),
   ...defineCall<HeartbeatArguments>('service.probe', {
+    kind: 'heartbeat',
     required: SERVICE_CHECKS,
     optional: { mayWait: checkBoolean },
     run({ service, mayWait = false }, { session }) {

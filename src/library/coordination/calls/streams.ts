@@ -26,6 +26,7 @@ export class CallStream implements EventSink<object>, Backlog {
   readonly #events = new Fifo<{ readonly event: object; readonly bytes: number }>()
   #first: { readonly events: Iterator<object>; readonly bytes: number } | undefined
   #bytes = 0
+  #reservedBytes = 0
   #over: { readonly error: Error | undefined } | undefined
   #wake: (() => void) | undefined
   #revision: number | undefined
@@ -51,7 +52,14 @@ export class CallStream implements EventSink<object>, Backlog {
     this.#wake?.()
   }
 
+  reserve(event: object): void {
+    const bytes = Math.min(sizeOfItem(event), EVENT_CHARGE_MAX)
+    this.#reservedBytes += bytes
+    this.#charge(bytes)
+  }
+
   beginWith(events: Iterable<object>, source: readonly object[]): void {
+    this.#charge(-this.#reservedBytes)
     this.#first = { events: events[Symbol.iterator](), bytes: listCharge(source) }
     this.#charge(this.#first.bytes)
   }
@@ -138,6 +146,7 @@ export class CallStream implements EventSink<object>, Backlog {
   close(): Promise<void> {
     this.#events.clear()
     this.#first = undefined
+    this.#reservedBytes = 0
     this.#charge(-this.#bytes)
     return this.stop()
   }

@@ -189,16 +189,19 @@ export class EventChannel<Value> {
   ): Promise<Sink> {
     await this.#open()
     const { subscribers, streams } = this.#group
+    /** Buffers live events while the retained events are being read. */
+    let early: Parameters<Subscriber>[] | undefined = []
     const stream: Sink = createSink(`the channel '${this.name}'`, async () => {
       subscribers.delete(subscriber)
       streams.delete(stream)
+      early?.splice(0)
     })
-    /** Buffers live events while the retained events are being read. */
-    let early: Parameters<Subscriber>[] | undefined = []
     const seen = new Set<string>()
     const subscriber: Subscriber = (id, from, event) => {
-      if (early !== undefined) early.push([id, from, event])
-      else if (!seen.delete(id)) {
+      if (early !== undefined) {
+        early.push([id, from, event])
+        stream.reserve?.(event)
+      } else if (!seen.delete(id)) {
         const received = this.#eventOf(from, event, false)
         if (received !== undefined && isWanted(stream, received, options.filter)) {
           stream.push(received, event.value.length)

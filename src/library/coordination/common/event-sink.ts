@@ -4,6 +4,8 @@
 export interface EventSink<Event> {
   /** `bytes` is the size of the event's values. */
   push(event: Event, bytes?: number): void
+  /** Counts an event that the source keeps until `beginWith`. The sink stops if there are too many. */
+  reserve?(event: object): void
   /** Sets events that precede all others. They are produced on demand from `source`. */
   beginWith(events: Iterable<Event>, source: readonly object[]): void
   end(error: Error | undefined): void

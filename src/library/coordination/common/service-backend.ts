@@ -26,8 +26,11 @@ export interface ServiceBackend<Result> {
    * order. A coordination server passes `connection` to make that client the owner of what the command creates.
    */
   submit(command: CommandSource, placed?: () => void, connection?: number): Promise<Result>
-  /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
-  sync(): Promise<void>
+  /**
+   * Resolves when the state machine has applied every command that was acknowledged on any node before the call. With
+   * `mayOvertake`, it need not wait for the earlier writes of this process.
+   */
+  sync(mayOvertake?: boolean): Promise<void>
   /** Resolves when a majority has heard from this node after the call. See lease.ts. */
   heartbeat(): Promise<void>
 }

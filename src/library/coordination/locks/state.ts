@@ -290,6 +290,15 @@ export class LockTable {
     this.#time = timeMicros
   }
 
+  checkSessionLimits(bytes: Uint8Array, session: Owner): void {
+    if (!isRequest(bytes)) return
+    this.#tickets.checkRoom(
+      session,
+      'locks and elections',
+      () => (decodeWith(COMMAND, bytes) as Decoded<typeof ACQUIRE>).number,
+    )
+  }
+
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): LockAnswer {
     this.#hadValue = false

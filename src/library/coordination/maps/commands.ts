@@ -91,6 +91,12 @@ export const NODE_LIST_MAP = 'corosync-ts/nodes'
 /** The map with the credentials of clients. A full cluster must still be able to revoke one. */
 export const CREDENTIALS_MAP = 'corosync-ts/credentials'
 
+export function changesCredentials(bytes: Uint8Array): boolean {
+  const command = tryDecodeWith(COMMAND, bytes)
+  if (command?.kind === 'expire') return command.entries.some(({ map }) => map === CREDENTIALS_MAP)
+  return command?.map === CREDENTIALS_MAP
+}
+
 export function writeKindOf(bytes: Uint8Array): WriteKind | undefined {
   const command = tryDecodeWith(COMMAND, bytes)
   if (command === undefined || command.kind === 'clear' || command.kind === 'expire') return undefined

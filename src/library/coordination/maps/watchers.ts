@@ -130,7 +130,7 @@ export class MapWatchers implements MapObserver {
   readonly interrupted = new Set<WatchCursor>()
   /** Called after an addition to `interrupted`. */
   onInterrupted: () => void = () => {}
-  readonly #watchers = new Set<MapWatcher<unknown>>()
+  readonly #byMap = new Map<string, Set<MapWatcher<unknown>>>()
   /** The watches that an outage has interrupted, by the last table that they have seen. */
   readonly #suspended = new Map<MapTable, MapWatchers>()
   /** The watches whose changes come from the coordination server, each with the function that stops them there. */
@@ -139,6 +139,10 @@ export class MapWatchers implements MapObserver {
 
   constructor(backlog = new WatchBacklog()) {
     this.backlog = backlog
+  }
+
+  get #watchers(): readonly MapWatcher<unknown>[] {
+    return [...this.#byMap.values()].flatMap(watchers => [...watchers])
   }
 
   get #all(): readonly MapWatcher<unknown>[] {
@@ -150,11 +154,11 @@ export class MapWatchers implements MapObserver {
   }
 
   get isWatching(): boolean {
-    return this.#watchers.size > 0
+    return this.#byMap.size > 0
   }
 
   get maps(): ReadonlySet<string> {
-    return new Set(Array.from(this.#watchers, ({ request }) => request.map))
+    return new Set(this.#byMap.keys())
   }
 
   get requiresQuorum(): boolean {
@@ -183,21 +187,20 @@ export class MapWatchers implements MapObserver {
     decoder: WatchDecoder<Value> = new WatchDecoder(request),
   ): MapWatcher<Value, Sink> {
     const watcher: MapWatcher<Value, Sink> = new MapWatcher(request, decoder, createSink, () => this.#remove(watcher))
-    this.#watchers.add(watcher)
+    this.#insert(watcher)
     // rule: resume-replays-history
     for (const change of changes) watcher.changed(change)
     return watcher
   }
 
   watches(map: string): boolean {
-    for (const { request } of this.#watchers) if (request.map === map) return true
-    return false
+    return this.#byMap.has(map)
   }
 
   changed(change: StoredChange): void {
     const { map } = change
     if (!(/* rule: changes-wait-for-backlog */ this.backlog.has(map))) {
-      for (const watcher of this.#watchers) if (watcher.request.map === map) watcher.changed(change)
+      for (const watcher of this.#byMap.get(map) ?? []) watcher.changed(change)
       return
     }
     const work = entryWork(change.before) + entryWork(change.after)
@@ -209,7 +212,7 @@ export class MapWatchers implements MapObserver {
   }
 
   changedMany(map: string, report: ChangeReport, work = 1): void {
-    const recipients = [...this.#watchers].filter(({ request }) => request.map === map)
+    const recipients = [...(this.#byMap.get(map) ?? [])]
     this.backlog.add(map, report, recipients, work)
   }
 
@@ -263,18 +266,29 @@ export class MapWatchers implements MapObserver {
   }
 
   attach(watcher: MapWatcher<unknown>): void {
-    if (this.#detached.delete(watcher)) this.#watchers.add(watcher)
+    if (this.#detached.delete(watcher)) this.#insert(watcher)
+  }
+
+  #insert(watcher: MapWatcher<unknown>): void {
+    const { map } = watcher.request
+    this.#byMap.set(map, (this.#byMap.get(map) ?? new Set()).add(watcher))
+  }
+
+  #delete(watcher: MapWatcher<unknown>): void {
+    const { map } = watcher.request
+    const watchers = this.#byMap.get(map)
+    if (watchers?.delete(watcher) && watchers.size === 0) this.#byMap.delete(map)
   }
 
   #moveTo(other: MapWatchers): void {
-    for (const watcher of this.#watchers) other.#watchers.add(watcher)
-    this.#watchers.clear()
+    for (const watcher of this.#watchers) other.#insert(watcher)
+    this.#byMap.clear()
   }
 
   async #remove(watcher: MapWatcher<unknown>): Promise<void> {
-    this.#watchers.delete(watcher)
+    this.#delete(watcher)
     for (const [table, suspended] of this.#suspended) {
-      suspended.#watchers.delete(watcher)
+      suspended.#delete(watcher)
       if (!suspended.isWatching) this.#suspended.delete(table)
     }
     const stop = this.#detached.get(watcher)

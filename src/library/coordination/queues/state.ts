@@ -158,6 +158,10 @@ export class QueueTable {
     return numbers.length === 0 ? undefined : returnCommand(numbers, this.#clock)
   }
 
+  checkSessionLimits(bytes: Uint8Array, session: Owner): void {
+    if (isTake(bytes)) this.#set.tickets.checkRoom(session, 'jobs', () => (this.#decode(bytes) as TakeRequest).number)
+  }
+
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): QueueAnswer {
     this.#last = undefined

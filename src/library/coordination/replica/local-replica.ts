@@ -58,7 +58,7 @@ export function isLockService(service: string): boolean {
   return service === 'locks' || service === 'sa locks'
 }
 
-/** The limit of pending commands of this process. A coordination server lifts it, and limits each client instead. */
+/** The limit of pending commands of this process. Each running call of a client raises it by one. */
 export function commandLimitOf(cluster: ClusterHandle): { max: number } {
   return cluster.context.feature(COMMAND_LIMIT, () => ({ max: WAITING_COMMANDS_MAX }))
 }
@@ -406,17 +406,18 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     return this.#heartbeats.send()
   }
 
-  async sync(): Promise<void> {
+  async sync(mayOvertake = false): Promise<void> {
     const time = this.#time
     const calledAt = this.driver.timers.now()
     // Waiting commands are submitted before the read.
     if (time !== undefined && this.#waiting > 0) await this.#settleWithin(time)
-    await this.#space.admission.submit(undefined, () => {
+    const read = (): Promise<void> => {
       this.#batches.flush()
       this.#sessionBatches.flush()
       // A client renews its lease by reading until it learns of level 4, so the other replicas must see such reads.
       return (this.#hasLeases ? syncReplica : readReplica)(this.driver)
-    })
+    }
+    await (mayOvertake ? read() : this.#space.admission.submit(undefined, read))
     if (time === undefined || time.isReady || this.driver.algorithm.index === 0) return
     await this.#settleWithin(time, this.#lease.callSeconds - (this.driver.timers.now() - calledAt) / 1000)
   }

@@ -30,6 +30,8 @@ import {
   USAGE_QUERY,
 } from '../common/server-frames.js'
 import { ClientFeed } from '../compat/client-feed.js'
+import { changesCredentials } from '../maps/commands.js'
+import { MapTable } from '../maps/state.js'
 import type { AnyServiceReplica } from '../service/service-replica.js'
 import { FIRST_CONNECTION } from '../state/connections.js'
 import { credentialsOfSocket } from './server-access.js'
@@ -53,7 +55,7 @@ const BUSY_MS = 500
 const NETWORK_PEER: PeerCredentials = { pid: 0, uid: -1, gid: -1 }
 
 /** The calls and the identity of a connection. */
-interface CallTerms extends Pick<CallSessionOptions, 'credential' | 'sessions'> {
+interface CallTerms extends Pick<CallSessionOptions, 'credential' | 'sessions' | 'whenValid'> {
   readonly table: CallTable
 }
 
@@ -210,7 +212,7 @@ class ServedClient {
     return this.#socket.destroyed ? 0 : this.#frames.bufferedBytes + (this.#calls?.heldBytes ?? 0)
   }
 
-  serveCalls({ table, credential, sessions }: CallTerms): void {
+  serveCalls({ table, credential, sessions, whenValid }: CallTerms): void {
     const { calls, authorize, credentialsOf = credentialsOfSocket } = this.#options
     const socket = this.#socket
     this.#calls = new CallDispatcher({
@@ -218,6 +220,7 @@ class ServedClient {
       table,
       credential,
       sessions,
+      whenValid,
       socket,
       frames: this.#frames,
       peer: credential === undefined ? credentialsOf(socket) : NETWORK_PEER,
@@ -353,6 +356,10 @@ class ServedClient {
     this.#feed?.sendIdentityUntilDurable()
     this.#count(1, command.length)
     try {
+      if (replica.machine instanceof MapTable && changesCredentials(command)) {
+        await this.#options.authorize?.(this.#socket, 'credentials')
+        if (this.#socket.destroyed) return
+      }
       await replica.clients.submit(this.#connection, number, command)
     } catch (error) {
       // If the state machine threw, the client's copy has already thrown the same error.

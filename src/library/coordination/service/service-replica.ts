@@ -26,8 +26,8 @@ import { clientStatus, replicaStatus, type ServiceStatus, unavailableStatus } fr
 import { storageOf } from '../replica/service-storage.js'
 import { ConnectedMachine, type MachineFollower, type OwnedMachine } from '../state/connections.js'
 import { GrantsPausedError } from '../state/grant-gate.js'
-import { SESSION_NODE_ID, type SessionTable } from '../state/sessions.js'
-import type { Owner, Ticket } from '../state/tickets.js'
+import type { SessionTable } from '../state/sessions.js'
+import { type Owner, SESSION_NODE_ID, type Ticket } from '../state/tickets.js'
 import { BackendLifecycle, isRefusal } from './backend-lifecycle.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
 import type { ServerChoiceOptions } from './server-choice.js'
@@ -258,8 +258,8 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
-  sync(): Promise<Machine> {
-    return this.lifecycle.read(() => this.copy.sync())
+  sync(mayOvertake = false): Promise<Machine> {
+    return this.lifecycle.read(() => this.copy.sync(mayOvertake))
   }
 
   async heartbeat(): Promise<void> {

@@ -25,9 +25,9 @@ export class StateCopy<Machine, Result> {
   }
 
   /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
-  async sync(): Promise<Machine> {
+  async sync(mayOvertake = false): Promise<Machine> {
     // rule: sync-before-read
-    await this.#started.sync()
+    await this.#started.sync(mayOvertake)
     return this.machine
   }
 

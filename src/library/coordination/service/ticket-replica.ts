@@ -6,9 +6,9 @@ import { BackgroundQueue } from '../common/background.js'
 import { ExpiryWatch } from '../common/expiry.js'
 import type { StateListener } from '../common/store-access.js'
 import type { OwnedMachine } from '../state/connections.js'
-import { SESSION_NODE_ID } from '../state/sessions.js'
 import { eachOf } from '../state/steps.js'
 import type { TimedTicket } from '../state/tickets.js'
+import { SESSION_NODE_ID } from '../state/tickets.js'
 import type { ServiceReplica } from './service-replica.js'
 
 /** A holder releases an expired claim itself. Other clients wait this much longer, and then assume that it hangs. */

@@ -64,6 +64,8 @@ const SESSIONS_EXTENDED = 0xffff_fffc
 
 export interface OwnedMachine<Result> {
   apply(command: Uint8Array, owner: Owner): Result
+  /** Throws if the command would pass a limit of sessions. It is then neither applied nor sent to followers. */
+  checkSessionLimits?(command: Uint8Array, session: Owner): void
   /** Releases everything that these owners held. */
   left(owners: readonly Owner[]): void
   snapshot(): Uint8Array
@@ -237,7 +239,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   readonly absences = new AbsentReplicas()
   readonly offsets = new ClockOffsets()
   readonly sessions = new SessionTable({
-    apply: (command, owner) => this.#applyCommand(command, owner, 0),
+    apply: (command, owner) => {
+      this.#machine.checkSessionLimits?.(command, owner)
+      return this.#applyCommand(command, owner, 0)
+    },
     left: owners => this.#left(owners),
   })
   readonly observers = new Set<MachineObserver>()
@@ -484,7 +489,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   #admit(command: Uint8Array): Uint8Array {
     const { stored } = this.#machine
     // rule: size-limit
-    if (stored !== undefined) checkStateSize(stored, command, this.#limitBytes, this.#quota)
+    if (stored !== undefined) checkStateSize(stored, command, this.#limitBytes, this.#quota, this.#level >= V0_2_LEVEL)
     return this.gate?.admit(command) ?? command
   }
 

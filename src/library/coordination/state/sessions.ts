@@ -12,10 +12,8 @@ import {
   withFate,
 } from '../../core/errors.js'
 import { SESSION_SETTINGS, type SessionCommand, type SessionConnection, type SessionWrite } from './session-commands.js'
-import type { Owner } from './tickets.js'
+import { type Owner, SESSION_NODE_ID } from './tickets.js'
 
-/** The node id in the owner of a session. No node has it. */
-export const SESSION_NODE_ID = 0
 export const OPEN_SESSIONS_MAX = 32_768
 /** The stored results of one session. A full window of ordinary writes takes half of it. */
 export const SESSION_RESULT_BYTES_MAX = 256 << 10

@@ -8,6 +8,8 @@ import { ClusterError } from '../../core/errors.js'
 const MIB = 2 ** 20
 /** A transfer has at most 1 GiB. The rest is for commands in flight; the largest one has 256 MiB. */
 export const STATE_BYTES_MAX = 768 * MIB
+/** Essential writes may pass the limit by this much, which is more than all credentials take. */
+const RESERVE_BYTES = 2 * MIB
 /** A smaller quota is taken for a number that lacks its unit. */
 export const QUOTA_BYTES_MIN = 16 << 10
 /**
@@ -47,7 +49,13 @@ export interface StateSize {
 }
 
 /** Throws if the command could take the state past a limit. Commands that do not add data always pass. */
-export function checkStateSize(size: StateSize, command: Uint8Array, limitBytes: number, quota?: Quota): void {
+export function checkStateSize(
+  size: StateSize,
+  command: Uint8Array,
+  limitBytes: number,
+  quota?: Quota,
+  hasReserve = false,
+): void {
   const { bytes } = size
   const lowest = quota === undefined ? limitBytes : Math.min(limitBytes, quota.bytes - quota.otherBytes)
   // Far from the limit, the command need not be decoded.
@@ -55,10 +63,11 @@ export function checkStateSize(size: StateSize, command: Uint8Array, limitBytes:
   const growth = size.growthOf(command)
   // rule: full-state-may-shrink
   if (growth <= 0 || bytes + growth <= lowest) return
-  if (bytes + growth > limitBytes)
+  const isEssential = size.kindOf?.(command) === 'essential'
+  if (bytes + growth > limitBytes + (hasReserve && isEssential ? RESERVE_BYTES : 0))
     throw limitError(`the size limit of ${limitBytes / MIB} MiB for each service`, growth, bytes)
   // rule: quota-at-apply
-  if (quota && size.kindOf?.(command) !== 'essential') throw quotaError(quota, growth, bytes + quota.otherBytes)
+  if (quota && !isEssential) throw quotaError(quota, growth, bytes + quota.otherBytes)
 }
 
 export function quotaError({ nodeId, bytes }: NodeLimit, growth: number, storedBytes: number): ClusterError {

@@ -3,8 +3,16 @@
 // replica. This file has what the services share: the index by owner, and the layouts of tickets and of the commands
 // that release them. It does not know what the tickets are for.
 
+import { CsError } from '../../../base/cs-errors.js'
 import { type Decoded, type FieldCodec, listOf, recordOf, U32, U53 } from '../../codecs/codecs.js'
+import { ClusterError, withFate } from '../../core/errors.js'
 import { LargeMap } from './large-map.js'
+
+/** The node id in the owner of a session. No node has it. */
+export const SESSION_NODE_ID = 0
+export const SESSION_TICKETS_MAX = 16_384
+/** With the longest names and leader values, this many still fit in a state transfer. */
+export const ALL_SESSION_TICKETS_MAX = 131_072
 
 /** A replica, or a client connection of a coordination server (see connections.ts). */
 export interface Owner {
@@ -72,6 +80,7 @@ export function processOf(number: number): number | undefined {
 export class TicketBook<Entry extends Ticket> {
   readonly #byOwner = new Map<string, LargeMap<number, Entry>>()
   #size = 0
+  #sessionTickets = 0
 
   get size(): number {
     return this.#size
@@ -90,15 +99,29 @@ export class TicketBook<Entry extends Ticket> {
     const key = ownerKey(ticket.owner)
     const tickets = this.#byOwner.get(key) ?? new LargeMap()
     this.#byOwner.set(key, tickets)
-    if (!tickets.delete(ticket.number)) this.#size++
+    if (!tickets.delete(ticket.number)) this.#count(ticket.owner, 1)
     tickets.add(ticket.number, ticket)
   }
 
   delete({ owner, number }: Ticket): void {
     const key = ownerKey(owner)
     const tickets = this.#byOwner.get(key)
-    if (tickets?.delete(number)) this.#size--
+    if (tickets?.delete(number)) this.#count(owner, -1)
     if (tickets?.size === 0) this.#byOwner.delete(key)
+  }
+
+  #count({ nodeId }: Owner, change: 1 | -1): void {
+    this.#size += change
+    if (nodeId === SESSION_NODE_ID) this.#sessionTickets += change
+  }
+
+  /** Throws if a session may not add a ticket. `numberOf` decodes the request, and is called only at a limit. */
+  checkRoom(session: Owner, what: string, numberOf: () => number): void {
+    const isFull = (this.#byOwner.get(ownerKey(session))?.size ?? 0) >= SESSION_TICKETS_MAX
+    if (!isFull && this.#sessionTickets < ALL_SESSION_TICKETS_MAX) return
+    if (this.find(session, numberOf()) !== undefined) return
+    const [who, max] = isFull ? ['a session', SESSION_TICKETS_MAX] : ['all sessions together', ALL_SESSION_TICKETS_MAX]
+    throw withFate(new ClusterError(CsError.NO_RESOURCES, `${who} may hold or wait for at most ${max} ${what}`), 'no')
   }
 
   /** All tickets of these owners. Sorted by number, so that the order is the same after a restore. */

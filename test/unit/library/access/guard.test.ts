@@ -203,7 +203,7 @@ describe('a revocation', () => {
     const client = await site.connect(site.secrets.app)
     const { replica } = mapsOf(site.cluster.node(1))
     const sync = replica.sync.bind(replica)
-    t.mock.method(replica, 'sync', () => site.cluster.sleep(3000).then(sync))
+    t.mock.method(replica, 'sync', () => site.cluster.sleep(3000).then(() => sync()))
     await site.cluster.advance(2500)
     const counts = Array.from({ length: 300 }, (_, i) => ({ count: i + 1 }))
     const calls = Promise.all(counts.map(() => client.call('map.increment', { map: 'm', key: 'k' })))
