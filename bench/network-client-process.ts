@@ -18,6 +18,8 @@ export interface ClientLoad {
   /** `hold` connects over `seconds`, and leaves each client idle with a lock. */
   readonly kind: 'write' | 'lock' | 'hold'
   readonly clients: number
+  /** The operations in flight, in all. Defaults to one for each client. */
+  readonly inFlight?: number
   readonly seconds: number
 }
 
@@ -97,7 +99,9 @@ async function measure(load: ClientLoad): Promise<ClientReading> {
       times.push(performance.now() - now)
     }
   }
-  await Promise.all(clients.map(run))
+  await Promise.all(
+    Array.from({ length: load.inFlight ?? clients.length }, (_, i) => run(clients[i % clients.length]!)),
+  )
   const perSecond = (times.length / (performance.now() - start)) * 1000
   await Promise.all(clients.map(client => client.close()))
   return { medianMs: median(times), perSecond }

@@ -21,6 +21,7 @@ const CLIENT = fileURLToPath(new URL('./network-client-process.js', import.meta.
 const NODE = fileURLToPath(new URL('../../bin/corosync-node', import.meta.url))
 const IDS = [1, 2, 3]
 const CLIENTS = 64
+const PHASES = ['just started', 'warm']
 
 type System = ClientLoad['system']
 type Run = (load: Pick<ClientLoad, 'kind' | 'clients' | 'seconds'> & Partial<ClientLoad>) => Promise<ClientReading>
@@ -94,8 +95,8 @@ async function withSystem<Result>(
   }
 }
 
-/** The rate of many clients, and then the latencies of a write and a lock: on average, and at the fastest server. */
-async function measureSpeed(run: Run, { addresses }: Started): Promise<number[]> {
+/** For each phase: the rate of many clients, and the latencies of a write and a lock, on average and at best. */
+async function measureSpeed(run: Run, { addresses }: Started): Promise<number[][]> {
   const latencies = async (kind: 'write' | 'lock'): Promise<number[]> => {
     const times: number[] = []
     for (const server of addresses)
@@ -104,12 +105,14 @@ async function measureSpeed(run: Run, { addresses }: Started): Promise<number[]>
   }
   const measure = async (): Promise<number[]> => [
     (await run({ kind: 'write', clients: CLIENTS, seconds })).perSecond,
+    (await run({ kind: 'write', clients: IDS.length, inFlight: CLIENTS, seconds: seconds / 2 })).perSecond,
     ...(await latencies('write')),
     ...(await latencies('lock')),
   ]
-  // The first pass warms up.
-  await measure()
-  return measure()
+  const cold = await measure()
+  await run({ kind: 'write', clients: CLIENTS, seconds: 3 * seconds })
+  await run({ kind: 'write', clients: IDS.length, seconds: 2 * seconds })
+  return [cold, await measure()]
 }
 
 /** The worst node's share of a core, without and with sessions, and its memory for each session that it serves. */
@@ -138,21 +141,23 @@ function report(name: string, method: string, columns: readonly string[], rows: 
 
 async function compareSpeed(): Promise<void> {
   const systems: readonly System[] = blocker === undefined ? ['ours', 'etcd'] : ['ours']
-  const readings = systems.map((): number[][] => [])
+  const readings = systems.map((): number[][][] => [])
   const text = (figures: readonly number[]): string[] => figures.map(figure => figure.toFixed(figure > 100 ? 0 : 2))
   for (let round = 0; round < rounds; round++) {
     for (const [i, system] of systems.entries()) {
       readings[i]!.push(await withSystem(system, measureSpeed))
-      console.log(`${system}: ${text(readings[i]!.at(-1)!).join(', ')}`)
+      console.log(`${system}: ${readings[i]!.at(-1)!.map(text).join('; ')}`)
     }
   }
-  const [ours, etcd] = readings.map(all => all[0]!.map((_, column) => median(all.map(each => each[column]!))))
-  const rows = [['corosync-ts', ...text(ours!)]]
-  if (etcd !== undefined)
-    rows.push(['etcd', ...text(etcd)], ['ratio', ...text(ours!.map((figure, i) => figure / etcd[i]!))])
+  const rows = PHASES.flatMap((phase, at) => {
+    const [ours, etcd] = readings.map(all => all[0]![at]!.map((_, i) => median(all.map(each => each[at]![i]!))))
+    const figures = { 'corosync-ts': ours!, ...(etcd && { etcd, ratio: ours!.map((figure, i) => figure / etcd[i]!) }) }
+    return Object.entries(figures).map(([name, row]) => [`${name}, ${phase}`, ...text(row)])
+  })
   const columns = [
     'system',
     `${CLIENTS} clients, writes/s`,
+    'the same on 3 connections',
     'one write, ms',
     'write at the fastest server',
     'lock and release, ms',

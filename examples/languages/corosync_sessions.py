@@ -339,7 +339,7 @@ class Session:
 
     async def _heartbeat(self, connection: Connection, backoff: int) -> None:
         session, sent_at, is_new = self.id, monotonic(), connection is not self.connection
-        call, args = "session.renew" if session else "service.probe", {"mayWait": not is_new and self.lease >= 4}
+        call, args = "session.renew" if session else "service.probe", {"mayWait": not is_new and self.lease >= 8}
         if session and is_new:
             call, args = "session.resume", {"session": session, "epoch": next(self._epochs)}
         limit = self._silence(backoff) + connection.pending_bytes / UPLOAD_BYTES_PER_SECOND

@@ -19,6 +19,8 @@ import type { StandaloneOptions, StandaloneRing } from './options.js'
 
 /** With a name, the path of the state does not depend on the port. Clusters differ in their keys. */
 const CLUSTER_NAME = 'standalone'
+/** By default, each heartbeat of an idle cluster is followed by 30 rotations of the token. */
+const TOTEM = { seqno_unchanged_const: 10 }
 const LOOPBACK = '127.0.0.1'
 const PRIVATE_FOLDER = { recursive: true, mode: 0o700 } as const
 
@@ -60,7 +62,7 @@ async function startOptionsOf({ ring, node }: StandaloneOptions): Promise<StartO
   if (ring.kind === 'listed') {
     const { nodeId, nodes, port } = ring
     // A removal costs nothing here: no resource manager fences the node, and its clients move.
-    return { ...node, config: { clusterName: CLUSTER_NAME, nodeId, nodes, port, removeSlowNodes: true } }
+    return { ...node, config: { clusterName: CLUSTER_NAME, nodeId, nodes, port, removeSlowNodes: true, totem: TOTEM } }
   }
   const nodes = [{ nodeId: 1, address: LOOPBACK }]
   const config = { clusterName: PRIVATE_CLUSTER_NAME, nodeId: 1, nodes, port: await unusedPort() }

@@ -6,7 +6,7 @@ import { ShortLivedMap } from '../../base/short-lived-map.js'
 import type { CallClient } from '../calls/client.js'
 import type { ClientTicket, TicketChanges } from '../coordination/common/call-protocol.js'
 import type { StateIdentity } from '../coordination/common/service-backend.js'
-import { isInterruption } from '../coordination/common/session-protocol.js'
+import { HEARTBEAT_BATCH_MS, isInterruption } from '../coordination/common/session-protocol.js'
 import {
   ClosedError,
   type ClusterError,
@@ -31,7 +31,7 @@ const BACKOFF_MAX = 4
 /** A heartbeat must not wait behind more unsent bytes than this. */
 const UNSENT_BYTES_MAX = 1 << 20
 /** With a shorter lease, the server's batching would take too much of it. */
-const BATCHED_LEASE_MIN_MS = 4000
+const BATCHED_LEASE_MIN_MS = 8000
 
 export interface ServiceSessionOptions {
   readonly service: string
@@ -83,7 +83,7 @@ export class ServiceSession {
   #session: { readonly id: number; epoch: number } | undefined
   /** The connections that this service has given up since its last success. */
   #failures = 0
-  /** When the last successful heartbeat was sent. Writes renew the lease too, but do not report the service time. */
+  /** The time of the last successful heartbeat. Writes renew the lease too, but do not report the service time. */
   #heartbeatAt = Number.NEGATIVE_INFINITY
   #timer: Timer | undefined
   #isTicking = false
@@ -272,8 +272,9 @@ export class ServiceSession {
     const session = this.#session
     const sentAt = this.#options.timers.now()
     const { reason } = connection
-    const request = this.#heartbeatRequest(connection, mayWait && this.lease.lengthMs >= BATCHED_LEASE_MIN_MS)
-    Object.assign(connection, { hasHeartbeat: true, expectsEvents: false, silentMs: 0 })
+    const waitMs = mayWait && this.lease.lengthMs >= BATCHED_LEASE_MIN_MS ? HEARTBEAT_BATCH_MS : 0
+    const request = this.#heartbeatRequest(connection, waitMs > 0)
+    Object.assign(connection, { hasHeartbeat: true, expectsEvents: false, silentMs: -waitMs })
     this.#watch()
     try {
       const reply = await connection.client.send<HeartbeatReply>({ ...request, acknowledged: this.#calls.acknowledged })
@@ -306,7 +307,9 @@ export class ServiceSession {
       this.lease.opened(sentAt, leaseMs!)
     }
     if (identity !== undefined) this.#listener.stateSeen(identity)
-    this.#heartbeatAt = sentAt
+    // The clients of one batch then renew together again, which costs the server less.
+    const batchMs = this.lease.lengthMs >= BATCHED_LEASE_MIN_MS ? HEARTBEAT_BATCH_MS : 0
+    this.#heartbeatAt = Math.min(this.#options.timers.now(), sentAt + batchMs)
     this.lease.observe(nowMicros, sentAt)
     this.lease.renewed(sentAt)
     if (connection.state === 'leaving') return
@@ -372,7 +375,7 @@ export class ServiceSession {
     else if (connection !== undefined && dueMs <= 0) this.#heartbeat(connection, true)
     else if (connection !== undefined && (this.#calls.size > 0 || connection.expectsEvents)) {
       connection.silentMs += TICK_MS
-      if (connection.silentMs >= PROBE_MS) this.#heartbeat(connection, true)
+      if (connection.silentMs >= PROBE_MS) this.#heartbeat(connection, this.#calls.size === 0)
     } else if (this.isReady && !this.#isTicking) {
       this.#tickAfter(dueMs)
       return

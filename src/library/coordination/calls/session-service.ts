@@ -4,6 +4,7 @@
 import { ConnectionLostError } from '../../core/errors.js'
 import type { Timer } from '../../core/timers.js'
 import { V0_2_LEVEL } from '../../replication/consensus/features.js'
+import { HEARTBEAT_BATCH_MS } from '../common/session-protocol.js'
 import { grantsResumed } from '../replica/grant-keeper.js'
 import type { LocalReplica } from '../replica/local-replica.js'
 import type { StateFollower } from '../replica/served-clients.js'
@@ -12,8 +13,6 @@ import type { AnyServiceReplica } from '../service/service-replica.js'
 import { GrantsPausedError } from '../state/grant-gate.js'
 import type { SessionCommand } from '../state/session-commands.js'
 
-/** The shortest time between two batches of heartbeats, unless a client waits for one. */
-const BATCH_MS = 250
 /** Clients are not notified of a shorter interruption, such as an ordinary membership change. */
 const BLOCKED_MS = 500
 
@@ -73,7 +72,7 @@ export class SessionService implements StateFollower {
     this.#batchTimer = undefined
     if (heartbeats.length === 0) return
     this.#heartbeats = []
-    this.#batchTimer = this.#replica.timers.after(BATCH_MS, () => this.#sendBatch()).unref()
+    this.#batchTimer = this.#replica.timers.after(HEARTBEAT_BATCH_MS, () => this.#sendBatch()).unref()
     this.#send(heartbeats)
   }
 

@@ -7,6 +7,8 @@ import { checkName } from '../../core/values.js'
 import type { TicketChanges } from './call-protocol.js'
 
 export const SESSION_LEASE_MIN_MS = 1000
+/** The shortest time between two batches of heartbeats with `mayWait`. */
+export const HEARTBEAT_BATCH_MS = 500
 export const LABEL_LENGTH_MAX = 128
 export const GRANTS_PAUSED = 'no lock is granted until holders from before a restart have timed out'
 export const NO_SESSIONS_SERVED = 'this server opens no sessions; see the options of corosync-services serve'
