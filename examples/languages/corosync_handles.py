@@ -18,6 +18,7 @@ from corosync_sessions import PROBE_INTERVAL, Connection, Session, Settings
 from corosync_sessions import check_number, failure, numbers, spawn, unknown_result, within
 
 LAST_REPLY = 5  # seconds that a reply may take after `waitMs`, or in `close`
+SLOW_REPLY = 0.25  # seconds; a shorter `ttlMs` may never outlast a round trip
 DRIFT = 0.001  # by how much a server's clock may run faster
 JOB_ERROR_LENGTH_MAX = 1000
 
@@ -74,6 +75,8 @@ class Claim:
                     if error.name not in ("WriteSkippedError", "ResultUnknownError"):
                         raise
                     reason = str(error)
+                    if wait_ms == 0 and error.name == "WriteSkippedError":  # not yet a decision
+                        continue
                 if monotonic() >= deadline:
                     raise failure("TIMEOUT", reason, "WaitTimeoutError")
                 self.number = next(numbers)
@@ -92,6 +95,9 @@ class Claim:
         # The time of the grant is unknown, so the time to live counts from a request.
         if self.ttl < math.inf and (state == "waiting" or self.expires_at - monotonic() < self.ttl / 2):
             await self._restart_ttl()
+            # After a late reply, another client may already have the grant.
+            while self._ticket() and monotonic() >= self.expires_at + max(0, SLOW_REPLY - self.ttl):
+                await self._restart_ttl()
         return bool(self._ticket())
 
     async def _restart_ttl(self) -> None:
@@ -342,6 +348,7 @@ class SessionClient:
     def __init__(self, settings: Settings):
         self.settings, self.pid = settings, os.getpid()
         self.sessions: dict[str, Session] = {}
+        self.is_closing = False
         self.handles: dict[int, Claim | Reopened] = {}
         self.stopped: concurrent.futures.Future = concurrent.futures.Future()
         started: concurrent.futures.Future = concurrent.futures.Future()
@@ -397,12 +404,19 @@ class SessionClient:
         raise ConnectionError("the client is closed")
 
     async def _close(self) -> None:
+        self.is_closing = True
         for handle in self.handles.values():
             handle.reason = handle.reason or "the client was closed"
             handle.session.notify()
-        await asyncio.gather(*(session.close() for session in self.sessions.values()))
+        # The next holder of a lock or job must see the writes that were made under it.
+        await asyncio.gather(*(session.drain() for session in self.sessions.values()))
+        for service in ("maps", "events", "queues", "locks"):  # closing also fences a write that has timed out
+            if service in self.sessions:
+                await self.sessions[service].close()
 
     async def _dispatch(self, call: str, args: dict) -> dict:
+        if self.is_closing:
+            raise ConnectionError("the client is closed")
         if "handle" in args:
             return await self._call_handle(call, args.pop("handle"), args)
         service = SERVICES.get(call.split(".")[0], "maps")

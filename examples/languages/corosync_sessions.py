@@ -92,6 +92,7 @@ class Settings:
             if not (isinstance(file, dict) and isinstance(file.get("token"), str)):
                 raise ValueError(f"the credential file {path} must be JSON with a token")
         self.token = (token or file.get("token") or os.environ.get("COROSYNC_TOKEN", "")).strip()
+        self._ca_file = os.path.abspath(path) if path and not ca else None
         if (ca := ca or file.get("ca")) and "-----BEGIN " not in str(ca):
             raise ValueError("ca must contain certificates in PEM format; read the file first")
         self.tls = ssl.create_default_context(cadata=ca.decode() if isinstance(ca, bytes) else ca)
@@ -102,6 +103,17 @@ class Settings:
         names = [name.strip() for name in (servers.split(",") if isinstance(servers, str) else servers)]
         self.addresses = {name: self._parse(name) for name in names}
         self.last_server: str | None = None
+
+    def reload_ca(self) -> None:
+        """Follows a change of the CA. While the credential file is invalid, the previous one stays in use."""
+        if not self._ca_file:
+            return
+        try:
+            with open(self._ca_file, "rb") as stream:
+                self.tls = ssl.create_default_context(cadata=json.load(stream).get("ca"))
+            self.addresses = {name: self._parse(name) for name in self.addresses}
+        except (OSError, ValueError, TypeError, AttributeError) as error:
+            log.warning("Cannot use the credential file %s: %s", self._ca_file, error)
 
     def _parse(self, server: str) -> dict:
         if "://" not in server and re.search(r"/|\.sock$", server):
@@ -270,6 +282,11 @@ class Session:
                         raise
                     raise unknown_result(error) from None
 
+    async def drain(self) -> None:
+        """Waits for the pending writes."""
+        async with self._writing:
+            pass
+
     async def close(self) -> None:
         async with self._writing:
             if self.id:
@@ -314,6 +331,8 @@ class Session:
                     return
                 self.failures[server] = connection.end if isinstance(connection.end, CallError) else error
                 log.info("%s: cannot use %s: %s", self.service, server, error)
+                if isinstance(error, ssl.CertificateError):
+                    settings.reload_ca()
             finally:
                 connection.close(ConnectionError(f"the connection to {server} has failed"))
             # One server may be misconfigured. A running client waits for a certificate to be repaired.

@@ -63,6 +63,7 @@ options of lock, elect and take:
   -n, --nonblock                do not wait
   -E, --conflict-exit-code N    the exit status if the wait times out (1; take: 2)
   -k, --kill-after SECONDS      the time from SIGTERM to SIGKILL, within the lease (1)
+  --lease SECONDS               on a node that listens: how long a killed holder keeps its lock or job (20)
   -s, --shared                  lock: acquire the lock in shared mode
   The command gets COROSYNC_FENCING_TOKEN, or COROSYNC_JOB_ID and COROSYNC_JOB_ATTEMPTS.
 

@@ -6,6 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { optimiseSooner } from '../base/sys/jit.js'
 import { ServiceManager } from '../daemon/service-manager.js'
 import type { Cluster } from '../library/cluster/cluster.js'
+import { NotAMemberError } from '../library/membership/errors.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { launchStandalone, lockStateDirectory, restoreStandalone } from './standalone/launch.js'
 import { NODE_PROGRAM, NODE_USAGE, parseStandaloneOptions, type StandaloneOptions } from './standalone/options.js'
@@ -38,15 +39,25 @@ export async function standaloneNode(args: readonly string[], terminal: Terminal
     }
     return 0
   } catch (error) {
-    // The checks that are shared with `corosync-services serve` name that program.
-    terminal.err(`${NODE_PROGRAM}: ${(error as Error).message.replace(/^corosync-\w+: /, '')}`)
+    terminal.err(`${NODE_PROGRAM}: ${failureText(error as Error)}`)
     return 1
   }
+}
+
+function failureText(error: Error): string {
+  // The checks that are shared with `corosync-services serve` name that program.
+  if (!(error instanceof NotAMemberError)) return error.message.replace(/^corosync-\w+: /, '')
+  const fact = error.wasRemoved
+    ? 'was removed from the cluster'
+    : 'is not in the stored node list, which wins over --nodes'
+  return `node ${error.nodeId} ${fact}. To add it, run 'corosync-services node add ${error.nodeId} HOST', and start it again`
 }
 
 async function runUntilStopped(options: StandaloneOptions, terminal: Terminal): Promise<void> {
   const log: NodeLog = ({ level, message }) => {
     if (level === 'notice' && options.node.logLevel === 'notice' && ROUTINE.test(message)) return
+    // The error at the exit repeats this, with advice for the command line.
+    if (message.startsWith('This node stops: ')) return
     terminal.err(`${new Date().toISOString()} ${level}: ${message}`)
   }
   const stop = new AbortController()

@@ -43,6 +43,11 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     await site.end()
   })
 
+  it('report the pause of grants in a new cluster', async () => {
+    const lines = await Promise.all([tool(''), tool('lock -n a -- true', 1), tool('lock -w 0.2 a -- true', 1)])
+    for (const line of lines) assert.match(line, /no lock is granted .* in about \d s/)
+  })
+
   it('use maps and queues', async () => {
     await tool('set m k v')
     assert.equal(await tool('get m k'), 'v\n')
@@ -50,12 +55,14 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     await tool('get m other', 2)
     await tool('put q job --max-attempts 3')
     assert.equal(await tool('take q -- cat'), 'job\n')
+    assert.match(await tool('take --lease 9 q', 1), /allows at most 8000/)
     await tool('take -n q', 2)
     assert.match(await tool('--versions'), /node 3: /)
     assert.match(await tool('--finalize-upgrade'), /already finalized/)
   })
 
   it('add a credential that sees only its prefix, and revoke it', async () => {
+    await client.lock('after the pause', () => {})
     await client.map('shop/m').set('k', 1)
     await tool('credential add shop shop.json --role admin --prefix shop/')
     assert.equal(statSync(join(site.home, 'shop.json')).mode & 0o777, 0o600)
@@ -69,7 +76,7 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
   })
 
   it('stop a command before the next holder starts, if its wrapper is killed or frozen', async () => {
-    const [killed, frozen] = await Promise.all([hold('lock a'), hold('elect b')])
+    const [killed, frozen] = await Promise.all([hold('lock --lease 4 a'), hold('elect --lease 4 b')])
     assert.match(await tool(''), /lock a: held by client .*client test: on node 1 with the credential 'app'/s)
     await tool('lock -n a -- true', 1)
     const waiter = site.spawn('services lock a -- true')
@@ -109,8 +116,11 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     await start(4, '--join 127.0.0.1 --address 127.0.0.4')
     assert.match(await tool('node list'), /^4 +127.0.0.4 +running$/m)
     assert.match(await tool('--server d4/corosync-ts.sock node remove 4', 1), /through another node/)
+    assert.match(await tool('credential add late late.json'), /late.json may lack node 4/)
     await tool('node remove 4')
     assert.equal((await nodes.get(4)!.ended).code, 1)
+    assert.match(nodes.get(4)!.stderr, /corosync-services node add 4 HOST/)
+    assert.doesNotMatch(nodes.get(4)!.stderr, /addNode/)
     assert.match(await tool('node'), /nothing named 'node'/)
   })
 
@@ -130,11 +140,14 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
     const { wrapper, pid } = await hold('lock d')
     await Promise.all([2, 3].map(id => nodes.get(id)!.stop()))
     await eventually(() => !isAlive(pid))
-    assert.match(await site.run(`explain quorum --server ${server(1)}`), /need 2 of the 3 voters/)
+    const [quorum, list] = await Promise.all([site.run('explain quorum'), tool('node list')])
+    assert.match(quorum, /^Only a part with a majority.*need 2 of the 3 voters/s)
+    assert.match(list, /^3 .* absent$/m)
     await tool('--ready --timeout 0', 2)
     assert.match(await tool('--force-recovery', 1), /exactly one --server/)
     assert.match(await tool(`--force-recovery --server ${server(1)}`), /maps: continuing.*omits the availability/s)
     assert.match(await tool(`--force-recovery --server ${join(site.home, 'd1/corosync-ts.sock')}`), /^amf: continuing/)
+    await site.spawn('services node remove 2').until(/together: node remove 2,3/)
     await tool('node remove 2,3')
     assert.equal(await tool('get m k'), '3\n')
     assert.equal((await wrapper.ended).code, 124)

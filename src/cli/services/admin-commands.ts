@@ -8,9 +8,10 @@ import { errorText } from '../../engine/config/errors.js'
 import type { CallClient } from '../../library/calls/client.js'
 import type { Credential } from '../../library/calls/session.js'
 import { parseServerAddress } from '../../library/client/addresses.js'
-import { type ClientSettings, readCredentialFile } from '../../library/client/settings.js'
+import { type ClientOptions, type ClientSettings, readCredentialFile } from '../../library/client/settings.js'
 import type { MemberStatus } from '../../library/cluster/cluster-membership.js'
 import { U32_MAX } from '../../library/core/arguments.js'
+import { nodesInWords } from '../../library/core/members.js'
 import { wholeNumber } from '../getopt.js'
 import type { Terminal } from '../tool.js'
 import { changeOn, targetSettings, withServer } from './admin-connection.js'
@@ -18,6 +19,9 @@ import { SERVICES_PROGRAM, servicesFailure } from './options.js'
 import { parseShellArguments, type ShellArguments, type ShellSyntax } from './shell-arguments.js'
 import { daemonServerPath } from './shell-connection.js'
 import type { Target } from './target.js'
+
+/** After this long, a removal says what it waits for. */
+const SLOW_REMOVAL_MS = 2000
 
 interface AdminRequest extends ShellArguments {
   readonly settings: ClientSettings
@@ -73,8 +77,12 @@ function table(rows: readonly (readonly string[])[]): string {
   return lines.map(line => escapeControls(line.trimEnd())).join('\n')
 }
 
+async function nodesOf(server: CallClient): Promise<readonly MemberStatus[]> {
+  return (await server.call<{ nodes: MemberStatus[] }>('node.list')).nodes
+}
+
 async function listNodes({ settings, format }: AdminRequest): Promise<string> {
-  const { nodes } = await withServer(settings, server => server.call<{ nodes: MemberStatus[] }>('node.list'))
+  const nodes = await withServer(settings, nodesOf)
   if (format === 'json') return printableJson({ schema: 'corosync-services-nodes/1', nodes }, 2)
   const rows = nodes.map(({ nodeId, address, name, isRunning, isLeaving, sharedState }) => [
     `${nodeId}`,
@@ -93,12 +101,23 @@ function nodeChange(call: string, result: string): AdminCommand['run'] {
 }
 
 /** The removals overlap, because one of them may need a majority without the other absent nodes. */
-async function removeNodes({ operands: [list], settings }: AdminRequest): Promise<string> {
+async function removeNodes({ operands: [list], settings, terminal }: AdminRequest): Promise<string> {
   const ids = list!.split(',').map(nodeIdOf)
-  const remove = (server: CallClient): Promise<unknown> =>
-    Promise.all(ids.map(nodeId => changeOn(server, 'node.remove', { nodeId })))
+  const remove = async (server: CallClient): Promise<void> => {
+    const notice = removalNotice(ids, await nodesOf(server))
+    const timer = setTimeout(() => terminal.err(`${SERVICES_PROGRAM}: ${notice}`), SLOW_REMOVAL_MS)
+    await Promise.all(ids.map(nodeId => changeOn(server, 'node.remove', { nodeId }))).finally(() => clearTimeout(timer))
+  }
   await withServer(settings, remove, { avoided: ids })
   return ids.map(nodeId => `node ${nodeId} was removed`).join('\n')
+}
+
+function removalNotice(ids: readonly number[], nodes: readonly MemberStatus[]): string {
+  const waiting = `waiting until a majority in every service has removed ${nodesInWords(ids)} from its voters`
+  const absent = nodes.filter(node => !node.isRunning && !ids.includes(node.nodeId)).map(({ nodeId }) => nodeId)
+  if (absent.length === 0)
+    return `${waiting}; after a forced recovery over the network, repeat that with --server SOCKET`
+  return `${waiting}. Start ${nodesInWords(absent)}, or remove all lost nodes together: node remove ${[...ids, ...absent]}`
 }
 
 function nodeIdOf(text: string): number {
@@ -129,7 +148,10 @@ async function addCredential(request: AdminRequest): Promise<string> {
   if (path === '-') throw servicesFailure('credential add needs a regular file, and cannot use standard output')
   const rights = { name, role: options.get('role') ?? 'write', prefix: options.get('prefix') }
   const contact = await contactOf(request)
+  let nodes: readonly MemberStatus[] = []
   const add = async (server: CallClient): Promise<Credential> => {
+    // A daemon has no such list, and an administrator with a prefix may not read it.
+    if (!options.has('hosts')) nodes = await nodesOf(server).catch(() => [])
     // The file is created first, because the token cannot be read again.
     const file = await open(path, 'wx', 0o600).catch(error => {
       throw servicesFailure(`cannot create ${path}: ${errorText(error)}`)
@@ -154,12 +176,25 @@ async function addCredential(request: AdminRequest): Promise<string> {
   const { role, prefix } = await withServer(settings, add)
   if (contact.servers === undefined)
     terminal.err(`${SERVICES_PROGRAM}: warning: ${path} names no servers; see --hosts and --ca-file`)
+  else
+    for (const { nodeId, address } of omittedNodes(nodes, contact.servers))
+      terminal.err(
+        `${SERVICES_PROGRAM}: warning: ${path} may lack node ${nodeId} (${address}): add it to 'servers' there and in your own file`,
+      )
   const scope = prefix === '' ? 'all names' : `names that start with '${escapeControls(prefix)}'`
   return `wrote ${path}: '${name}' has the role ${role} for ${scope}`
 }
 
+/** The list has the addresses of the ring, which need not be those for clients, so they cannot just be added. */
+function omittedNodes(nodes: readonly MemberStatus[], servers: string | readonly string[]): readonly MemberStatus[] {
+  const hosts = `${servers}`.split(',').map(text => text.trim().replace(/^\w+:\/\/|:\d+$|[[\]]/g, ''))
+  const omitted = nodes.filter(({ address }) => !hosts.includes(address))
+  const usesOtherNames = omitted.length === nodes.length && hosts.length >= nodes.length
+  return usesOtherNames ? [] : omitted
+}
+
 /** By default, a new credential file has the servers and certificates of the administrator's own. */
-async function contactOf({ options, settings, target }: AdminRequest): Promise<{ servers: unknown; ca: unknown }> {
+async function contactOf({ options, settings, target }: AdminRequest): Promise<Pick<ClientOptions, 'servers' | 'ca'>> {
   const ownFile = target?.credentialFile ?? process.env.COROSYNC_CREDENTIAL_FILE
   const own = ownFile ? await readCredentialFile(ownFile) : {}
   const hosts = options

@@ -34,7 +34,7 @@ export async function withServer<Result>(
   work: (server: CallClient) => Promise<Result>,
   { avoided = [], connectMs = SILENT_SECONDS_MAX * 1000 }: ServerChoice = {},
 ): Promise<Result> {
-  const { openCallClient } = await import('../../library/client/connector.js')
+  const { joinFailures, openCallClient } = await import('../../library/client/connector.js')
   const clients = settings.servers.map(address => openCallClient(address, settings))
   const candidate = async (client: CallClient): Promise<CallClient> => {
     const timer = setTimeout(() => client.close(new ConnectionLostError(`${client.name}: no reply`)), connectMs)
@@ -46,7 +46,7 @@ export async function withServer<Result>(
   }
   try {
     const server = await Promise.any(clients.map(candidate)).catch(({ errors }: AggregateError) => {
-      const reasons = errors.map(({ message }) => message).join('; ')
+      const reasons = joinFailures(errors.map(({ message }) => message))
       throw new ConnectionLostError(`cannot connect: ${reasons}`, { cause: errors[0].cause })
     })
     for (const client of clients) if (client !== server) client.close()
@@ -60,9 +60,10 @@ export function nodeStatusOf(server: CallClient): Promise<ServedNodeStatus> {
   return server.call('node.status')
 }
 
+/** It makes no call that needs a majority: a server without one would close the connection. */
 async function checkPreferred(server: CallClient, avoided: readonly number[]): Promise<void> {
-  const [{ nodeId }] = await Promise.all([nodeStatusOf(server), server.call('service.probe', { service: 'maps' })])
-  if (avoided.includes(nodeId)) throw new Error('not preferred')
+  const { nodeId, hasMajority } = await nodeStatusOf(server)
+  if (!hasMajority || avoided.includes(nodeId)) throw new Error('not preferred')
 }
 
 /** A call that changes something. */

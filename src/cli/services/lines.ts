@@ -1,6 +1,7 @@
 // The text listing of corosync-services. In: an overview of the coordination services. Out: lines. A long list is cut
 // to a limit, with busy or contended items first, followed by a count of the rest.
 
+import { GRANTS_PAUSED } from '../../library/coordination/common/session-protocol.js'
 import type { LockHolder, LockInfo } from '../../library/coordination/locks/store.js'
 import { linesByText, type ServiceStatus } from '../../library/coordination/replica/service-status.js'
 import type { SessionInfo } from '../../library/coordination/service/session-list.js'
@@ -46,7 +47,7 @@ export function onlyNamed(overview: SharedOverview, name: string | undefined): S
   const kinds = Object.entries(overview).map(([kind, things]) => {
     return [
       kind,
-      kind === 'uncertain'
+      kind === 'uncertain' || kind === 'grantPauses'
         ? things
         : things.filter((thing: { name?: string; label?: string }) => (thing.name ?? thing.label) === name),
     ]
@@ -54,12 +55,14 @@ export function onlyNamed(overview: SharedOverview, name: string | undefined): S
   return Object.fromEntries(kinds)
 }
 
-export function isEmptyOverview(overview: SharedOverview): boolean {
+export function isEmptyOverview({ grantPauses: _, ...overview }: SharedOverview): boolean {
   return Object.values(overview).every(things => things.length === 0)
 }
 
 /** Formats the overview. If `name` is given, the overview is already filtered by it and nothing is truncated. */
 export function* overviewLines(overview: SharedOverview, name: string | undefined): Generator<string> {
+  for (const { remainingMs } of overview.grantPauses ?? [])
+    yield `${GRANTS_PAUSED}, in about ${Math.ceil(remainingMs / 1000)} s`
   const excerpt = new Excerpt(name !== undefined)
   for (const [kind, things] of kindsOf(overview, excerpt)) {
     const byInterest = things.toSorted((a, b) => Number(isQuiet(a)) - Number(isQuiet(b)))

@@ -16,8 +16,8 @@ import {
 export type { UncertainService }
 
 export interface SharedOverview
-  extends Required<Omit<ServiceListing, 'events' | 'clients'>>,
-    Pick<ServiceListing, 'clients'> {
+  extends Required<Omit<ServiceListing, 'events' | 'clients' | 'grantPauses'>>,
+    Pick<ServiceListing, 'clients' | 'grantPauses'> {
   /** `retained` counts the events kept for later subscribers. */
   readonly channels: readonly { readonly name: string; readonly programs: number; readonly retained: number }[]
 }
@@ -51,6 +51,7 @@ async function collectOverview(
     messageQueues: all.messageQueues ?? [],
     messageGroups: all.messageGroups ?? [],
     ...(clients.length > 0 && { clients }),
+    ...(all.grantPauses && { grantPauses: all.grantPauses }),
     uncertain: listings.flatMap(({ uncertain = [] }) => uncertain).sort((a, b) => a.service.localeCompare(b.service)),
   }
 }

@@ -13,7 +13,7 @@ import { chooseTarget, type Target } from './target.js'
 /** The exit status for errors of a wrapper, as with timeout(1) and env(1). Lower ones belong to its command. */
 const WRAPPER_ERROR_STATUS = 125
 const FORMATS = ['json', 'bytes']
-const WAITING = ['timeout', 'conflict-exit-code', 'kill-after']
+const WAITING = ['timeout', 'conflict-exit-code', 'kill-after', 'lease']
 
 interface ShellCommand extends ShellSyntax {
   run(parsed: ShellArguments, terminal: Terminal): Promise<number>

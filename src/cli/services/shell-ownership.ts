@@ -5,6 +5,7 @@ import { constants } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import { exitBySignal } from '../../base/sys/exit-by-signal.js'
 import { native } from '../../base/sys/native.js'
+import { GRANTS_PAUSED, SESSION_LEASE_MIN_MS } from '../../library/coordination/common/session-protocol.js'
 import { NoQuorumError, ResultUnknownError, WaitTimeoutError } from '../../library/core/errors.js'
 import type { Terminal } from '../tool.js'
 import { CommandGuard } from './command-guard.js'
@@ -15,6 +16,7 @@ import type { ShellArguments } from './shell-arguments.js'
 import type { Holding, ShellBackend, ShellClaim } from './shell-backend.js'
 import { NOT_FOUND_STATUS, withBackend } from './shell-data.js'
 import { outputOfValue, writeOutput } from './shell-io.js'
+import type { Target } from './target.js'
 
 /** The exit status if the lock is not free, as with flock(1). */
 const CONFLICT_STATUS = 1
@@ -64,7 +66,7 @@ export function shellTake(parsed: ShellArguments, terminal: Terminal): Promise<n
   }
   if (parsed.words.length > 0) return own(parsed, terminal, jobs)
   const acquire = acquirer(parsed, jobs)
-  return withBackend(parsed.target, async backend => {
+  return withBackend(targetWithLease(parsed), async backend => {
     const job = await acquire(backend)
     if (!(await writeOutput(outputOf(job))))
       throw servicesFailure(`the output is closed; job ${job.number} was not acknowledged`)
@@ -83,6 +85,15 @@ async function finishJob(job: Holding, exit: CommandExit): Promise<void> {
   const error = `the command exited with ${typeof exit === 'number' ? `status ${exit}` : exit}`
   // If this fails, disconnecting requeues the job.
   await job.finish(error).catch(() => {})
+}
+
+function targetWithLease({ target, options }: ShellArguments): Target | undefined {
+  const leaseMs = durationOption(options, 'lease')
+  if (leaseMs === undefined) return target
+  if (leaseMs < SESSION_LEASE_MIN_MS) throw servicesFailure(`--lease must be at least ${SESSION_LEASE_MIN_MS / 1000} s`)
+  if (target === undefined)
+    throw servicesFailure("--lease needs --server: with this host's daemon, ownership ends with the connection")
+  return { ...target, leaseMs }
 }
 
 /** Checks the options for waiting, and returns the function that waits. */
@@ -119,7 +130,7 @@ function acquirer(
  */
 async function confirmTimeout<Held>(timeout: WaitTimeoutError, lastRequest: Promise<Held>): Promise<Held> {
   const held = await Promise.race([lastRequest, pause(LAST_REPLY_MS, undefined, { ref: false })]).catch(error => {
-    throw error instanceof WaitTimeoutError ? timeout : error
+    throw error instanceof WaitTimeoutError && !error.message.startsWith(GRANTS_PAUSED) ? timeout : error
   })
   if (held !== undefined) return held
   throw servicesFailure(`nothing was granted: no decision by a majority of the nodes (${timeout.message})`)
@@ -141,7 +152,7 @@ async function own(parsed: ShellArguments, terminal: Terminal, ownership: Owners
   const changed = Object.keys(process.env).filter(name => process.env[name]?.includes('\ufffd'))
   if (changed.length > 0) warn(`bytes that are not UTF-8 were replaced in the environment: ${changed.join(', ')}`)
   checkSupervision()
-  const exit = await withBackend(parsed.target, async backend => {
+  const exit = await withBackend(targetWithLease(parsed), async backend => {
     const guard = new CommandGuard(backend)
     try {
       // The guard starts first, so that its start does not add to the time for which the lock is held.

@@ -14,6 +14,7 @@ export const TARGET_USAGE = `options that select a standalone or embedded node, 
 export interface Target {
   readonly servers?: readonly string[]
   readonly credentialFile?: string
+  readonly leaseMs?: number
 }
 
 /** These options precede getopt and have no abbreviations, so that `--s` still means `--shared`. */

@@ -6,6 +6,7 @@ import type { CallTable } from '../calls/session.js'
 import type { Cluster } from '../cluster/cluster.js'
 import { type CallDefinition, defineCall } from '../coordination/calls/define.js'
 import type { ServerStatus, UpgradeStatus } from '../coordination/client/server-requests.js'
+import { mapsOf } from '../coordination/maps/replica.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import { ClusterError, withFate } from '../core/errors.js'
 import { unchecked } from '../core/options.js'
@@ -19,6 +20,7 @@ export interface ServedNodeStatus extends Pick<ServerStatus, 'services'> {
   readonly nodeId: number
   /** False while a voter listens, but has not yet started its replicas. */
   readonly hasStarted: boolean
+  readonly hasMajority: boolean
 }
 
 interface AdminCall<Args> extends Omit<CallDefinition<Args>, 'run'> {
@@ -64,7 +66,8 @@ export const ADMIN_CALLS: CallTable = {
       const services = await cluster.serviceStatus()
       const isLoaded = (name: string): boolean => services.some(({ service }) => service === name)
       const hasStarted = lists?.voters.includes(nodeId) === false || ['locks', 'maps', 'queues'].every(isLoaded)
-      return { nodeId, hasStarted, services, upgrade: await cluster.upgradeStatus() }
+      const hasMajority = mapsOf(cluster).replica.isActive
+      return { nodeId, hasStarted, hasMajority, services, upgrade: await cluster.upgradeStatus() }
     },
   }),
   ...adminCall<ExplainOptions & { readonly topic?: ExplainTopic }>('node.explain', {

@@ -5,13 +5,14 @@
 // that time. From then on, no server starts a call of that credential, even if it is partitioned or was frozen.
 
 import { CsError } from '../../base/cs-errors.js'
+import { NO_MAJORITY } from '../coordination/common/session-protocol.js'
 import { CREDENTIALS_MAP } from '../coordination/maps/commands.js'
 import type { VersionedValue } from '../coordination/maps/history.js'
 import { type MapReplica, mapsOf } from '../coordination/maps/replica.js'
 import type { MapTable } from '../coordination/maps/state.js'
 import type { StateFollower } from '../coordination/replica/served-clients.js'
 import { FeatureKey } from '../core/context.js'
-import { ClusterError, CommandOutdatedError, ResultUnknownError } from '../core/errors.js'
+import { ClusterError, CommandOutdatedError, quorumFailureOf, ResultUnknownError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { Timer, Timers } from '../core/timers.js'
 import { checkedCredentials, type HashedCredential } from './credentials.js'
@@ -146,7 +147,8 @@ export class CredentialStore {
     } catch (error) {
       // A membership change has interrupted the read. The next tick repeats it.
       if (error instanceof ResultUnknownError || error instanceof CommandOutdatedError) return
-      problem = (error as Error).message
+      const lack = quorumFailureOf(error)
+      problem = lack ? `${NO_MAJORITY}: ${lack}` : `this server cannot check credentials: ${(error as Error).message}`
     } finally {
       this.#isReading = false
     }
@@ -162,7 +164,7 @@ export class CredentialStore {
       for (const waiter of waiters) {
         if (now < waiter.deadline) continue
         waiters.delete(waiter)
-        waiter.settle(this.#maps.replica.blockingReason ?? 'no majority has replied in time')
+        waiter.settle(`${NO_MAJORITY}: ${this.#maps.replica.blockingReason ?? 'the voters have not replied in time'}`)
       }
       isAwaited ||= waiters.size > 0
     }

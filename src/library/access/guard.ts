@@ -44,7 +44,7 @@ interface Client {
 }
 
 function unconfirmed(problem: string): ConnectionRefusal {
-  return { kind: 'unconfirmed', reason: `this server cannot check credentials: ${problem}` }
+  return { kind: 'unconfirmed', reason: problem }
 }
 
 export class AccessGuard {

@@ -15,6 +15,8 @@ const POLL_MS = 2000
 const DAY_MS = 86_400_000
 /** Warnings start this long before the expiry, or in the last sixth of a short validity. */
 const WARNING_MS = 30 * DAY_MS
+/** The extended key usage that TLS clients require, if a certificate has any. */
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1'
 
 interface ServerCertificate {
   readonly context: SecureContext
@@ -36,6 +38,9 @@ function parseCertificate(cert: string, key: string): ServerCertificate {
   if (!certificate.checkPrivateKey(privateKey)) throw new Error('the key does not belong to the certificate')
   const expiresAt = Date.parse(certificate.validTo)
   if (expiresAt <= Date.now()) throw new Error(`it expired at ${new Date(expiresAt).toISOString()}`)
+  const startsAt = Date.parse(certificate.validFrom)
+  if (startsAt > Date.now()) throw new Error(`it is not valid before ${new Date(startsAt).toISOString()}`)
+  if (certificate.keyUsage?.includes(SERVER_AUTH) === false) throw new Error('its extended key usage lacks serverAuth')
   return {
     context: createSecureContext({
       cert,
@@ -44,7 +49,7 @@ function parseCertificate(cert: string, key: string): ServerCertificate {
       secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
     }),
     expiresAt,
-    warnsFrom: expiresAt - Math.min(WARNING_MS, (expiresAt - Date.parse(certificate.validFrom)) / 6),
+    warnsFrom: expiresAt - Math.min(WARNING_MS, (expiresAt - startsAt) / 6),
   }
 }
 

@@ -2,10 +2,11 @@
 
 import { csErrorOfErrno } from '../../base/cs-errors.js'
 import { checkText, wrongArgument } from '../core/arguments.js'
-import { ClusterError } from '../core/errors.js'
+import { ClusterError, keepErrorNames } from '../core/errors.js'
 
 /** A backup file or the directory of a restore cannot be used. The message names the path and the cause. */
 export class BackupError extends ClusterError {}
+keepErrorNames({ BackupError })
 
 export function checkBackupPath(path: unknown): void {
   checkText('path', path)

@@ -34,8 +34,15 @@ interface CallRequest {
   readonly acknowledged?: number
 }
 
+export function isCertificateFailure(code = ''): boolean {
+  return /CERT|UNABLE_TO_VERIFY|INVALID_PURPOSE|INVALID_CA/.test(code)
+}
+
 function socketFailureOf({ syscall, code, message }: NodeJS.ErrnoException): string | undefined {
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER') return 'this port does not use TLS; on loopback, use tcp://HOST:PORT'
+  // Node.js appends advice on --use-system-ca, which has no effect with `ca`.
+  if (isCertificateFailure(code))
+    return `the server's certificate was rejected (${message.split(';')[0]}): check it, and 'ca' in the credential file`
   return (syscall ? code : message.trim()) || code
 }
 

@@ -39,7 +39,7 @@ interface SharedHandle {
   opened?: { readonly server: ServerCaller; readonly reply: Promise<{ readonly handle: number }> } | undefined
 }
 
-/** What all channels of a client share. */
+/** The state that all channels of a client share. */
 export interface ChannelAccess {
   readonly access: SessionAccess<ServerCaller, Record<string, never>>
   /** The calls in flight that cannot be repeated. */

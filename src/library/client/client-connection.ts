@@ -21,7 +21,7 @@ const CLOSE_MS = 8000
 const LEAVE_MS = 1000
 
 export interface ClientEvents {
-  /** The connection has ended. Calls wait for the next server, and the client keeps what it holds. */
+  /** The connection has closed. Calls wait for the next server, and the client keeps what it holds. */
   disconnect: [error: Error]
   reconnect: [server: string]
   /** The cluster has released this client's locks, jobs or ephemeral entries. The next write opens a new session. */
@@ -43,7 +43,7 @@ export class ClientConnection {
   readonly #settings: ClientSettings
   readonly #connector: Connector
   readonly #services = new Map<string, SessionAccess<unknown, WriteTable>>()
-  /** The latest connection, which may have ended. */
+  /** The latest connection, which may be closed. */
   #client: CallClient | undefined
   #leaseMs = LEASE_MS
   #opened: (error?: Error) => void = () => {}

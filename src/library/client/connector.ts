@@ -3,8 +3,9 @@
 
 import type { Socket } from 'node:net'
 import { CsError } from '../../base/cs-errors.js'
-import { CALLS_GREETING, CallClient } from '../calls/client.js'
+import { CALLS_GREETING, CallClient, isCertificateFailure } from '../calls/client.js'
 import { type CallMessage, encodeCallMessage } from '../calls/messages.js'
+import { NO_MAJORITY } from '../coordination/common/session-protocol.js'
 import { ClusterError, ConnectionLostError } from '../core/errors.js'
 import { SYSTEM_TIMERS, type Timer, type Timers } from '../core/timers.js'
 import { dialServer, type ServerAddress } from './addresses.js'
@@ -54,16 +55,23 @@ export function openCallClient(
   return new CallClient({ socket, name: address.text })
 }
 
+/** A missing majority comes first, because it sums up the failures of the other servers. */
+export function joinFailures(messages: readonly string[]): string {
+  return messages.toSorted((a, b) => Number(b.includes(NO_MAJORITY)) - Number(a.includes(NO_MAJORITY))).join('; ')
+}
+
 export class Connector {
-  readonly #settings: ClientSettings
+  #settings: ClientSettings
   readonly #environment: ClientEnvironment
   readonly #listener: ConnectorListener
-  readonly #servers: readonly Server[]
+  #servers: readonly Server[]
   #current: Server | undefined
   #index: number
   #failures = 0
   #timer: Timer | undefined
   #hasConnected = false
+  #isReloading = false
+  #reloadFailure: string | undefined
   #isStopped = false
 
   constructor(settings: ClientSettings, environment: ClientEnvironment, listener: ConnectorListener) {
@@ -76,7 +84,8 @@ export class Connector {
 
   /** The last failure of each server. */
   get reasons(): string {
-    return this.#servers.map(({ address, failure }) => failure?.message ?? `${address.text}: no reply`).join('; ')
+    const messages = this.#servers.map(({ address, failure }) => failure?.message ?? `${address.text}: no reply`)
+    return joinFailures(messages.concat(this.#reloadFailure ?? []))
   }
 
   start(): void {
@@ -124,7 +133,7 @@ export class Connector {
     }
   }
 
-  /** Resolves with the reason when the connection has ended. */
+  /** Resolves with the reason when the connection has closed. */
   async #serve(server: Server, client: CallClient, hello: CallMessage): Promise<Error> {
     const { timers } = this.#environment
     this.#listener.connected(client, hello, server.address.text)
@@ -154,8 +163,28 @@ export class Connector {
       this.#listener.refused(server.refusal!)
       return
     }
+    this.#reload()
     const rounds = Math.floor(++this.#failures / length)
     this.#retryAfter(this.#failures % length === 0 ? Math.min(RETRY_MIN_MS * 2 ** rounds, RETRY_MAX_MS) : 0)
+  }
+
+  /** Follows a change of the CA or the servers. While the file is invalid, the previous settings stay in use. */
+  async #reload(): Promise<void> {
+    const { reload } = this.#settings
+    if (reload === undefined || this.#isReloading) return
+    this.#isReloading = true
+    try {
+      this.#settings = { ...(await reload()), reload }
+      const known = this.#servers
+      const listed = this.#settings.servers.map(
+        address => known.find(each => each.address.text === address.text) ?? { address },
+      )
+      this.#servers = [...new Set([...listed, ...known.filter(({ attempt }) => attempt !== undefined)])]
+      this.#reloadFailure = undefined
+    } catch (error) {
+      this.#reloadFailure = (error as Error).message
+    }
+    this.#isReloading = false
   }
 
   /** A running client waits for anything but its credential to be repaired. `connect` reports such faults at once. */
@@ -163,7 +192,7 @@ export class Connector {
     const { code = '' } = (error.cause ?? {}) as NodeJS.ErrnoException
     if (code === 'CS_ERR_ACCESS') return new ClusterError(CsError.ACCESS, error.message)
     if (this.#hasConnected) return undefined
-    if (/CERT|UNABLE_TO_VERIFY|^ERR_SSL|^EACCES/.test(code))
+    if (isCertificateFailure(code) || /^ERR_SSL|^EACCES/.test(code))
       return new ClusterError(code === 'EACCES' ? CsError.ACCESS : CsError.SECURITY, error.message, {
         cause: error.cause,
       })

@@ -60,7 +60,7 @@ export class SessionLease implements HeldLease {
     if (!this.#wasValid) this.review()
   }
 
-  /** Notifies the holder if the lease has ended, or is valid again. */
+  /** Notifies the holder if the lease has expired, or is valid again. */
   review(): void {
     const { isValid } = this
     if (isValid === this.#wasValid) return

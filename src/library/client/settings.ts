@@ -3,6 +3,7 @@
 
 import { readFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
+import { resolve } from 'node:path'
 import { checkLabel, LABEL_LENGTH_MAX, SESSION_LEASE_MIN_MS } from '../coordination/common/session-protocol.js'
 import { ArgumentError, checkBoolean, checkFunction, checkText, checkWhole, wrongArgument } from '../core/arguments.js'
 import type { ClusterContext } from '../core/context.js'
@@ -42,6 +43,8 @@ export interface ClientSettings extends Pick<ClientOptions, 'token' | 'ca' | 'le
   readonly servers: readonly ServerAddress[]
   readonly timeoutMs: number
   readonly label: string
+  /** Reads the credential file again. The token stays, because a session is bound to it. */
+  readonly reload?: () => Promise<ClientSettings>
 }
 
 type CredentialFile = Pick<ClientOptions, 'servers' | 'token' | 'ca'>
@@ -77,9 +80,18 @@ const CHECKS: OptionChecks<ClientOptions> = {
 export async function clientSettingsOf(options: ClientOptions): Promise<ClientSettings> {
   checkOptions(options, CHECKS, 'connect', STRICT)
   const path = options.credentialFile ?? variable('COROSYNC_CREDENTIAL_FILE')
-  const file = path === undefined ? {} : await readCredentialFile(path)
+  const given = { ...options, servers: options.servers ?? variable('COROSYNC_SERVERS') }
+  if (path === undefined) return settingsWith(given, {})
+  const settings = settingsWith(given, await readCredentialFile(path))
+  const absolute = ifPermitted(() => resolve(path)) ?? path
+  const reload = async (): Promise<ClientSettings> =>
+    settingsWith({ ...given, token: settings.token }, await readCredentialFile(absolute))
+  return { ...settings, reload }
+}
+
+function settingsWith(options: ClientOptions, file: CredentialFile): ClientSettings {
   const token = (options.token ?? file.token ?? variable('COROSYNC_TOKEN'))?.trim()
-  const listed = options.servers ?? variable('COROSYNC_SERVERS') ?? file.servers ?? (token ? [] : localSocketPath())
+  const listed = options.servers ?? file.servers ?? (token ? [] : localSocketPath())
   const texts = (typeof listed === 'string' ? listed.split(',') : listed).map(text => text.trim())
   if (texts.length === 0) throw new ArgumentError('there is no server: pass servers, or set COROSYNC_SERVERS')
   const servers = [...new Set(texts)].map(parseServerAddress)

@@ -198,7 +198,7 @@ export class WriteSkippedError extends CommandOutdatedError {
   }
 }
 
-/** The cluster has ended a session, and released its locks, jobs and ephemeral entries. */
+/** The cluster has closed a session, and released its locks, jobs and ephemeral entries. */
 export class SessionExpiredError extends ClusterError {
   override readonly applied = 'unknown'
 
@@ -226,6 +226,32 @@ export class OwnershipLostError extends ClusterError {
  * else. The message names the file and the remedy.
  */
 export class ReplicaFilesError extends ClusterError {}
+
+/** Minifiers rename classes, but not keys. Callers compare `error.name`, and servers send it to their clients. */
+export function keepErrorNames(classes: Readonly<Record<string, object>>): void {
+  for (const [value, type] of Object.entries(classes)) Object.defineProperty(type, 'name', { value })
+}
+
+keepErrorNames({
+  ClusterError,
+  ClosedError,
+  NotJoinedError,
+  AlreadyJoinedError,
+  SlowConsumerError,
+  QueueFullError,
+  EngineError,
+  ConnectionError,
+  ConnectionLostError,
+  DeliveryUnknownError,
+  NoQuorumError,
+  ResultUnknownError,
+  CommandOutdatedError,
+  WriteSkippedError,
+  SessionExpiredError,
+  WaitTimeoutError,
+  OwnershipLostError,
+  ReplicaFilesError,
+})
 
 /** A copy of the error with another `applied`. The original may be shared with calls that had another outcome. */
 export function withFate(error: Error, applied: CommandFate): Error {

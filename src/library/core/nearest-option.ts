@@ -12,6 +12,7 @@ const SYNONYMS: Readonly<Record<string, RegExp>> = {
   address: /^(host|hostname|ip|addr|ring0addr)$/,
   nodeId: /^id$/,
   nodes: /^(peers|members|servers|nodelist)$/,
+  servers: /^(host|endpoint|url|node)s?$|^address/,
   maxAttempts: /attempts|retries|tries/,
   id: /^(job|dedup|idempotency)(id|key)$/,
 }

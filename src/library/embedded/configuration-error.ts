@@ -3,7 +3,7 @@
 import { CsError } from '../../base/cs-errors.js'
 import { problemLines } from '../../engine/config/problem-lines.js'
 import type { ConfigProblem } from '../../engine/config/types.js'
-import { ClusterError } from '../core/errors.js'
+import { ClusterError, keepErrorNames } from '../core/errors.js'
 
 /** The configuration is invalid, or uses unsupported settings. */
 export class ConfigurationError extends ClusterError {
@@ -14,3 +14,4 @@ export class ConfigurationError extends ClusterError {
     this.problems = problems
   }
 }
+keepErrorNames({ ConfigurationError })

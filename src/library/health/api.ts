@@ -50,6 +50,9 @@ export interface HealthSource {
   readonly isStopping: boolean
   /** Why the node has stopped; undefined while it runs. */
   readonly endReason: string | undefined
+  readonly isEmbedded?: boolean
+  /** Why no client can connect to this node's listener. */
+  readonly listenerProblem?: string | undefined
   ring(): Promise<RingStanding>
   replicas(): Promise<readonly ReplicaReading[]>
   /** Undefined if this node manages no services. Never rejects. */
@@ -84,7 +87,7 @@ export class Health {
     const early = this.#localProblem()
     if (early !== undefined) return checkOf(early)
     const reasons = await nodeReply(Promise.all([this.#source.ring(), this.#source.replicas()])).then(
-      facts => whyUnready(...facts),
+      facts => this.#whyUnready(...facts),
       ({ message }: Error) => [message],
     )
     // A shutdown may have begun meanwhile.
@@ -103,7 +106,7 @@ export class Health {
     const [ring, replicas, node, usage] = await nodeReply(
       Promise.all([source.ring(), source.replicas(), monitor?.snapshot(), this.usage()]),
     )
-    const isReady = this.#localProblem() === undefined && whyUnready(ring, replicas).length === 0
+    const isReady = this.#localProblem() === undefined && this.#whyUnready(ring, replicas).length === 0
     const engine = monitor && node && { node, main: monitor.facts() }
     const facts = { ring, replicas, usage, isReady, hasMajority: hasMajority(ring), availability: await reading }
     return metricsText(facts, engine, options.format ?? 'text')
@@ -130,7 +133,10 @@ export class Health {
     this.#explanations++
     try {
       const { explainTopic } = await import('./explain/topics.js')
-      const explained = await this.#source.withClients(clients => explainTopic(explainSession(clients), topic, options))
+      const { isEmbedded = false } = this.#source
+      const explained = await this.#source.withClients(clients =>
+        explainTopic({ ...explainSession(clients), isEmbedded }, topic, options),
+      )
       const majority =
         topic === undefined || topic === 'quorum' ? explainMajority(await nodeReply(this.#source.ring())) : []
       const { text, json } = joinParts(explained, ...majority)
@@ -143,6 +149,10 @@ export class Health {
   #checkRunning(): void {
     const { endReason } = this.#source
     if (endReason !== undefined) throw new ClusterError(CsError.BAD_HANDLE, endReason)
+  }
+
+  #whyUnready(ring: RingStanding, replicas: readonly ReplicaReading[]): readonly string[] {
+    return whyUnready(ring, replicas).concat(this.#source.listenerProblem ?? [])
   }
 
   #localProblem(): string | undefined {

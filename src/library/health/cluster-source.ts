@@ -6,6 +6,7 @@ import { EXPLAIN_FORMING } from '../../runtime/observe/keys.js'
 import type { ReplicaReading, RingStanding } from '../../runtime/observe/metrics.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
 import type { Usage } from '../../runtime/observe/usage.js'
+import { listenerSourceOf } from '../coordination/server/listener-reading.js'
 import { loadedReplicas } from '../coordination/service/service-replica.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import { FeatureKey } from '../core/context.js'
@@ -53,6 +54,16 @@ export class ClusterHealthSource implements HealthSource {
 
   get isStopping(): boolean {
     return this.isSignalled || this.#cluster.context.departure.isClosed
+  }
+
+  get isEmbedded(): boolean {
+    return this.monitor !== undefined
+  }
+
+  get listenerProblem(): string | undefined {
+    const expiresAt = listenerSourceOf(this.#cluster).read?.().certificateExpiresAt
+    if (expiresAt === undefined || expiresAt > Date.now()) return undefined
+    return `the server certificate expired at ${new Date(expiresAt).toISOString()}`
   }
 
   async ring(): Promise<RingStanding> {

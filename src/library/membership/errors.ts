@@ -1,7 +1,7 @@
 // The error of a node that is not in its cluster's node list.
 
 import { CsError } from '../../base/cs-errors.js'
-import { ClusterError } from '../core/errors.js'
+import { ClusterError, keepErrorNames } from '../core/errors.js'
 
 /** This node was removed from its cluster, or was never added to it. */
 export class NotAMemberError extends ClusterError {
@@ -20,3 +20,4 @@ export class NotAMemberError extends ClusterError {
     this.wasRemoved = wasRemoved
   }
 }
+keepErrorNames({ NotAMemberError })

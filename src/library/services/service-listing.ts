@@ -21,6 +21,7 @@ import type { QueueHeading } from '../coordination/queues/queue-set.js'
 import { queuesOf } from '../coordination/queues/replica.js'
 import type { QueueTable } from '../coordination/queues/state.js'
 import type { QueueInfo } from '../coordination/queues/store.js'
+import { grantPauseMs } from '../coordination/replica/grant-keeper.js'
 import { SERVER_IS_DOWN } from '../coordination/service/server-choice.js'
 import { type SessionInfo, sessionsOf } from '../coordination/service/session-list.js'
 import { collect, eachOf, type Work } from '../coordination/state/steps.js'
@@ -58,6 +59,8 @@ export interface ServiceListing {
   readonly locks?: readonly LockInfo[]
   /** In each election, the holder is the leader and the waiters are candidates. */
   readonly elections?: readonly LockInfo[]
+  /** Present while no lock is granted, because holders from before a restart may still run. */
+  readonly grantPauses?: readonly { readonly remainingMs: number }[]
   readonly queues?: readonly (QueueInfo & QueueHeading)[]
   readonly maps?: readonly { readonly name: string; readonly entries: number }[]
   /** The number of retained events of each channel. */
@@ -79,8 +82,10 @@ function sizesOf(table: MapTable): Work<NonNullable<ServiceListing['maps']>> {
 
 const LISTERS: Readonly<Record<string, (table: never, cluster: ClusterHandle) => Work<ServiceListing>>> = {
   *locks(table: LockTable, cluster) {
-    const { sessions } = locksOf(cluster).replica
+    const { sessions, clients } = locksOf(cluster).replica
+    const remainingMs = grantPauseMs(clients.replica?.gate)
     return {
+      ...(remainingMs > 0 && { grantPauses: [{ remainingMs }] }),
       locks: yield* lockInfosOf(table, LockKind.LOCK, sessions),
       elections: yield* lockInfosOf(table, LockKind.ELECTION, sessions),
     }

@@ -56,9 +56,18 @@ export interface Explanation {
   readonly details: readonly string[]
 }
 
-export function explainQuorum(facts: QuorumFacts): Explanation {
+export function explainQuorum(facts: QuorumFacts, isEmbedded = false): Explanation {
   const { votes, quorate, provider } = facts
   if (votes === undefined) {
+    if (provider === '' && isEmbedded) {
+      return {
+        summary: 'Only a part with a majority of the voters may change locks, maps and queues.',
+        details: [
+          'they need no quorum provider; process groups continue in every part',
+          ...facts.nodes.filter(node => !node.present).map(({ nodeId }) => `node ${nodeId} is absent`),
+        ],
+      }
+    }
     if (provider === '') {
       return {
         summary: 'There is no quorum provider: every part of a divided cluster may act.',

@@ -394,11 +394,13 @@ function sharedMetrics(out: Writer, counts: Partial<SharedCounts>): void {
   }
 }
 
-function usageMetrics(out: Writer, { locks, queues, maps, queueSeries }: Usage): void {
+function usageMetrics(out: Writer, { locks, queues, maps, queueSeries, grantPauseMs }: Usage): void {
   const stale = Object.entries({ locks, queues, maps }).flatMap(([name, list]): Sample[] =>
     list === undefined ? [] : [[{ name }, list.staleReason === undefined ? 0 : 1]],
   )
   out.family('corosync_replica_stale', 'gauge', '1 when the counts of this service may be out of date.', stale)
+  if (grantPauseMs !== undefined)
+    out.gauge('corosync_lock_grant_pause_seconds', 'Time until locks are granted again.', grantPauseMs / 1000)
   if (queueSeries === undefined) return
   const each = (count: Exclude<keyof QueueUsage, 'name'>, labels: Labels = {}): Sample[] =>
     queueSeries.rows.map(row => [{ queue: row.name ?? '', ...labels }, row[count]])

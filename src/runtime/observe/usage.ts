@@ -74,6 +74,8 @@ export interface Usage {
   readonly problem?: string
   readonly counts?: Partial<SharedCounts>
   readonly locks?: UsageList<LockUsage> | undefined
+  /** How much longer no lock is granted, because holders from before a restart may still run. */
+  readonly grantPauseMs?: number | undefined
   readonly elections?: UsageList<LockUsage> | undefined
   readonly queues?: UsageList<QueueUsage> | undefined
   readonly maps?: UsageList<MapUsage> | undefined

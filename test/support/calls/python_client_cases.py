@@ -1,10 +1,12 @@
 """The cases of test/interop/python-client.test.ts. They run in alphabetical order, and the last ends the cluster."""
 
+import asyncio
 import json
 import os
 import signal
 import socket
 import sys
+import tempfile
 import threading
 import time
 import unittest
@@ -12,7 +14,8 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest.mock import patch
 
 from corosync_client import CallError, Client
-from corosync_sessions import Connection
+from corosync_handles import SessionClient, Settings
+from corosync_sessions import Connection, Session
 
 CLUSTER = json.load(sys.stdin)
 PIDS = CLUSTER["pids"]
@@ -87,6 +90,33 @@ class Cases(unittest.TestCase):
         leaders = call("election.observe", name=name)["handle"]
         self.assertEqual(call("next", handle=leaders)["events"][0]["leader"]["value"], b"2")
 
+    def test_changed_ca(self):
+        with open(CLUSTER["credential"]) as original, tempfile.NamedTemporaryFile("w") as file:
+            credential = json.load(original)
+            print(json.dumps({**credential, "ca": CLUSTER["otherCa"]}), file=file, flush=True)
+            settings = Settings(list(PIDS), file.name)
+            file.truncate(file.seek(0))
+            print(json.dumps(credential), file=file, flush=True)
+            SessionClient(settings).close()
+
+    def test_close_completes_writes_before_it_releases(self):
+        send, started = Connection.call, threading.Event()
+
+        async def delay(connection: Connection, call: str, *args, **fields) -> dict:
+            if call == "map.set":
+                started.set()
+                await asyncio.sleep(0.3)
+            return await send(connection, call, *args, **fields)
+
+        client, other = self.connect(), self.connect()
+        client.call("lock.acquire", name="closed")
+        with patch.object(Connection, "call", delay):
+            background(client.call, "map.set", map="m", key="last", value="1")
+            started.wait()
+            background(client.close)
+            other.call("lock.acquire", name="closed")
+            self.assertTrue(other.call("map.has", map="m", key="last")["exists"])
+
     def test_credential_that_reads_and_is_revoked(self):
         with Client() as admin:
             call = self.connect(token=admin.call("credential.add", name="reader", role="read")["token"]).call
@@ -94,6 +124,15 @@ class Cases(unittest.TestCase):
             watch = call("map.watch", map="m")["handle"]
             admin.call("credential.revoke", name="reader")
             self.fails("CS_ERR_ACCESS", call, "next", 10, handle=watch)
+
+    def test_late_grant(self):
+        write, delays = Session.write, [0.25, 0.45]
+
+        async def delay(*args) -> dict:
+            return await asyncio.sleep(delays.pop(0) if delays else 0, await write(*args))
+
+        with self.connect() as client, patch.object(Session, "write", delay):
+            self.assertGreater(client.call("lock.acquire", name="late", ttlMs=400)["validMs"], 0)
 
     def test_long_list(self):
         call = self.connect().call

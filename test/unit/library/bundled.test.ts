@@ -11,6 +11,21 @@ import { COUNTER_SOURCE, checkCounter } from '../../support/packages/bundled-cou
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 
 describe('a bundle of esbuild', () => {
+  it('keeps the names of errors when it is minified', async () => {
+    const stdin = { contents: "export * from './dist/src/library/core/errors.js'", resolveDir: ROOT }
+    const { outputFiles } = await build({
+      stdin,
+      bundle: true,
+      minify: true,
+      platform: 'node',
+      format: 'esm',
+      write: false,
+    })
+    const errors = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0]!.text)}`)
+    for (const name of Object.keys(errors)) if (/^[A-Z]/.test(name)) assert.equal(errors[name].name, name)
+    assert.equal(new errors.WaitTimeoutError('').name, 'WaitTimeoutError')
+  })
+
   for (const format of ['esm', 'cjs'] as const) {
     it(`keeps its stateDir across a crash, in format ${format}`, async t => {
       const folder = newStateFolder('bundled-')

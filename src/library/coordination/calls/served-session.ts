@@ -4,12 +4,21 @@
 import { randomInt } from 'node:crypto'
 import { CsError } from '../../../base/cs-errors.js'
 import type { CallSession, RunningCall } from '../../calls/session.js'
-import { ClosedError, ClusterError, ConnectionLostError, WriteSkippedError, withFate } from '../../core/errors.js'
+import {
+  ClosedError,
+  ClusterError,
+  ConnectionLostError,
+  quorumFailureOf,
+  WaitTimeoutError,
+  WriteSkippedError,
+  withFate,
+} from '../../core/errors.js'
 import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import type { CommandSource } from '../common/service-backend.js'
 import { GRANTS_PAUSED, isInterruption, type SessionEvent } from '../common/session-protocol.js'
 import type { CommandSink } from '../common/store-access.js'
-import { grantsResumed } from '../replica/grant-keeper.js'
+import { isNonBlockingRequest } from '../locks/state.js'
+import { grantPauseMs, grantsResumed } from '../replica/grant-keeper.js'
 import type { AnyServiceReplica } from '../service/service-replica.js'
 import { GrantsPausedError, isOutOfTokens } from '../state/grant-gate.js'
 import type { SessionCommand, SessionConnection } from '../state/session-commands.js'
@@ -122,13 +131,16 @@ export class ServedSession implements SessionMember {
       return backend.sessions.storedResult(write) ?? (await backend.writeInSession(write, command))
     } catch (cause) {
       if (cause instanceof GrantsPausedError) {
+        const seconds = Math.ceil(grantPauseMs(cause.gate) / 1000)
+        if (seconds > 0 && isNonBlockingRequest(typeof command === 'function' ? command(V0_2_LEVEL) : command))
+          throw withFate(new WaitTimeoutError(`${GRANTS_PAUSED}, in about ${seconds} s`), 'no')
         await grantsResumed(cause, this.replica.timers)
         throw new WriteSkippedError(GRANTS_PAUSED)
       }
       // All servers would refuse it alike.
       if (isOutOfTokens(cause)) throw withFate(new ClusterError(CsError.NO_RESOURCES, cause.message), 'no')
       if (!isInterruption(cause) && !backend.driver.isClosed) throw cause
-      const error = withFate(new ConnectionLostError((cause as Error).message), 'unknown')
+      const error = withFate(new ConnectionLostError(quorumFailureOf(cause) ?? (cause as Error).message), 'unknown')
       if (connection === this.#connection) this.#interruption = error
       throw error
     }
@@ -164,7 +176,7 @@ export class ServedSession implements SessionMember {
       // After a loss of the state, another session may have the same owner.
       if (isCurrent() && !service.backend.driver.isClosed)
         this.#notify({ event: 'tickets', service: this.#name, ...changes })
-      else this.blocked('the session has ended or moved')
+      else this.blocked('the session is closed or has moved')
     })
     replica.clients.sessions.set(owner.pid, this.#tickets.changed)
     this.#tickets.reportAll()

@@ -37,7 +37,7 @@ export interface ServiceConnectionOptions {
   readonly ended: (error: Error) => void
 }
 
-/** What a remote store needs of its connection. */
+/** The connection of a remote store. */
 export type StoreConnection = Pick<ThinConnection, 'server' | 'tickets' | 'state' | 'onTicketChange'>
 
 /** Connects to the coordination server of this host. Calls fail if it is frozen. */

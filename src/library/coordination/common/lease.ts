@@ -106,7 +106,7 @@ export interface LeaseHolder {
   changed(isValid: boolean): void
 }
 
-/** What a holder sees of its lease. A client with a session has its own implementation. */
+/** A holder's view of its lease. A client with a session has its own implementation. */
 export type HeldLease = Readonly<Pick<Lease, keyof Lease>>
 
 export class Lease {

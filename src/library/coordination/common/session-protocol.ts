@@ -11,6 +11,8 @@ export const SESSION_LEASE_MIN_MS = 1000
 export const HEARTBEAT_BATCH_MS = 500
 export const LABEL_LENGTH_MAX = 128
 export const GRANTS_PAUSED = 'no lock is granted until holders from before a restart have timed out'
+/** Starts the reason of a server that refuses a connection for lack of a majority. */
+export const NO_MAJORITY = 'no majority'
 export const NO_SESSIONS_SERVED = 'this server opens no sessions; see the options of corosync-services serve'
 
 export type SessionEvent = { readonly service: string } & (

@@ -143,6 +143,12 @@ export function acquireCommand(request: LockRequest, value?: Uint8Array): Uint8A
   return encodeWith(COMMAND, value === undefined ? command : { ...command, kind: 'campaign', value })
 }
 
+/** True for a request that fails instead of waiting. */
+export function isNonBlockingRequest(bytes: Uint8Array): boolean {
+  const command = decodeWith(COMMAND, bytes)
+  return 'flags' in command && (command.flags & Flag.MAY_WAIT) === 0
+}
+
 /** Sent by a leader. Replaces its value. Needs feature level 5. */
 export function publishCommand(number: number, value: Uint8Array): Uint8Array {
   return encodeWith(COMMAND, { kind: 'publish', number, value })

@@ -2,7 +2,7 @@
 // watch. A gap is never silent: it marks changes as a resync, or ends a watch that began at an explicit revision.
 
 import { CsError } from '../../../base/cs-errors.js'
-import { ClusterError, NoQuorumError } from '../../core/errors.js'
+import { ClusterError, keepErrorNames, NoQuorumError } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { CreateSink, EventSink } from '../common/event-sink.js'
 import type { ChangeListener, ChangeReport, EntryDifference, Resync } from './catch-up.js'
@@ -48,6 +48,7 @@ export class RevisionUnavailableError extends ClusterError {
     this.revision = revision
   }
 }
+keepErrorNames({ RevisionUnavailableError })
 
 export interface WatchRequest<Value> extends WatchDecoding<Value> {
   readonly prefix: string

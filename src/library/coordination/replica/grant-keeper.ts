@@ -33,6 +33,8 @@ const RETRY_MS = 100
 /** A paused request is repeated at least this often, so that it fails like any other when the quorum is lost. */
 const REPEAT_MS = 1000
 
+const keepers = new WeakMap<GrantGate, GrantKeeper>()
+
 /** Runs until the replica closes. Does nothing for a service without locks. Only tokens need `clocks`. */
 export function keepGrants(
   cluster: ClusterHandle,
@@ -42,6 +44,11 @@ export function keepGrants(
   sessions?: SessionTable,
 ): void {
   if (gate !== undefined) new GrantKeeper(cluster, gate, driver, clocks, sessions).run()
+}
+
+/** How much longer grants wait for the leases of earlier holders. It is 0 in a pause that the next request ends. */
+export function grantPauseMs(gate: GrantGate | undefined): number {
+  return (gate && keepers.get(gate)?.remainingPauseMs) ?? 0
 }
 
 /** Resolves when a request that failed with this error may be repeated. */
@@ -81,8 +88,8 @@ class GrantKeeper {
   readonly #timers: Timers
   readonly #gate: GrantGate
   readonly #driver: ReplicaDriver<unknown>
-  /** The latest pause, and when this replica first saw it while it was active. */
-  #pause = { key: '', sinceMs: 0 }
+  /** The latest pause, when this replica first saw it while it was active, and what it is known to wait for. */
+  #pause = { key: '', sinceMs: 0, announcedMs: 0, absenceMs: 0 }
   readonly #clocks: WallClocks | undefined
   readonly #sessions: SessionTable | undefined
   /** The median of the wall clocks at the last poll, minus that of this node. */
@@ -105,6 +112,15 @@ class GrantKeeper {
     this.#timers = cluster.context.timers
     this.#gate = gate
     this.#driver = driver
+    keepers.set(gate, this)
+  }
+
+  get remainingPauseMs(): number {
+    const { key, sinceMs, announcedMs, absenceMs } = this.#pause
+    if (!this.#gate.state.isPaused || key !== this.#pauseKey) return 0
+    const leaseMs = this.#gate.level < V0_2_LEVEL ? 0 : Math.max(announcedMs, this.#sessions?.maxLeaseMs ?? 0)
+    const lengthMs = Math.max(absenceMs, leaseMs === 0 ? 0 : leaseMs + LEASE_MARGIN_MS)
+    return Math.max(0, Math.ceil(sinceMs + lengthMs - this.#timers.now()))
   }
 
   /** Runs until the replica closes. Never rejects. */
@@ -138,7 +154,15 @@ class GrantKeeper {
   #notePause(): void {
     if (this.#pause.key === this.#pauseKey) return
     this.#jumpedAtMs = this.#timers.now()
-    this.#pause = { key: this.#pauseKey, sinceMs: this.#jumpedAtMs }
+    this.#pause = { key: this.#pauseKey, sinceMs: this.#jumpedAtMs, announcedMs: 0, absenceMs: 0 }
+    // Only to report the pause before the first request.
+    if (this.#gate.state.isPaused && this.#sessions !== undefined) this.#readAnnouncedMs().catch(() => {})
+  }
+
+  async #readAnnouncedMs(): Promise<number> {
+    const pause = this.#pause
+    pause.announcedMs = await announcedLeaseMs(this.#cluster)
+    return pause.announcedMs
   }
 
   get #mustRaise(): boolean {
@@ -226,6 +250,7 @@ class GrantKeeper {
     while (!isOver() && (await this.#awaitSessions(isOver)));
     const changeMs = absent().length === 0 ? 0 : (await LeaseLength.of(cluster).read()) + LEASE_MARGIN_MS
     const ms = Math.ceil(this.#pause.sinceMs + changeMs - this.#timers.now())
+    this.#pause.absenceMs = changeMs
     // rule: first-grant-waits
     if (ms > 0 && absent().length > 0) {
       const reason = `a client on ${nodesInWords(absent())} may still hold one`
@@ -242,10 +267,11 @@ class GrantKeeper {
   /** A client keeps its session's locks without a connection, until its lease ends. Returns true after a wait. */
   async #awaitSessions(isOver: () => boolean): Promise<boolean> {
     if (this.#sessions === undefined || this.#gate.level < V0_2_LEVEL) return false
-    const leaseMs = Math.max(await announcedLeaseMs(this.#cluster), this.#sessions.maxLeaseMs)
+    const leaseMs = Math.max(await this.#readAnnouncedMs(), this.#sessions.maxLeaseMs)
     const ms = Math.ceil(this.#pause.sinceMs + leaseMs + LEASE_MARGIN_MS - this.#timers.now())
     if (leaseMs === 0 || ms <= 0) return false
-    const reason = `their state is new or was lost, and an earlier session may hold one for ${leaseMs} ms (maxLeaseMs)`
+    const when = 'after a first start, a restart of a majority, a restore or a forced recovery'
+    const reason = `${when}, a client may still rely on an earlier one for ${leaseMs} ms (maxLeaseMs)`
     this.#cluster.context.log('notice', `The replicas '${this.#driver.name}' grant no lock for ${ms} ms: ${reason}.`)
     await untilGate(this.#timers, this.#gate, isOver, ms)
     return true

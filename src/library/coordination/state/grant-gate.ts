@@ -13,7 +13,7 @@
 
 import { CsError } from '../../../base/cs-errors.js'
 import { type Decoded, decodeWith, encodeWith, FLAG, recordOf, U53, variantOf } from '../../codecs/codecs.js'
-import { ClusterError, CommandOutdatedError } from '../../core/errors.js'
+import { ClusterError, CommandOutdatedError, keepErrorNames } from '../../core/errors.js'
 import { BASE_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 
 const MINUTE_MICROS = 60_000_000
@@ -80,6 +80,7 @@ export class GrantsPausedError extends CommandOutdatedError {
     this.gate = gate
   }
 }
+keepErrorNames({ GrantsPausedError })
 
 export class GrantGate {
   /** Called after each change of `state`, each paused request, and each command while the ceiling is near or absent. */

@@ -75,7 +75,7 @@ export async function explainVotes(session: ExplainSession): Promise<Explained> 
       ...(absent.some(node => node.nodeId === nodeId) ? { alive: alive.includes(nodeId) } : {}),
     })),
   }
-  return explainedPart('quorum', explainQuorum(facts), quorumData(facts))
+  return explainedPart('quorum', explainQuorum(facts, session.isEmbedded), quorumData(facts))
 }
 
 /** The ids of the given nodes that have sent packets recently or whose hosts respond. */

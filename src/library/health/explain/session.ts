@@ -7,7 +7,7 @@ import { EXPLAIN_MEMBERSHIP, EXPLAIN_REFUSALS, EXPLAIN_SICK } from '../../../run
 import type { MembershipRecord, Refusal } from '../../../runtime/observe/membership-record.js'
 import type { SickReport } from '../../../runtime/observe/sickness.js'
 import type { ConfigurationMap } from '../../core/cmap.js'
-import { ClusterError } from '../../core/errors.js'
+import { ClusterError, keepErrorNames } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { listedNodes, type NodelistEntry } from './listed-nodes.js'
 
@@ -16,6 +16,7 @@ export type NodeClients = Pick<ClusterHandle, 'cmap' | 'stats' | 'cfg' | 'quorum
 export interface ExplainSession extends NodeClients {
   /** Precedes error messages, such as the name of a program. */
   readonly prefix: string
+  readonly isEmbedded?: boolean
   /** The nodes in the nodelist. */
   readonly nodes: () => Promise<readonly NodelistEntry[]>
   /** Membership changes, newest first. Empty with a C daemon. */
@@ -33,6 +34,7 @@ export interface Explained {
 
 /** The node responds, but cannot explain this topic. */
 export class ExplainError extends ClusterError {}
+keepErrorNames({ ExplainError })
 
 export function explainSession({ cmap, stats, cfg, quorum, votequorum }: NodeClients, prefix = ''): ExplainSession {
   const nodes = once(() => listedNodes(cmap))

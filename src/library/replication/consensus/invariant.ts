@@ -2,7 +2,7 @@
 // an invariant, so it always indicates a bug. docs/internals/replication.md lists the invariants.
 
 import { CsError } from '../../../base/cs-errors.js'
-import { ClusterError } from '../../core/errors.js'
+import { ClusterError, keepErrorNames } from '../../core/errors.js'
 
 export class InvariantError extends ClusterError {
   constructor(violation: string) {
@@ -10,3 +10,4 @@ export class InvariantError extends ClusterError {
     super(CsError.LIBRARY, `the replica has stopped, because an invariant is violated: ${violation}. ${advice}`)
   }
 }
+keepErrorNames({ InvariantError })

@@ -7,6 +7,7 @@ import type { LockTable, LockTicket } from '../../coordination/locks/state.js'
 import type { MapTable } from '../../coordination/maps/state.js'
 import type { QueueContent } from '../../coordination/queues/content.js'
 import type { QueueTable } from '../../coordination/queues/state.js'
+import { grantPauseMs } from '../../coordination/replica/grant-keeper.js'
 import { listenerSourceOf } from '../../coordination/server/listener-reading.js'
 import type { AnyServiceReplica } from '../../coordination/service/service-replica.js'
 import { FeatureKey } from '../../core/context.js'
@@ -25,6 +26,7 @@ export function usageOf(cluster: ClusterHandle): Usage {
   return {
     counts: countsOf(cluster),
     locks: locks && lockList(locks, LockKind.LOCK),
+    grantPauseMs: locks && grantPauseMs(locks.clients.replica?.gate),
     elections: locks && lockList(locks, LockKind.ELECTION),
     ...(queues && queueLists(queues)),
     maps: maps && mapList(maps),

@@ -1,6 +1,7 @@
 // The TCP listener before authentication, at its limits, and when its files change.
 
 import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -102,6 +103,34 @@ describe('a listener', () => {
     await client.next('hello')
     client.socket.write(Buffer.of(0, 0, 1, 0))
     await eventually(() => client.socket.write('x') && client.events.includes('busy'))
+  })
+
+  it('keeps its certificate while the next is expired, only for clients, or not valid yet', async t => {
+    const site = await ListeningCluster.start(t)
+    const listener = await site.listen()
+    const { certificateExpiresAt } = listener.reading
+    const read = (name: string): string => readFileSync(join(site.folder, 'secrets', name), 'utf8')
+    const issue = (days: number): string =>
+      certifyServer({ key: read('ca.key'), certificate: site.secrets.ca }, read('node/server.key'), ['127.0.0.1'], days)
+    const serverAuth = '2b06010505070301'
+    const forClients = new X509Certificate(issue(9)).raw.toString('hex').replace(serverAuth, '2b06010505070302')
+    const { now } = Date
+    const inTwoDays = (): number => now() + 2 * 86_400_000
+    const clock = t.mock.method(Date, 'now', inTwoDays)
+    const early = issue(9)
+    clock.mock.restore()
+    const invalid = {
+      'expired at': issue(-0.5),
+      serverAuth: new X509Certificate(Buffer.from(forClients, 'hex')).toString(),
+      'not valid before': early,
+    }
+    for (const [reason, text] of Object.entries(invalid)) {
+      writeFileSync(join(site.secrets.listen.secretsDir, 'server.crt'), text)
+      await site.logged(new RegExp(`previous content stays in use.*${reason}`))
+      assert.equal(listener.reading.certificateExpiresAt, certificateExpiresAt)
+    }
+    t.mock.method(Date, 'now', inTwoDays)
+    await site.logged(/Reloaded the certificate/)
   })
 
   it('follows its files, keeps them while they are invalid, and warns before the certificate expires', async t => {

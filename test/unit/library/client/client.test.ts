@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { mkdirSync, rmSync } from 'node:fs'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, afterEach, describe, it } from 'node:test'
@@ -87,6 +87,33 @@ describe('connect', () => {
 })
 
 describe('a session', () => {
+  it('learns at once that grants are paused, which a ready node reports', async () => {
+    const node = await start()
+    await eventually(async () => /^corosync_lock_grant_pause_seconds [1-9].*/m.test(await node.health.metrics()))
+    await eventually(async () => (await node.health.readiness()).isOk)
+    const client = await open()
+    const paused = { name: 'WaitTimeoutError', message: /^no lock is granted .* in about \d+ s$/ }
+    await assert.rejects(client.lock('l', { waitMs: 0 }), paused)
+    await assert.rejects(client.elect('l', { waitMs: 0, value: 1 }), paused)
+  })
+
+  it('follows the servers and the CA in its credential file', async () => {
+    const credentialFile = join(folder, 'changing.json')
+    const write = (servers: unknown, ca: string): void =>
+      writeFileSync(credentialFile, JSON.stringify({ token: secrets.app.token, servers, ca }))
+    const node = await start()
+    write(address, secrets.ca)
+    const client = await open({ servers: undefined, credentialFile })
+    writeFileSync(credentialFile, '{')
+    await node.close()
+    const { listen, ca } = makeSecrets(join(folder, 'next'))
+    const { listenAddress } = await start({
+      listen: { ...listen, credentialsFile: join(secrets.listen.secretsDir, 'credentials.json') },
+    })
+    write(listenAddress, ca)
+    assert.equal(await client.map('m').increment('n'), 1)
+  })
+
   it('is refused with the reason below feature level 5, and opens after the upgrade', async t => {
     process.env.COROSYNC_MAX_FEATURE_LEVEL = '4'
     t.after(() => delete process.env.COROSYNC_MAX_FEATURE_LEVEL)

@@ -38,6 +38,7 @@ describe('the settings of a client', () => {
   it('refuse a bad option', async () => {
     await refuses('n1', /must be an object/)
     await refuses({ server: 'n1' }, /Unknown option 'server'/)
+    await refuses({ hosts: ['n1'] }, /Did you mean 'servers'/)
     await refuses({ servers: [] }, /there is no server/)
     await refuses({ servers: [5410] }, /a list of addresses/)
     await refuses({ servers: 'n1' }, /n1 needs a credential/)

@@ -67,6 +67,8 @@ describe('the usage of a node', () => {
       certificateExpiresAt: 4000,
     })
     assert.match(await node.health.metrics(), /kind="network"\} 2$.*reason="credential"\} 3$.*expiry_seconds 4$/ms)
+    assert.match((await node.health.readiness()).reasons.join(), /certificate expired at 1970/)
+    assert.match(await node.health.metrics(), /^corosync_ready 0$/m)
   })
 
   it('is marked as stale without a majority', async t => {
