@@ -7,6 +7,7 @@ import type { Cluster } from '../cluster/cluster.js'
 import { type CallDefinition, defineCall } from '../coordination/calls/define.js'
 import type { ServerStatus, UpgradeStatus } from '../coordination/client/server-requests.js'
 import { mapsOf } from '../coordination/maps/replica.js'
+import { loadedReplicas } from '../coordination/service/service-replica.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import { ClusterError, withFate } from '../core/errors.js'
 import { unchecked } from '../core/options.js'
@@ -93,8 +94,9 @@ export const ADMIN_CALLS: CallTable = {
   ...adminCall('cluster.forceRecovery', {
     isChange: true,
     async run(cluster, _, isRemote) {
-      // A recovered availability manager starts programs and fences nodes.
-      const omitted = isRemote ? ['amf'] : []
+      // A recovered availability manager starts programs and fences nodes, unless it has never had a command.
+      const isUnused = loadedReplicas(cluster).get('amf')?.identity?.isUsed === false
+      const omitted = isRemote && !isUnused ? ['amf'] : []
       return { services: await forceQuorum(cluster, omitted), omitted }
     },
   }),
