@@ -44,12 +44,16 @@ describe('the tools on standalone nodes', { timeout: 300_000 }, () => {
   })
 
   it('report the pause of grants in a new cluster', async () => {
-    const lines = await Promise.all([tool(''), tool('lock -n a -- true', 1), tool('lock -w 0.2 a -- true', 1)])
-    for (const line of lines) assert.match(line, /no lock is granted .* in about \d s/)
+    const node = await site.startNode(`--secrets-dir s/node --listen ${server(9)} --state-dir d9 --max-lease 600`)
+    const ask = (line: string, status: number) =>
+      tool(`--server ${join(site.home, 'd9/corosync-ts.sock')} ${line}`.trim(), status)
+    const lines = await Promise.all([ask('', 0), ask('lock -n a -- true', 1)])
+    for (const line of lines) assert.match(line, /no lock is granted .* in about \d+ s/)
+    await node.stop()
   })
 
   it('use maps and queues', async () => {
-    await tool('set m k v')
+    await Promise.all([tool('set m k v'), client.lock('first', () => {})])
     assert.equal(await tool('get m k'), 'v\n')
     assert.match(await tool('delete --json m other'), /"existed":false/)
     await tool('get m other', 2)

@@ -88,7 +88,7 @@ describe('the data on the status page', { skip: chromiumMissing && 'chromium is 
   })
 
   it('has no names by default, and never values', async () => {
-    await node(2).channel('mail')
+    await node(2).channel('news')
     const all = async (url: string) =>
       (
         await Promise.all(['usage.json', 'status.json', 'metrics'].map(async path => (await fetch(url + path)).text()))

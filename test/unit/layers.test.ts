@@ -45,7 +45,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library/coordination': `engine/config engine/services runtime/observe library/codecs library/core library/replication
                            library/calls`,
   'library/client':       'library/core library/calls library/coordination',
-  'library/health':       `engine/config engine/services runtime/observe runtime/executive library/core library/remote
+  'library/health':       `engine/config runtime/observe runtime/executive library/core library/remote
                            library/replication library/coordination`,
   'library/membership':   `engine/config runtime/executive library/codecs library/core library/embedded
                            library/replication library/coordination`,

@@ -73,14 +73,15 @@ export class ShellSession implements ShellBackend {
 
   async #claim({ kind, name, shared = false }: ShellClaim, wait: { readonly waitMs?: number }): Promise<Holding> {
     const client = this.#client
+    const offset = clockOffset()
     if (kind === 'job') {
       const job = await client.queue(name, BYTES).take(wait)
       const finish = (error?: string): Promise<void> => (error === undefined ? job.done() : job.fail(error))
-      return { number: job.id, job, finish, ...leaseOf(job.signal, client.jobService.lease) }
+      return { number: job.id, job, finish, ...leaseOf(job.signal, client.jobService.lease, offset) }
     }
     const held = await (kind === 'lock' ? client.lock(name, { ...wait, shared }) : client.elect(name, wait))
     const number = 'fence' in held ? held.fence : held.term
-    return { number, finish: () => client.close(), ...leaseOf(held.signal, client.lockService.lease) }
+    return { number, finish: () => client.close(), ...leaseOf(held.signal, client.lockService.lease, offset) }
   }
 
   /** The client leaves a frozen server by itself. */
@@ -93,11 +94,14 @@ export class ShellSession implements ShellBackend {
   }
 }
 
-function leaseOf(signal: AbortSignal, lease: HeldLease): Pick<Holding, 'leaseEnd' | 'lost'> {
+function clockOffset(): number {
+  return hostClock() - SYSTEM_TIMERS.now()
+}
+
+function leaseOf(signal: AbortSignal, lease: HeldLease, offsetAtRequest: number): Pick<Holding, 'leaseEnd' | 'lost'> {
   // The client's clock stops while the host is suspended. Such time must not extend the lease, so a renewal is
   // converted with the offset at the previous one.
-  const clockOffset = (): number => hostClock() - SYSTEM_TIMERS.now()
-  let offset = clockOffset()
+  let offset = offsetAtRequest
   let known = { end: lease.end, onHost: lease.end + offset }
   return {
     async leaseEnd() {

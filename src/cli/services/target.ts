@@ -61,6 +61,9 @@ function hostHasDaemon(): boolean {
   const signs = [
     () => /[@/](cmap|corosync-services\.sock)@*$/m.test(readFileSync('/proc/net/unix', 'latin1')),
     () => readdirSync(DEFAULT_STATE_DIR).some(name => /^(marker-)?services-/.test(name)),
+    // Its state may be elsewhere.
+    () => Boolean(process.env.COROSYNC_RUN_DIR || process.env.COROSYNC_MAIN_CONFIG_FILE),
+    () => /^\s*state_dir\s*:/m.test(readFileSync('/etc/corosync/corosync.conf', 'latin1')),
   ]
   return signs.some(isPresent => {
     try {

@@ -8,11 +8,13 @@ import { CsError } from '../../base/cs-errors.js'
 import type { PeerCredentials } from '../../base/sys/unix-socket.js'
 import type { CallTable, SessionTerms } from '../calls/session.js'
 import type { Cluster } from '../cluster/cluster.js'
+import { locksOf } from '../coordination/locks/replica.js'
 import { storageOf } from '../coordination/replica/service-storage.js'
-import { announceSessions } from '../coordination/replica/session-terms.js'
+import { announceSessions, removeSessionMarker } from '../coordination/replica/session-terms.js'
 import { type ListenerReading, listenerSourceOf } from '../coordination/server/listener-reading.js'
 import { CoordinationServer, type CoordinationServerOptions } from '../coordination/server/server.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
+import { settledWithin } from '../core/wait-options.js'
 import { serviceReadings } from '../health/replicas.js'
 import { BACKUP_CALLS } from '../services/backup-calls.js'
 import { IN_USE_CALLS } from '../services/in-use.js'
@@ -201,8 +203,20 @@ export class ClientListener {
       this.#network?.tcp.close()
       this.#network?.handshakes.close()
       this.#network?.files.close()
-      this.#closing = this.#server.close(leaveMs)
+      this.#closing = this.#server.close(leaveMs).then(() => settledWithin(leaveMs, this.#forgetSessions()))
     }
     return this.#closing
+  }
+
+  /** A cluster of one without sessions knows that no client holds a lock, so its next start need not wait. */
+  async #forgetSessions(): Promise<void> {
+    const cluster = this.#cluster
+    if (this.#network !== undefined || this.#path === undefined || cluster.nodes.length > 1) return
+    const locks = locksOf(cluster).replica.clients.replica
+    if (locks?.state !== 'active' || !locks.sessions.wasUsed || locks.sessions.size > 0 || locks.gate?.state.isPaused)
+      return
+    await locks.submitForSessions({ kind: 'forget' })
+    await locks.driver.flush()
+    await removeSessionMarker(this.#path)
   }
 }

@@ -158,9 +158,10 @@ export class Connector {
       this.#listener.disconnected(error)
     }
     if (this.#isStopped) return
-    // One server may be misconfigured.
-    if (2 * this.#servers.filter(({ refusal }) => refusal !== undefined).length > length) {
-      this.#listener.refused(server.refusal!)
+    // One server may be misconfigured, and one that works is enough.
+    const refusals = this.#servers.flatMap(({ refusal }) => refusal ?? [])
+    if (2 * refusals.length > length && (this.#hasConnected || this.#servers.every(({ failure }) => failure))) {
+      this.#listener.refused(refusals[0]!)
       return
     }
     this.#reload()

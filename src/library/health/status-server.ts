@@ -10,7 +10,6 @@ import { isDeepStrictEqual } from 'node:util'
 import type { LogSink } from '../../base/log-types.js'
 import { connectionBound } from '../../base/sys/unix-socket.js'
 import type { StatusListen } from '../../engine/config/status.js'
-import { CHANNEL_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { membershipEvidence, membershipSentence } from '../../runtime/observe/explain-membership.js'
 import { Fresh } from '../../runtime/observe/fresh.js'
 import type { NodeMonitor } from '../../runtime/observe/node-monitor.js'
@@ -256,12 +255,7 @@ export class StatusServer {
     }))
     const availability = this.#options.availability !== undefined
     const node = await this.#options.monitor.snapshot()
-    const isHidden = (name: string): boolean =>
-      !this.#options.health.showsNames && name.startsWith(CHANNEL_GROUP_PREFIX)
-    const groups = node.groups.map(group =>
-      isHidden(group.name) ? { ...group, name: `${CHANNEL_GROUP_PREFIX}(hidden)` } : group,
-    )
-    return { schema: STATUS_SCHEMA, ...node, groups, hasMajority: hasMajority(standingOf(node)), changes, availability }
+    return { schema: STATUS_SCHEMA, ...node, hasMajority: hasMajority(standingOf(node)), changes, availability }
   }
 
   async #readUsage(): Promise<object> {

@@ -79,8 +79,10 @@ class Cases(unittest.TestCase):
         self.assertFalse(any(call("queue.info", queue=name).values()))
 
     def check_locks(self, call, name: str) -> None:
+        renewed = call("lock.acquire", name=name, ttlMs=5000)["handle"]
+        self.assertLessEqual(call("renew", handle=renewed)["validMs"], 5000)
+        call("close", handle=renewed)
         first = call("lock.acquire", name=name, ttlMs=400)
-        self.assertLessEqual(call("renew", handle=first["handle"])["validMs"], 400)
         self.assertGreater(call("lock.acquire", name=name, ttlMs=60_000)["fence"], first["fence"])
         self.fails("OwnershipLostError", call, "lease", handle=first["handle"])
         self.fails("WaitTimeoutError", call, "lock.acquire", name=name, waitMs=0)

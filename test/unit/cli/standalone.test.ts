@@ -39,16 +39,22 @@ describe('corosync-node', () => {
         .increment('k')
         .finally(() => client.close())
     }
+    const lockOnce = async () => {
+      await using client = await connectClient({ servers: site.socket })
+      await client.lock('first')
+    }
     const first = await site.startNode('--max-lease 600')
     assert.deepEqual([statSync(site.stateDir).mode & 0o777, statSync(site.socket).mode & 0o777], [0o700, 0o600])
     assert.match(await site.run('node', 1), /another node is running on it/)
     assert.equal(await count(), 1)
     // No earlier session can exist, so the first lock does not wait for the lease.
-    await (await connectClient({ servers: site.socket }).then(client => client.lock('first', () => client))).close()
-    await first.stop()
+    await lockOnce()
+    first.kill('SIGTERM')
+    await first.ended
     assert.match(await site.run(`node --nodes 127.0.0.1 --node-id 1 ${SECRETS}`, 1), /state of another node/)
     const second = await site.startNode('--engine dgram')
     assert.equal(await count(), 2)
+    await lockOnce()
     second.kill('SIGTERM')
     assert.equal((await second.ended).code, 0)
   })

@@ -1,7 +1,7 @@
 // Lets a lock service that has lost its whole state know how long a session may still hold a lock. In: the settings of
 // a listener. Out: a membership in an idle process group, whose name has the longest lease.
 
-import { constants, readFile, writeFile } from 'node:fs/promises'
+import { constants, readFile, rm, writeFile } from 'node:fs/promises'
 import { CsError } from '../../../base/cs-errors.js'
 import type { SessionTerms } from '../../calls/session.js'
 import { ClusterError } from '../../core/errors.js'
@@ -32,7 +32,7 @@ export async function announceSessions(
     await announce(maxLeaseMs)
     return { maxLeaseMs, recordUse: voters => checkVoters(cluster, voters, maxLeaseMs) }
   }
-  const marker = `${socket}.sessions`
+  const marker = markerOf(socket)
   const earlierMs = await readFile(marker, 'utf8').then(
     text => Math.max(Number.parseInt(text, 10) || 0, maxLeaseMs),
     ({ code }: NodeJS.ErrnoException) => (code === 'ENOENT' ? 0 : maxLeaseMs),
@@ -56,6 +56,15 @@ export async function announceSessions(
       return recording
     },
   }
+}
+
+function markerOf(socket: string): string {
+  return `${socket}.sessions`
+}
+
+/** The next start announces no lease for this socket. */
+export function removeSessionMarker(socket: string): Promise<void> {
+  return rm(markerOf(socket), { force: true })
 }
 
 /** The longest lease that a listener on the current ring offers; 0 if none serves sessions. */

@@ -24,6 +24,8 @@ export const SESSION_COMMAND = variantOf({
   expire: [5, recordOf({ sessions: listOf(recordOf({ id: U53, renewals: U53 })) })],
   /** A command of the service. A `sequence` of 0 means that the client never repeats it. */
   write: [6, recordOf({ ...CONNECTION, sequence: U53, acknowledged: U53, command: REST })],
+  /** No session of an earlier state can hold a lock. */
+  forget: [7, recordOf({})],
 })
 
 export type SessionCommand<Kind = string> = Extract<Decoded<typeof SESSION_COMMAND>, { readonly kind: Kind }>

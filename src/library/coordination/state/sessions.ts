@@ -126,6 +126,8 @@ export class SessionTable {
           this.#renew(session, acknowledged)
           return []
         })
+      case 'forget':
+        return this.forgetEarlierLeases()
       case 'close':
         return this.#output.left([this.#remove(this.#connected(command))])
       case 'expire':
