@@ -19,11 +19,16 @@ export function observeTables(site: Site): () => void {
   }
   prototype.apply = function (command, nodeId) {
     const before = command.kind === 'expire' ? [...this.values()] : []
-    const result = apply.call(this, command, nodeId)
-    const after = [...this.values()]
-    for (const { id, renewals } of after) {
-      if (renewals > (renewed.get(id)?.renewals ?? -1)) renewed.set(id, { renewals, at: stage.now })
+    let result: unknown
+    try {
+      result = apply.call(this, command, nodeId)
+    } finally {
+      // A write that is refused renews its session too.
+      for (const { id, renewals } of this.values()) {
+        if (renewals > (renewed.get(id)?.renewals ?? -1)) renewed.set(id, { renewals, at: stage.now })
+      }
     }
+    const after = [...this.values()]
     for (const { id, label, leaseMs } of before.filter(session => !after.includes(session))) {
       site.check(stage.now >= renewed.get(id)!.at + leaseMs, `the session of ${label} expires within its lease`)
       site.expired.set(id, label)

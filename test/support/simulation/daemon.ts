@@ -150,7 +150,8 @@ class Membership implements MemberConnection, CpgListener {
   }
 
   deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
-    this.#unsent.push({ type: 'message', nodeId, pid, data: buf.subarray(off, off + len) })
+    // Each member owns its event, and may reuse the bytes.
+    this.#unsent.push({ type: 'message', nodeId, pid, data: new Uint8Array(buf.subarray(off, off + len)) })
   }
 
   deliverPartial(): never {
