@@ -45,7 +45,9 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
   let statusPort = 0
   before(async () => {
     statusPort = await freePort()
-    daemon = await SingleDaemon.start(PREFIX, { more: `system {\nstatus_listen: 127.0.0.1:${statusPort}\nstatus_show_names: yes\n}` })
+    daemon = await SingleDaemon.start(PREFIX, {
+      more: `system {\nstatus_listen: 127.0.0.1:${statusPort}\nstatus_show_names: yes\n}`,
+    })
     await daemon.child.until(READY)
     cluster = await connect({ prefix: PREFIX })
   })
