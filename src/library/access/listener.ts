@@ -6,6 +6,7 @@ import { type AddressInfo, createServer, type Server } from 'node:net'
 import { resolve } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
 import type { PeerCredentials } from '../../base/sys/unix-socket.js'
+import { CLIENT_LEAVE_MS } from '../calls/network.js'
 import type { CallTable, SessionTerms } from '../calls/session.js'
 import type { Cluster } from '../cluster/cluster.js'
 import { locksOf } from '../coordination/locks/replica.js'
@@ -39,8 +40,6 @@ export const LISTENER_CALLS: CallTable = {
   ...BACKUP_CALLS,
 }
 
-/** How long clients have to move to another server before a planned stop. */
-const LEAVE_MS = 1000
 const KEEP_ALIVE_MS = 30_000
 /** Connections that the kernel queues, as when the clients of a failed server arrive together. */
 const BACKLOG = 8192
@@ -198,7 +197,7 @@ export class ClientListener {
   }
 
   /** Stops accepting, asks the clients to move, and disconnects those that remain after `leaveMs`. */
-  close(leaveMs = Math.min(LEAVE_MS, this.#cluster.context.departure.handOverMs)): Promise<void> {
+  close(leaveMs = Math.min(CLIENT_LEAVE_MS, this.#cluster.context.departure.handOverMs)): Promise<void> {
     if (this.#closing === undefined) {
       this.#network?.tcp.close()
       this.#network?.handshakes.close()

@@ -3,6 +3,7 @@
 
 import { isIP } from 'node:net'
 import { join, resolve } from 'node:path'
+import { CALLS_PORT, loopbackAddressOf } from '../calls/network.js'
 import { ArgumentError, checkObject, checkWhole, wrongArgument } from '../core/arguments.js'
 import { STRICT } from '../core/ignored-input.js'
 import { checkOptions, unchecked } from '../core/options.js'
@@ -35,14 +36,13 @@ export interface NetworkSettings extends TcpEndpoint {
 
 export const LEASE_CAP_MS = { least: 1000, usual: 30_000, most: 600_000 } as const
 export const SECRET_FILES = { certFile: 'server.crt', keyFile: 'server.key', credentialsFile: 'credentials.json' }
-const DEFAULT_PORT = 5410
 const FILE_OPTIONS = ['secretsDir', 'certFile', 'keyFile', 'credentialsFile'] as const
 const TEXT_OPTIONS = ['socket', 'address', ...FILE_OPTIONS] as const
 
 /** Undefined unless the text is `host`, `host:port`, an IPv6 address, or `[address]:port`. */
 export function parseEndpoint(text: string): TcpEndpoint | undefined {
-  if (isIP(text) === 6) return { host: text, port: DEFAULT_PORT }
-  const [, bracketed, name, port = DEFAULT_PORT] = /^(?:\[(.+)\]|(\w[\w.-]*))(?::(\d+))?$/.exec(text) ?? []
+  if (isIP(text) === 6) return { host: text, port: CALLS_PORT }
+  const [, bracketed, name, port = CALLS_PORT] = /^(?:\[(.+)\]|(\w[\w.-]*))(?::(\d+))?$/.exec(text) ?? []
   const host = bracketed ?? name
   if (host === undefined || Number(port) > 0xffff) return undefined
   // The resolver would take a bare port number for an IPv4 address.
@@ -93,10 +93,7 @@ export function networkSettingsOf(
   const advice = `set ${nameOf('secretsDir')} to the folder 'node' of corosync-services init, or set`
   if (!credentialsFile) throw needs('address', `credentials: ${advice} ${nameOf('credentialsFile')}`)
   if (certFile && keyFile) return { ...endpoint, credentialsFile, tls: { certFile, keyFile } }
-  // A resolver must not decide whether tokens travel unencrypted.
-  const host = endpoint.host === 'localhost' ? '127.0.0.1' : endpoint.host
-  if (host === '::1' || (isIP(host) === 4 && host.startsWith('127.'))) {
-    return { host, port: endpoint.port, credentialsFile, tls: undefined }
-  }
+  const host = loopbackAddressOf(endpoint.host)
+  if (host !== undefined) return { host, port: endpoint.port, credentialsFile, tls: undefined }
   throw needs('address', `TLS beyond loopback: ${advice} ${nameOf('certFile')} and ${nameOf('keyFile')}`)
 }

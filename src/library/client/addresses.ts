@@ -2,9 +2,8 @@
 
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
+import { CALLS_PORT, loopbackAddressOf } from '../calls/network.js'
 import { ArgumentError, describeValue } from '../core/arguments.js'
-
-const PORT = 5410
 
 export type ServerAddress = { readonly text: string } & (
   | { readonly kind: 'socket' }
@@ -15,15 +14,14 @@ export function parseServerAddress(text: string): ServerAddress {
   if (!text.includes('://') && /[/\\]|\.sock$/.test(text)) return { kind: 'socket', text }
   const [, kind = 'tls', name, ipv6, digits] = /^(?:(tls|tcp):\/\/)?(?:([\w.-]+)|\[(.+)\])(?::(\d+))?$/.exec(text) ?? []
   const host = name ?? (ipv6 !== undefined && isIP(ipv6) === 6 ? ipv6 : undefined)
-  const port = Number(digits ?? PORT)
+  const port = Number(digits ?? CALLS_PORT)
   if (host === undefined || /^\d+$/.test(host) || port < 1 || port > 0xffff) {
     const forms = 'HOST:PORT, [IPV6]:PORT, tcp://127.0.0.1:PORT or the path of a socket'
     throw new ArgumentError(`a server must be ${forms}, not ${describeValue(text.replace(/[^/]*@/, '...@'))}`)
   }
   if (kind === 'tls') return { kind, text, host, port }
-  const address = host === 'localhost' ? '127.0.0.1' : host
-  if (address === '::1' || (isIP(address) === 4 && address.startsWith('127.')))
-    return { kind: 'tcp', text, host: address, port }
+  const address = loopbackAddressOf(host)
+  if (address !== undefined) return { kind: 'tcp', text, host: address, port }
   throw new ArgumentError(`${text} would send the credential unencrypted: tcp:// is only for loopback addresses`)
 }
 

@@ -4,6 +4,7 @@
 import { CsError } from '../../base/cs-errors.js'
 import type { CallClient } from '../calls/client.js'
 import type { CallMessage } from '../calls/messages.js'
+import { CLIENT_LEAVE_MS } from '../calls/network.js'
 import { NO_SESSIONS_SERVED, type SessionEvent } from '../coordination/common/session-protocol.js'
 import type { WriteTable } from '../coordination/common/store-access.js'
 import { ArgumentError } from '../core/arguments.js'
@@ -17,8 +18,6 @@ import type { ClientSettings } from './settings.js'
 const LEASE_MS = 20_000
 /** Below the 10 s after which Docker kills a container. */
 const CLOSE_MS = 8000
-/** A stopping server waits this long for its clients. */
-const LEAVE_MS = 1000
 
 export interface ClientEvents {
   /** The connection has closed. Calls wait for the next server, and the client keeps what it holds. */
@@ -185,7 +184,7 @@ export class ClientConnection {
   async #leave(client: CallClient): Promise<void> {
     for (const { session } of this.#services.values()) session.leave()
     const close = (): void => client.close(new ConnectionLostError(`${client.name}: the server is stopping`))
-    this.context.timers.after(LEAVE_MS, close).unref()
+    this.context.timers.after(CLIENT_LEAVE_MS, close).unref()
     await Promise.allSettled(this.unrepeatable)
     close()
   }

@@ -4,7 +4,7 @@
 
 import { ShortLivedMap } from '../../base/short-lived-map.js'
 import type { CallClient } from '../calls/client.js'
-import type { ClientTicket, TicketChanges } from '../coordination/common/call-protocol.js'
+import { applyTicketChanges, type ClientTicket, type TicketChanges } from '../coordination/common/call-protocol.js'
 import type { StateIdentity } from '../coordination/common/service-backend.js'
 import { HEARTBEAT_BATCH_MS, isInterruption } from '../coordination/common/session-protocol.js'
 import {
@@ -205,14 +205,12 @@ export class ServiceSession {
     this.#watch()
   }
 
-  ticketsChanged({ changed, removed }: TicketChanges): void {
+  ticketsChanged(changes: TicketChanges): void {
     const tickets = this.#connection?.tickets
     if (tickets === undefined) return
-    for (const number of removed) tickets.delete(number)
-    for (const ticket of changed) tickets.set(ticket.number, { ...tickets.get(ticket.number), ...ticket })
-    if (tickets !== this.tickets) return
-    for (const number of removed) this.#listener.ticketChanged(number)
-    for (const { number } of changed) this.#listener.ticketChanged(number)
+    applyTicketChanges(tickets, changes, number => {
+      if (tickets === this.tickets) this.#listener.ticketChanged(number)
+    })
   }
 
   // Calls.
@@ -266,13 +264,17 @@ export class ServiceSession {
 
   // The session.
 
+  get #batchMs(): number {
+    return this.lease.lengthMs >= BATCHED_LEASE_MIN_MS ? HEARTBEAT_BATCH_MS : 0
+  }
+
   /** Opens, resumes or renews the session. Without one, it only tests the server. */
   async #heartbeat(connection: Connection, mayWait = false): Promise<void> {
     if (connection.hasHeartbeat || connection.state === 'leaving') return
     const session = this.#session
     const sentAt = this.#options.timers.now()
     const { reason } = connection
-    const waitMs = mayWait && this.lease.lengthMs >= BATCHED_LEASE_MIN_MS ? HEARTBEAT_BATCH_MS : 0
+    const waitMs = mayWait ? this.#batchMs : 0
     const request = this.#heartbeatRequest(connection, waitMs > 0)
     Object.assign(connection, { hasHeartbeat: true, expectsEvents: false, silentMs: -waitMs })
     this.#watch()
@@ -308,8 +310,7 @@ export class ServiceSession {
     }
     if (identity !== undefined) this.#listener.stateSeen(identity)
     // The clients of one batch then renew together again, which costs the server less.
-    const batchMs = this.lease.lengthMs >= BATCHED_LEASE_MIN_MS ? HEARTBEAT_BATCH_MS : 0
-    this.#heartbeatAt = Math.min(this.#options.timers.now(), sentAt + batchMs)
+    this.#heartbeatAt = Math.min(this.#options.timers.now(), sentAt + this.#batchMs)
     this.lease.observe(nowMicros, sentAt)
     this.lease.renewed(sentAt)
     if (connection.state === 'leaving') return

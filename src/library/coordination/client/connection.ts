@@ -7,7 +7,12 @@ import { WAITING_COMMANDS_MAX } from '../../core/command-limit.js'
 import { ClosedError, ConnectionLostError, QueueFullError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
-import type { AttachmentEvent, AttachReply, ClientTicket } from '../common/call-protocol.js'
+import {
+  type AttachmentEvent,
+  type AttachReply,
+  applyTicketChanges,
+  type ClientTicket,
+} from '../common/call-protocol.js'
 import { LeaseLength } from '../common/lease.js'
 import type { StateIdentity } from '../common/service-backend.js'
 import { ServiceClock } from '../common/service-clock.js'
@@ -144,7 +149,7 @@ export class ThinConnection {
         break
       case 'tickets':
         this.#observe(message.nowMicros)
-        this.#update(message)
+        applyTicketChanges(this.tickets, message, number => this.onTicketChange(number))
         break
       case 'stateLost':
         options.lost?.(message.message)
@@ -155,13 +160,6 @@ export class ThinConnection {
           new ConnectionLostError('the coordination server (corosync-services) closed the connection'),
         )
     }
-  }
-
-  #update({ changed, removed }: AttachmentEvent<'tickets'>): void {
-    for (const number of removed) this.tickets.delete(number)
-    for (const ticket of changed) this.tickets.set(ticket.number, { ...this.tickets.get(ticket.number), ...ticket })
-    for (const number of removed) this.onTicketChange(number)
-    for (const { number } of changed) this.onTicketChange(number)
   }
 
   #observe(nowMicros: number | undefined): void {

@@ -1,6 +1,7 @@
 // What the coordination server and its clients both know of the calls (spec: coordination-calls): limits, the form of
 // events, and results that travel in parts.
 
+import type { ShortLivedMap } from '../../../base/short-lived-map.js'
 import type { CallMessage } from '../../calls/messages.js'
 import type { Owner } from '../state/tickets.js'
 import type { StateIdentity } from './service-backend.js'
@@ -35,6 +36,18 @@ export type TicketChanges = {
   /** Applied before `changed`. */
   readonly removed: readonly number[]
   readonly changed: readonly ClientTicket[]
+}
+
+/** For a client: updates its tickets, and then calls `onChange` for each one. */
+export function applyTicketChanges(
+  tickets: ShortLivedMap<number, ClientTicket>,
+  { changed, removed }: TicketChanges,
+  onChange: (number: number) => void,
+): void {
+  for (const number of removed) tickets.delete(number)
+  for (const ticket of changed) tickets.set(ticket.number, { ...tickets.get(ticket.number), ...ticket })
+  for (const number of removed) onChange(number)
+  for (const { number } of changed) onChange(number)
 }
 
 type AnyEvent =

@@ -16,6 +16,7 @@ import { afterLongDelay } from '../../core/timers.js'
 import type { WaitOptions } from '../../core/wait-options.js'
 import { clock } from '../common/clock.js'
 import type { HeldLease } from '../common/lease.js'
+import { GRANTS_PAUSED } from '../common/session-protocol.js'
 import type { ServiceView, StateListener } from '../common/store-access.js'
 import { Claim, type ClaimRequest } from './claim.js'
 
@@ -234,7 +235,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
       if (!isQueued) this.#refuse(claim, this.#timeoutOf(claim, 0))
     } catch (error) {
       const pause = this.access.grantPauseOf(error)
-      if (pause !== undefined) claim.refusal = 'no lock is granted until holders from before a restart have timed out'
+      if (pause !== undefined) claim.refusal = GRANTS_PAUSED
       await pause
       // The request may have been granted in a part of the log that this node did not see.
       const canLookUp = error instanceof ResultUnknownError && (await this.#trySync())
