@@ -105,7 +105,7 @@ bool call_run(struct call *call)
 {
 	add_text(call, "}}");
 	if (call->rc == SA_AIS_OK && call->connection == NULL)
-		call->rc = connection_for(call->handle, &call->connection);
+		connection_choose(call);
 	if (call->rc != SA_AIS_OK)
 		return false;
 	pthread_cleanup_push(call_cleanup, call);

@@ -35,9 +35,10 @@ struct connection {
 	bool is_lost;
 };
 
-/* Held while connecting, so that threads share one connection. Taken before `state`. */
-static pthread_mutex_t connecting = PTHREAD_MUTEX_INITIALIZER;
 static pthread_mutex_t state = PTHREAD_MUTEX_INITIALIZER;
+/* The socket that a thread is connecting, or -1. Other threads wait for `connected`, and then share the connection. */
+static int connecting_fd = -1;
+static pthread_cond_t connected;
 /* The latest connection, while it has references. */
 static struct connection *current;
 static struct session *sessions;
@@ -58,6 +59,30 @@ int defer_cancellation(void)
 
 	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &before);
 	return before;
+}
+
+static void init_condition(pthread_cond_t *condition)
+{
+	pthread_condattr_t attributes;
+
+	pthread_condattr_init(&attributes);
+	pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+	pthread_cond_init(condition, &attributes);
+	pthread_condattr_destroy(&attributes);
+}
+
+/* Returns false once the deadline has passed. A deadline of 0 means none. */
+static bool wait_locked(pthread_cond_t *condition, int64_t deadline_ms)
+{
+	struct timespec deadline = { .tv_sec = deadline_ms / 1000, .tv_nsec = deadline_ms % 1000 * 1000000 };
+
+	if (deadline_ms == 0)
+		pthread_cond_wait(condition, &state);
+	else if (monotonic_ms() < deadline_ms)
+		pthread_cond_timedwait(condition, &state, &deadline);
+	else
+		return false;
+	return true;
 }
 
 static struct session *find_locked(uint64_t handle)
@@ -112,7 +137,7 @@ static void *read_messages(void *argument)
 	struct connection *connection = argument;
 	struct message message;
 
-	while (transport_receive(connection->fd, &message)) {
+	while (transport_receive(connection->fd, &message, 0)) {
 		deliver(connection, &message);
 		message_free(&message);
 	}
@@ -142,27 +167,33 @@ static bool start_thread(pthread_t *thread, void *(*run)(void *), void *argument
 	return error == 0;
 }
 
-static SaAisErrorT create(struct connection **created)
+/* Releases the lock while it waits for the server. */
+static SaAisErrorT create_locked(struct connection **created, int64_t deadline_ms)
 {
 	struct connection *connection = malloc(sizeof(*connection));
 
 	if (connection == NULL)
 		return SA_AIS_ERR_NO_MEMORY;
-	*connection = (struct connection){ .references = 1 };
-
-	SaAisErrorT rc = transport_open(&connection->fd);
-	if (rc == SA_AIS_OK && !start_thread(&connection->reader, read_messages, connection)) {
-		close(connection->fd);
-		rc = SA_AIS_ERR_NO_RESOURCES;
-	}
-	if (rc != SA_AIS_OK) {
+	connecting_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	*connection = (struct connection){ .fd = connecting_fd, .references = 1 };
+	if (connection->fd < 0) {
 		free(connection);
-		return rc;
+		return SA_AIS_ERR_NO_RESOURCES;
 	}
-	lock_state();
-	*created = current = connection;
 	unlock_state();
-	return SA_AIS_OK;
+	SaAisErrorT rc = transport_open(connection->fd, deadline_ms);
+	lock_state();
+	connecting_fd = -1;
+	pthread_cond_broadcast(&connected);
+	if (rc == SA_AIS_OK && !start_thread(&connection->reader, read_messages, connection))
+		rc = SA_AIS_ERR_NO_RESOURCES;
+	if (rc == SA_AIS_OK) {
+		*created = current = connection;
+	} else {
+		close(connection->fd);
+		free(connection);
+	}
+	return rc;
 }
 
 static struct connection *share_locked(struct connection *connection)
@@ -172,28 +203,38 @@ static struct connection *share_locked(struct connection *connection)
 	return connection;
 }
 
-SaAisErrorT connection_open(struct connection **connection)
+static SaAisErrorT open_locked(struct connection **connection, int64_t deadline_ms)
 {
+	while (connecting_fd >= 0)
+		if (!wait_locked(&connected, deadline_ms))
+			return SA_AIS_ERR_TRY_AGAIN;
+	if (current == NULL || current->is_lost)
+		return create_locked(connection, deadline_ms);
+	*connection = share_locked(current);
+	return SA_AIS_OK;
+}
+
+SaAisErrorT connection_open(struct connection **connection, int64_t deadline_ms)
+{
+	int64_t frozen_ms = monotonic_ms() + FROZEN_AFTER_MS;
 	int cancellation = defer_cancellation();
 
-	pthread_mutex_lock(&connecting);
 	lock_state();
-	*connection = current != NULL && !current->is_lost ? share_locked(current) : NULL;
+	SaAisErrorT rc = open_locked(connection, deadline_ms != 0 && deadline_ms < frozen_ms ? deadline_ms : frozen_ms);
 	unlock_state();
-	SaAisErrorT rc = *connection != NULL ? SA_AIS_OK : create(connection);
-	pthread_mutex_unlock(&connecting);
 	pthread_setcancelstate(cancellation, NULL);
 	return rc;
 }
 
-SaAisErrorT connection_for(uint64_t handle, struct connection **connection)
+void connection_choose(struct call *call)
 {
 	lock_state();
-	struct session *session = find_locked(handle);
-	*connection = share_locked(session != NULL ? session->connection : current);
+	struct session *session = find_locked(call->handle);
+	call->connection = share_locked(session != NULL ? session->connection : current);
 	unlock_state();
 	/* Without a connection, the handle is invalid. The server still decides which error takes precedence. */
-	return *connection != NULL || connection_open(connection) == SA_AIS_OK ? SA_AIS_OK : SA_AIS_ERR_BAD_HANDLE;
+	if (call->connection == NULL && connection_open(&call->connection, call->deadline_ms) != SA_AIS_OK)
+		call_fail(call, SA_AIS_ERR_BAD_HANDLE);
 }
 
 struct connection *connection_share(struct connection *connection)
@@ -224,37 +265,18 @@ void connection_release(struct connection *connection)
 
 static void add_locked(struct waiter *waiter)
 {
-	pthread_condattr_t attributes;
-
-	pthread_condattr_init(&attributes);
-	pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-	pthread_cond_init(&waiter->changed, &attributes);
-	pthread_condattr_destroy(&attributes);
+	init_condition(&waiter->changed);
 	waiter->next = waiter->call->connection->waiters;
 	waiter->call->connection->waiters = waiter;
 }
 
-/* Like the next two functions, returns false once the deadline has passed. */
-static bool wait_locked(struct waiter *waiter)
-{
-	int64_t ms = waiter->call->deadline_ms;
-	struct timespec deadline = { .tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000 };
-
-	if (ms == 0)
-		pthread_cond_wait(&waiter->changed, &state);
-	else if (monotonic_ms() < ms)
-		pthread_cond_timedwait(&waiter->changed, &state, &deadline);
-	else
-		return false;
-	return true;
-}
-
+/* Like the next function, returns false once the deadline has passed. */
 static bool send_locked(struct waiter *waiter)
 {
 	struct connection *connection = waiter->call->connection;
 
 	while (waiter->phase == QUEUED && connection->is_sending)
-		if (!wait_locked(waiter))
+		if (!wait_locked(&waiter->changed, waiter->call->deadline_ms))
 			return false;
 	waiter->phase = SENDING;
 	connection->is_sending = true;
@@ -279,7 +301,7 @@ static bool exchange_locked(struct waiter *waiter)
 
 	pthread_setcancelstate(cancellation, NULL);
 	while (is_in_time && !call->is_posted && call->reply.root == NULL && !call->connection->is_lost)
-		is_in_time = wait_locked(waiter);
+		is_in_time = wait_locked(&waiter->changed, call->deadline_ms);
 	return is_in_time;
 }
 
@@ -441,18 +463,6 @@ void session_release(struct session *session)
 	pthread_setcancelstate(cancellation, NULL);
 }
 
-static void before_fork(void)
-{
-	pthread_mutex_lock(&connecting);
-	lock_state();
-}
-
-static void after_fork(void)
-{
-	unlock_state();
-	pthread_mutex_unlock(&connecting);
-}
-
 /* Handles belong to the parent, and a child that kept the socket open would keep a dead parent's locks. The extra
  * reference keeps the memory valid, in case the child returns from a callback. */
 static void after_fork_in_child(void)
@@ -467,10 +477,15 @@ static void after_fork_in_child(void)
 	if (current != NULL)
 		close(current->fd);
 	current = NULL;
-	after_fork();
+	if (connecting_fd >= 0)
+		close(connecting_fd);
+	connecting_fd = -1;
+	init_condition(&connected);
+	unlock_state();
 }
 
-__attribute__((constructor)) static void watch_forks(void)
+__attribute__((constructor)) static void set_up(void)
 {
-	pthread_atfork(before_fork, after_fork, after_fork_in_child);
+	init_condition(&connected);
+	pthread_atfork(lock_state, unlock_state, after_fork_in_child);
 }

@@ -30,9 +30,10 @@ void unlock_state(void);
 /* Disables the cancellation of this thread. Returns the state for pthread_setcancelstate to restore. */
 int defer_cancellation(void);
 
-/* These three return a reference. connection_open replaces a lost connection; connection_for returns it. */
-SaAisErrorT connection_open(struct connection **connection);
-SaAisErrorT connection_for(uint64_t handle, struct connection **connection);
+/* These three take a reference. connection_open replaces a lost connection, and waits until the deadline, if that is
+ * not 0, but at most 10 s. connection_choose gives a call the connection of its handle, even a lost one. */
+SaAisErrorT connection_open(struct connection **connection, int64_t deadline_ms);
+void connection_choose(struct call *call);
 struct connection *connection_share(struct connection *connection);
 void connection_release(struct connection *connection);
 /* Sets the call's reply, unless the connection is lost. Fails the call with TIMEOUT at its deadline, or if it is

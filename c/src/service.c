@@ -63,10 +63,12 @@ static void get_version(const struct value *value, SaVersionT *version)
 
 static SaAisErrorT connect_for(const struct service *service, struct connection **connection)
 {
-	int64_t deadline_ms = monotonic_ms() + (service->startup_ms != NULL ? service->startup_ms() : 0);
+	int startup_ms = service->startup_ms != NULL ? service->startup_ms() : 0;
+	int64_t deadline_ms = startup_ms != 0 ? monotonic_ms() + startup_ms : 0;
 	SaAisErrorT rc;
 
-	while ((rc = connection_open(connection)) == SA_AIS_ERR_TRY_AGAIN && monotonic_ms() < deadline_ms)
+	while ((rc = connection_open(connection, deadline_ms)) == SA_AIS_ERR_TRY_AGAIN &&
+	       monotonic_ms() + 2 * CONNECT_RETRY_MS < deadline_ms)
 		poll(NULL, 0, CONNECT_RETRY_MS);
 	return rc;
 }
@@ -92,6 +94,19 @@ static SaAisErrorT open_session(struct session *session, const void *callbacks, 
 	return call_end(&call);
 }
 
+/* Finalizes a session without waiting, because the caller's deadline may have passed. */
+static void discard(const struct service *service, uint64_t handle)
+{
+	struct session *session = session_find(service, handle);
+	struct call call;
+
+	session_end(session);
+	call_begin(&call, service->finalize);
+	put_handle(&call, service->handle, handle);
+	call_post(&call, &(struct call){ .connection = session->connection, .deadline_ms = monotonic_ms() });
+	session_release(session);
+}
+
 static SaAisErrorT initialize(const struct service *service, uint64_t *handle, const void *callbacks,
 			      SaVersionT *version)
 {
@@ -115,7 +130,7 @@ static SaAisErrorT initialize(const struct service *service, uint64_t *handle, c
 	if (rc == SA_AIS_OK)
 		*handle = session->handle;
 	else
-		service_finalize(service, session->handle);
+		discard(service, session->handle);
 	return rc;
 }
 

@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #define REPLY_BYTES_MAX (1u << 30)
-#define GREETING_TIMEOUT_S 10
 
 static const char GREETING[] = "\x12\0\0\0\x01\0\0\0\x01\0\0\0\x06\0\0\0?calls";
 
@@ -47,12 +46,12 @@ int64_t monotonic_ms(void)
 	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-static bool wait_until_writable(int fd, int64_t deadline_ms)
+static bool wait_for(int fd, short events, int64_t deadline_ms)
 {
 	int64_t left_ms = deadline_ms == 0 ? INT32_MAX : deadline_ms - monotonic_ms();
 
 	if (left_ms > 0)
-		poll(&(struct pollfd){ .fd = fd, .events = POLLOUT }, 1, left_ms < INT32_MAX ? left_ms : INT32_MAX);
+		poll(&(struct pollfd){ .fd = fd, .events = events }, 1, left_ms < INT32_MAX ? left_ms : INT32_MAX);
 	return left_ms > 0;
 }
 
@@ -70,19 +69,22 @@ static int send_all(int fd, struct iovec *parts, size_t count, size_t *total, in
 		ssize_t sent = sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
 		if (sent < 0 && errno != EINTR && errno != EAGAIN)
 			return errno;
-		if (sent < 0 && !wait_until_writable(fd, deadline_ms))
+		if (sent < 0 && !wait_for(fd, POLLOUT, deadline_ms))
 			return ETIMEDOUT;
 		skipped = sent < 0 ? 0 : sent;
 	}
 }
 
-static bool receive_all(int fd, uint8_t *bytes, size_t size)
+static bool receive_all(int fd, uint8_t *bytes, size_t size, int64_t deadline_ms)
 {
 	while (size > 0) {
-		ssize_t received = recv(fd, bytes, size, 0);
+		ssize_t received = recv(fd, bytes, size, deadline_ms != 0 ? MSG_DONTWAIT : 0);
 
-		if (received < 0 && errno == EINTR)
-			continue;
+		if (received < 0 && (errno == EINTR || errno == EAGAIN)) {
+			if (wait_for(fd, POLLIN, deadline_ms))
+				continue;
+			errno = ETIMEDOUT;
+		}
 		if (received == 0)
 			errno = ECONNRESET;
 		if (received <= 0)
@@ -106,18 +108,18 @@ bool transport_send(int fd, const struct call *call, size_t *sent)
 	return error != ETIMEDOUT;
 }
 
-bool transport_receive(int fd, struct message *message)
+bool transport_receive(int fd, struct message *message, int64_t deadline_ms)
 {
 	uint8_t prefix[4];
 
 	*message = (struct message){ 0 };
-	if (!receive_all(fd, prefix, sizeof(prefix)))
+	if (!receive_all(fd, prefix, sizeof(prefix), deadline_ms))
 		return false;
 
 	size_t size = read_u32(prefix);
 	if (size <= REPLY_BYTES_MAX) {
 		message->frame = malloc(size);
-		if (message->frame == NULL || !receive_all(fd, message->frame, size))
+		if (message->frame == NULL || !receive_all(fd, message->frame, size, deadline_ms))
 			return false;
 		if (message_decode(message, message->frame, size))
 			return true;
@@ -141,18 +143,25 @@ static void find_path(char *path, size_t capacity)
 		snprintf(path, capacity, "/run/corosync-services%s%s.sock", *escaped != 0 ? "-" : "", escaped);
 }
 
-static void set_timeout(int fd, time_t seconds)
+/* Waits while the server's backlog is full. Like the next function, returns 0 or a value of errno. */
+static int connect_until(int fd, const struct sockaddr_un *address, int64_t deadline_ms)
 {
-	struct timeval timeout = { seconds, 0 };
+	for (int64_t left_ms; (left_ms = deadline_ms - monotonic_ms()) > 0;) {
+		struct timeval timeout = { left_ms / 1000, left_ms % 1000 * 1000 };
 
-	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
-	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
+		setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
+		if (connect(fd, (const struct sockaddr *)address, sizeof(*address)) == 0)
+			return 0;
+		if (errno != EINTR && errno != EAGAIN)
+			return errno;
+	}
+	return ETIMEDOUT;
 }
 
-/* Returns 0, or a value of errno. */
-static int greet(int fd, const char *path)
+static int greet(int fd, const char *path, int64_t deadline_ms)
 {
 	struct sockaddr_un address = { .sun_family = AF_UNIX };
+	struct iovec greeting = { (void *)GREETING, sizeof(GREETING) - 1 };
 	struct message hello;
 
 	if (*path == 0)
@@ -160,18 +169,16 @@ static int greet(int fd, const char *path)
 	if (strlen(path) >= sizeof(address.sun_path))
 		return ENAMETOOLONG;
 	strcpy(address.sun_path, path);
-	set_timeout(fd, GREETING_TIMEOUT_S);
-	while (connect(fd, (struct sockaddr *)&address, sizeof(address)) != 0)
-		if (errno != EINTR)
-			return errno;
-	if (send_all(fd, &(struct iovec){ (void *)GREETING, sizeof(GREETING) - 1 }, 1, &(size_t){ 0 }, 0) != 0)
-		return errno;
 
-	int error = transport_receive(fd, &hello) ? 0 : errno;
+	int error = connect_until(fd, &address, deadline_ms);
+	if (error == 0)
+		error = send_all(fd, &greeting, 1, &(size_t){ 0 }, deadline_ms);
+	if (error != 0)
+		return error;
+	error = transport_receive(fd, &hello, deadline_ms) ? 0 : errno;
 	if (error == 0 && !is_text(field(hello.root, "event"), "hello"))
 		error = EBUSY;
 	message_free(&hello);
-	set_timeout(fd, 0);
 	return error;
 }
 
@@ -190,19 +197,15 @@ static const char *advice_for(int error)
 	}
 }
 
-SaAisErrorT transport_open(int *fd)
+SaAisErrorT transport_open(int fd, int64_t deadline_ms)
 {
 	char path[256], text[512];
 
-	*fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	if (*fd < 0)
-		return SA_AIS_ERR_NO_RESOURCES;
 	find_path(path, sizeof(path));
 
-	int error = greet(*fd, path);
+	int error = greet(fd, path, deadline_ms);
 	if (error == 0)
 		return SA_AIS_OK;
-	close(*fd);
 	snprintf(text, sizeof(text), "cannot connect to the coordination server at %s: %s%s", path, strerror(error),
 		 advice_for(error));
 	hint(text);

@@ -173,6 +173,8 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       const isStopped = () => readFileSync(`/proc/${server.pid()}/stat`, 'utf8').includes(') T ') || undefined
       await until('a stopped server', WAIT_MS, isStopped)
       program.child.stdin!.write('stopped\n')
+      const connecting = await cluster.host(1).run(join(folder, 'processes'), ['deadlines'], WAIT_MS)
+      assert.equal(connecting.code, 0, connecting.stderr)
       await printed(program, /timed out/)
       server.signal('SIGCONT')
       assert.equal(await program.exited, 0, program.stderr)

@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <sys/time.h>
 #include <sys/wait.h>
+#include <time.h>
 
 #include <corosync/saCkpt.h>
 #include <corosync/saLck.h>
@@ -211,6 +212,37 @@ static void *initialize_in_vain(void *unused)
 	return unused;
 }
 
+static void *connect_in_vain(void *unused)
+{
+	SaCkptHandleT own;
+
+	FAILS(TRY_AGAIN, saCkptInitialize(&own, NULL, VERSION));
+	return unused;
+}
+
+/* The server is frozen. Neither signals nor other threads extend a wait, and a fork does not wait at all. */
+static void deadlines(void)
+{
+	time_t start = time(NULL);
+	pthread_t all[3];
+
+	sigaction(SIGALRM, &(struct sigaction){ .sa_handler = on_alarm }, NULL);
+	for (int i = 0; i < 3; i++)
+		pthread_create(&all[i], NULL, connect_in_vain, NULL);
+	FAILS(BAD_HANDLE, saCkptCheckpointSynchronize(1, 1));
+	if (fork() == 0)
+		_exit(0);
+	EQUAL(time(NULL) - start < 9, 1);
+	while (time(NULL) - start < 9) {
+		for (int i = 0; i < 3; i++)
+			pthread_kill(all[i], SIGALRM);
+		usleep(100000);
+	}
+	for (int i = 0; i < 3; i++)
+		pthread_join(all[i], NULL);
+	EQUAL(time(NULL) - start < 17, 1);
+}
+
 /* The test stops the server after the first line of output, and resumes it after the second. */
 static void frozen(void)
 {
@@ -283,6 +315,7 @@ int main(int argc, char **argv)
 	CASE(cancellation);
 	CASE(signals);
 	CASE(forks);
+	CASE(deadlines);
 	CASE(frozen);
 	CASE(receipts);
 	CASE(restart);
