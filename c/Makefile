@@ -23,6 +23,9 @@ symbols_lck := OPENAIS_LCK_B.01.01 { global: saLck*; local: *; };
 symbols_tmr := OPENAIS_TMR_A.01.01 { global: saTmr*; local: *; };
 symbols_amf := OPENAIS_AMF_B.01.01 { global: saAmf*; local: *; };
 symbols_evs := COROSYNC_EVS_2.0 { global: evs_*; local: *; };
+# Later functions have their own versions, so that a program that needs them does not start with an older library.
+symbols_ckpt += OPENAIS_CKPT_B.02.02 { global: saCkptSectionIdFree; saCkptIOVectorElementDataFree; };
+symbols_evt += OPENAIS_EVT_B.03.01 { global: saEvtEventPatternFree; saEvtLimitGet; };
 
 .PHONY: all install clean
 .DELETE_ON_ERROR:

@@ -162,3 +162,17 @@ SaAisErrorT saEvtEventRetentionTimeClear(SaUint64T channelHandle, SaUint64T even
 	call_run(&call);
 	return call_end(&call);
 }
+
+SaAisErrorT saEvtLimitGet(SaUint64T evtHandle, SaEvtLimitIdT limitId, SaLimitValueT *limitValue)
+{
+	struct call call;
+
+	call_begin(&call, __func__);
+	put_handle(&call, "evtHandle", evtHandle);
+	put_number(&call, "limitId", limitId);
+	require(&call, limitValue);
+	if (call_run(&call)) {
+		limitValue->uint64Value = integer_of(call_result(&call, "limitValue"));
+	}
+	return call_end(&call);
+}

@@ -193,6 +193,28 @@ SaAisErrorT saCkptCheckpointRead(SaCkptCheckpointHandleT checkpointHandle, SaCkp
 	return call_end(&call);
 }
 
+SaAisErrorT saCkptIOVectorElementDataFree(SaCkptCheckpointHandleT checkpointHandle, void *data)
+{
+	struct call call;
+
+	if (data == NULL)
+		return SA_AIS_ERR_INVALID_PARAM;
+	call_begin(&call, __func__);
+	put_handle(&call, "checkpointHandle", checkpointHandle);
+	put_bytes(&call, "data", "", 0);
+	call_run(&call);
+	/* The call only checks the handle. A server that has exited, or is too old for it, must not cause a leak. */
+	if (call_end(&call) == SA_AIS_ERR_BAD_HANDLE)
+		return SA_AIS_ERR_BAD_HANDLE;
+	free(data);
+	return SA_AIS_OK;
+}
+
+SaAisErrorT saCkptSectionIdFree(SaCkptCheckpointHandleT checkpointHandle, SaUint8T *id)
+{
+	return saCkptIOVectorElementDataFree(checkpointHandle, id);
+}
+
 const struct service ckpt_service = {
 	CKPT_NAMES,
 	.callbacks = { { "saCkptCheckpointOpenCallback", on_opened },

@@ -36,6 +36,14 @@ void put_SaEvtEventFilterArrayT(struct call *call, const char *key, const SaEvtE
 	end_array(call);
 }
 
+/* An allocated array ends with a NULL pattern. Even an empty pattern has a buffer. */
+static void free_patterns(SaEvtEventPatternT *patterns)
+{
+	for (size_t i = 0; patterns[i].pattern != NULL; i++)
+		free(patterns[i].pattern);
+	free(patterns);
+}
+
 static void allocate_patterns(struct call *call, const struct value *values, SaEvtEventPatternArrayT *array)
 {
 	size_t count = count_of(values);
@@ -43,19 +51,16 @@ static void allocate_patterns(struct call *call, const struct value *values, SaE
 
 	if (!allocated(call, patterns))
 		return;
-	for (size_t i = 0; i < count; i++) {
+	for (size_t i = 0; i < count && call->rc == SA_AIS_OK; i++) {
 		const struct value *value = item(values, i);
 
 		patterns[i] = (SaEvtEventPatternT){ size_of(value), size_of(value), duplicate_bytes(value) };
 		allocated(call, patterns[i].pattern);
 	}
-	if (call->rc == SA_AIS_OK) {
+	if (call->rc == SA_AIS_OK)
 		*array = (SaEvtEventPatternArrayT){ count, count, patterns };
-		return;
-	}
-	for (size_t i = 0; i < count; i++)
-		free(patterns[i].pattern);
-	free(patterns);
+	else
+		free_patterns(patterns);
 }
 
 /* Copies what fits, and reports the full number and sizes. */
@@ -98,6 +103,17 @@ SaAisErrorT saEvtEventAttributesGet(SaEvtEventHandleT eventHandle, SaEvtEventPat
 	else if (patternArray != NULL)
 		copy_patterns(&call, call_result(&call, "patternArray"), patternArray);
 	return call_end(&call);
+}
+
+SaAisErrorT saEvtEventPatternFree(SaEvtEventHandleT eventHandle, SaEvtEventPatternT *patterns)
+{
+	if (patterns == NULL)
+		return SA_AIS_ERR_INVALID_PARAM;
+	/* Any other error, such as that of a server that has exited, must not cause a leak. */
+	if (saEvtEventAttributesGet(eventHandle, NULL, NULL, NULL, NULL, NULL, NULL) == SA_AIS_ERR_BAD_HANDLE)
+		return SA_AIS_ERR_BAD_HANDLE;
+	free_patterns(patterns);
+	return SA_AIS_OK;
 }
 
 SaAisErrorT saEvtEventDataGet(SaEvtEventHandleT eventHandle, void *eventData, SaSizeT *eventDataSize)

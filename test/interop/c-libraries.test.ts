@@ -70,8 +70,8 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
   it('export only their functions, with the sonames and symbol versions of the originals', async () => {
     for (const [file, symbol] of Object.entries({
       'libSaClm.so.3': /saClm\w+@@OPENAIS_CLM_B.01.01$/,
-      'libSaCkpt.so.3': /saCkpt\w+@@OPENAIS_CKPT_B.01.01$/,
-      'libSaEvt.so.3': /saEvt\w+@@OPENAIS_EVT_B.01.01$/,
+      'libSaCkpt.so.3': /saCkpt\w+((?<!Free)@@OPENAIS_CKPT_B.01.01|Free@@OPENAIS_CKPT_B.02.02)$/,
+      'libSaEvt.so.3': /saEvt(\w+@@OPENAIS_EVT_B.01.01|(EventPatternFree|LimitGet)@@OPENAIS_EVT_B.03.01)$/,
       'libSaMsg.so.4': /saMsg\w+@@OPENAIS_MSG_B.01.01$/,
       'libSaLck.so.3': /saLck\w+@@OPENAIS_LCK_B.01.01$/,
       'libSaTmr.so.3': /saTmr\w+@@OPENAIS_TMR_A.01.01$/,
@@ -130,6 +130,7 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
       const [component] = await Promise.all([
         libraries.compile(`${SOURCES}/component.c`, '-lsaAmf'),
         libraries.compile(`${SOURCES}/services.c`, '-lais', '-levs'),
+        libraries.compile(`${SOURCES}/versions.c`, '-lSaCkpt', '-lSaEvt'),
         libraries.compile(`${SOURCES}/processes.c`, '-lSaLck', '-lSaCkpt', '-lSaMsg'),
       ])
       writeFileSync(join(folder, 'log'), '')
@@ -144,6 +145,9 @@ describe('the C libraries', { skip: interopSkip(), concurrency: true }, () => {
 
     for (const name of ['membership', 'checkpoints', 'events', 'messages', 'locks', 'timers', 'groups']) {
       it(`marshal the calls and callbacks of ${name}`, () => passes('services', name))
+    }
+    for (const name of ['checkpoints', 'events']) {
+      it(`offer both versions of ${name}`, () => passes('versions', name))
     }
     for (const name of ['threads', 'blocking', 'cancellation', 'signals', 'forks', 'receipts']) {
       it(`work with ${name}`, () => passes('processes', name))

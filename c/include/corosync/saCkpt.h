@@ -1,4 +1,4 @@
-/* The SA Forum checkpoint service, B.01.01. Link with -lSaCkpt. */
+/* The SA Forum checkpoint service, B.01.01 and B.02.02. Link with -lSaCkpt. */
 #ifndef COROSYNC_SA_CKPT_H
 #define COROSYNC_SA_CKPT_H
 
@@ -58,7 +58,7 @@ typedef struct {
 
 /* The only section of a checkpoint whose maxSections is 1. */
 #define SA_CKPT_DEFAULT_SECTION_ID { 0, 0 }
-/* saCkptSectionCreate replaces this with a new id; release that with free. */
+/* saCkptSectionCreate replaces this with a new id; release that with saCkptSectionIdFree or free. */
 #define SA_CKPT_GENERATED_SECTION_ID { 0, 0 }
 
 typedef struct {
@@ -123,9 +123,12 @@ SaAisErrorT saCkptSectionOverwrite(SaCkptCheckpointHandleT checkpointHandle, con
 /* Writes all elements or none. erroneousVectorIndex may be NULL. */
 SaAisErrorT saCkptCheckpointWrite(SaCkptCheckpointHandleT checkpointHandle, const SaCkptIOVectorElementT *ioVector,
 				  SaUint32T numberOfElements, SaUint32T *erroneousVectorIndex);
-/* If a dataBuffer is NULL, the library allocates it; release it with free. */
+/* If a dataBuffer is NULL, the library allocates it; release it with saCkptIOVectorElementDataFree or free. */
 SaAisErrorT saCkptCheckpointRead(SaCkptCheckpointHandleT checkpointHandle, SaCkptIOVectorElementT *ioVector,
 				 SaUint32T numberOfElements, SaUint32T *erroneousVectorIndex);
+SaAisErrorT saCkptIOVectorElementDataFree(SaCkptCheckpointHandleT checkpointHandle, void *data);
+/* For generated ids only, not for those of an iteration. */
+SaAisErrorT saCkptSectionIdFree(SaCkptCheckpointHandleT checkpointHandle, SaUint8T *id);
 
 SaAisErrorT saCkptSectionIterationInitialize(SaCkptCheckpointHandleT checkpointHandle,
 					     SaCkptSectionsChosenT sectionsChosen, SaTimeT expirationTime,

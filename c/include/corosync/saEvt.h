@@ -1,4 +1,4 @@
-/* The SA Forum event service, B.01.01. Link with -lSaEvt. */
+/* The SA Forum event service, B.01.01 and B.03.01. Link with -lSaEvt. */
 #ifndef COROSYNC_SA_EVT_H
 #define COROSYNC_SA_EVT_H
 
@@ -29,6 +29,14 @@ typedef SaUint64T SaEvtEventIdT;
 #define SA_EVT_LOST_EVENT "SA_EVT_LOST_EVENT_PATTERN"
 
 #define SA_EVT_DATA_MAX_LEN 65536
+
+typedef enum {
+	SA_EVT_MAX_NUM_CHANNELS_ID = 1,
+	SA_EVT_MAX_EVT_SIZE_ID = 2,
+	SA_EVT_MAX_PATTERN_SIZE_ID = 3,
+	SA_EVT_MAX_NUM_PATTERNS_ID = 4,
+	SA_EVT_MAX_RETENTION_DURATION_ID = 5
+} SaEvtLimitIdT;
 
 typedef enum {
 	SA_EVT_PREFIX_FILTER = 1,
@@ -75,6 +83,8 @@ SaAisErrorT saEvtInitialize(SaEvtHandleT *evtHandle, const SaEvtCallbacksT *call
 SaAisErrorT saEvtSelectionObjectGet(SaEvtHandleT evtHandle, SaSelectionObjectT *selectionObject);
 SaAisErrorT saEvtDispatch(SaEvtHandleT evtHandle, SaDispatchFlagsT dispatchFlags);
 SaAisErrorT saEvtFinalize(SaEvtHandleT evtHandle);
+/* Sets timeValue for the retention, and uint64Value for the other limits. */
+SaAisErrorT saEvtLimitGet(SaEvtHandleT evtHandle, SaEvtLimitIdT limitId, SaLimitValueT *limitValue);
 
 SaAisErrorT saEvtChannelOpen(SaEvtHandleT evtHandle, const SaNameT *name, SaEvtChannelOpenFlagsT flags, SaTimeT timeout,
 			     SaEvtChannelHandleT *channelHandle);
@@ -91,10 +101,12 @@ SaAisErrorT saEvtEventAllocate(SaEvtChannelHandleT channelHandle, SaEvtEventHand
 SaAisErrorT saEvtEventFree(SaEvtEventHandleT eventHandle);
 SaAisErrorT saEvtEventAttributesSet(SaEvtEventHandleT eventHandle, const SaEvtEventPatternArrayT *patternArray,
 				    SaEvtEventPriorityT priority, SaTimeT retentionTime, const SaNameT *publisherName);
-/* Any pointer may be NULL. If patternArray->patterns is, the library allocates it and each pattern; free them all. */
+/* Any pointer may be NULL. If patternArray->patterns is, the library allocates it and each pattern. */
 SaAisErrorT saEvtEventAttributesGet(SaEvtEventHandleT eventHandle, SaEvtEventPatternArrayT *patternArray,
 				    SaEvtEventPriorityT *priority, SaTimeT *retentionTime, SaNameT *publisherName,
 				    SaTimeT *publishTime, SaEvtEventIdT *eventId);
+/* Releases that array and its patterns; call it before saEvtEventFree. Calling free for each of them works too. */
+SaAisErrorT saEvtEventPatternFree(SaEvtEventHandleT eventHandle, SaEvtEventPatternT *patterns);
 /* eventDataSize gives the size of the buffer, and receives that of the data. */
 SaAisErrorT saEvtEventDataGet(SaEvtEventHandleT eventHandle, void *eventData, SaSizeT *eventDataSize);
 SaAisErrorT saEvtEventPublish(SaEvtEventHandleT eventHandle, const void *eventData, SaSizeT eventDataSize,

@@ -103,6 +103,8 @@ function ckpt(): SaInterface {
     },
     custom: {
       saCkptCheckpointClose: { checkpointHandle },
+      saCkptSectionIdFree: { checkpointHandle, id: BYTES },
+      saCkptIOVectorElementDataFree: { checkpointHandle, data: BYTES },
       saCkptSectionCreate: {
         checkpointHandle,
         sectionCreationAttributes: saObject({ sectionId, expirationTime: TIME }),
@@ -158,6 +160,7 @@ function evt(): SaInterface {
       saEvtEventSubscribe: { channelHandle, filters, subscriptionId: U32 },
       saEvtEventUnsubscribe: { channelHandle, subscriptionId: U32 },
       saEvtEventRetentionTimeClear: { channelHandle, eventId: U64 },
+      saEvtLimitGet: { evtHandle, limitId: saNumber('SaEvtLimitIdT'), limitValue },
     },
     custom: {
       saEvtEventAttributesGet: { eventHandle },

@@ -1,4 +1,4 @@
-// The checkpoint service of the SA Forum, B.01.01, under the names of its C header saCkpt.h (spec: ais 4). Clients on
+// The checkpoint service of the SA Forum, B.02.02, under the names of its C header saCkpt.h (spec: ais 4). Clients on
 // all nodes write and read the same sections. In: calls. Out: results, and callbacks that the client dispatches. Must
 // not know: how nodes agree.
 
@@ -349,6 +349,26 @@ export function saCkptCheckpointRead(
     }
     return { ioVector: read }
   })
+}
+
+/** Exists for code ported from C. There is nothing to free. */
+export function saCkptIOVectorElementDataFree(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  data: Uint8Array,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    checkBytes(data)
+    CHECKPOINTS.get(checkpointHandle)
+    return {}
+  })
+}
+
+/** Exists for code ported from C. There is nothing to free. */
+export function saCkptSectionIdFree(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  id: SaCkptSectionIdT,
+): Promise<{ rc: SaAisErrorT }> {
+  return saCkptIOVectorElementDataFree(checkpointHandle, id)
 }
 
 /** Resolves when all earlier writes can be read on all nodes. */

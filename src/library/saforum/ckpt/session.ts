@@ -211,7 +211,10 @@ export class CheckpointSession extends SaSession {
   }
 }
 
-export const CKPT = new SaService<CheckpointSession>({ releaseCode: 'B', majorVersion: 1, minorVersion: 1 })
+export const CKPT = new SaService<CheckpointSession>(
+  { releaseCode: 'B', majorVersion: 1, minorVersion: 1 },
+  { releaseCode: 'B', majorVersion: 2, minorVersion: 2 },
+)
 export const CHECKPOINTS = new Handles<OpenCheckpoint>()
 export const SECTION_ITERATIONS = new Handles<SectionIteration>()
 

@@ -1,4 +1,4 @@
-// Types and constants of the checkpoint service of the SA Forum, B.01.01, under the names of its C header saCkpt.h
+// Types and constants of the checkpoint service of the SA Forum, B.02.02, under the names of its C header saCkpt.h
 // (spec: ais 4.1). Data and ids of sections are bytes. Where C has a buffer and its size, the size may be left out.
 
 import type { SaAisErrorT, SaInvocationT, SaSizeT, SaTimeT } from '../common/ais.js'

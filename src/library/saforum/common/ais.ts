@@ -47,6 +47,10 @@ export const SA_AIS_ERR_QUEUE_NOT_AVAILABLE = 24
 export const SA_AIS_ERR_BAD_FLAGS = 25
 export const SA_AIS_ERR_TOO_BIG = 26
 export const SA_AIS_ERR_NO_SECTIONS = 27
+export const SA_AIS_ERR_NO_OP = 28
+export const SA_AIS_ERR_REPAIR_PENDING = 29
+export const SA_AIS_ERR_NO_BINDINGS = 30
+export const SA_AIS_ERR_UNAVAILABLE = 31
 export const SA_AIS_ERR_SECURITY = 100
 
 export const SA_TIME_UNKNOWN: SaTimeT = -(2n ** 63n)

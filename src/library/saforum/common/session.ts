@@ -304,11 +304,12 @@ export class SaSession {
 
 /** One SA Forum service, with its open sessions. */
 export class SaService<Session extends SaSession> {
-  readonly #supported: SaVersionT
+  readonly #versions: readonly [SaVersionT, ...SaVersionT[]]
   readonly #sessions = new Handles<Session>()
 
-  constructor(supported: SaVersionT) {
-    this.#supported = supported
+  /** Takes the supported versions of one release, oldest first (spec: ais 1.3). */
+  constructor(...versions: readonly [SaVersionT, ...SaVersionT[]]) {
+    this.#versions = versions
   }
 
   /** Checks the version and opens a session. If `create` rejects without an SaError, the result is TRY_AGAIN. */
@@ -317,9 +318,13 @@ export class SaService<Session extends SaSession> {
     create: () => Session | Promise<Session>,
   ): Promise<{ rc: SaAisErrorT; handle?: bigint; version?: SaVersionT }> {
     if (version === undefined || version === null) return { rc: SA_AIS_ERR_INVALID_PARAM }
-    const { releaseCode, majorVersion } = this.#supported
-    const isSupported = version.releaseCode === releaseCode && version.majorVersion <= majorVersion
-    if (!isSupported) return { rc: SA_AIS_ERR_VERSION, version: this.#supported }
+    const { releaseCode, majorVersion } = version
+    // Not the newest version: a program may compare the result with its request, or pass it to another service.
+    const supported =
+      this.#versions.findLast(each => each.releaseCode === releaseCode && each.majorVersion <= majorVersion) ??
+      this.#versions[0]
+    const isSupported = releaseCode === supported.releaseCode && majorVersion <= supported.majorVersion
+    if (!isSupported) return { rc: SA_AIS_ERR_VERSION, version: supported }
     const client = callingClient()
     try {
       const session = await create()
@@ -327,9 +332,9 @@ export class SaService<Session extends SaSession> {
       const handle = this.#sessions.add(session, client)
       session.handle = handle
       SESSIONS.set(handle, session)
-      return { rc: SA_AIS_OK, handle, version: this.#supported }
+      return { rc: SA_AIS_OK, handle, version: supported }
     } catch (error) {
-      return { rc: error instanceof SaError ? error.rc : SA_AIS_ERR_TRY_AGAIN, version: this.#supported }
+      return { rc: error instanceof SaError ? error.rc : SA_AIS_ERR_TRY_AGAIN, version: supported }
     }
   }
 

@@ -1,4 +1,4 @@
-// The event service of the SA Forum, B.01.01, under the names of its C header saEvt.h (spec: ais 5). In: calls. Out:
+// The event service of the SA Forum, B.03.01, under the names of its C header saEvt.h (spec: ais 5). In: calls. Out:
 // results, and callbacks that the client dispatches. Arguments are checked first, then handles, then access rights
 // (spec: ais 1.2). Must not know: which subscriber gets which event.
 
@@ -52,6 +52,11 @@ import {
   SA_EVT_CHANNEL_SUBSCRIBER,
   SA_EVT_EVENTID_NONE,
   SA_EVT_LOWEST_PRIORITY,
+  SA_EVT_MAX_EVT_SIZE_ID,
+  SA_EVT_MAX_NUM_CHANNELS_ID,
+  SA_EVT_MAX_NUM_PATTERNS_ID,
+  SA_EVT_MAX_PATTERN_SIZE_ID,
+  SA_EVT_MAX_RETENTION_DURATION_ID,
   type SaEvtCallbacksT,
   type SaEvtChannelHandleT,
   type SaEvtChannelOpenFlagsT,
@@ -62,6 +67,7 @@ import {
   type SaEvtEventPatternArrayT,
   type SaEvtEventPriorityT,
   type SaEvtHandleT,
+  type SaEvtLimitIdT,
   type SaEvtSubscriptionIdT,
 } from './types.js'
 
@@ -70,8 +76,19 @@ export * from './types.js'
 const ALL_FLAGS = SA_EVT_CHANNEL_PUBLISHER | SA_EVT_CHANNEL_SUBSCRIBER | SA_EVT_CHANNEL_CREATE
 const LAST_RESERVED_ID = 1000n
 const MAX_SUBSCRIPTION_ID = 2 ** 32 - 1
+const LIMITS = new Map<SaEvtLimitIdT, SaSizeT | SaTimeT>([
+  // Channels have no fixed limit. This value still fits in an int of C.
+  [SA_EVT_MAX_NUM_CHANNELS_ID, 2 ** 31 - 1],
+  [SA_EVT_MAX_EVT_SIZE_ID, EVT_MAX_DATA_BYTES],
+  [SA_EVT_MAX_PATTERN_SIZE_ID, EVT_MAX_PATTERN_BYTES],
+  [SA_EVT_MAX_NUM_PATTERNS_ID, EVT_MAX_PATTERNS],
+  [SA_EVT_MAX_RETENTION_DURATION_ID, SA_TIME_MAX],
+])
 
-const EVT = new SaService<EvtSession>({ releaseCode: 'B', majorVersion: 1, minorVersion: 1 })
+const EVT = new SaService<EvtSession>(
+  { releaseCode: 'B', majorVersion: 1, minorVersion: 1 },
+  { releaseCode: 'B', majorVersion: 3, minorVersion: 1 },
+)
 
 export async function saEvtInitialize(
   evtCallbacks: SaEvtCallbacksT | undefined,
@@ -101,6 +118,19 @@ export function saEvtDispatch(evtHandle: SaEvtHandleT, dispatchFlags: SaDispatch
 /** Closes all channels of the handle. */
 export function saEvtFinalize(evtHandle: SaEvtHandleT): Promise<{ rc: SaAisErrorT }> {
   return EVT.finalize(evtHandle)
+}
+
+/** The limit of the retention time is a bigint; the others are numbers. */
+export function saEvtLimitGet(
+  evtHandle: SaEvtHandleT,
+  limitId: SaEvtLimitIdT,
+): Promise<{ rc: SaAisErrorT; limitValue?: SaSizeT | SaTimeT }> {
+  return resultOf(() => {
+    const limitValue = LIMITS.get(limitId)
+    check(limitValue !== undefined)
+    EVT.get(evtHandle)
+    return { limitValue }
+  })
 }
 
 export function saEvtChannelOpen(
@@ -232,6 +262,18 @@ export async function saEvtEventAttributesGet(
   if (!patternArray || result.patternArray === undefined) return result
   const copied = result.patternArray.map((pattern, place) => copyInto(patternArray[place], pattern))
   return copied.every(isWhole => isWhole) ? result : { ...result, rc: SA_AIS_ERR_NO_SPACE }
+}
+
+/** Exists for code ported from C. There is nothing to free. */
+export function saEvtEventPatternFree(
+  eventHandle: SaEvtEventHandleT,
+  patterns: SaEvtEventPatternArrayT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    check(isPatternArray(patterns))
+    EVT_EVENTS.get(eventHandle)
+    return {}
+  })
 }
 
 /** Copies as much of `data` as fits. Returns false if it was truncated. */

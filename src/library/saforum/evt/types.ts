@@ -41,6 +41,13 @@ export const SA_EVT_LOST_EVENT_PATTERN: SaEvtEventPatternT = new TextEncoder().e
 /** The maximum size of an event's data in bytes, excluding its patterns. */
 export const SA_EVT_DATA_MAX_LEN = EVT_MAX_DATA_BYTES
 
+export type SaEvtLimitIdT = 1 | 2 | 3 | 4 | 5
+export const SA_EVT_MAX_NUM_CHANNELS_ID = 1
+export const SA_EVT_MAX_EVT_SIZE_ID = 2
+export const SA_EVT_MAX_PATTERN_SIZE_ID = 3
+export const SA_EVT_MAX_NUM_PATTERNS_ID = 4
+export const SA_EVT_MAX_RETENTION_DURATION_ID = 5
+
 export interface SaEvtCallbacksT {
   /** `channelHandle` is undefined if `error` is not SA_AIS_OK. */
   readonly saEvtChannelOpenCallback?: (

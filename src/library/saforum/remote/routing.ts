@@ -66,6 +66,8 @@ async function forward(
       return forward(session, name, field, [args[0], args[1], undefined, undefined, 0])
     return refusalOf(name, args)
   }
+  // The server only has to check the handle.
+  if (name === 'saCkptIOVectorElementDataFree') fields = { ...fields, data: new Uint8Array() }
   if (name !== 'saCkptCheckpointRead') return session.call(name, field, fields)
   const elements = args[1] as readonly SaCkptIOVectorElementT[]
   if (elements.some(({ dataBuffer }) => dataBuffer && !(dataBuffer instanceof Uint8Array))) return refusalOf(name, args)

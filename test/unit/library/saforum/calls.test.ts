@@ -96,7 +96,7 @@ function start(t: TestContext) {
 describe('the SA Forum calls', () => {
   it('cover every function that does more than manage memory', () => {
     const functions = Object.keys(sa).filter(name => /^(sa(?!Use)[A-Z]|evs_)/.test(name))
-    const remote = functions.filter(name => !/^saMsg.*Free$|^evs_context/.test(name))
+    const remote = functions.filter(name => !/^saMsg.*Free$|PatternFree$|^evs_context/.test(name))
     assert.deepEqual(Object.keys(SA_CALLS).sort(), remote.sort())
   })
 

@@ -608,8 +608,8 @@ describe('a handle of the checkpoint service', () => {
   it('refuses what cannot be', async () => {
     assert.equal((await saCkptInitialize({}, undefined)).rc, ais.SA_AIS_ERR_INVALID_PARAM)
     assert.equal((await saCkptInitialize({}, null as never)).rc, ais.SA_AIS_ERR_INVALID_PARAM)
-    const other = await saCkptInitialize({}, { ...VERSION, majorVersion: 2 })
-    assert.deepEqual(other, { rc: ais.SA_AIS_ERR_VERSION, version: VERSION })
+    const other = await saCkptInitialize({}, { ...VERSION, majorVersion: 3 })
+    assert.deepEqual(other, { rc: ais.SA_AIS_ERR_VERSION, version: { ...VERSION, majorVersion: 2, minorVersion: 2 } })
     const service = await Service.start({ saCkptCheckpointOpenCallback: (...args) => told.push(args) })
     const told: unknown[] = []
     const [handle] = service.handles as [bigint]

@@ -84,6 +84,45 @@ for (const place of ['embedded', 'thin'] as const) {
     )
 
     it(
+      'gets the checkpoint version that it asks for, and the functions of B.02',
+      scenario('sa checkpoints', place, async () => {
+        for (const version of [VERSION, { ...VERSION, majorVersion: 2, minorVersion: 2 }]) {
+          const { ckptHandle = 0n, ...result } = await sa.saCkptInitialize({}, { ...version, minorVersion: 1 })
+          assert.deepEqual(result, { ...OK, version })
+          const { checkpointHandle = 0n } = await sa.saCkptCheckpointOpen(ckptHandle, 'a', CHECKPOINT, ALL_FLAGS)
+          for (const free of [sa.saCkptSectionIdFree, sa.saCkptIOVectorElementDataFree]) {
+            assert.deepEqual(await free(checkpointHandle, bytes(1)), OK)
+            assert.equal((await free(checkpointHandle, null as never)).rc, sa.SA_AIS_ERR_INVALID_PARAM)
+            assert.equal((await free(ckptHandle, bytes(1))).rc, sa.SA_AIS_ERR_BAD_HANDLE)
+          }
+          await sa.saCkptFinalize(ckptHandle)
+        }
+      }),
+    )
+
+    it(
+      'gets the limits of events B.03, and frees patterns',
+      scenario('sa events', place, async () => {
+        const version = { ...VERSION, majorVersion: 3 }
+        const { evtHandle = 0n, ...result } = await sa.saEvtInitialize({}, version)
+        assert.deepEqual(result, { ...OK, version })
+        const limits = await Promise.all(([1, 2, 3, 4, 5] as const).map(id => sa.saEvtLimitGet(evtHandle, id)))
+        assert.deepEqual(
+          limits.map(each => each.limitValue),
+          [2 ** 31 - 1, 65_536, 1024, 64, sa.SA_TIME_MAX],
+        )
+        assert.equal((await sa.saEvtLimitGet(evtHandle, 6 as never)).rc, sa.SA_AIS_ERR_INVALID_PARAM)
+        const { channelHandle = 0n } = await sa.saEvtChannelOpen(evtHandle, 'a', ALL_FLAGS)
+        const { eventHandle = 0n } = await sa.saEvtEventAllocate(channelHandle)
+        assert.deepEqual(await sa.saEvtEventPatternFree(eventHandle, []), OK)
+        assert.equal((await sa.saEvtEventPatternFree(eventHandle, null as never)).rc, sa.SA_AIS_ERR_INVALID_PARAM)
+        await sa.saEvtFinalize(evtHandle)
+        assert.equal((await sa.saEvtEventPatternFree(eventHandle, [])).rc, sa.SA_AIS_ERR_BAD_HANDLE)
+        assert.equal((await sa.saEvtLimitGet(evtHandle, 1)).rc, sa.SA_AIS_ERR_BAD_HANDLE)
+      }),
+    )
+
+    it(
       'keeps its active replica after finalizing',
       scenario('sa checkpoints', place, async () => {
         const creationFlags = sa.SA_CKPT_WR_ACTIVE_REPLICA | sa.SA_CKPT_CHECKPOINT_COLLOCATED
@@ -325,7 +364,7 @@ describe('a client whose coordination server restarts', () => {
 
 it('exports the forwarding version of every function that takes a handle of the server', () => {
   const routed = Object.entries(ROUTED_API).filter(
-    ([name]) => !/^saEvtEvent(Free|Attributes|DataGet|Publish)/.test(name),
+    ([name]) => !/^saEvtEvent(Free|PatternFree|Attributes|DataGet|Publish)/.test(name),
   )
   for (const [name, value] of routed) assert.equal(Reflect.get(sa, name), value, name)
 })
