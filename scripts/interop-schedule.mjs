@@ -46,6 +46,7 @@ const COSTS = {
   reload: [30, 0.3],
   replicas: [30, 1],
   rpm: [30, 0.9],
+  'private-node': [15, 1],
   operations: [25, 0.8],
   qdevice: [25, 0.2],
   managers: [20, 0.5],

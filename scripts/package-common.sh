@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Sourced by package-deb.sh and package-rpm.sh. Reads their arguments, and stages the files that both packages have in
-# the temporary folder $root. Sets name, version, corosync, cpu (x64 or arm64), folder (for the result), work and
-# has_libraries.
+# the temporary folder $root. Sets name, version, corosync, cpu (x64 or arm64), folder (for the result), work,
+# has_libraries, interpreter (the installed path of Node.js) and node_version (empty without --node).
 set -euo pipefail
 
 fail() {
@@ -9,16 +9,22 @@ fail() {
   exit "${2:-1}"
 }
 
-usage="usage: $0 [--arch amd64|arm64] [--libraries] [FOLDER]"
+usage="usage: $0 [--arch amd64|arm64] [--libraries] [--node RELEASE] [FOLDER]"
 host_cpu=$(node -p process.arch)
 cpu=$host_cpu
 folder=
 has_libraries=false
+node_release=
 while [ $# -gt 0 ]; do
   case $1 in
     --arch)
       [ $# -gt 1 ] || fail "--arch needs a value; $usage" 2
       cpu=$2
+      shift
+      ;;
+    --node)
+      [[ ${2:--} != -* ]] || fail "--node needs the folder of a Node.js release; $usage" 2
+      node_release=$(realpath -m "$2")
       shift
       ;;
     --libraries) has_libraries=true ;;
@@ -50,6 +56,14 @@ if $has_libraries; then
 fi
 
 name=corosync-ts
+interpreter=/usr/bin/node
+node_version=
+if [ -n "$node_release" ]; then
+  # shellcheck source=scripts/package-node.sh
+  . scripts/package-node.sh
+  check_node
+  interpreter=/usr/lib/$name/node/bin/node
+fi
 version=$(node -p 'require("./package.json").version')
 # The release of corosync whose behaviour it has, for packages that depend on one.
 corosync=$(node --input-type=module -e 'import { COROSYNC_VERSION } from "./dist/src/daemon/version.js"; console.log(COROSYNC_VERSION)')
@@ -63,18 +77,18 @@ root=$work/root
 program=$root/usr/lib/$name
 documents=$root/usr/share/doc/$name
 
-# What npm would install, without what only compilers read.
+# The commands, and every entry point that package.json exports.
 stage_program() {
   mkdir -p "$program"/{conf,dist/programs}
   cp -r bin package.json "$program/"
   install -m 755 packaging/kill-leftovers "$program/"
   cp conf/*.html conf/corosync.conf.example.one-node "$program/conf/"
-  cp -r dist/{exports,src} "$program/dist/"
+  cp -r dist/{commonjs,exports,src,types} "$program/dist/"
   cp dist/programs/*.{js,json,map} "$program/dist/programs/"
   find "$program/dist/src" \( -name '*.map' -o -name '*.d.ts' \) -delete
   find "$program/dist/src" -name '*.js' -exec sed -i '/^\/\/# sourceMappingURL=/d' {} +
-  # A daemon that runs as root takes the system's Node.js, not the first one on the caller's PATH.
-  sed -i '1s|^#!.*|#!/usr/bin/node|' "$program"/bin/*
+  # A daemon that runs as root must not take the first Node.js on the caller's PATH.
+  sed -i "1s|^#!.*|#!$interpreter|" "$program"/bin/*
 }
 
 # What Node.js loads of the run-time dependencies, with the binding for this architecture and glibc alone.
@@ -151,7 +165,7 @@ stage_units() {
   local path
   install -D -m 644 -t "$root$1" packaging/*.service
   for path in packaging/*.default; do install -D -m 644 "$path" "$root$2/$(basename "$path" .default)"; done
-  sed -i "s|/etc/default/|$2/|g" "$root$1"/*.service
+  sed -i "s|/etc/default/|$2/|g; s|/usr/bin/node|$interpreter|g" "$root$1"/*.service
 }
 
 # stage_libraries LIBDIR UNITS: compiles the C libraries, and stages their two packages in $work/libs and $work/dev.
@@ -169,4 +183,5 @@ stage_commands
 stage_system_files
 stage_documents
 stage_dependencies
+[ -z "$node_version" ] || stage_node
 mkdir -p "$folder"

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Makes a Debian package of the built project, and prints its path.
-# usage: scripts/package-deb.sh [--arch amd64|arm64] [--libraries] [FOLDER]
+# usage: scripts/package-deb.sh [--arch amd64|arm64] [--libraries] [--node RELEASE] [FOLDER]
 # The defaults are this machine's architecture and dist/. --libraries adds the packages of the C libraries.
+# --node includes the unpacked release of Node.js in that folder, and uses it instead of the system's.
 # DEBFULLNAME and DEBEMAIL name the maintainer, who otherwise is who builds it.
 
 # shellcheck source=scripts/package-common.sh
@@ -20,12 +21,28 @@ maintainer="${DEBFULLNAME:-corosync-ts} <${DEBEMAIL:-$(id -un)@$(hostname -f 2>/
 printf '%s (%s) unstable; urgency=medium\n\n  * Release %s.\n\n -- %s  %s\n' \
   "$name" "$version" "$version" "$maintainer" "$(date -uRd "@$SOURCE_DATE_EPOCH")" | gzip -9n >"$documents/changelog.gz"
 
+# newest_symbol_version PREFIX FILE...: 2.28 if the files need GLIBC_2.17 and GLIBC_2.28.
+newest_symbol_version() {
+  readelf --version-info "${@:2}" | grep -oP "$1"'_\K[\d.]+' | sort -V | tail -n 1
+}
+
+runtime='nodejs (>= 20.19), libc6 (>= 2.25), libstdc++6'
+if [ -n "$node_version" ]; then
+  # dpkg-shlibdeps would need the libraries of the package's architecture on this machine.
+  mapfile -t binaries < <(find "$program" -type f \( -name node -o -name '*.node' \))
+  symbol=GLIBCXX_$(newest_symbol_version GLIBCXX "${binaries[@]}")
+  gcc=$(dpkg-query --control-show "libstdc++6:$(dpkg --print-architecture)" symbols | sed -n "s/^ $symbol@$symbol //p")
+  [ -n "$gcc" ] || fail "--node: this Node.js needs $symbol; build the package on a Debian release that has it"
+  runtime="libc6 (>= $(newest_symbol_version GLIBC "${binaries[@]}")), libstdc++6 (>= $gcc), libgcc-s1 | libgcc1"
+  [[ $(needed_libraries "$root$interpreter") != *libatomic* ]] || runtime+=', libatomic1'
+fi
+
 # build_package TREE NAME CONTROL
 build_package() {
   local package=$folder/${2}_${version}_$architecture.deb
   sed -e "s|@VERSION@|$version|; s|@ARCHITECTURE@|$architecture|; s|@MAINTAINER@|$maintainer|" \
     -e "s|@SIZE@|$(du -sk --exclude=DEBIAN "$1" | cut -f1)|" \
-    -e "s|@COROSYNC@|$corosync|g; s|@GLIBC@|${glibc:-}|" \
+    -e "s|@COROSYNC@|$corosync|g; s|@GLIBC@|${glibc:-}|; s/@RUNTIME@/$runtime/" \
     "$3" >"$1/DEBIAN/control"
   (cd "$1" && find . \( -path ./DEBIAN -o -path ./etc \) -prune -o -type f -printf '%P\0' | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
   dpkg-deb --root-owner-group --build "$1" "$package" >/dev/null
@@ -35,7 +52,8 @@ build_package() {
 mkdir "$root/DEBIAN"
 example_sum=$(grep -v '^#' conf/corosync.conf.example.one-node | md5sum)
 for script in preinst postinst prerm postrm; do
-  sed -e '/^#COMMON#$/{r packaging/deb/common.sh' -e 'd}' "packaging/deb/$script" | sed "s|@EXAMPLE_SUM@|$example_sum|" >"$root/DEBIAN/$script"
+  sed -e '/^#COMMON#$/{r packaging/deb/common.sh' -e 'd}' "packaging/deb/$script" \
+    | sed "s|@EXAMPLE_SUM@|$example_sum|; s|/usr/bin/node|$interpreter|" >"$root/DEBIAN/$script"
   chmod 755 "$root/DEBIAN/$script"
 done
 (cd "$root" && find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles)
@@ -45,7 +63,7 @@ $has_libraries || exit 0
 stage_libraries "/usr/lib/$triplet" "$units"
 libraries=("$work/libs/usr/lib/$triplet"/*)
 chmod 644 "${libraries[@]}"
-glibc=$(readelf --version-info "${libraries[@]}" | grep -oP 'GLIBC_\K[\d.]+' | sort -V | tail -n 1)
+glibc=$(newest_symbol_version GLIBC "${libraries[@]}")
 install -D -m 755 -t "$work/libs/DEBIAN" packaging/deb/libs/post{inst,rm}
 install -m 644 packaging/deb/libs/triggers "$work/libs/DEBIAN/"
 printf '%s\n' "${libraries[@]##*/}" | sed -En "s/^(.*)\.so\.([0-9]+)$/\1 \2 $name-libs (>= $version)/p" >"$work/libs/DEBIAN/shlibs"

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Makes an rpm of the built project for RHEL and SUSE, and prints its path. It needs rpmbuild, on any distribution.
-# usage: scripts/package-rpm.sh [--arch amd64|arm64] [--libraries] [FOLDER]
+# usage: scripts/package-rpm.sh [--arch amd64|arm64] [--libraries] [--node RELEASE] [FOLDER]
 # The defaults are this machine's architecture and dist/. --libraries adds the packages of the C libraries.
+# --node includes the unpacked release of Node.js in that folder, and uses it instead of the system's.
 # RPM_PACKAGER names the packager, who otherwise is who builds it. RPM_PAYLOAD selects the compression, as in w0.ufdio.
 
 # shellcheck source=scripts/package-common.sh
@@ -35,6 +36,7 @@ rpmbuild -bb --quiet --target "$architecture-linux" "$libraries" libraries \
   --define "_topdir $work/rpm" --define "_rpmdir $folder" --define '_rpmfilename %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm' \
   --define "_binary_payload ${RPM_PAYLOAD:-w6.xzdio}" \
   --define "staged $root" --define "package_version $version" --define "corosync_version $corosync" \
+  --define "interpreter $interpreter" ${node_version:+--define "node_version $node_version"} \
   --define "packager ${RPM_PACKAGER:-corosync-ts <$(id -un)@$(uname -n)>}" \
   --define "release_date $(LC_ALL=C date -ud "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')" \
   packaging/rpm/corosync-ts.spec >&2

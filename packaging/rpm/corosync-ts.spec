@@ -10,7 +10,7 @@
 %global __os_install_post %{nil}
 %global debug_package %{nil}
 %global _build_id_links none
-# The binding is private, and the documents need nothing.
+# The binding and Node.js are private, and the documents need nothing.
 %global __provides_exclude_from ^%{program}/
 %global __requires_exclude_from ^/usr/share/doc/
 
@@ -21,9 +21,13 @@ Summary:        Cluster engine: membership, ordered messages and quorum
 License:        BSD-3-Clause AND MIT
 Group:          Productivity/Clustering/HA
 
+%if %{defined node_version}
+Provides:       bundled(nodejs) = %{node_version}
+%else
 # The second name is that of NodeSource's packages.
 Requires:       (nodejs(engine) >= 20.19 or nodejs >= 2:20.19)
-Requires(post): /usr/bin/node
+Requires(post): %{interpreter}
+%endif
 Recommends:     logrotate
 Provides:       corosync = %{corosync_version}
 Provides:       corosync%{?_isa} = %{corosync_version}
@@ -73,7 +77,7 @@ find '%{buildroot}' -name '*.node' -exec chmod 755 {} +
 
 %post
 # Builds the compile cache for this host's Node.js. Without it, the commands start more slowly.
-/usr/bin/node %{program}/bin/compile.cjs || :
+%{interpreter} %{program}/bin/compile.cjs || :
 
 %preun
 if [ "$1" -eq 0 ]; then

@@ -98,6 +98,12 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     }
   })
 
+  it('has every entry point that package.json exports', async () => {
+    const script = `cd /usr/lib/corosync-ts; ls $(grep -o '[.]/dist/[^"]*' package.json)
+      node -e "for (const name of ['', '/sa', '/testing', '/client']) require('corosync-ts' + name)"`
+    await succeeds('sh', '-ec', script)
+  })
+
   it('tells modules and their lines in errors', async () => {
     const failing = `require('/usr/lib/corosync-ts/bin/start.cjs')(['cli/corosync'], ({ main }) =>
       main(null).catch(error => console.log(error.stack)))`
