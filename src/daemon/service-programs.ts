@@ -1,14 +1,15 @@
 // Programs that the daemon starts for an old-style file: with `service { name: pacemaker ver: 0 }` pacemaker starts and
 // stops together with corosync; with `ver: 1` the host starts it (spec: config 9). In: the file's service sections, the
-// times at which the node is ready and at which it shuts down. Out: child processes, log lines. Must not know: the
-// cluster.
+// times at which the node is ready and at which it shuts down. Out: child processes or systemd units, log lines. Must
+// not know: the cluster.
 
-import { type ChildProcess, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { STARTED_PROGRAMS } from '../engine/config/refusals.js'
 import type { ServiceDeclaration } from '../engine/config/types.js'
 import type { Logger } from '../runtime/log/logger.js'
+import { ProgramUnit } from './program-unit.js'
 
 /** Directories of system programs, which may be missing from the daemon's PATH. */
 const SYSTEM_DIRECTORIES = ['/usr/local/sbin', '/usr/sbin', '/sbin', '/usr/local/bin', '/usr/bin', '/bin']
@@ -22,11 +23,24 @@ export function programPath(path: string | undefined): string {
  * long.
  */
 export const PROGRAM_STOP_MS = 30 * 60_000
+/** systemctl fails for a moment while systemd restarts itself. */
+const STOP_RETRY_MS = 5000
+
+/** The unit that pacemaker.service requires. Under any other one, starting it would start a second daemon. */
+const REQUIRED_UNIT = 'corosync.service'
+
+interface RunningProgram {
+  /** For log lines: `pid=N` or `unit=NAME`. */
+  readonly identity: string
+  stop(): void
+}
 
 export interface ServiceProgramsOptions {
   readonly services: readonly ServiceDeclaration[]
   /** The directories to search for programs, in the format of PATH. */
   readonly path: string
+  /** The systemd unit of this daemon. */
+  readonly unit?: string | undefined
   readonly logger: Logger
   readonly stopMs?: number
 }
@@ -50,7 +64,7 @@ export function together(...all: readonly DaemonPrograms[]): DaemonPrograms {
 
 export class ServicePrograms {
   readonly #options: ServiceProgramsOptions
-  readonly #running = new Map<string, ChildProcess>()
+  readonly #running = new Map<string, RunningProgram>()
   #started = false
   #stopping = false
   /** Resolves the promise that waits until the last program has stopped. */
@@ -68,14 +82,12 @@ export class ServicePrograms {
   start(): void {
     if (this.#started || this.#stopping) return
     this.#started = true
-    const { services, logger } = this.#options
+    const { services, unit, path } = this.#options
     for (const { name, version } of services) {
       const program = STARTED_PROGRAMS.get(name)
-      if (program === undefined || version !== 0) continue
-      const file = this.#find(program)
-      if (file === undefined) {
-        logger.log('error', 'MAIN', `service ${name}: ${program} is not installed on this host and is not started.`)
-      } else this.#start(program, file)
+      if (program === undefined || version !== 0 || this.#running.has(program)) continue
+      if (unit === REQUIRED_UNIT) this.#startUnit(name, program, new ProgramUnit(`${name}.service`, path))
+      else this.#startChild(name, program)
     }
   }
 
@@ -87,29 +99,60 @@ export class ServicePrograms {
     const ended = new Promise<void>(resolve => {
       this.#allEnded = resolve
     })
-    for (const [program, child] of this.#running) {
-      logger.log('notice', 'MAIN', `Stopping ${program} before this node leaves the ring. pid=${child.pid}`)
-      child.kill('SIGTERM')
+    for (const [program, { identity, stop }] of this.#running) {
+      logger.log('notice', 'MAIN', `Stopping ${program} before this node leaves the ring. ${identity}`)
+      stop()
     }
     const timer = setTimeout(this.#allEnded, stopMs)
     await ended
     clearTimeout(timer)
-    for (const [program, child] of this.#running) {
+    for (const [program, { identity }] of this.#running) {
       logger.log(
         'error',
         'MAIN',
-        `${program} did not stop within ${stopMs} ms; this node leaves the ring without waiting for it. pid=${child.pid}`,
+        `${program} did not stop within ${stopMs} ms; this node leaves the ring without waiting for it. ${identity}`,
       )
     }
   }
 
-  #start(program: string, file: string): void {
+  #startUnit(name: string, program: string, unit: ProgramUnit): void {
     const { logger } = this.#options
+    const identity = `unit=${unit.name}`
+    const requested = unit.start().then(
+      () => logger.log('notice', 'MAIN', `systemd starts ${program}. ${identity}`),
+      ({ message }) => {
+        if (this.#stopping) return
+        logger.log('notice', 'MAIN', `Starting ${program} without systemd: ${message}`)
+        this.#running.delete(program)
+        this.#startChild(name, program)
+      },
+    )
+    const stop = async (): Promise<void> => {
+      await requested
+      try {
+        await unit.stop()
+        this.#ended(program, `has stopped. ${identity}`)
+      } catch (error) {
+        // The program may still need the ring to stop its resources. The time limit of stop() ends the retries.
+        logger.log('error', 'MAIN', `Cannot stop ${unit.name}; retrying: ${(error as Error).message}`)
+        setTimeout(stop, STOP_RETRY_MS).unref()
+      }
+    }
+    this.#running.set(program, { identity, stop })
+  }
+
+  #startChild(name: string, program: string): void {
+    const { logger } = this.#options
+    const file = this.#find(program)
+    if (file === undefined) {
+      logger.log('error', 'MAIN', `service ${name}: ${program} is not installed on this host and is not started.`)
+      return
+    }
     // A separate session, so that signals of the terminal reach only the daemon.
     const child = spawn(file, [], { detached: true, stdio: 'ignore' })
     child.on('error', error => this.#ended(program, `could not be started: ${error.message}`))
     if (child.pid === undefined) return
-    this.#running.set(program, child)
+    this.#running.set(program, { identity: `pid=${child.pid}`, stop: () => child.kill('SIGTERM') })
     logger.log('notice', 'MAIN', `Started ${file}. pid=${child.pid}`)
     child.on('exit', (code, signal) => {
       this.#ended(

@@ -125,7 +125,8 @@ export async function start({
   const recording = recordFile === undefined ? undefined : record(recordFile, configuration.nodeId, logger)
   const configFile = resolve(directory, path)
   const { services, availability, ipcPrefix } = configuration
-  const programs = new ServicePrograms({ services, path: programPath(environment.PATH), logger })
+  const unit = environment.COROSYNC_AMF_SYSTEMD_UNIT
+  const programs = new ServicePrograms({ services, unit, path: programPath(environment.PATH), logger })
   const agent =
     availability && new AvailabilityAgent({ logger, ipcPrefix, file: resolve(directory, availability.file) })
   const clients = agent === undefined ? programs : together(agent, programs)

@@ -39,13 +39,17 @@ afterEach(async () => {
   rmSync(folder, { recursive: true })
 })
 
-function install(script: string): void {
-  const file = join(folder, 'pacemakerd')
+function install(script: string, name = 'pacemakerd'): void {
+  const file = join(folder, name)
   writeFileSync(file, `#!/bin/sh\ncd ${folder}\n${script}`)
   chmodSync(file, 0o755)
 }
 
-function create(services: readonly (readonly [name: string, version: number])[], stopMs?: number): ServicePrograms {
+function create(
+  services: readonly (readonly [name: string, version: number])[],
+  stopMs?: number,
+  unit?: string,
+): ServicePrograms {
   const logger = new Logger({
     speaker: { pid: 1, host: 'test' },
     now: Date.now,
@@ -55,6 +59,7 @@ function create(services: readonly (readonly [name: string, version: number])[],
   programs = new ServicePrograms({
     services: services.map(([name, version]) => ({ name, version, place: PLACE })),
     path: folder,
+    unit,
     logger,
     ...(stopMs === undefined ? {} : { stopMs }),
   })
@@ -134,6 +139,44 @@ describe('a program of a service section', () => {
     )
     writeFileSync(join(folder, 'go'), '')
     await eventually(() => !started.running)
+  })
+})
+
+describe('a program of a service section under systemd', () => {
+  function start(systemctl: string, unit = 'corosync.service', stopMs?: number): ServicePrograms {
+    install(OBEDIENT)
+    install(`echo $1 >> story\n${systemctl}`, 'systemctl')
+    const started = create([['pacemaker', 0]], stopMs, unit)
+    started.start()
+    return started
+  }
+
+  it('starts and stops as its unit, and not as a child', async () => {
+    await start('echo active').stop()
+    assert.equal(story(), 'start\nshow\nstop\n')
+  })
+
+  it('is not stopped again after systemd has stopped it', async () => {
+    await start('echo inactive').stop()
+    assert.equal(story(), 'start\nshow\n')
+  })
+
+  it('does not count as stopped when systemctl fails', async () => {
+    const started = start('[ $1 = start ]', 'corosync.service', 1)
+    await started.stop()
+    await eventually(() => lines.some(line => line.includes('Cannot stop pacemaker.service')))
+    assert.equal(started.running, true)
+  })
+
+  it('is a child if its unit is masked', async () => {
+    start('echo Unit is masked. >&2; exit 1')
+    await eventually(() => story() === 'start\nstarted\n')
+    assert.match(lines[0]!, /without systemd: Unit is masked/)
+  })
+
+  it('is a child if the daemon has a unit of another name', async () => {
+    start('', 'openais.service')
+    await eventually(() => story() === 'started\n')
   })
 })
 
