@@ -134,6 +134,11 @@ await runNamed(
       file: 'dist/test/support/systemd/campaign.js',
     },
     {
+      name: 'manuals',
+      what: 'packages with their own Node.js on stock Debian in qemu guests: /etc/ais, a C program, Pacemaker, reboots',
+      file: 'dist/test/support/manuals/campaign.js',
+    },
+    {
       name: 'iba',
       what: 'transport iba on software RoCE in qemu guests, with corosync 1.4 and 2.4 if they are installed',
       file: 'dist/test/support/rdma/campaign.js',

@@ -1,5 +1,5 @@
 // A running qemu guest. In: shell scripts, for GUEST_SHELL on its second serial port. Out: their output, and the lines
-// of its console. Its disks are the same at each boot.
+// of its console. Its disks are the same at each boot, unless `keepsWrites` is set.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
@@ -10,6 +10,7 @@ import type { GuestImage } from './guest-image.js'
 /** Software emulation is slow. */
 const WAIT_MS = 300_000
 const POLL_MS = 20
+const LOG_LINES = 60
 const KERNEL_OPTIONS = 'console=ttyS0 quiet no_timer_check panic=-1 printk.devkmsg=on systemd.unit=campaign.target'
 
 /** Runs each line, which is a script in base64, and reports its exit code. */
@@ -32,17 +33,18 @@ export class QemuGuest {
   isRunning = true
 
   constructor(
-    image: GuestImage & { readonly disks: readonly string[] },
+    image: GuestImage & { readonly disks: readonly string[]; readonly keepsWrites?: boolean },
     accel: string,
     devices: readonly string[] = [],
   ) {
+    const mode = image.keepsWrites ? 'cache=unsafe' : 'snapshot=on'
     this.#qemu = spawn(
       'qemu-system-x86_64',
       [
         ...['-accel', accel, '-m', '768', '-nodefaults', '-nic', 'none', '-display', 'none', '-no-reboot'],
         ...['-serial', 'stdio', '-chardev', 'socket,id=shell,fd=3', '-serial', 'chardev:shell'],
         ...['-kernel', image.kernel, '-initrd', image.initramfs, '-append', KERNEL_OPTIONS],
-        ...image.disks.flatMap(disk => ['-drive', `file=${disk},format=raw,if=virtio,snapshot=on`]),
+        ...image.disks.flatMap(disk => ['-drive', `file=${disk},format=raw,if=virtio,${mode}`]),
         ...devices,
       ],
       { stdio: ['pipe', 'pipe', 'inherit', 'pipe'] },
@@ -63,8 +65,8 @@ export class QemuGuest {
 
   readonly powerOff = (): void => void this.#qemu.kill('SIGKILL')
 
-  async waitFor(what: string, isMet: () => boolean | Promise<boolean>): Promise<void> {
-    for (const deadline = performance.now() + WAIT_MS; !(await isMet()); await pause(POLL_MS)) {
+  async waitFor(what: string, isMet: () => boolean | Promise<boolean>, timeoutMs = WAIT_MS): Promise<void> {
+    for (const deadline = performance.now() + timeoutMs; !(await isMet()); await pause(POLL_MS)) {
       if (!this.isRunning) throw new Error(`the guest went down while waiting for ${what}`)
       if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`)
     }
@@ -98,6 +100,14 @@ export class QemuGuest {
   /** Repeats a command until it succeeds. */
   until(command: string): Promise<void> {
     return this.waitFor(command, async () => (await this.attempt(`{ ${command}; } || ! sleep 1`)).code === 0)
+  }
+
+  /** The end of the console and of the journal. */
+  async logs(): Promise<string> {
+    const journal = this.run(`journalctl -o short-monotonic -n ${LOG_LINES}`)
+    return [...this.console.slice(-LOG_LINES), await journal.catch(({ message }) => `no journal: ${message}`)].join(
+      '\n',
+    )
   }
 
   async write(path: string, text: string): Promise<void> {

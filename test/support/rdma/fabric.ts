@@ -1,12 +1,12 @@
 // qemu guests with software RoCE on two Ethernet segments (spec: iba 10). Guest N has 10.0.R.N on ring R. Each segment
 // is a hub in this process, which can drop frames. The guests have this build, and the old daemons that are installed.
 
-import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { GUEST_SHELL, QemuGuest } from '../qemu/guest.js'
 import { buildInitramfs, type GuestImage, PROJECT, run } from '../qemu/guest-image.js'
+import { Segment } from '../qemu/segment.js'
 
 export const LEGACY_PREFIXES = { '1.4': process.env.COROSYNC_LEGACY_14, '2.4': process.env.COROSYNC_LEGACY_24 }
 const LIBRARIES = '/usr/lib/x86_64-linux-gnu'
@@ -64,22 +64,6 @@ wait`,
   })
 }
 
-export class Segment {
-  /** The share of frames that are lost. */
-  loss = 0
-  readonly socket = createSocket({ type: 'udp4', recvBufferSize: 4 << 20 })
-
-  constructor() {
-    const ports = new Set<number>()
-    this.socket.on('message', (frame, sender) => {
-      ports.add(sender.port)
-      if (Math.random() < this.loss) return
-      for (const port of ports) if (port !== sender.port) this.socket.send(frame, port, '127.0.0.1')
-    })
-    this.socket.bind(0, '127.0.0.1').unref()
-  }
-}
-
 export interface Fabric {
   readonly guests: readonly QemuGuest[]
   readonly segments: readonly Segment[]
@@ -89,10 +73,7 @@ export async function bootFabric(image: GuestImage, count: number, accel: string
   const segments = [new Segment(), new Segment()]
   await Promise.all(segments.map(({ socket }) => once(socket, 'listening')))
   const boot = async (node: number): Promise<QemuGuest> => {
-    const devices = segments.flatMap(({ socket }, ring) => [
-      ...['-netdev', `socket,id=n${ring},udp=127.0.0.1:${socket.address().port},localaddr=127.0.0.1:0`],
-      ...['-device', `virtio-net-pci,netdev=n${ring},mac=52:54:00:00:0${ring}:0${node},romfile=`],
-    ])
+    const devices = segments.flatMap((segment, ring) => segment.device(node, ring))
     const guest = new QemuGuest({ ...image, disks: [] }, accel, devices)
     await guest.reply('the boot').catch(error => Promise.reject(new Error(`${error}\n${guest.console.join('\n')}`)))
     await guest.run(`for r in 0 1; do

@@ -10,18 +10,10 @@ import { GuestNode } from './node.js'
 import { buildQemuGuest, type SystemdImage } from './root-disk.js'
 import { SCENARIOS } from './scenarios.js'
 
-const LOG_LINES = 60
-
 const options = readOptions({
   only: { type: 'string', default: Object.keys(SCENARIOS).join(',') },
   accel: { type: 'string', default: 'tcg' },
 })
-
-async function printLogs(guest: QemuGuest): Promise<void> {
-  console.log(guest.console.slice(-LOG_LINES).join('\n'))
-  const journal = guest.run(`journalctl -o short-monotonic -n ${LOG_LINES}`)
-  console.log(await journal.catch(({ message }) => `no journal: ${message}`))
-}
 
 /** Returns the scenarios that have failed. They share a guest until one fails or takes it down. */
 async function runScenarios(image: SystemdImage, names: readonly string[]): Promise<string[]> {
@@ -38,7 +30,7 @@ async function runScenarios(image: SystemdImage, names: readonly string[]): Prom
     } catch (error) {
       failed.push(name)
       console.log(`  FAILED: ${(error as Error).stack}`)
-      await printLogs(guest!)
+      console.log(await guest!.logs())
       guest!.powerOff()
       guest = undefined
     }
