@@ -11,7 +11,7 @@ CFLAGS ?= -O2 -g
 WARNINGS ?= -Wall -Wextra -Werror
 
 HEADERS := $(wildcard include/corosync/*.h)
-COMMON := $(patsubst %,$(BUILD)/src/%.o,message call transport connection service)
+COMMON := $(patsubst %,$(BUILD)/src/%.o,message call transport connection fencing service)
 objects = $(patsubst %.c,$(BUILD)/%.o,$(wildcard $(1:%=src/%.c) $(1:%=generated/%.c)))
 
 # The symbol versions of openais 1.1 and corosync 1.4. Programs that were linked against those require them.
@@ -44,7 +44,7 @@ all: $(BUILD)/lib/$(soname).0.0
 $(BUILD)/lib/$(soname).0.0: $(call objects,$3) $(COMMON)
 	@mkdir -p $$(@D)
 	@echo '$(foreach service,$3,$(symbols_$(service)))' > $(BUILD)/$(soname).map
-	$$(CC) -shared -pthread $$(CFLAGS) $$(LDFLAGS) -Wl,-z,nodelete,-soname,$(soname),--version-script,$(BUILD)/$(soname).map -o $$@ $$^
+	$$(CC) -shared -pthread $$(CFLAGS) $$(LDFLAGS) -Wl,-z,nodelete,-soname,$(soname),--version-script,$(BUILD)/$(soname).map -o $$@ $$^ -ldl
 	@for link in $(soname) $(1:%=lib%.so); do ln -sf $$(@F) $$(@D)/$$$$link; done
 endef
 

@@ -100,6 +100,12 @@ await runNamed(
       usage: '[FAULTS|each [SEED [TITLE_PATTERN [FAULT_PATTERN]]]]',
     },
     {
+      name: 'c-failover',
+      what: 'the failover example in C on three hosts, through pauses, cuts and kills; needs root',
+      file: 'dist/test/support/saforum/failover-campaign.js',
+      usage: '[FAULTS]',
+    },
+    {
       name: 'clients',
       what: 'clients of three real nodes over TLS: kills, freezes, partitions, restarts, and the pause of writes; needs root',
       file: 'dist/test/support/client-faults/campaign.js',

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "connection.h"
+#include "fencing.h"
 
 /* The server would close the connection after a longer request. */
 #define TEXT_BYTES_MAX (1u << 20)
@@ -77,6 +78,7 @@ void call_begin(struct call *call, const char *name)
 	static atomic_uint last_id;
 
 	*call = (struct call){ .rc = SA_AIS_OK, .id = ++last_id, .is_watched = may_time_out(name) };
+	call->is_checkpoint_change = is_checkpoint_change(name);
 	begin_object(call, NULL);
 	put_number(call, "id", call->id);
 	put_word(call, "call", name);
@@ -106,6 +108,8 @@ bool call_run(struct call *call)
 	add_text(call, "}}");
 	if (call->rc == SA_AIS_OK && call->connection == NULL)
 		connection_choose(call);
+	if (call->rc == SA_AIS_OK && call->is_checkpoint_change && is_fenced() && !connection_is_closed(call->connection))
+		call->rc = SA_AIS_ERR_ACCESS;
 	if (call->rc != SA_AIS_OK)
 		return false;
 	pthread_cleanup_push(call_cleanup, call);

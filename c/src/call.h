@@ -24,6 +24,7 @@ struct call {
 	bool must_be_sent;
 	/* The caller does not wait for the reply. */
 	bool is_posted;
+	bool is_checkpoint_change;
 	/* The deadline has passed, and a background thread has taken over the request. */
 	bool is_abandoned;
 	struct buffer text;

@@ -1,11 +1,14 @@
 #include "connection.h"
 
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+#include "fencing.h"
 
 /* How long a call without a timeout waits before it pings the server, and then for the response. */
 #define PING_AFTER_MS 2000
@@ -117,6 +120,8 @@ static void deliver(struct connection *connection, struct message *message)
 
 		if (session != NULL)
 			set_readable(session, integer_of(field(message->root, "pending")));
+	} else if (is_text(event, "sa.lock")) {
+		fencing_record(find_locked(integer_of(field(message->root, "handle"))), message->root);
 	} else if (event == NULL) {
 		uint64_t id = integer_of(field(message->root, "id"));
 		struct waiter *waiter = connection->waiters;
@@ -243,6 +248,15 @@ struct connection *connection_share(struct connection *connection)
 	share_locked(connection);
 	unlock_state();
 	return connection;
+}
+
+bool connection_is_closed(const struct connection *connection)
+{
+	int cancellation = defer_cancellation();
+	bool is_closed = poll(&(struct pollfd){ .fd = connection->fd, .events = POLLRDHUP }, 1, 0) > 0;
+
+	pthread_setcancelstate(cancellation, NULL);
+	return is_closed;
 }
 
 void connection_release(struct connection *connection)
@@ -435,10 +449,22 @@ bool session_end(struct session *session)
 	if (is_first) {
 		session->is_finalized = true;
 		session->references--;
+		fencing_forget(session);
 		set_readable(session, true);
 	}
 	unlock_state();
 	return is_first;
+}
+
+bool has_disconnected_locks(void)
+{
+	bool is_found = false;
+
+	lock_state();
+	for (struct session *session = sessions; session != NULL && !is_found; session = session->next)
+		is_found = session->locks > 0 && !session->is_finalized && connection_is_closed(session->connection);
+	unlock_state();
+	return is_found;
 }
 
 void session_release(struct session *session)

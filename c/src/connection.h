@@ -20,6 +20,8 @@ struct session {
 	int fd;
 	void *_Atomic context;
 	_Atomic bool is_finalized;
+	/* The number of its locks in fencing.c. */
+	size_t locks;
 	unsigned references;
 	struct session *next;
 };
@@ -35,6 +37,8 @@ int defer_cancellation(void);
 SaAisErrorT connection_open(struct connection **connection, int64_t deadline_ms);
 void connection_choose(struct call *call);
 struct connection *connection_share(struct connection *connection);
+/* Asks the socket, because the reader thread may not have run yet. */
+bool connection_is_closed(const struct connection *connection);
 void connection_release(struct connection *connection);
 /* Sets the call's reply, unless the connection is lost. Fails the call with TIMEOUT at its deadline, or if it is
  * watched and the server is frozen. The wait for the reply is a cancellation point. */
@@ -47,5 +51,7 @@ struct session *session_find(const struct service *service, uint64_t handle);
 /* Invalidates the handle, and wakes the threads that wait for callbacks. False if another thread has done so. */
 bool session_end(struct session *session);
 void session_release(struct session *session);
+/* True if a session that is not finalized had a lock when its connection was lost. */
+bool has_disconnected_locks(void);
 
 #endif

@@ -8,6 +8,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "fencing.h"
+
 #define CONNECT_RETRY_MS 50
 
 static void begin_on(struct call *call, const struct session *session, const char *name)
@@ -85,6 +87,7 @@ static SaAisErrorT open_session(struct session *session, const void *callbacks, 
 	if (service->initializing != NULL)
 		service->initializing(&call);
 	call_fail(&call, connect_for(service, &call.connection));
+	fencing_prepare(&call, service->initialize);
 	if (call_run(&call)) {
 		session->handle = integer_of(call_result(&call, service->handle));
 		session->connection = connection_share(call.connection);

@@ -1,6 +1,7 @@
 /*
  * Stateful failover. Run this on each node: the process that holds the lock counts, and saves each number in a
  * checkpoint before it prints it. When that process or its node dies, a standby continues with the next number.
+ * A process that has lost the lock, for example while its host was paused, gets an error from its next write.
  *
  *   cc -o failover failover.c -lsaCkpt -lsaLck
  */

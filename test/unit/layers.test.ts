@@ -54,7 +54,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library/availability': `engine/config runtime/observe library/core library/replication library/calls
                            library/coordination`,
   'library/saforum':      `engine/config engine/services library/codecs library/core library/remote library/calls
-                           library/coordination library/evs library/supervision library/availability`,
+                           library/replication library/coordination library/evs library/supervision library/availability`,
   'library/backup':       `engine/services library/codecs library/core library/replication
                            library/coordination library/availability library/saforum`,
   'library/services':     `engine/services runtime/observe library/core library/calls library/coordination
@@ -91,7 +91,7 @@ const PARTS: Readonly<Record<string, string>> = {
   'library/coordination': 'state common replica client compat service locks maps queues channels calls server',
   'library/health':       'explain .',
   'library/availability': 'manager agent .',
-  'library/saforum':      'common amf ckpt clm evs evt lck msg sam tmr calls remote',
+  'library/saforum':      'common fencing amf ckpt clm evs evt lck msg sam tmr calls remote',
 }
 
 /**
@@ -106,7 +106,7 @@ const PURE = [
   /^library\/replication\/(consensus|machine|majority|optimistic|upgrade)\//,
   /^library\/coordination\/(state\/|locks\/kind$|maps\/(catch-up|change-queue|commands|counter|entry-(copies|owners|record|store|view)|history|legacy|mass-delete|snapshot)$)/,
   /^library\/(coordination\/\w+|saforum\/\w+|evs)\/state$/,
-  /^library\/saforum\/(ckpt\/(attributes|content|layout|sections)|evt\/(filters|messages|queue)|lck\/(commands|locks))$/,
+  /^library\/saforum\/(ckpt\/(attributes|content|layout|sections)|evt\/(filters|messages|queue)|lck\/(commands|locks|writers))$/,
   /^library\/coordination\/queues\/(commands|content|deduplication|job-records|layout|order|queue-set|records|snapshot)$/,
   /^library\/saforum\/msg\/(commands|flow|groups|line|queues|requests|snapshot)$/,
   /^library\/membership\/(changes|gossip|list-editor|member-checks|messages|node-list)$/,

@@ -332,6 +332,7 @@ export const SCHEMA: readonly KeySchema[] = [
   key('aisexec.group', 'str', '1', '', 'none', 'silent', 'Unused since 1.0.'),
   key('aisexec.defaultservices', 'str', '1', 'yes', 'none', 'warn', '`no` disabled the built-in services in 1.x; ignored.'),
   key('amf.mode', 'str', '1 project', 'disabled', 'start', 'honour', '`enabled` starts the agent of the availability manager with the daemon. Without `totem.secauth`, any host that can reach the ring can then run commands as root, which causes a warning.', { words: { words: ['enabled', 'disabled'], check: 'warned', reason: '' } }),
+  key('lock.orphan_on_close', 'str', 'project', 'no', 'live', 'honour', 'Whether `saLckResourceClose` and `saLckFinalize` leave a lock with `SA_LCK_LOCK_ORPHAN` as an orphan, as in openais, instead of releasing it. Each `saLckInitialize` reads the key. It needs feature level 5.', { words: YES_NO }),
   key('event.**', 'str', '1', '', 'none', 'silent', 'Event service of openais.'),
 ]
 

@@ -7,6 +7,8 @@ export const CHUNK_OVERHEAD_BYTES = 256
 
 /** Throws a RangeError for a frame above `maxBytes`. */
 export class FrameReader {
+  /** The number of frames that were returned. */
+  count = 0
   readonly #maxBytes: number
   readonly #chunks: Uint8Array[] = []
   #bytes = 0
@@ -47,6 +49,7 @@ export class FrameReader {
     const length = readU32(this.#peek(), 0, true)
     if (length > this.#maxBytes) throw new RangeError(`a frame of ${length} bytes is too long`)
     if (this.#bytes < 4 + length) return undefined
+    this.count++
     const { buffer, byteOffset } = this.#cut(4 + length)
     // Not a Buffer: its `slice` does not copy, so decoded values would share memory with the frame.
     return new Uint8Array(buffer, byteOffset + 4, length)

@@ -9,6 +9,7 @@ import type { ClusterHandle } from '../core/handle.js'
 import type { CallMessage } from './messages.js'
 
 export const SESSION_HANDLES_MAX = 65_536
+const RECEIVE_POLL_MS = 5
 
 export interface RunningCall {
   readonly session: CallSession
@@ -65,6 +66,7 @@ export interface CallSessionOptions {
   readonly notify: (message: { readonly event: string } & CallMessage) => void
   /** Resolves when the client has few unread replies, or has disconnected. */
   readonly drained?: (() => Promise<void>) | undefined
+  readonly frames?: { readonly count: number; readonly bufferedBytes: number } | undefined
 }
 
 export class CallSession implements CallSessionOptions {
@@ -77,6 +79,7 @@ export class CallSession implements CallSessionOptions {
   readonly authorize: CallSessionOptions['authorize']
   readonly notify: CallSessionOptions['notify']
   readonly drained: CallSessionOptions['drained']
+  readonly frames: CallSessionOptions['frames']
   readonly #handles = new Map<number, SessionResource>()
   readonly #states = new Map<string, SessionResource>()
   #lastHandle = 0
@@ -92,6 +95,15 @@ export class CallSession implements CallSessionOptions {
     this.authorize = options.authorize
     this.notify = options.notify
     this.drained = options.drained
+    this.frames = options.frames
+  }
+
+  /** Resolves when the request that has arrived in part, if there is one, has started. */
+  async received(): Promise<void> {
+    const { frames } = this
+    const count = frames?.count
+    while (frames?.bufferedBytes && frames.count === count && !this.#isClosed)
+      await new Promise(resolve => setTimeout(resolve, RECEIVE_POLL_MS))
   }
 
   get handleCount(): number {

@@ -239,6 +239,18 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a read ignores the time of the state', set('reads-hide-expired-entries', '0')],
     ],
   }),
+  ...caughtIn('saforum/fencing', {
+    'is refused until it regains the lock': [
+      ['a former holder repeats its revoked write', skip('lost-lock-ends-changes')],
+      ['a checkpoint accepts a revoked write', skip('ended-epoch-refuses-changes')],
+    ],
+    'waits until a write with an unknown result is revoked': [
+      ['a writer does not mark its locks', skip('confirm-locks-in-epoch')],
+      ['a lock is granted without a revocation', skip('revoke-before-grant')],
+      ['a release clears the mark of a write in flight', set('failed-change-keeps-mark', 'locks')],
+    ],
+    'sees a write that preceded the unlock': [['a release overtakes a write', skip('release-follows-changes')]],
+  }),
   ...caughtIn('saforum/durable-handles', {
     'by a rolling restart': [
       ['a state transfer restarts retention times', set('retention-travels-with-state', 'undefined')],

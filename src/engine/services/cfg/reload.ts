@@ -21,7 +21,15 @@ export const RELOAD_ERROR_KEY = 'config.reload_error_message'
 export const RELOAD_ERROR_MAX = 1024
 
 /** Keys with these prefixes come from the file, so a reload deletes those that the file lacks, in this order. */
-const OWNED_PREFIXES = ['logging.', 'totem.', 'nodelist.', 'quorum.', 'uidgid.config.', 'nozzle.']
+const OWNED_PREFIXES = [
+  'logging.',
+  'totem.',
+  'nodelist.',
+  'quorum.',
+  'uidgid.config.',
+  'nozzle.',
+  'lock.orphan_on_close',
+]
 
 /** The maximum number of changed keys that one reload logs. */
 export const CHANGES_TOLD_MAX = 20

@@ -106,6 +106,7 @@ export class SaConnection {
   constructor(session: CallSession) {
     const { cluster, peer, connection, notify } = session
     this.client = new SaClient(cluster, peer.pid, connection, async () => ConnectionShare.of(session).turn())
+    this.client.received = () => session.received()
     this.#notify = notify
   }
 
@@ -165,6 +166,7 @@ export class SaConnection {
     const { rc } = await this.call(name, [handle])
     const session = findSaSession(handle)
     if (rc !== SA_AIS_OK || session === undefined) return { rc }
+    session.notify = this.#notify
     let pending = false
     session.onPending ??= (): void => {
       if (pending === session.isPending) return

@@ -30,6 +30,7 @@ import {
   type SaSelectionObject,
   waitMsOf,
 } from '../common/session.js'
+import { callingProcess } from '../fencing/process.js'
 import {
   checkBytes,
   checkExpiration,
@@ -74,11 +75,12 @@ export async function saCkptInitialize(
   version: SaVersionT | undefined,
 ): Promise<{ rc: SaAisErrorT; ckptHandle?: SaCkptHandleT; version?: SaVersionT }> {
   const { handle, ...result } = await CKPT.initialize(version, async () => {
+    const process = callingProcess()
     const { cluster, release } = await acquireCluster(true)
     const state = ckptStateOf(cluster)
     // A majority of the nodes must hold a replica, even if their clients use no checkpoint.
     state.replica.keepRunning()
-    return endingWith(cluster, new CheckpointSession(state, ckptCallbacks ?? {}, release))
+    return endingWith(cluster, new CheckpointSession(state, ckptCallbacks ?? {}, process, release))
   })
   return handle === undefined ? result : { ...result, ckptHandle: handle }
 }
@@ -157,7 +159,7 @@ export function saCkptCheckpointUnlink(
 ): Promise<{ rc: SaAisErrorT }> {
   return resultOf(async () => {
     checkSaName(checkpointName)
-    const { refusal } = await CKPT.get(ckptHandle).state.change({ kind: 'unlink', name: checkpointName })
+    const { refusal } = await CKPT.get(ckptHandle).change({ kind: 'unlink', name: checkpointName })
     if (refusal !== undefined) throw new SaError(SA_AIS_ERR_NOT_EXIST)
     return {}
   })

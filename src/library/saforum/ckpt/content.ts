@@ -1,7 +1,7 @@
 // The stored checkpoints with their indexes and sizes, and their snapshot. state.ts decides what changes; a restore
 // replaces this object as a whole. Must not know: commands, timers.
 
-import { U32 } from '../../codecs/codecs.js'
+import { encodeWith, U32 } from '../../codecs/codecs.js'
 import type { SnapshotInput } from '../../codecs/snapshot-input.js'
 import type { SnapshotView } from '../../codecs/snapshot-view.js'
 import { HeapViews, ViewedMap, ViewedSet } from '../../coordination/state/heap-views.js'
@@ -61,7 +61,7 @@ export function checkpointSizeOf({ name }: { readonly name: string }): number {
 
 export class CheckpointContent {
   readonly #views = new HeapViews()
-  readonly sizes: CheckpointSizes = { bytes: 0, snapshotBytes: CHECKPOINTS_HEAD.minBytes }
+  readonly sizes: CheckpointSizes = { bytes: 0, snapshotBytes: 0 }
   readonly checkpoints = new ViewedMap<number, SharedCheckpoint>(this.#views)
   /** The checkpoints by name, excluding unlinked ones. */
   readonly named = new ViewedMap<string, SharedCheckpoint>(this.#views)
@@ -72,6 +72,8 @@ export class CheckpointContent {
   readonly deadlines = new LargeMap<number, CheckpointDeadline>()
   /** The most recent number assigned to a checkpoint or deadline. */
   last = 0
+  /** The epoch of guarded changes; 0 until a lock holder needs one. */
+  epoch = 0
 
   add(id: number, name: string, attributes: CheckpointAttributes, isUnlinked = false): SharedCheckpoint {
     const sections = new CheckpointSections(attributes, this.sizes, this.#views)
@@ -128,11 +130,14 @@ export class CheckpointContent {
     else this.active.delete(ticket)
   }
 
-  openSnapshot(): SnapshotView {
+  /** Without an epoch, the snapshot is of version 1. */
+  openSnapshot(epoch = this.epoch): SnapshotView {
     const view = this.#views.open()
     const { last, checkpoints } = this
-    return encodedView(this.sizes.snapshotBytes, view, function* (fields) {
-      CHECKPOINTS_HEAD.write(fields, { last, checkpoints: checkpoints.sizeIn(view) })
+    const kind = epoch === 0 ? 'plain' : 'guarded'
+    const head = encodeWith(CHECKPOINTS_HEAD, { kind, last, checkpoints: checkpoints.size, epoch })
+    return encodedView(head.length + this.sizes.snapshotBytes, view, function* (fields) {
+      fields.raw(head)
       for (const checkpoint of checkpoints.values(view)) {
         const { sections, openings } = checkpoint
         CHECKPOINT_HEAD.write(fields, { ...view.of(checkpoint), generated: view.of(sections).generated })
@@ -146,9 +151,10 @@ export class CheckpointContent {
 
   /** Fills a new object. It shares the deadlines that `before` has too, so that their timers keep running. */
   *decode(input: SnapshotInput, starts: RetentionStarts, before: CheckpointContent): Generator<void, void> {
-    const { last, checkpoints } = yield* input.one(CHECKPOINTS_HEAD.read)
-    this.last = last
-    for (let i = 0; i < checkpoints; i++) {
+    const first = yield* input.one(CHECKPOINTS_HEAD.read)
+    this.last = first.last
+    if (first.kind === 'guarded') this.epoch = first.epoch
+    for (let i = 0; i < first.checkpoints; i++) {
       const head = yield* input.one(CHECKPOINT_HEAD.read)
       const begin = (
         { number, owner, ttlMs }: SavedDeadline,

@@ -16,7 +16,6 @@ import {
   U64,
   VIEW,
   variantOf,
-  versioned,
 } from '../../codecs/codecs.js'
 import { OWNER, TICKET_FIELDS } from '../../coordination/state/tickets.js'
 
@@ -47,9 +46,27 @@ const COMMAND = variantOf({
   write: [9, recordOf({ checkpoint: U53, pieces: listOf(PIECE), clock: U53 })],
   overwrite: [10, recordOf({ checkpoint: U53, section: VIEW, data: VIEW, clock: U53 })],
   expire: [11, recordOf({ deadlines: listOf(U53) })],
+  /** From feature level 5 on: a change of a lock holder, which is applied only in that epoch. */
+  guarded: [12, recordOf({ epoch: U53, command: VIEW })],
+  /** From feature level 5 on: starts a new epoch. */
+  revoke: [13, recordOf({ clock: U53 })],
 })
-export const isCheckpointBookkeeping = COMMAND.hasKind('open', 'close', 'keep', 'activate', 'expire')
-export const isCheckpointWrite = COMMAND.hasKind('create', 'write', 'overwrite')
+const isGuarded = COMMAND.hasKind('guarded')
+const isBookkeeping = COMMAND.hasKind('open', 'close', 'keep', 'activate', 'expire', 'revoke')
+const isWrite = COMMAND.hasKind('create', 'write', 'overwrite')
+
+export function withoutGuard(bytes: Uint8Array): Uint8Array {
+  const outer = isGuarded(bytes) ? decodeCheckpointCommand(bytes) : undefined
+  return outer?.kind === 'guarded' ? outer.command : bytes
+}
+
+export function isCheckpointBookkeeping(bytes: Uint8Array): boolean {
+  return isBookkeeping(withoutGuard(bytes))
+}
+
+export function isCheckpointWrite(bytes: Uint8Array): boolean {
+  return isWrite(withoutGuard(bytes))
+}
 
 export const SAVED_DEADLINE = recordOf({ number: U53, owner: OWNER, ttlMs: U53 })
 export const SAVED_OPENING = recordOf(TICKET_FIELDS)
@@ -66,8 +83,12 @@ export const CHECKPOINT_HEAD = recordOf({
   generated: U53,
   retention: optional(SAVED_DEADLINE),
 })
-/** A snapshot starts with this record, and `checkpoints` checkpoints follow. */
-export const CHECKPOINTS_HEAD = versioned(1, 'the checkpoints', recordOf({ last: U53, checkpoints: U32 }))
+const COUNTS = { last: U53, checkpoints: U32 }
+/** A snapshot starts with its version and this record, and `checkpoints` checkpoints follow. */
+export const CHECKPOINTS_HEAD = variantOf(
+  { plain: [1, recordOf(COUNTS)], guarded: [2, recordOf({ ...COUNTS, epoch: U53 })] },
+  found => `the checkpoints are of version ${found}, not 1 or 2`,
+)
 
 export type CheckpointAttributes = Decoded<typeof ATTRIBUTES>
 export type SectionPiece = Decoded<typeof PIECE>

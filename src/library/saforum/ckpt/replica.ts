@@ -8,11 +8,13 @@ import { ServiceReplica } from '../../coordination/service/service-replica.js'
 import { FIRST_CONNECTION } from '../../coordination/state/connections.js'
 import { FeatureKey } from '../../core/context.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import type { SaClient } from '../common/client.js'
 import { reportExit, submitAs } from '../common/client-replica.js'
 import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
+import type { GuardedChange } from '../fencing/guard.js'
 import type { CheckpointDeadline } from './content.js'
 import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointCommand } from './layout.js'
 import { type CheckpointAnswer, CheckpointTable } from './state.js'
@@ -32,6 +34,7 @@ const KEEP_AGAIN_MS = 100
 /** A command without its `clock` field, which is added on submission. */
 type Untimed<Command> = Command extends unknown ? Omit<Command, 'clock'> : never
 export type CheckpointRequest = Untimed<CheckpointCommand>
+export type OpenRequest = Extract<CheckpointRequest, { readonly kind: 'open' }>
 
 /** The caller must close `opening`, even if the open is refused or fails. */
 export interface StartedOpening {
@@ -76,11 +79,46 @@ export class CheckpointState {
 
   /** Resolves when the change is committed. Rejects with TRY_AGAIN if this node is partitioned. */
   async change(request: CheckpointRequest, client?: SaClient): Promise<CheckpointAnswer> {
-    // Encode before the first await, because the caller may reuse its buffers.
+    return this.#commit(commandOf(request), client)
+  }
+
+  /** Prepares a change for the guard of a process. The caller may reuse its buffers afterwards. */
+  guarded(request: CheckpointRequest, losses: number, client?: SaClient): GuardedChange<CheckpointAnswer> {
     const command = commandOf(request)
+    const owner = request.kind === 'activate' || request.kind === 'open' ? client : undefined
+    return {
+      losses,
+      readEpoch: () => this.#readEpoch(),
+      send: async epoch => {
+        const bytes = epoch === undefined ? command : encodeCheckpointCommand({ kind: 'guarded', epoch, command })
+        const answer = await this.#commit(bytes, owner)
+        return answer.isRevoked ? undefined : answer
+      },
+    }
+  }
+
+  async #readEpoch(): Promise<number | undefined> {
+    await this.#resumed()
+    const table = await this.known()
+    if (this.replica.level < V0_2_LEVEL) return undefined
+    if (table.epoch === 0) await this.change({ kind: 'revoke' })
+    if (table.epoch === 0) throw new SaError(SA_AIS_ERR_TRY_AGAIN)
+    return table.epoch
+  }
+
+  /** Resolves when the state machine refuses all guarded changes whose epoch was read before this call. */
+  async endEpoch(): Promise<void> {
+    if ((await this.replica.sync(true)).epoch > 0) await this.replica.submit(commandOf({ kind: 'revoke' }))
+  }
+
+  get isInterrupted(): boolean {
+    return this.#phase === 'interrupted'
+  }
+
+  async #commit(command: Uint8Array, client: SaClient | undefined): Promise<CheckpointAnswer> {
     await this.#resumed()
     await this.#overdue.catchUp()
-    return this.#submit(command, request.kind === 'activate' || request.kind === 'open' ? client : undefined)
+    return this.#submit(command, client)
   }
 
   /** An active replica passes between the processes that have the checkpoint open, so each client is an owner. */
@@ -119,12 +157,15 @@ export class CheckpointState {
   }
 
   /** Starts opening a checkpoint by its name, or again by its number. */
-  open(target: string | number, attributes: CheckpointAttributes | undefined, client?: SaClient): StartedOpening {
+  open(
+    target: string | number,
+    attributes: CheckpointAttributes | undefined,
+    client?: SaClient,
+    submit = (request: OpenRequest): Promise<CheckpointAnswer> => this.change(request, client),
+  ): StartedOpening {
     const number = ++this.#lastOpening
     const finding =
-      typeof target === 'string'
-        ? this.change({ kind: 'open', number, name: target, attributes }, client)
-        : this.#find(target)
+      typeof target === 'string' ? submit({ kind: 'open', number, name: target, attributes }) : this.#find(target)
     return { opening: number, answer: this.#open(number, finding, client) }
   }
 

@@ -15,8 +15,9 @@ import {
   type SaAisErrorT,
 } from '../common/ais.js'
 import { Handles, resultOf, type SaCallback, SaError, SaService, SaSession, within } from '../common/session.js'
+import type { SaProcess } from '../fencing/process.js'
 import type { SharedCheckpoint } from './content.js'
-import type { CheckpointRequest, CheckpointState } from './replica.js'
+import type { CheckpointRequest, CheckpointState, OpenRequest } from './replica.js'
 import type { StoredSection } from './sections.js'
 import { type CheckpointAnswer, type CheckpointRefusal, type CheckpointTable, isUsable } from './state.js'
 import {
@@ -72,9 +73,12 @@ export class OpenCheckpoint {
   /** Distinguishes the checkpoint from others that had or will have its name. */
   readonly id: number
   readonly #flags: number
+  /** How many locks the process had lost when it opened the checkpoint. */
+  readonly #losses: number
   #recent: Promise<SharedCheckpoint> | undefined
 
-  constructor(session: CheckpointSession, opening: number, id: number, flags: number) {
+  constructor(session: CheckpointSession, opening: number, id: number, flags: number, losses: number) {
+    this.#losses = losses
     this.session = session
     this.opening = opening
     this.id = id
@@ -87,13 +91,12 @@ export class OpenCheckpoint {
   }
 
   async change(request: OpenCheckpointRequest): Promise<CheckpointAnswer> {
-    const { state, client } = this.session
-    return checked(await state.change({ ...request, checkpoint: this.id } as CheckpointRequest, client))
+    return checked(await this.session.change({ ...request, checkpoint: this.id } as CheckpointRequest, this.#losses))
   }
 
   /** Reads the checkpoint with all acknowledged writes. With `isLocal`, a partitioned node returns its local copy. */
   async read(isLocal: boolean): Promise<SharedCheckpoint> {
-    return this.#find(await this.session.state.table(isLocal))
+    return this.#find(await this.session.afterChanges(isLocal, () => this.session.state.table(isLocal)))
   }
 
   /** Rejects with ACCESS, or with BAD_OPERATION for a checkpoint that is replicated synchronously. */
@@ -164,15 +167,40 @@ function checked(answer: CheckpointAnswer): CheckpointAnswer {
 export class CheckpointSession extends SaSession {
   readonly state: CheckpointState
   readonly callbacks: SaCkptCallbacksT
+  readonly #process: SaProcess
   /** The handles, keyed by opening number. Undefined while the open is in flight. */
   readonly #openings = new Map<number, SaCkptCheckpointHandleT | undefined>()
 
-  constructor(state: CheckpointState, callbacks: SaCkptCallbacksT, release: () => Promise<void>) {
+  constructor(state: CheckpointState, callbacks: SaCkptCallbacksT, process: SaProcess, release: () => Promise<void>) {
     super()
+    this.#process = process
+    process.count('checkpoints', this)
     this.state = state
     this.callbacks = callbacks
     this.onFinalize(release)
     this.onFinalize(() => this.close([...this.#openings.keys()]))
+  }
+
+  /** Rejects if the process has lost a lock; see `LockLedger.refusalOf`. */
+  change(request: CheckpointRequest, losses = this.#process.ledger.losses): Promise<CheckpointAnswer> {
+    return this.#process.guard.change(this.state.guarded(request, losses, this.client))
+  }
+
+  /** Starts a call after the earlier changes of the process. With `isLocal`, a partitioned node does not wait. */
+  afterChanges<Result>(isLocal: boolean, call: () => Promise<Result>): Promise<Result> {
+    return isLocal && this.state.isInterrupted ? call() : this.#process.guard.inOrder(call)
+  }
+
+  /** A creation is a change. A process that has lost a lock may only open an existing checkpoint. */
+  async #submitOpen(request: OpenRequest): Promise<CheckpointAnswer> {
+    const isCreating = request.attributes !== undefined
+    const refusal = this.#process.ledger.refusalOf()
+    if (isCreating && refusal === undefined) return this.change(request)
+    const answer = await this.afterChanges(false, () =>
+      this.state.change({ ...request, attributes: undefined }, this.client),
+    )
+    if (isCreating && answer.refusal === 'missing') throw new SaError(refusal!)
+    return answer
   }
 
   /** Opens a checkpoint by its name or id. `ms`: the timeout, or undefined for none. */
@@ -182,13 +210,14 @@ export class CheckpointSession extends SaSession {
     flags: number,
     ms: number | undefined,
   ): Promise<SaCkptCheckpointHandleT> {
-    const { opening, answer } = this.state.open(target, attributes, this.client)
+    const { losses } = this.#process.ledger
+    const { opening, answer } = this.state.open(target, attributes, this.client, request => this.#submitOpen(request))
     this.#openings.set(opening, undefined)
     try {
       const { checkpoint } = checked(await within(ms, answer))
       // The client finalized the service while the open was in flight.
       if (!this.#openings.has(opening)) throw new SaError(SA_AIS_ERR_BAD_HANDLE)
-      const handle = CHECKPOINTS.add(new OpenCheckpoint(this, opening, checkpoint!, flags), this.client)
+      const handle = CHECKPOINTS.add(new OpenCheckpoint(this, opening, checkpoint!, flags, losses), this.client)
       this.#openings.set(opening, handle)
       return handle
     } catch (error) {
@@ -207,7 +236,7 @@ export class CheckpointSession extends SaSession {
       for (const iteration of iterations) SECTION_ITERATIONS.delete(iteration)
       CHECKPOINTS.delete(handle)
     }
-    return this.state.close(openings, this.client)
+    return this.afterChanges(true, () => this.state.close(openings, this.client))
   }
 }
 

@@ -5,10 +5,12 @@
 
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
+import type { LegacyView } from '../../coordination/state/connections.js'
 import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, stateSizeOf } from '../../coordination/state/size-limit.js'
 import { AT_ONCE, type Background, eachOf } from '../../coordination/state/steps.js'
 import type { Owner, Stake } from '../../coordination/state/tickets.js'
+import { BASE_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
 import { CheckpointFlag, isBeyondLimits, isSameCheckpoint } from './attributes.js'
 import {
   CheckpointContent,
@@ -22,9 +24,11 @@ import {
 import {
   type CheckpointCommand,
   decodeCheckpointCommand,
+  encodeCheckpointCommand,
   isCheckpointBookkeeping,
   isCheckpointWrite,
   type SavedDeadline,
+  withoutGuard,
 } from './layout.js'
 import { GENERATED_ID_BYTES, type SectionFault, type StoredSection } from './sections.js'
 
@@ -47,6 +51,8 @@ export type CheckpointRefusal = SectionFault | 'gone' | 'exists' | 'unfit' | 'li
 export interface CheckpointAnswer {
   /** Undefined on success. After a refusal, nothing has changed. */
   readonly refusal?: CheckpointRefusal
+  /** True if a guarded change was not applied, because its epoch has ended. */
+  readonly isRevoked?: true
   /** The index of the piece that cannot be written. */
   readonly index?: number
   /** The number of the checkpoint that was opened. */
@@ -76,6 +82,13 @@ export class CheckpointTable {
   )
   /** The start times of the deadlines, keyed by deadline number. */
   readonly starts = new RetentionStarts()
+  readonly legacy: LegacyView = {
+    level: V0_2_LEVEL,
+    snapshot: () => bytesOf(this.#content.openSnapshot(0)),
+    effect: () => this.#legacyEffect,
+  }
+  #legacyEffect: ReturnType<LegacyView['effect']> = 'same'
+  #level = BASE_LEVEL
   readonly #output: CheckpointDeadlineOutput
   readonly #background: Background
   #content = new CheckpointContent()
@@ -88,6 +101,10 @@ export class CheckpointTable {
   /** The number of checkpoints that are not unlinked. */
   get size(): number {
     return this.#content.named.size
+  }
+
+  get epoch(): number {
+    return this.#content.epoch
   }
 
   find(id: number): SharedCheckpoint | undefined {
@@ -107,8 +124,32 @@ export class CheckpointTable {
 
   /** Applies a command. Throws on an invalid one; every replica does, so the state stays the same everywhere. */
   apply(bytes: Uint8Array, owner: Owner): CheckpointAnswer {
+    this.#legacyEffect = 'same'
     const command = decodeCheckpointCommand(bytes)
+    if (this.#level < V0_2_LEVEL || (command.kind !== 'guarded' && command.kind !== 'revoke'))
+      return this.#apply(command, owner)
+    this.#legacyEffect = []
+    if (command.kind === 'revoke') {
+      // The first epoch follows the wall clock, so that it differs from those of a lost state.
+      this.#content.epoch = Math.max(this.epoch + 1, command.clock)
+      return DONE
+    }
+    // rule: ended-epoch-refuses-changes
+    if (command.epoch !== this.epoch) return { isRevoked: true }
+    this.#legacyEffect = [{ owner, command: command.command }]
+    return this.#apply(decodeCheckpointCommand(command.command), owner)
+  }
+
+  /** Ends the epoch whenever a replica leaves, because the lock state and its marks may have been lost with it. */
+  commandAtAbsence(): Uint8Array | undefined {
+    return this.epoch === 0 ? undefined : encodeCheckpointCommand({ kind: 'revoke', clock: 0 })
+  }
+
+  #apply(command: CheckpointCommand, owner: Owner): CheckpointAnswer {
     switch (command.kind) {
+      case 'guarded':
+      case 'revoke':
+        throw new RangeError(`the command '${command.kind}' needs feature level ${V0_2_LEVEL}, and cannot be nested`)
       case 'open':
         return this.#open(command, owner)
       case 'close':
@@ -131,6 +172,7 @@ export class CheckpointTable {
 
   /** Closes all checkpoints that these departed owners had open. */
   left(owners: readonly Owner[]): void {
+    this.#legacyEffect = 'same'
     this.#close(this.#content.openings.of(owners), 0)
     for (const { checkpoint, owner: active } of this.#content.active.of(owners)) {
       // The active replica belongs to the node, and stays active while another client there has the checkpoint open.
@@ -143,12 +185,14 @@ export class CheckpointTable {
 
   prepareRestore(floorMicros: number): void {
     this.starts.prepareRestore()
+    this.#content.epoch = 0
     this.#content.last = Math.max(this.#content.last, floorMicros)
     this.left(this.#content.openings.owners)
     this.left(this.#content.active.owners)
   }
 
   featureLevelChanged(level: number): void {
+    this.#level = level
     this.starts.featureLevelChanged(level)
   }
 
@@ -162,7 +206,7 @@ export class CheckpointTable {
   }
 
   #growthOf(bytes: Uint8Array): number {
-    const command = decodeCheckpointCommand(bytes)
+    const command = decodeCheckpointCommand(withoutGuard(bytes))
     if (command.kind === 'open') {
       // Allow for the default section of a new checkpoint.
       return command.attributes === undefined || this.#content.named.has(command.name)

@@ -68,6 +68,10 @@ export class SaClient {
   readonly operations = new Set<Promise<unknown>>()
   /** The client's number for the thread that is opening a lock resource. Valid until the first `await`. */
   thread: number | undefined
+  /** Identifies a process outside the server's pid namespace, whose `pid` is 0. Set once. */
+  processName: string | undefined
+  /** See `CallSession.received`. */
+  received: (() => Promise<void>) | undefined
   readonly #exit = new AbortController()
   readonly #turn: () => Promise<void>
   #unpacedBytes = 0

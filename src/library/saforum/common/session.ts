@@ -147,7 +147,7 @@ export class Handles<Kept> {
 
 /** Replaces the file descriptor on which a C client waits for callbacks. */
 export interface SaSelectionObject {
-  /** True if callbacks are waiting to be dispatched, or the connection is lost. */
+  /** True if callbacks are waiting to be dispatched, or the connection or a lock is lost. */
   readonly pending: boolean
   /** Resolves when `pending` is true or the service is finalized. Rejects with the reason if the signal aborts. */
   wait(options?: { readonly signal?: AbortSignal }): Promise<void>
@@ -175,6 +175,9 @@ export class SaSession {
   client: SaClient | undefined
   /** Called when `isPending` may have changed. */
   onPending: (() => void) | undefined
+  /** Sends an event to the client, once it has asked for the selection object. */
+  notify: ((event: { readonly event: string } & Record<string, unknown>) => void) | undefined
+  protected isFailed = false
   readonly #callbacks = new WaitQueue<SaCallback>()
   #isOver = false
   #isLost = false
@@ -183,7 +186,7 @@ export class SaSession {
   readonly #closers: (() => void | Promise<void>)[] = []
 
   get isPending(): boolean {
-    return this.#callbacks.size > 0 || (this.#isLost && !this.#isOver)
+    return this.#callbacks.size > 0 || ((this.#isLost || this.isFailed) && !this.#isOver)
   }
 
   /** True once a callback was dropped, because the client had too many queued. No further ones are queued. */
@@ -207,6 +210,12 @@ export class SaSession {
   /** Marks the connection as lost. `dispatch` returns an error after it has run the pending callbacks. */
   lose(): void {
     this.#isLost = true
+    this.#wake()
+  }
+
+  /** Like `lose`, but reversible, and other calls keep working. */
+  setFailed(isFailed: boolean): void {
+    this.isFailed = isFailed
     this.#wake()
   }
 
@@ -262,7 +271,7 @@ export class SaSession {
       // A callback may finalize the service, which discards the remaining ones.
       while (this.#callbacks.size > 0) this.#runNext()
       if (this.#isOver) return SA_AIS_OK
-      if (this.#isLost) return SA_AIS_ERR_LIBRARY
+      if (this.#isLost || this.isFailed) return SA_AIS_ERR_LIBRARY
       if (flags !== SA_DISPATCH_BLOCKING) return SA_AIS_OK
       await this.#changed()
     }

@@ -1,9 +1,11 @@
 // The lock service of the SA Forum, B.03.01, under the names of its C header saLck.h (spec: ais 7). In: calls. Out:
 // results, and callbacks that the client dispatches. Must not know: how the nodes agree (see replica.ts).
 
+import { V0_2_LEVEL } from '../../replication/consensus/features.js'
 import {
   SA_AIS_ERR_INVALID_PARAM,
   SA_AIS_ERR_TIMEOUT,
+  SA_AIS_ERR_TRY_AGAIN,
   SA_AIS_OK,
   SA_TIME_END,
   type SaAisErrorT,
@@ -30,8 +32,12 @@ import {
   SaSession,
   waitMsOf,
 } from '../common/session.js'
+import { warn } from '../common/warnings.js'
+import { callingProcess, type SaProcess } from '../fencing/process.js'
+import { HeldLocks } from './held.js'
 import type { LckLock } from './locks.js'
 import { type LckState, type LckUser, lckStateOf, type OpenedLck, type WantedLck, wantedLck } from './replica.js'
+import { ORPHAN_KEY, readOrphansOnClose } from './settings.js'
 import { type LckAnswer, MAX_LCK_LOCKS } from './state.js'
 
 export type SaLckHandleT = bigint
@@ -108,17 +114,26 @@ class LckSession extends SaSession {
   readonly user: LckUser
   readonly #handles = new Map<OpenedLck, SaLckResourceHandleT>()
 
-  constructor(callbacks: SaLckCallbacksT, state: LckState, release: () => Promise<void>) {
+  constructor(
+    callbacks: SaLckCallbacksT,
+    state: LckState,
+    process: SaProcess,
+    orphansOnClose: boolean,
+    release: () => Promise<void>,
+  ) {
     super()
     this.onFinalize(release)
     this.callbacks = callbacks
     this.state = state
     const { saLckLockWaiterCallback: tell } = callbacks
-    this.user = state.connect(
-      tell &&
+    this.user = state.connect({
+      held: new HeldLocks(this, state, process),
+      orphansOnClose,
+      blocked:
+        tell &&
         (({ id, wish }: WantedLck, waiter: LckLock) =>
           this.later(() => tell(waiter.signal, id, modeOf(wish), modeOf(waiter)))),
-    )
+    })
     sessions.set(this.user, this)
     this.onFinalize(() => {
       for (const handle of this.#handles.values()) resources.delete(handle)
@@ -150,11 +165,16 @@ export async function saLckInitialize(
 ): Promise<{ rc: SaAisErrorT; lckHandle?: SaLckHandleT; version?: SaVersionT }> {
   const { handle, ...result } = await LCK.initialize(version, async () => {
     const client = callingClient()
+    const process = callingProcess()
     const { cluster, release } = await acquireCluster(true)
+    const orphansOnClose = await readOrphansOnClose(cluster).catch(async error => {
+      await release()
+      throw error
+    })
     const state = client === undefined ? lckStateOf(cluster) : lckStateOf(cluster).of(client)
     // A majority of the nodes must hold a replica, even if their clients use no lock.
     state.replica.keepRunning()
-    return endingWith(cluster, new LckSession(lckCallbacks ?? {}, state, release))
+    return endingWith(cluster, new LckSession(lckCallbacks ?? {}, state, process, orphansOnClose, release))
   })
   return handle === undefined ? result : { ...result, lckHandle: handle }
 }
@@ -214,7 +234,7 @@ export function saLckResourceOpenAsync(
   })
 }
 
-/** Closes the handle, and releases all locks that were acquired through it. */
+/** Closes the handle, and releases all locks that were acquired through it; see also `lock.orphan_on_close`. */
 export function saLckResourceClose(lockResourceHandle: SaLckResourceHandleT): Promise<{ rc: SaAisErrorT }> {
   return resultOf(async () => {
     const { session, opened } = resources.get(lockResourceHandle)
@@ -324,6 +344,13 @@ function want(
   signal: SaLckWaiterSignalT,
 ): WantedLck {
   const { session, opened } = resources.get(handle)
+  const { replica } = session.state
+  if ((flags & SA_LCK_LOCK_ORPHAN) !== 0 && session.user.orphansOnClose && replica.level < V0_2_LEVEL) {
+    if (!replica.isActive) throw new SaError(SA_AIS_ERR_TRY_AGAIN)
+    const error = replica.unsupported(`SA_LCK_LOCK_ORPHAN with ${ORPHAN_KEY}`)
+    warn(error.message)
+    throw error
+  }
   return session.state.want(opened, {
     isExclusive: mode === SA_LCK_EX_LOCK_MODE,
     isOrphanable: (flags & SA_LCK_LOCK_ORPHAN) !== 0,

@@ -14,6 +14,10 @@ import {
   variantOf,
 } from '../../codecs/codecs.js'
 import { FieldReader } from '../../codecs/fields.js'
+import { LCK_WRITER, type LckWriter } from './writers.js'
+
+/** With the longest names, this many entries take about 1 MiB. */
+const CLEARED_MAX = 1000
 
 const OPEN = recordOf({
   number: U53,
@@ -46,7 +50,12 @@ const COMMAND = variantOf({
   lock: [LOCK_TAG, LOCK],
   unlock: [3, NUMBERS],
   purge: [4, recordOf({ open: U53 })],
+  mark: [5, NUMBERS],
+  clear: [6, recordOf({ writers: listOf(LCK_WRITER) })],
+  orphan: [7, recordOf({ orphans: listOf(U53), locks: listOf(U53), opens: listOf(U53) })],
 })
+/** True for the commands of feature level 5. */
+export const isNewLckCommand = COMMAND.hasKind('mark', 'clear', 'orphan')
 
 export type LckOpenRequest = Decoded<typeof OPEN>
 export type LckLockRequest = Decoded<typeof LOCK>
@@ -73,6 +82,27 @@ export function unlockLckCommand(locks: readonly number[]): Uint8Array {
 /** Sent by the owner of an open resource. Releases its orphaned locks. */
 export function purgeLckCommand(open: number): Uint8Array {
   return encodeWith(COMMAND, { kind: 'purge', open })
+}
+
+/** Sent by the owner. If it holds all these locks, they are marked as those of a checkpoint writer. */
+export function markLckCommand(locks: readonly number[]): Uint8Array {
+  return encodeWith(COMMAND, { kind: 'mark', numbers: locks })
+}
+
+/** Removes the marks of writers whose changes can no longer take effect. */
+export function clearLckCommands(writers: readonly LckWriter[]): readonly Uint8Array[] {
+  return Array.from({ length: Math.ceil(writers.length / CLEARED_MAX) }, (_, i) =>
+    encodeWith(COMMAND, { kind: 'clear', writers: writers.slice(i * CLEARED_MAX, (i + 1) * CLEARED_MAX) }),
+  )
+}
+
+/** Sent by the owner. Leaves some locks as orphans, and in the same step releases `locks` and closes `opens`. */
+export function orphanLckCommand(
+  orphans: readonly number[],
+  locks: readonly number[],
+  opens: readonly number[],
+): Uint8Array {
+  return encodeWith(COMMAND, { kind: 'orphan', orphans, locks, opens })
 }
 
 export function isLockLckCommand(bytes: Uint8Array): boolean {

@@ -23,15 +23,19 @@ import type { SaClient } from '../common/client.js'
 import type { CommandOwner } from '../common/client-replica.js'
 import { clientAsOwner, reportExit } from '../common/client-replica.js'
 import { SaError, within } from '../common/session.js'
+import { warn } from '../common/warnings.js'
 import {
   closeLckCommand,
   type LckLockRequest,
   lockLckCommand,
   openLckCommand,
+  orphanLckCommand,
   purgeLckCommand,
   unlockLckCommand,
 } from './commands.js'
+import type { HeldLocks } from './held.js'
 import type { LckLock } from './locks.js'
+import { Revoker } from './revoker.js'
 import { type LckAnswer, LckTable } from './state.js'
 
 const LCK_STATE = new FeatureKey<LckState>()
@@ -46,6 +50,9 @@ const RETRY_MS = 100
 export interface LckUser {
   readonly connection: number
   readonly opened: Set<OpenedLck>
+  readonly held: HeldLocks
+  /** The value of `lock.orphan_on_close` at the initialization. */
+  readonly orphansOnClose: boolean
   /** Called when a request waits for a lock that this client holds. Undefined without a callback. */
   readonly blocked: ((held: WantedLck, waiter: LckLock) => void) | undefined
 }
@@ -76,6 +83,9 @@ export interface WantedLck extends ClaimRequest {
   /** The lock's number in the replicated state, once it was requested. */
   number: number
   refusal: LckAnswer | undefined
+  /** False if the request must not wait for a revocation that has failed once. */
+  mayWait: boolean
+  isRevoking: boolean
   claim: Claim<WantedLck, LckLock> | undefined
 }
 
@@ -112,7 +122,12 @@ export class LckState extends Claims<WantedLck, LckLock> {
   readonly replica: ServiceReplica<LckTable, LckAnswer>
   /** Set if these are the locks of a client of the coordination server. */
   readonly client: SaClient | undefined
-  readonly #owner: CommandOwner<LckAnswer>
+  readonly owner: CommandOwner<LckAnswer>
+  readonly revoker: Revoker
+  /** The numbers of the locks that must become orphans instead of being released. */
+  readonly #orphans = new Set<number>()
+  /** Each resolves when a release that waits for checkpoint changes has been submitted. */
+  readonly #releasing = new Set<Promise<void>>()
   /** In a coordination server: the states of its clients, by connection. They share this replica. */
   readonly #served = new Map<number, LckState>()
   readonly #opened = new Map<number, OpenedLck>()
@@ -133,7 +148,8 @@ export class LckState extends Claims<WantedLck, LckLock> {
       client === undefined
         ? new ServiceReplica(cluster, SERVICE, () => this.#createTable(), this)
         : lckStateOf(cluster).replica
-    this.#owner = client === undefined ? this.replica : clientAsOwner(client, this.replica)
+    this.owner = client === undefined ? this.replica : clientAsOwner(client, this.replica)
+    this.revoker = client === undefined ? new Revoker(this.replica) : lckStateOf(cluster).revoker
   }
 
   get access(): ServiceView {
@@ -158,11 +174,11 @@ export class LckState extends Claims<WantedLck, LckLock> {
   /** Undefined for a ticket of another process. */
   #stateOf(ticket: Ticket): LckState | undefined {
     const state = this.#served.get(ticket.owner.pid) ?? this
-    return state.#owner.isOwn(ticket) ? state : undefined
+    return state.owner.isOwn(ticket) ? state : undefined
   }
 
-  connect(blocked: LckUser['blocked']): LckUser {
-    return { connection: ++this.#lastConnection, opened: new Set(), blocked }
+  connect(user: Omit<LckUser, 'connection' | 'opened'>): LckUser {
+    return { connection: ++this.#lastConnection, opened: new Set(), ...user }
   }
 
   /** Threads that share a session can wait for each other, so each one is a vertex of its own. */
@@ -205,11 +221,42 @@ export class LckState extends Claims<WantedLck, LckLock> {
    * partitioned node.
    */
   async close(closed: readonly OpenedLck[]): Promise<void> {
-    if (closed.length === 0) return
+    const locks = (): readonly WantedLck[] => closed.flatMap(opened => [...opened.locks])
+    await closed[0]?.user.held.release(locks, () => this.#close(closed, locks()))
+  }
+
+  /** Delays new requests, which must not overtake a release, until the returned function is called. */
+  beginRelease(): () => void {
+    let resolve: () => void
+    const releasing = new Promise<void>(own => {
+      resolve = own
+    })
+    this.#releasing.add(releasing)
+    return () => {
+      this.#releasing.delete(releasing)
+      resolve()
+    }
+  }
+
+  /** The command that releases locks or closes resources, and leaves the orphans that are due. */
+  #releaseCommand(locks: readonly number[], opens: readonly number[]): Uint8Array {
+    for (const number of this.#orphans) if (this.ticketOf(number) === undefined) this.#orphans.delete(number)
+    if (this.#orphans.size > 0) return orphanLckCommand([...this.#orphans], locks, opens)
+    return opens.length > 0 ? closeLckCommand(opens) : unlockLckCommand(locks)
+  }
+
+  #noteOrphan({ number, claim, wish, opened }: WantedLck): void {
+    if (claim !== undefined && wish.isOrphanable && opened.user.orphansOnClose) this.#orphans.add(number)
+  }
+
+  async #close(closed: readonly OpenedLck[], locks: readonly WantedLck[]): Promise<void> {
+    for (const lock of locks) this.#noteOrphan(lock)
     for (const opened of closed) this.#forgetOpened(opened)
-    const command = closeLckCommand(closed.map(({ number }) => number))
+    const command = this.#releaseCommand(
+      [],
+      closed.map(({ number }) => number),
+    )
     const closing = this.isActive ? this.#submit(command) : Promise.reject(new SaError(SA_AIS_ERR_TRY_AGAIN))
-    const locks = closed.flatMap(opened => [...opened.locks])
     const ended = locks.map(lock => {
       this.#forget(lock)
       if (lock.claim?.state === 'held') return this.finish(lock.claim, () => closing)
@@ -223,18 +270,21 @@ export class LckState extends Claims<WantedLck, LckLock> {
   /** Creates a lock request. Call `granted` to submit it and wait for the result. */
   want(opened: OpenedLck, wish: LckWish): WantedLck {
     const lock: WantedLck = {
-      id: nextId(this.#owner.self.nodeId),
+      id: nextId(this.owner.self.nodeId),
       opened,
       wish,
       state: this,
       control: new AbortController(),
       number: 0,
       refusal: undefined,
+      mayWait: wish.isQueued,
+      isRevoking: false,
       claim: undefined,
       ttlMs: 0,
     }
     wanted.set(lock.id, lock)
     opened.locks.add(lock)
+    opened.user.held.requested(lock)
     return lock
   }
 
@@ -242,10 +292,19 @@ export class LckState extends Claims<WantedLck, LckLock> {
   async granted(lock: WantedLck, waitMs: number | undefined): Promise<LckAnswer> {
     try {
       const { signal } = lock.control
+      lock.mayWait &&= waitMs !== 0
       const claim = await this.claim(lock, waitMs === undefined ? { signal } : { signal, waitMs })
       lock.claim = claim
-      if (claim.signal.aborted) this.#forget(lock)
-      else claim.signal.addEventListener('abort', () => this.#forget(lock))
+      if (signal.aborted) this.release(claim)
+      signal.throwIfAborted()
+      lock.opened.user.held.add(lock)
+      const lose = (): void => {
+        this.#noteOrphan(lock)
+        this.#forget(lock)
+        lock.opened.user.held.lose(lock, claim.signal.reason)
+      }
+      if (claim.signal.aborted) lose()
+      else claim.signal.addEventListener('abort', lose)
       return 'granted'
     } catch (error) {
       this.#forget(lock)
@@ -259,7 +318,14 @@ export class LckState extends Claims<WantedLck, LckLock> {
    * no timeout.
    */
   unlock(lock: WantedLck, waitMs?: number): Promise<void> {
-    return within(waitMs, this.#unlock(lock))
+    wanted.delete(lock.id)
+    return within(
+      waitMs,
+      lock.opened.user.held.release(
+        () => [lock],
+        () => this.#unlock(lock),
+      ),
+    )
   }
 
   async #unlock(lock: WantedLck): Promise<void> {
@@ -278,7 +344,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   async #release(number: number): Promise<LckAnswer> {
     const command = unlockLckCommand([number])
     try {
-      return await this.#owner.submit(command)
+      return await this.owner.submit(command)
     } catch (error) {
       const answer = await this.#submit(command)
       return error instanceof ResultUnknownError ? 'done' : answer
@@ -290,15 +356,35 @@ export class LckState extends Claims<WantedLck, LckLock> {
   }
 
   protected free(numbers: readonly number[]): Promise<void> {
-    return this.#owner.submitIfOpen(unlockLckCommand(numbers))
+    return this.owner.submitIfOpen(this.#releaseCommand(numbers, []))
   }
 
   protected ticketOf(number: number): LckLock | undefined {
-    return this.replica.machine.find(this.#owner.self, number)
+    return this.replica.machine.find(this.owner.self, number)
   }
 
   protected isGranted(lock: LckLock): boolean {
-    return lock.isGranted
+    if (!lock.isGranted || this.replica.machine.formerWriters(lock.open.resource.name).length === 0)
+      return lock.isGranted
+    const waiting = this.#locks.get(lock.number)
+    if (waiting !== undefined && !waiting.isRevoking && this.isActive) this.#revokeFor(waiting)
+    return false
+  }
+
+  async #revokeFor(lock: WantedLck): Promise<void> {
+    lock.isRevoking = true
+    try {
+      await this.revoker.revoke()
+    } catch (error) {
+      const cause = (error as Error).message
+      warn(
+        `The lock of '${lock.opened.name}' is not granted until the checkpoint service has revoked the writes of its last holder: ${cause}`,
+      )
+      if (!lock.mayWait) lock.control.abort(new SaError(SA_AIS_ERR_TRY_AGAIN))
+      await new Promise<void>(resolve => this.replica.timers.after(RETRY_MS, resolve))
+    }
+    lock.isRevoking = false
+    this.lookUp(lock.number)
   }
 
   protected nameOf({ opened }: WantedLck): string {
@@ -314,10 +400,11 @@ export class LckState extends Claims<WantedLck, LckLock> {
     lock.number = number
     this.#locks.set(number, lock)
     const command = lockLckCommand({ ...wish, number, open: opened.number, mayWait })
+    if (this.#releasing.size > 0) await Promise.all(this.#releasing)
     const answer = await this.#submitOpened(opened, () => {
       // The caller may have cancelled while the resource was reopened. Nothing would remove the queued request.
       if (this.#locks.get(number) !== lock) throw new SaError(SA_AIS_ERR_INTERRUPT)
-      return this.#owner.submit(command)
+      return this.owner.submit(command)
     })
     if (answer === 'granted' || answer === 'waiting') return true
     if (answer === 'full') throw new SaError(SA_AIS_ERR_NO_RESOURCES)
@@ -339,7 +426,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   async #submit(command: Uint8Array): Promise<LckAnswer> {
     for (;;) {
       try {
-        return await this.#owner.submit(command)
+        return await this.owner.submit(command)
       } catch (error) {
         // Retry if the outcome is unknown or the command was outdated. Without a majority, the retry is refused and the
         // loop ends.
@@ -371,7 +458,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   override replaced(): void {
     for (const state of this.#served.values()) state.replaced()
     super.replaced()
-    const missed = [...this.replica.machine.blockedBy(this.#owner.self, this.#notifiedUpTo)]
+    const missed = [...this.replica.machine.blockedBy(this.owner.self, this.#notifiedUpTo)]
     for (const [holder, waiter] of missed) this.#notify(holder, waiter)
     this.#reconcile()
   }
@@ -404,13 +491,13 @@ export class LckState extends Claims<WantedLck, LckLock> {
     // Changes of the same tick share one pass.
     await Promise.resolve()
     this.#isReconciling = false
-    const there = new Set(this.replica.machine.opensOf(this.#owner.self).map(({ number }) => number))
+    const there = new Set(this.replica.machine.opensOf(this.owner.self).map(({ number }) => number))
     const unwanted = [...there].filter(number => !this.#opened.has(number))
     const missing = [...this.#opened.values()].filter(({ isOpen, number }) => isOpen && !there.has(number))
     const commands = missing.map(opened => openCommand(opened, true))
-    if (unwanted.length > 0) commands.push(closeLckCommand(unwanted))
+    if (unwanted.length > 0) commands.push(this.#releaseCommand([], unwanted))
     try {
-      await Promise.all(commands.map(command => this.#owner.submitIfOpen(command)))
+      await Promise.all(commands.map(command => this.owner.submitIfOpen(command)))
     } catch {
       this.replica.timers.after(RETRY_MS, () => this.#reconcile()).unref()
     }

@@ -2,16 +2,24 @@
 // waiting and orphaned locks. In: ordered commands, departed owners. Out: results; notifications of lock changes and of
 // blocking holders. Must not know: clocks, client handles and error codes.
 
-import { FLAG, recordOf, TEXT, U32, U53, U64, versioned } from '../../codecs/codecs.js'
+import { encodeWith, FLAG, recordOf, TEXT, U32, U53, U64, variantOf } from '../../codecs/codecs.js'
 import { type RestoreSteps, restoreAtOnce, type SnapshotInput } from '../../codecs/snapshot-input.js'
 import { bytesOf, type SnapshotView } from '../../codecs/snapshot-view.js'
+import type { LegacyView } from '../../coordination/state/connections.js'
 import type { GatedLocks } from '../../coordination/state/grant-gate.js'
 import { HeapViews, ViewedMap, ViewedSet } from '../../coordination/state/heap-views.js'
 import { utf8Length } from '../../coordination/state/size-limit.js'
 import { eachOf, encodedView, stepsOf } from '../../coordination/state/steps.js'
 import { OWNER, type Owner, type Stake, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
-import { isLockLckCommand, type LckLockRequest, type LckOpenRequest, readLckCommand } from './commands.js'
+import { BASE_LEVEL, V0_2_LEVEL } from '../../replication/consensus/features.js'
+import {
+  isLockLckCommand,
+  isNewLckCommand,
+  type LckLockRequest,
+  type LckOpenRequest,
+  readLckCommand,
+} from './commands.js'
 import {
   conflictsWithHolders,
   evaluateLckRequest,
@@ -22,6 +30,7 @@ import {
   type LckResource,
   type LckVerdict,
 } from './locks.js'
+import { LCK_WRITER, type LckWriter, LckWriters } from './writers.js'
 
 /** The maximum number of locks in the cluster, counting held, waiting and orphaned ones. */
 export const MAX_LCK_LOCKS = 65_536
@@ -49,10 +58,23 @@ const LOCK = recordOf({
 // In a snapshot, each of these records ends with a count, and that many records of the previous kind follow it.
 const OPEN = recordOf({ owner: OWNER, number: U53, connection: U53, hasCallback: FLAG, locks: U32 })
 const RESOURCE = recordOf({ name: TEXT, sharedOrphans: U32, exclusiveOrphans: U32, opens: U32 })
-const SNAPSHOT = versioned(1, 'the locks', recordOf({ order: U53, resources: U32 }))
+const COUNTS = { order: U53, resources: U32 }
+/** The version and the counts. In version 2, the marks of writers follow the resources. */
+const SNAPSHOT = variantOf(
+  { plain: [1, recordOf(COUNTS)], marked: [2, recordOf({ ...COUNTS, writers: U32 })] },
+  found => `the locks are of version ${found}, not 1 or 2`,
+)
 
 export class LckTable {
   readonly gated: GatedLocks = { isRequest: isLockLckCommand, recover: () => this.#dropWaiting() }
+  readonly legacy: LegacyView = {
+    level: V0_2_LEVEL,
+    snapshot: () => bytesOf(this.#openSnapshot([])),
+    effect: () => this.#legacyEffect,
+  }
+  #legacyEffect: ReturnType<LegacyView['effect']> = 'same'
+  #level = BASE_LEVEL
+  #writers = new LckWriters()
   readonly #output: LckOutput
   readonly #limit: number
   #views = new HeapViews()
@@ -96,6 +118,19 @@ export class LckTable {
     return this.#locks.find(owner, number)
   }
 
+  get writerCount(): number {
+    return this.#writers.size
+  }
+
+  /** The marks that have outlasted their locks, of one resource or of all. */
+  formerWriters(name?: string): readonly LckWriter[] {
+    return this.#writers.list(name).filter(({ owner, number }) => this.find(owner, number) === undefined)
+  }
+
+  featureLevelChanged(level: number): void {
+    this.#level = level
+  }
+
   opensOf(owner: Owner): readonly LckOpen[] {
     return this.#opens.of([owner])
   }
@@ -112,8 +147,25 @@ export class LckTable {
 
   /** Applies a command. Throws on an invalid one; every replica does, so the state stays the same everywhere. */
   apply(bytes: Uint8Array, owner: Owner): LckAnswer {
+    const isNew = isNewLckCommand(bytes)
+    this.#legacyEffect = isNew ? [] : 'same'
     const command = readLckCommand(bytes)
+    if (isNew && this.#level < V0_2_LEVEL)
+      throw new RangeError(`the command '${command.kind}' needs feature level ${V0_2_LEVEL}`)
     switch (command.kind) {
+      case 'mark':
+        return this.#mark(owner, command.numbers)
+      case 'clear':
+        for (const writer of command.writers) this.#writers.delete(writer)
+        return 'done'
+      case 'orphan': {
+        this.#legacyEffect = 'snapshot'
+        const orphans = knownOf(this.#locks, owner, command.orphans)
+        const opens = knownOf(this.#opens, owner, command.opens)
+        this.#addOrphans(orphans)
+        const locks = new Set([...orphans, ...knownOf(this.#locks, owner, command.locks), ...opens.flatMap(locksOf)])
+        return this.#end([...locks], opens)
+      }
       case 'open':
         return this.#open(owner, command)
       case 'lock':
@@ -136,6 +188,19 @@ export class LckTable {
   /** Releases the locks of departed owners. Granted locks with the orphan flag stay as orphans. */
   left(owners: readonly Owner[]): void {
     const locks = this.#locks.of(owners)
+    this.#legacyEffect = 'same'
+    this.#addOrphans(locks)
+    this.#end(locks, this.#opens.of(owners))
+  }
+
+  #mark(owner: Owner, numbers: readonly number[]): LckAnswer {
+    const held = this.#locks.findAll(owner, numbers).filter(({ isGranted }) => isGranted)
+    if (held.length < numbers.length) return 'absent'
+    for (const { number, open } of held) this.#writers.add({ owner, number, name: open.resource.name })
+    return 'done'
+  }
+
+  #addOrphans(locks: readonly LckLock[]): void {
     for (const { isGranted, isOrphanable, isExclusive, open } of locks) {
       if (!isGranted || !isOrphanable) continue
       this.#count++
@@ -143,7 +208,6 @@ export class LckTable {
       if (isExclusive) open.resource.exclusiveOrphans++
       else open.resource.sharedOrphans++
     }
-    this.#end(locks, this.#opens.of(owners))
   }
 
   stakeOf(owner: Owner): Stake {
@@ -339,12 +403,18 @@ export class LckTable {
   }
 
   openSnapshot(): SnapshotView {
+    return this.#openSnapshot(this.#writers.list())
+  }
+
+  #openSnapshot(writers: readonly LckWriter[]): SnapshotView {
     const view = this.#views.open()
     const resources = this.#resources
-    const head = { order: this.#order, resources: resources.size }
+    const kind = writers.length === 0 ? 'plain' : 'marked'
+    const head = encodeWith(SNAPSHOT, { kind, order: this.#order, resources: resources.size, writers: writers.length })
+    const writerBytes = writers.reduce((sum, { name }) => sum + LCK_WRITER.minBytes + utf8Length(name), 0)
     const ticketBytes = this.#opens.size * OPEN.minBytes + this.#locks.size * LOCK.minBytes
-    return encodedView(SNAPSHOT.minBytes + this.#resourceBytes + ticketBytes, view, function* (fields) {
-      SNAPSHOT.write(fields, head)
+    return encodedView(head.length + this.#resourceBytes + ticketBytes + writerBytes, view, function* (fields) {
+      fields.raw(head)
       for (const resource of resources.values(view)) {
         RESOURCE.write(fields, { ...view.of(resource), opens: resource.opens.sizeIn(view) })
         yield
@@ -355,16 +425,18 @@ export class LckTable {
           yield* eachOf(locks.values(view), lock => LOCK.write(fields, view.of(lock)))
         }
       }
+      yield* eachOf(writers, writer => LCK_WRITER.write(fields, writer))
     })
   }
 
   /** Replaces the whole state without notifications. Callers must look up their own locks afterwards. */
   *restoreInSteps(input: SnapshotInput): RestoreSteps {
-    const { order, resources } = yield* input.one(SNAPSHOT.read)
+    const head = yield* input.one(SNAPSHOT.read)
     const next = new LckTable(this.#output)
-    for (let i = 0; i < resources; i++) yield* next.#restoreResource(input)
+    for (let i = 0; i < head.resources; i++) yield* next.#restoreResource(input)
+    if (head.kind === 'marked') yield* input.each(head.writers, LCK_WRITER.read, writer => next.#writers.add(writer))
     return () => {
-      this.#order = order
+      this.#order = head.order
       this.#adoptResources(next)
     }
   }
@@ -385,6 +457,7 @@ export class LckTable {
 
   #adoptResources(other: LckTable): void {
     this.#views = other.#views
+    this.#writers = other.#writers
     this.#resources = other.#resources
     this.#connections = other.#connections
     this.#opens = other.#opens

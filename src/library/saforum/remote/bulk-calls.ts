@@ -7,7 +7,7 @@ import { SaConnection, type SaReply } from '../calls/connection.js'
 import { SA_TYPES, type SaFields, saChoice, saObject } from '../calls/types.js'
 import { CHECKPOINTS } from '../ckpt/session.js'
 import { SA_AIS_ERR_BAD_HANDLE, SA_AIS_ERR_TRY_AGAIN, SA_AIS_OK } from '../common/ais.js'
-import { resultOf } from '../common/session.js'
+import { checkSaName, resultOf } from '../common/session.js'
 import type { EventContent } from '../evt/messages.js'
 import { EVT_CHANNELS, EVT_EVENTS, FRESH_EVENT } from '../evt/session.js'
 import { MSG_RECEIPTS } from '../msg/session.js'
@@ -123,6 +123,13 @@ function receiptHandlerOf(isReceived: boolean): CallHandler {
 }
 
 export const SA_BULK_CALLS: CallTable = {
+  'sa.identify': handlerOf({ process: SA_TYPES.NAME }, ({ client }, { process }) =>
+    resultOf(() => {
+      checkSaName(process as string)
+      client.processName ??= process as string
+      return {}
+    }),
+  ),
   'sa.confirm': receiptHandlerOf(true),
   'sa.requeue': receiptHandlerOf(false),
   'sa.reopen': handlerOf({ ckptHandle: HANDLE, checkpointId: SIZE, checkpointOpenFlags: U32 }, (connection, args) =>

@@ -3,6 +3,7 @@
 // callbacks in order. Must not know: what a callback means.
 
 import {
+  SA_AIS_ERR_LIBRARY,
   SA_AIS_OK,
   SA_DISPATCH_BLOCKING,
   SA_DISPATCH_ONE,
@@ -62,6 +63,7 @@ export class RemoteCallbacks extends SaSession {
       }
       if (this.#isFinalized) break
       if (rc !== SA_AIS_OK) return rc
+      if (this.isFailed && !pending) return SA_AIS_ERR_LIBRARY
       if (flags === SA_DISPATCH_BLOCKING) await this.selectionObject.wait()
       else if (isOne || !pending) break
     }

@@ -1,6 +1,7 @@
 // The connection to the coordination server that the SA Forum sessions of a cluster handle share, so that the server
 // sees one process. In: calls. Out: their replies, and notifications for the sessions. Must not know: local handles.
 
+import { randomUUID } from 'node:crypto'
 import { CallClient } from '../../calls/client.js'
 import { type CallMessage, encodeCallMessage } from '../../calls/messages.js'
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
@@ -10,6 +11,7 @@ import { type Closable, RefCounted } from '../../core/ref-counted.js'
 import type { SaReply } from '../calls/connection.js'
 import { SA_AIS_ERR_LIBRARY, SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN, SA_AIS_OK } from '../common/ais.js'
 import { codeOf, msOf } from '../common/session.js'
+import type { LockChange } from '../fencing/ledger.js'
 import { detachedCopy } from './arguments.js'
 import { START_WINDOW } from './bulk-calls.js'
 import { ReplyDeadlines } from './deadlines.js'
@@ -37,6 +39,7 @@ const RELEASES: Readonly<Record<string, string>> = {
 
 export interface SaLinkListener {
   pendingChanged(isPending: boolean): void
+  lockChanged(change: LockChange): void
   disconnected(): void
 }
 
@@ -55,7 +58,8 @@ export class SaLink implements Closable {
     this.#client = client
     this.deadlines = new ReplyDeadlines(cluster, client)
     cluster.once('end', close)
-    client.onEvent = ({ event, handle, pending }): void => {
+    client.onEvent = ({ event, handle, pending, ...change }): void => {
+      if (event === 'sa.lock') this.listeners.get(handle as bigint)?.lockChanged(change as unknown as LockChange)
       if (event === 'sa.pending') this.listeners.get(handle as bigint)?.pendingChanged(pending === true)
     }
     client.closed.then(() => {
@@ -75,6 +79,7 @@ export class SaLink implements Closable {
       // Closing makes `ready` reject.
       if ((await link.deadlines.wait(link.#client.ready)) === undefined) await link.close()
       await link.#client.ready
+      link.#send('sa.identify', { process: randomUUID() })
       return link
     }
     const shared = cluster.context.feature(SA_LINK, () => new RefCounted(open))

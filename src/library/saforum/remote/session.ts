@@ -18,6 +18,7 @@ import {
 } from '../common/ais.js'
 import { codeOf, findSaSession, resultOf, SaError } from '../common/session.js'
 import type { SaEvtEventFilterT } from '../evt/filters.js'
+import { ownSaProcess, type SaProcess } from '../fencing/process.js'
 import { SA_LCK_RESOURCE_CREATE } from '../lck/api.js'
 import { tracksChanges } from '../msg/tracking.js'
 import { detachedCopy } from './arguments.js'
@@ -27,7 +28,7 @@ import { RemoteEvtChannel } from './channel.js'
 import { HandlePages } from './handles.js'
 import { RemoteIteration } from './iteration.js'
 import { SaLink } from './link.js'
-import { callLocally, initializeLocally } from './local.js'
+import { callLocally, FENCED_SERVICES, initializeLocally } from './local.js'
 
 /** The callback of each asynchronous function, and what it gets between the invocation and an error. */
 const COMPLETIONS: Readonly<Record<string, readonly [string, ...unknown[]]>> = {
@@ -55,6 +56,7 @@ const OPENED_FIELDS: Readonly<Record<string, string>> = {
   saMsgQueueOpenCallback: 'queueHandle',
 }
 const REOPENED_FIELDS = ['checkpointHandle', 'lockResourceHandle']
+const CHECKPOINT_CHANGE = /^saCkpt.*(Set|Unlink|Create|Delete|Write|Overwrite)$/
 export const HANDLE_FIELD = /Handle$|^lockId$/
 
 const SESSIONS = new Map<bigint, RemoteSaSession>()
@@ -93,6 +95,10 @@ export class RemoteSaSession {
   readonly #openings = new Map<bigint, readonly [string, CallMessage]>()
   /** The replacements for those handles, and for the session's own. */
   readonly #restored = new Map<bigint, Promise<bigint>>()
+  /** Undefined except for locks and checkpoints. */
+  readonly #process: SaProcess | undefined
+  /** How many locks the process had lost when it opened each checkpoint. A new server does not know of those. */
+  readonly #losses = new Map<bigint, number>()
   readonly #trackedGroups = new Set<unknown>()
   #placement: Placement | undefined
   /** The running `sa.take`, which outlasts its dispatch if the server is frozen. */
@@ -102,6 +108,7 @@ export class RemoteSaSession {
 
   constructor(options: RemoteSaOptions) {
     this.#options = options
+    this.#process = FENCED_SERVICES.includes(options.service) ? ownSaProcess(options.chosen) : undefined
     this.#handleField = SA_INTERFACES[options.service]!.handle
   }
 
@@ -119,6 +126,7 @@ export class RemoteSaSession {
   async initialize(): Promise<SaReply | undefined> {
     const reply = await this.#placeOnServer()
     if (reply === undefined) return undefined
+    this.#process?.ledger.add(this.queue)
     this.#handle = this.#pages.toLocal(reply[this.#handleField] as bigint)
     return { ...reply, [this.#handleField]: this.#handle }
   }
@@ -134,6 +142,7 @@ export class RemoteSaSession {
       if (this.#placement === placement) await this.#leave()
     })
     await this.queue.finalize()
+    this.#process?.ledger.delete(this.queue)
     this.#pages.close()
     return { rc: SA_AIS_OK }
   }
@@ -141,6 +150,11 @@ export class RemoteSaSession {
   /** `field` is the name of the handle in `fields`. */
   async call(name: string, field: string, fields: CallMessage): Promise<SaReply> {
     const handle = fields[field] as bigint
+    const ledger = this.#process?.ledger
+    const refusal = ledger?.refusalOf(this.#losses.get(handle))
+    if (refusal !== undefined && CHECKPOINT_CHANGE.test(name)) return { rc: refusal }
+    if (name.startsWith('saLckResourceLock'))
+      ledger?.requested(String(this.#openings.get(handle)?.[1].lockResourceName ?? ''))
     const isClose = name.endsWith('Close') || name === 'saCkptSectionIterationFinalize'
     const restored = this.#restored.get(handle)
     if (isClose) this.#forget(handle, field)
@@ -163,8 +177,10 @@ export class RemoteSaSession {
     const args = { ...fields, ...handle }
     if (this.#placement?.link === undefined) return this.#send(name, args)
     const invocation = name in COMPLETIONS ? ++this.#lastInvocation : undefined
+    const losses = this.#process?.ledger.losses
     const started = this.#send(name, { ...args, invocation })
-    if (invocation !== undefined && fields.ackFlags !== 0) this.#invocations.set(invocation, { name, fields })
+    if (invocation !== undefined && fields.ackFlags !== 0)
+      this.#invocations.set(invocation, { name, fields: { ...fields, losses } })
     const filters = detachedCopy(fields.filters) as SaEvtEventFilterT[] | undefined
     const { checkpointId, ...reply } = await started
     if (reply.rc !== SA_AIS_OK) {
@@ -179,7 +195,8 @@ export class RemoteSaSession {
     if (name === 'saMsgQueueGroupTrack' && tracksChanges(fields.trackFlags as number))
       this.#trackedGroups.add(fields.queueGroupName)
     for (const field in reply)
-      if (HANDLE_FIELD.test(field)) reply[field] = this.#adopt(reply[field] as bigint, { ...fields, checkpointId })
+      if (HANDLE_FIELD.test(field))
+        reply[field] = this.#adopt(reply[field] as bigint, { ...fields, checkpointId, losses })
     return reply
   }
 
@@ -191,7 +208,7 @@ export class RemoteSaSession {
   /** Returns the application's handle for one that a call with these arguments has created. */
   #adopt(
     id: bigint,
-    { channelName, checkpointHandle, checkpointId, checkpointOpenFlags, lockResourceName }: CallMessage,
+    { channelName, checkpointHandle, checkpointId, checkpointOpenFlags, lockResourceName, losses }: CallMessage,
   ): bigint {
     const handle = this.#pages.toLocal(id)
     if (channelName !== undefined) {
@@ -203,6 +220,7 @@ export class RemoteSaSession {
         this.call('sa.sections', 'sectionIterationHandle', { sectionIterationHandle: handle, ...args })
       this.iterations.set(handle, new RemoteIteration(checkpointHandle, list))
     } else if (checkpointId !== undefined) {
+      this.#losses.set(handle, losses as number)
       this.#openings.set(handle, ['sa.reopen', { checkpointId, checkpointOpenFlags }])
     } else if (lockResourceName !== undefined) {
       this.#openings.set(handle, ['saLckResourceOpen', { lockResourceName, resourceFlags: SA_LCK_RESOURCE_CREATE }])
@@ -218,6 +236,7 @@ export class RemoteSaSession {
     this.channels.get(handle)?.close()
     this.channels.delete(handle)
     if (!this.#openings.delete(handle)) return
+    this.#losses.delete(handle)
     this.#restored.delete(handle)
     for (const [each, { checkpointHandle }] of this.iterations)
       if (checkpointHandle === handle) this.iterations.delete(each)
@@ -285,18 +304,22 @@ export class RemoteSaSession {
 
   async #placeOnServer(): Promise<SaReply | undefined> {
     const { service, cluster, callbacks, version } = this.#options
+    if (this.#process?.hasLocalSessions) return undefined
     const acquired = await SaLink.acquire(cluster)
     if (acquired === undefined) return undefined
     const { kept: link, release } = acquired
     const names = SA_INTERFACES[service]!.callbacks.filter(name => typeof callbacks[name] === 'function')
     const reply = await link.call(`${service}Initialize`, { callbacks: names, version })
-    if (reply.rc !== SA_AIS_OK) {
+    if (reply.rc !== SA_AIS_OK || this.#process?.hasLocalSessions) {
+      if (reply.rc === SA_AIS_OK) link.releaseField(this.#handleField, reply[this.#handleField])
       await release()
       return undefined
     }
     const id = reply[this.#handleField] as bigint
     this.#placement = { link, release, id }
+    if (this.#process !== undefined) this.#process.sessions.forwarded++
     link.listeners.set(id, {
+      lockChanged: change => this.#process?.ledger.record(this.queue, change),
       pendingChanged: isPending => this.queue.pendingChanged(isPending),
       disconnected: () => this.#disconnected(),
     })
@@ -320,11 +343,13 @@ export class RemoteSaSession {
     const { link, id, release } = this.#placement!
     this.#placement = undefined
     link?.listeners.delete(id)
+    if (link !== undefined && this.#process !== undefined) this.#process.sessions.forwarded--
     await release?.()
   }
 
   #disconnected(): void {
     this.#leave()
+    this.#process?.ledger.loseAll(this.queue)
     this.#pages.expire()
     this.#restored.clear()
     this.queue.pendingChanged(false)

@@ -281,13 +281,32 @@ static void frozen(void)
 	OK(saLckFinalize(handle));
 }
 
+/* Creates and unlinks a checkpoint through a new handle. */
+static SaAisErrorT change_checkpoint(void)
+{
+	SaCkptCheckpointCreationAttributesT attributes = { SA_CKPT_WR_ALL_REPLICAS, 1, 0, 1, 1, 1 };
+	SaUint64T service, checkpoint;
+
+	OK(saCkptInitialize(&service, NULL, VERSION));
+	OK(saCkptCheckpointOpen(service, NAME("fenced"), &attributes, SA_CKPT_CHECKPOINT_CREATE, FOREVER, &checkpoint));
+	SaAisErrorT rc = saCkptCheckpointUnlink(service, NAME("fenced"));
+	OK(saCkptFinalize(service));
+	return rc;
+}
+
 /* The test kills the server after the first line of output, and starts it after the second. */
 static void restart(void)
 {
-	SaLckHandleT fresh;
+	SaLckHandleT fresh, regained, second;
+	SaLckResourceHandleT other;
 	SaSelectionObjectT fd;
 
 	resource = open_resource(&handle);
+	EQUAL(lock(resource, 0), SA_LCK_LOCK_GRANTED);
+	open_resource(&second);
+	OK(saLckResourceOpen(second, NAME("other"), SA_LCK_RESOURCE_CREATE, 0, &other));
+	EQUAL(lock(other, 0), SA_LCK_LOCK_GRANTED);
+	OK(change_checkpoint());
 	OK(saLckSelectionObjectGet(handle, &fd));
 	puts("connected");
 	FAILS(LIBRARY, saLckDispatch(handle, SA_DISPATCH_BLOCKING));
@@ -299,6 +318,12 @@ static void restart(void)
 	puts("lost");
 	while (saLckInitialize(&fresh, NULL, VERSION) == SA_AIS_ERR_TRY_AGAIN)
 		usleep(50000);
+	FAILS(ACCESS, change_checkpoint());
+	EQUAL(lock(open_resource(&regained), 0), SA_LCK_LOCK_GRANTED);
+	FAILS(ACCESS, change_checkpoint());
+	OK(saLckFinalize(second));
+	OK(change_checkpoint());
+	OK(saLckFinalize(regained));
 	FAILS(BAD_HANDLE, saLckLockPurge(resource));
 	FAILS(LIBRARY, saLckDispatch(handle, SA_DISPATCH_ALL));
 	OK(saLckFinalize(handle));

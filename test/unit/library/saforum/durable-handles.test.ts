@@ -9,6 +9,7 @@ import { lckStateOf } from '../../../../src/library/saforum/lck/replica.js'
 import { msgStateOf } from '../../../../src/library/saforum/msg/replica.js'
 import { createTestCluster } from '../../../../src/testing.js'
 import { ClockedNodes } from '../../../support/coordination/clocked-nodes.js'
+import { lockUserOf } from '../../../support/saforum/lock-user.js'
 
 const NS_PER_MS = 1_000_000n
 const HOUR_MS = 3_600_000
@@ -117,7 +118,7 @@ describe('a process whose event loop is blocked during a membership change', { t
     await nodes.run(open(busy, 0))
     await nodes.run(evtStateOf(busy).open('news', true))
     const locks = lckStateOf(busy)
-    const resource = await nodes.run(locks.open(locks.connect(undefined), 'r', true, undefined))
+    const resource = await nodes.run(locks.open(lockUserOf(locks), 'r', true, undefined))
     const lock = locks.want(resource, { isExclusive: true, isOrphanable: false, isQueued: true, signal: 0n })
     assert.equal(await nodes.run(locks.granted(lock, undefined)), 'granted')
     const seen = async () => [

@@ -14,6 +14,7 @@ import { holdServicesOnVoter } from '../../../../../src/library/services/service
 import { readModel } from '../../../../support/availability/amf-models.js'
 import { Fixture } from '../../../../support/coordination/history/fixture.js'
 import type { Setup } from '../../../../support/coordination/history/setup.js'
+import { lockUserOf } from '../../../../support/saforum/lock-user.js'
 
 const LEASE_MS = 7200
 const SHORT_MS = 4000
@@ -152,7 +153,7 @@ describe('a removed node', () => {
       await Promise.all(fixture.hosts.map(host => fixture.on(host, cluster => lckStateOf(cluster).replica.sync())))
       const owned = await fixture.on(a, async cluster => {
         const state = lckStateOf(cluster)
-        const opened = await state.open(state.connect(undefined), 'r', true, undefined)
+        const opened = await state.open(lockUserOf(state), 'r', true, undefined)
         const lock = state.want(opened, { isExclusive: true, isOrphanable: false, isQueued: true, signal: 0n })
         await state.granted(lock, undefined)
         await cluster.queue('q').put(1)

@@ -283,7 +283,7 @@ describe('a snapshot of the checkpoints', () => {
     const all = new Checkpoints()
     all.create(all.open(1), 'a', 'x')
     const snapshot = all.table.snapshot()
-    assert.throws(() => all.table.restore(Uint8Array.from([2, ...snapshot.subarray(1)])), /version 2, not 1/)
+    assert.throws(() => all.table.restore(Uint8Array.from([3, ...snapshot.subarray(1)])), /version 3, not 1 or 2/)
     assert.throws(() => all.table.restore(snapshot.subarray(0, -1)), /malformed data: truncated/)
     assert.deepEqual(all.table.snapshot(), snapshot)
   })

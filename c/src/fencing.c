@@ -1,0 +1,173 @@
+#include "fencing.h"
+
+#include <dlfcn.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* With all 65 536 locks of a cluster, a bucket has 64. */
+#define BUCKETS 1024
+
+/* A lock that was granted, and is neither released nor regained. */
+struct lock {
+	struct lock *next;
+	struct session *session;
+	bool is_exclusive;
+	bool is_lost;
+	SaNameT resource;
+};
+
+typedef bool (*lock_query)(void);
+
+static struct lock *buckets[BUCKETS];
+static const char *const LOCK_LIBRARIES[] = { "libSaLck.so.3", "libais.so.3" };
+static _Atomic lock_query queries[COUNT_OF(LOCK_LIBRARIES)];
+
+static struct lock **bucket_of(const SaNameT *resource)
+{
+	uint32_t hash = 0;
+
+	for (size_t i = 0; i < resource->length; i++)
+		hash = hash * 31 + resource->value[i];
+	return &buckets[hash % BUCKETS];
+}
+
+static void drop(struct lock **link)
+{
+	struct lock *lock = *link;
+
+	*link = lock->next;
+	lock->session->locks--;
+	free(lock);
+}
+
+static bool has_resource(const struct lock *lock, const SaNameT *resource)
+{
+	return lock->resource.length == resource->length &&
+	       memcmp(lock->resource.value, resource->value, resource->length) == 0;
+}
+
+static void add(const struct lock *granted)
+{
+	struct lock **link = bucket_of(&granted->resource);
+
+	while (*link != NULL) {
+		struct lock *lock = *link;
+
+		if (has_resource(lock, &granted->resource) && lock->is_exclusive <= granted->is_exclusive &&
+		    (lock->is_lost || lock->session->connection != granted->session->connection))
+			drop(link);
+		else
+			link = &lock->next;
+	}
+	/* Without memory, the lock counts until its session is finalized. */
+	granted->session->locks++;
+	*link = malloc(sizeof(**link));
+	if (*link != NULL)
+		**link = *granted;
+}
+
+static void end(const struct lock *ended, bool is_lost)
+{
+	for (struct lock **link = bucket_of(&ended->resource); *link != NULL; link = &(*link)->next) {
+		struct lock *lock = *link;
+
+		if (lock->session != ended->session || lock->is_lost || lock->is_exclusive != ended->is_exclusive ||
+		    !has_resource(lock, &ended->resource))
+			continue;
+		if (is_lost)
+			lock->is_lost = true;
+		else
+			drop(link);
+		return;
+	}
+}
+
+void fencing_record(struct session *session, const struct value *event)
+{
+	const struct value *change = field(event, "change");
+	struct lock lock = { .session = session, .is_exclusive = integer_of(field(event, "exclusive")) != 0 };
+
+	if (session == NULL)
+		return;
+	get_SaNameT(field(event, "resource"), &lock.resource);
+	if (is_text(change, "granted"))
+		add(&lock);
+	else
+		end(&lock, is_text(change, "lost"));
+}
+
+void fencing_forget(struct session *session)
+{
+	for (size_t i = 0; i < BUCKETS && session->locks > 0; i++)
+		for (struct lock **link = &buckets[i]; *link != NULL;)
+			if ((*link)->session == session)
+				drop(link);
+			else
+				link = &(*link)->next;
+}
+
+/* A lock library that is loaded later cannot have lost a lock with an earlier server. */
+static void find_lock_libraries(void)
+{
+	for (size_t i = 0; i < COUNT_OF(LOCK_LIBRARIES); i++) {
+		void *library = queries[i] == NULL ? dlopen(LOCK_LIBRARIES[i], RTLD_LAZY | RTLD_NOLOAD) : NULL;
+
+		if (library != NULL)
+			queries[i] = (lock_query)dlsym(library, "saLck_has_lost_locks");
+	}
+	dlerror();
+}
+
+void fencing_prepare(struct call *call, const char *name)
+{
+	struct stat namespace = { 0 };
+	struct call identify;
+	char process[48];
+
+	if (call->rc != SA_AIS_OK)
+		return;
+	if (strcmp(name, "saCkptInitialize") == 0)
+		find_lock_libraries();
+	else if (strcmp(name, "saLckInitialize") != 0)
+		return;
+	/* A server in another container cannot see that the connections of both libraries belong to one process. */
+	stat("/proc/self/ns/pid", &namespace);
+	snprintf(process, sizeof(process), "%ju:%d", (uintmax_t)namespace.st_ino, getpid());
+	call_begin(&identify, "sa.identify");
+	put_word(&identify, "process", process);
+	identify.connection = connection_share(call->connection);
+	/* An older server replies with an error. */
+	identify.is_posted = true;
+	call_run(&identify);
+	if (call_end(&identify) == SA_AIS_ERR_TIMEOUT)
+		call_fail(call, SA_AIS_ERR_TIMEOUT);
+}
+
+bool is_checkpoint_change(const char *name)
+{
+	static const char *const VERBS[] = { "Write", "Overwrite", "Create", "Delete", "Unlink", "Set" };
+
+	if (strncmp(name, "saCkpt", strlen("saCkpt")) != 0)
+		return false;
+	for (size_t i = 0; i < COUNT_OF(VERBS); i++)
+		if (strstr(name, VERBS[i]) != NULL)
+			return true;
+	return false;
+}
+
+bool is_fenced(void)
+{
+	for (size_t i = 0; i < COUNT_OF(queries); i++)
+		if (queries[i] != NULL && queries[i]())
+			return true;
+	return false;
+}
+
+bool saLck_has_lost_locks(void)
+{
+	return has_disconnected_locks();
+}

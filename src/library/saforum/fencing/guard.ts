@@ -1,0 +1,162 @@
+// Ties the checkpoint changes of one process to its locks (docs/internals/replication.md, "Locks and checkpoints").
+// A holder reads the checkpoints' epoch, then confirms its locks, and sends its changes with that epoch. If the epoch
+// has ended, it confirms them again and repeats the changes. In: changes and releases. Out: the same, in their order.
+
+import { Fifo } from '../../../base/fifo.js'
+import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
+import { SaError } from '../common/session.js'
+import type { LockLedger } from './ledger.js'
+
+/** The locks of the process on one cluster handle or connection. */
+export interface GuardedLocks {
+  isConfirmedIn(epoch: number): boolean
+  /** Resolves if the locks were held at some time after the call. Otherwise the ledger knows of the loss. */
+  confirm(epoch: number | undefined): Promise<void>
+}
+
+export interface GuardedChange<Answer> {
+  /** See `LockLedger.refusalOf`. */
+  readonly losses: number
+  /** Undefined below feature level 5. The locks are then confirmed before each change. */
+  readEpoch(): Promise<number | undefined>
+  /** Resolves with undefined if the epoch has ended. */
+  send(epoch: number | undefined): Promise<Answer | undefined>
+}
+
+interface WaitingChange {
+  readonly number: number
+  readonly change: GuardedChange<unknown>
+  readonly resolve: (answer: unknown) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** Starts a release or a read. It must not reject. */
+type Barrier = () => Promise<void>
+
+export class ChangeGuard {
+  /** The members that hold at least one lock. */
+  readonly holders = new Set<GuardedLocks>()
+  /** Counts the changes that have failed, and may still take effect. */
+  failures = 0
+  readonly #ledger: LockLedger
+  readonly #steps = new Fifo<WaitingChange | Barrier>()
+  /** The changes whose epoch had ended, latest first. They precede `#steps`. */
+  readonly #refused: WaitingChange[] = []
+  #inFlight = 0
+  #isBusy = false
+  #epoch: number | undefined
+  #lastNumber = 0
+  /** The changes up to this number were made before the last confirmation. */
+  #confirmedUpTo = 0
+
+  constructor(ledger: LockLedger) {
+    this.#ledger = ledger
+  }
+
+  get isIdle(): boolean {
+    return !this.#isBusy && this.#inFlight + this.#refused.length + this.#steps.length === 0
+  }
+
+  /** Starts a call that changes nothing, without overtaking a change that is delayed or repeated. */
+  inOrder<Result>(call: () => Promise<Result>): Promise<Result> {
+    return this.isIdle ? call() : new Promise(resolve => this.barrier(async () => resolve(call())))
+  }
+
+  change<Answer>(change: GuardedChange<Answer>): Promise<Answer> {
+    const refusal = this.#ledger.refusalOf(change.losses)
+    if (refusal !== undefined) return Promise.reject(new SaError(refusal))
+    if (this.holders.size === 0 && this.isIdle) return change.send(undefined) as Promise<Answer>
+    const answer = new Promise((resolve, reject) => {
+      this.#steps.push({ number: ++this.#lastNumber, change, resolve, reject })
+    })
+    this.#advance()
+    return answer as Promise<Answer>
+  }
+
+  /** Runs `step` when all earlier changes have a result. Later ones wait until it resolves. */
+  barrier(step: Barrier): void {
+    this.#steps.push(step)
+    this.#advance()
+  }
+
+  get #next(): WaitingChange | Barrier | undefined {
+    return this.#refused.at(-1) ?? this.#steps.peek()
+  }
+
+  #dropNext(): void {
+    if (this.#refused.pop() === undefined) this.#steps.shift()
+  }
+
+  #advance(): void {
+    for (let step = this.#next; step !== undefined && !this.#isBusy; step = this.#next) {
+      if (typeof step === 'function') {
+        // rule: release-follows-changes
+        if (this.#inFlight > 0) return
+        this.#dropNext()
+        this.#runAlone(step)
+      } else if (this.#isDecided(step)) {
+        this.#dropNext()
+        this.#send(step)
+      } else if (this.#inFlight > 0) return
+      else this.#runAlone(this.#confirm.bind(this, step.change))
+    }
+  }
+
+  #isDecided({ number, change }: WaitingChange): boolean {
+    if (number <= this.#confirmedUpTo || this.#ledger.refusalOf(change.losses) !== undefined) return true
+    for (const locks of this.holders) if (this.#epoch === undefined || !locks.isConfirmedIn(this.#epoch)) return false
+    return true
+  }
+
+  async #runAlone(step: () => Promise<void>): Promise<void> {
+    this.#isBusy = true
+    await step()
+    this.#isBusy = false
+    this.#advance()
+  }
+
+  async #confirm(change: GuardedChange<unknown>): Promise<void> {
+    this.#refused.sort((a, b) => b.number - a.number)
+    try {
+      const epoch = await change.readEpoch()
+      const upTo = this.#lastNumber
+      // rule: confirm-locks-in-epoch
+      await Promise.all([...this.holders].map(locks => locks.confirm(epoch)))
+      this.#epoch = epoch
+      this.#confirmedUpTo = upTo
+    } catch (error) {
+      // None of the waiting changes was applied. Each would otherwise wait for a timeout of its own.
+      const rc = error instanceof SaError ? error.rc : SA_AIS_ERR_TRY_AGAIN
+      for (let step = this.#next; typeof step === 'object'; step = this.#next) {
+        this.#dropNext()
+        step.reject(new SaError(this.#ledger.refusalOf(step.change.losses) ?? rc))
+      }
+    }
+  }
+
+  async #send(step: WaitingChange): Promise<void> {
+    const refusal = this.#ledger.refusalOf(step.change.losses)
+    // rule: lost-lock-ends-changes
+    if (refusal !== undefined) return step.reject(new SaError(refusal))
+    this.#inFlight++
+    try {
+      const answer = await step.change.send(this.holders.size > 0 ? this.#epoch : undefined)
+      if (answer !== undefined) step.resolve(answer)
+      else {
+        this.#forgetEpoch()
+        this.#refused.push(step)
+      }
+    } catch (error) {
+      this.failures++
+      this.#forgetEpoch()
+      step.reject(error)
+    }
+    this.#inFlight--
+    this.#advance()
+  }
+
+  #forgetEpoch(): void {
+    this.#epoch = undefined
+    this.#confirmedUpTo = 0
+  }
+}

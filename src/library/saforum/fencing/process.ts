@@ -1,0 +1,64 @@
+// The state that the lock and checkpoint sessions of one process share. Each C library has a connection of its own, so
+// the coordination server joins connections by their process. In this process, each chosen cluster counts separately.
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { FeatureKey } from '../../core/context.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { callingClient, type SaClient } from '../common/client.js'
+import { chosenCluster } from '../common/cluster.js'
+import type { SaSession } from '../common/session.js'
+import { ChangeGuard } from './guard.js'
+import { LockLedger } from './ledger.js'
+
+export class SaProcess {
+  readonly ledger = new LockLedger()
+  readonly guard = new ChangeGuard(this.ledger)
+  readonly clients = new Set<SaClient>()
+  /** The open sessions that run here, and those of both services that a coordination server runs for this process. */
+  readonly sessions = { locks: 0, checkpoints: 0, forwarded: 0 }
+
+  get hasLocalSessions(): boolean {
+    return this.sessions.locks + this.sessions.checkpoints > 0
+  }
+
+  /** A change that timed out while the server was frozen may still be arriving on another connection than `own`. */
+  async received(own: SaClient): Promise<void> {
+    await nextTurn()
+    for (const client of [...this.clients]) if (client !== own) await client.received?.()
+  }
+
+  count(service: 'locks' | 'checkpoints', session: SaSession): void {
+    this.sessions[service]++
+    session.onFinalize(() => {
+      this.sessions[service]--
+    })
+  }
+}
+
+const OWN_PROCESS = new FeatureKey<SaProcess>()
+const SERVED_PROCESSES = new FeatureKey<Map<string, SaProcess>>()
+/** Outlasts each connection to the daemon, so that a lock stays lost after the daemon's restart. */
+const DAEMON_CLIENT = new SaProcess()
+
+export function ownSaProcess(chosen: ClusterHandle | undefined): SaProcess {
+  return chosen?.context.feature(OWN_PROCESS, () => new SaProcess()) ?? DAEMON_CLIENT
+}
+
+/** The process for which the running function was called. Valid until the first `await`. */
+export function callingProcess(): SaProcess {
+  const client = callingClient()
+  if (client === undefined) return ownSaProcess(chosenCluster())
+  client.exited.throwIfAborted()
+  const processes = client.cluster.context.feature(SERVED_PROCESSES, () => new Map<string, SaProcess>())
+  client.processName ??= `connection ${client.connection}`
+  const key = client.pid === 0 ? `named ${client.processName}` : String(client.pid)
+  const process = processes.get(key) ?? new SaProcess()
+  if (process.clients.has(client)) return process
+  processes.set(key, process)
+  process.clients.add(client)
+  client.exited.addEventListener('abort', () => {
+    process.clients.delete(client)
+    if (process.clients.size === 0) processes.delete(key)
+  })
+  return process
+}
