@@ -3,6 +3,7 @@
 
 import { constants, createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
+import { isIP } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import { CsError } from '../../base/cs-errors.js'
 import type { ClusterContext } from '../core/context.js'
@@ -20,6 +21,7 @@ const SERVER_AUTH = '1.3.6.1.5.5.7.3.1'
 
 interface ServerCertificate {
   readonly context: SecureContext
+  readonly content: X509Certificate
   readonly expiresAt: number
   readonly warnsFrom: number
 }
@@ -48,9 +50,19 @@ function parseCertificate(cert: string, key: string): ServerCertificate {
       minVersion: 'TLSv1.2',
       secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
     }),
+    content: certificate,
     expiresAt,
     warnsFrom: expiresAt - Math.min(WARNING_MS, (expiresAt - startsAt) / 6),
   }
+}
+
+/** The hosts that a client can verify with `previous`, but not with `next`. */
+function lostHosts(previous: X509Certificate, next: X509Certificate): readonly string[] {
+  const names = `${previous.subjectAltName ?? ''}\n${previous.subject}`.matchAll(/(?:DNS:|IP Address:|CN=)([\w.:*-]+)/g)
+  const covers = (certificate: X509Certificate, host: string): boolean =>
+    (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)) !== undefined
+  const hosts = new Set(Array.from(names, ([, host = '']) => host))
+  return [...hosts].filter(host => covers(previous, host) && !covers(next, host))
 }
 
 /** Files that are valid only together. */
@@ -131,11 +143,24 @@ export class SecretFiles {
     }
     const poll = async (): Promise<void> => {
       if (await this.#credentials.reload(context)) use(this.#credentials.value!)
-      if (await this.#certificate?.reload(context)) this.#nextWarningAt = 0
+      await this.#reloadCertificate(context)
       schedule()
     }
     use(this.#credentials.value!)
     schedule()
+  }
+
+  /** A certificate with fewer hosts is used anyway: a host may be retired, and the previous certificate will expire. */
+  async #reloadCertificate(context: ClusterContext): Promise<void> {
+    const previous = this.certificate
+    if (!(await this.#certificate?.reload(context))) return
+    this.#nextWarningAt = 0
+    const lost = lostHosts(previous!.content, this.certificate!.content).join(', ')
+    if (lost === '') return
+    context.alert(
+      'warning',
+      `The new server certificate no longer covers ${lost}. Clients that use such a name cannot connect.`,
+    )
   }
 
   #warnOfExpiry(context: ClusterContext): void {

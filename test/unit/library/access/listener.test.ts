@@ -133,6 +133,21 @@ describe('a listener', () => {
     await site.logged(/Reloaded the certificate/)
   })
 
+  it('names the hosts that a new certificate no longer covers', async t => {
+    const site = await ListeningCluster.start(t)
+    const read = (name: string): string => readFileSync(join(site.folder, 'secrets', name), 'utf8')
+    const ca = { key: read('ca.key'), certificate: site.secrets.ca }
+    const install = (...hosts: string[]): void =>
+      writeFileSync(
+        join(site.secrets.listen.secretsDir, 'server.crt'),
+        certifyServer(ca, read('node/server.key'), hosts, 9),
+      )
+    install('a.one.test', '*.two.test', '*.three.test', 'old.test', '::1', '127.0.0.1')
+    await site.listen()
+    install('*.one.test', '*.two.test', 'a.three.test', '::1')
+    await site.logged(/no longer covers \*\.three\.test, old\.test, 127\.0\.0\.1\. /)
+  })
+
   it('follows its files, keeps them while they are invalid, and warns before the certificate expires', async t => {
     const site = await ListeningCluster.start(t)
     const secretsDir = join(site.folder, 'current')
