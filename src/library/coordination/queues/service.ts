@@ -121,10 +121,10 @@ export class Jobs extends ExpiringClaims<Request, OwnJobTicket> implements Reque
   }
 
   /** Takes a job from the application, whose signal aborts. The attempt counts. */
-  revoke(claim: JobClaim, reason: string): void {
+  async revoke(claim: JobClaim, reason: string): Promise<void> {
     if (claim.state !== 'held') return
     claim.lose(new OwnershipLostError(`${this.nameOf(claim.request)} was lost: ${reason}`))
-    this.releaseLost(claim)
+    await this.releaseLost(claim)
   }
 
   /** Releases jobs that the application has not received. Otherwise other nodes would count them as attempts. */

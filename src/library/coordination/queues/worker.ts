@@ -19,6 +19,8 @@ import type { JobClaim, Jobs } from './service.js'
 const CONCURRENCY_MAX = 10_000
 /** The pause after a request for a job has failed. */
 const RETRY_MS = 1000
+/** How long a stop waits for the release of aborted jobs, which needs a majority. */
+const RELEASE_MS = 2000
 /** The interval between the warnings of a worker grows to this. */
 const WARNING_INTERVAL_MS = 60_000
 /** A request that fails with one of these codes would fail again. */
@@ -60,6 +62,7 @@ export class QueueWorker {
   readonly #running = new Set<JobClaim>()
   #pause: Timer | undefined
   #isStopping = false
+  #isAborting = false
   #failure: unknown
   #finish: () => void = () => {}
 
@@ -116,8 +119,13 @@ export class QueueWorker {
     for (const request of this.#requests) request.abort()
   }
 
-  #abort(): void {
-    for (const claim of this.#running) this.#jobs.revoke(claim, 'the worker was stopped before the job had finished')
+  async #abort(): Promise<void> {
+    if (this.#isAborting) return
+    this.#isAborting = true
+    const timer = this.#jobs.context.timers.after(RELEASE_MS, this.#finish)
+    const reason = 'the worker was stopped before the job had finished'
+    await Promise.all([...this.#running].map(claim => this.#jobs.revoke(claim, reason)))
+    timer.cancel()
     this.#finish()
   }
 
@@ -125,7 +133,7 @@ export class QueueWorker {
   #advance(): void {
     const running = this.#running.size
     if (this.#isStopping) {
-      if (running + this.#requests.size === 0) this.#finish()
+      if (running + this.#requests.size === 0 && !this.#isAborting) this.#finish()
       return
     }
     const wanted = Math.min(running + 1, (this.#options.concurrency ?? 1) - running)

@@ -1,9 +1,11 @@
 // Workers that stop, crash or are absent, and mistaken calls, on a test cluster with a virtual clock.
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { after, before, describe, it } from 'node:test'
 import { putCommand, takeCommand } from '../../../../../src/library/coordination/queues/commands.js'
 import { queuesOf } from '../../../../../src/library/coordination/queues/replica.js'
+import { Jobs } from '../../../../../src/library/coordination/queues/service.js'
 import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
 import {
   ConnectedMachine,
@@ -37,6 +39,30 @@ describe('the worker of a queue', () => {
     const { value, attempts } = await queueOn(1, 'close').take({ waitMs: 0 })
     assert.deepEqual([value, attempts], ['unseen', 1])
   })
+
+  for (const isReachable of [true, false]) {
+    it(`stops ${isReachable ? 'once its aborted job is released' : 'even if a release hangs'}`, async t => {
+      const queue = queueOn(2, `abort ${isReachable}`)
+      const worker = queue.work(job => once(job.signal, 'abort'), { onError: () => {} })
+      await queue.put('x')
+      await cluster.advance(0)
+      let released = (): void => {}
+      t.mock.method(
+        Jobs.prototype,
+        'releaseLost',
+        () =>
+          new Promise<void>(resolve => {
+            released = resolve
+          }),
+      )
+      const stopping = Promise.race([worker.stop({ waitMs: 0 }), worker.stop({ waitMs: 10 })]).then(() => 'stopped')
+      await cluster.advance(100)
+      assert.equal(await Promise.race([stopping, 'waiting']), 'waiting')
+      if (isReachable) released()
+      await cluster.advance(isReachable ? 0 : 2000)
+      assert.equal(await Promise.race([stopping, 'waiting']), 'stopped')
+    })
+  }
 
   it('gets no job after a signal, and can still finish the one that it has', async () => {
     for (const value of ['a', 'b']) await queueOn(1, 'signal').put(value, { maxAttempts: 1 })
